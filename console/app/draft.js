@@ -1,0 +1,44 @@
+// Between a record and the fields of the form that sends one. What is not edited in a copy keeps its exact bytes. Pure.
+
+/** @import * as T from './types.js' */
+/** @typedef {Pick<T.Entry, 'key' | 'value' | 'headers'>} Copy */
+
+/** Text that a field would hand back unchanged: it has one line, or only line feeds between its lines. @param {T.Bytes | null | undefined} bytes */
+const typable = (bytes, lines = false) => !bytes || (bytes.text !== undefined && !(lines ? /\r/ : /[\r\n]/).test(bytes.text));
+const base64 = (/** @type {T.Bytes} */ bytes) => bytes.base64 ?? btoa(Array.from(new TextEncoder().encode(bytes.text), (byte) => String.fromCharCode(byte)).join(''));
+const field = (/** @type {T.Bytes | null | undefined} */ bytes, lines = false) => (bytes && !typable(bytes, lines) ? base64(bytes) : bytes?.text ?? '');
+const line = (/** @type {T.Header} */ { name, value }) => `${name.replaceAll(/[\r\n]/g, ' ')}: ${value === null ? '(null)' : typable(value) ? value.text : `(base64) ${base64(value)}`}`;
+
+/** @param {Copy | null} copy */
+export const draftOf = (copy) => ({
+  key: field(copy?.key), keyFormat: typable(copy?.key) ? 'text' : 'base64',
+  value: field(copy?.value, true), format: copy?.value === null ? 'null' : typable(copy?.value, true) ? 'text' : 'base64',
+  partition: '', headers: (copy?.headers ?? []).map(line).join('\n'), transaction: '',
+});
+
+/** @param {string} what @param {string} text @param {string} format */
+function bytesOf(what, text, format) {
+  if (format === 'null') return null;
+  try {
+    if (format === 'json') JSON.parse(text);
+    return format === 'base64' ? { base64: btoa(atob(text)) } : { text };
+  } catch (cause) {
+    throw new Error(format === 'json' ? `The ${what} is not JSON: ${/** @type {Error} */ (cause).message}` : `The ${what} is not base64.`, { cause });
+  }
+}
+
+/** The form as the API takes it; throws a sentence if a field is not what it says. @param {ReturnType<typeof draftOf>} draft @param {Copy | null} copy */
+export function recordOf({ key, keyFormat, value, format, partition, headers, transaction }, copy) {
+  const copied = [...copy?.headers ?? []];
+  const header = (/** @type {string} */ typed) => {
+    const at = copied.findIndex((each) => line(each) === typed);
+    if (at >= 0) return copied.splice(at, 1)[0];
+    const [name, text = ''] = typed.split(/:(.*)/s).map((each) => each.trim());
+    return { name, value: text === '(null)' ? null : text.startsWith('(base64) ') ? bytesOf(`header ${name}`, text.replace('(base64) ', ''), 'base64') : { text } };
+  };
+  return {
+    key: key === '' && copy?.key?.size !== 0 ? null : bytesOf('key', key, keyFormat), value: bytesOf('value', value, format),
+    headers: headers.split('\n').filter((each) => each.trim()).map(header),
+    partition: partition === '' ? null : Number(partition), transaction: transaction || null,
+  };
+}

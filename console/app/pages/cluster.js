@@ -1,0 +1,49 @@
+// The broker: where clients connect, what it promises, how much room there is, and how transactions stand.
+import { now, useAsk, useTick } from '../api.js';
+import { html } from '../html.js';
+import { Link } from '../router.js';
+import { Facts, Failed, Meter, Shortened, Waiting } from '../ui/bits.js';
+import { Table } from '../ui/table.js';
+import { count, counted, lasting, size } from '../words.js';
+import { Fencings, Ids, NEWEST_FENCINGS, UNFINISHED } from './transactions.js';
+
+/** @import * as T from '../types.js' */
+
+const local = (/** @type {string} */ address) => /^(localhost|127\.|\[::1\])/.test(address);
+
+/** @type {T.Column<T.Listener>[]} */
+const LISTENERS = [
+  { head: 'Listener', cell: (each) => each.name }, { head: 'Listens at', cell: (each) => html`<span class="figure">${each.bind}</span>` },
+  { head: 'Tells clients to connect to', wide: true, cell: (each) => html`<strong class="figure">${each.advertised}</strong>${each.wrong_door_connections > 0 ? html`<br /><span class="bad-text">${counted(each.wrong_door_connections, 'connection')} came from other machines, which cannot reach that. Set <code>listeners.${each.name}.advertised</code>.</span>` : local(each.advertised) ? html`<br /><span class="dim">Clients on this machine only.</span>` : ''}` },
+  { head: 'Connections', number: true, rank: 2, cell: (each) => count(each.connections) },
+];
+
+/** @type {T.Column<{ name: string, min: number, max: number }>[]} */
+const REQUESTS = [{ head: 'Request', wide: true, cell: (each) => each.name }, { head: 'Versions', number: true, cell: (each) => (each.min === each.max ? each.min : `${each.min} to ${each.max}`) }];
+
+const Storage = (/** @type {T.Broker['storage']} */ storage) => html`<${Facts} items=${[
+  ['Free', storage.disk_free_bytes === null || !storage.disk_total_bytes ? 'unknown' : html`<span class="age"><span class=${storage.records_refused ? 'bad-text figure' : 'figure'}>${size(storage.disk_free_bytes)}</span><${Meter} share=${1 - storage.disk_free_bytes / storage.disk_total_bytes} late=${storage.records_refused} label="Disk used" /><span class="dim">of ${size(storage.disk_total_bytes)}</span></span>`, `below ${size(storage.low_free_bytes)} records are refused`],
+  ['Records', size(storage.log_bytes) || 'unknown', html`in <code>${storage.data_dir}</code>`],
+  storage.fsync_p99_ms !== null && ['A flush takes', `at most ${count(storage.fsync_p99_ms)} ms`, '99 of 100, since the start'],
+]} />`;
+
+export function Cluster() {
+  const { answer: broker, problem, since_ms, again } = useAsk('/v1/broker', {}, { every_ms: 2000 });
+  const open = useAsk('/v1/transactions', UNFINISHED, { every_ms: 2000 });
+  const fencings = useAsk('/v1/fencings', NEWEST_FENCINGS, { every_ms: 5000 });
+  useTick(1000);
+  const running = open.answer?.items ?? [];
+  return html`<header class="head"><h1>Cluster</h1>${broker && html`<p class="dim">one node, up for ${lasting(now() - broker.started_unix_ms)}</p>`}</header>
+    <${Failed} ...${{ problem, since_ms, again }} />${!broker && !problem && html`<${Waiting} />`}
+    ${broker && html`<h2 class="section">Listeners</h2><${Table} stack caption="Listeners" columns=${LISTENERS} items=${broker.listeners} keyOf="name" />
+      <div class="section-head"><h2 class="section">Transactions</h2><${Link} to=${['transactions']}>All ${counted(broker.counts.transactional_ids, 'id')}</${Link}></div>
+      ${running.length ? html`<${Ids} items=${running} /><${Shortened} page=${open.answer} />` : open.answer && html`<p class="dim">None is open.</p>`}
+      <div class="columns"><section><h2 class="section">Storage</h2><${Storage} ...${broker.storage} /></section>
+      <section><h2 class="section">Durability</h2><${Facts} items=${[
+        ['Acknowledged means', broker.durability === 'strict' ? 'on disk' : 'in the page cache', broker.durability === 'strict' ? 'it survives a power cut' : 'it survives a crash of the process, not a power cut'],
+        ['A commit is answered', broker.marker_sync === 'answer' ? 'when readers can see it' : 'when the decision is on disk'], ['Copies', 'one', 'there is no replication'],
+      ]} /></section>
+      <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision}, Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], ['Security', broker.security === 'none' ? 'none' : 'SASL and ACLs', html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
+      <h2 class="section">Fenced producers</h2>${fencings.answer && html`<${Fencings} ...${fencings.answer} />`}
+      <details><summary>Kafka requests it answers</summary><${Table} caption="Requests" columns=${REQUESTS} items=${broker.apis} keyOf="name" /></details>`}`;
+}

@@ -1,0 +1,40 @@
+// Every group, with both lags: what it could read now, and what there is.
+import { useList } from '../api.js';
+import { html } from '../html.js';
+import { focusOn, step, useKeys } from '../keys.js';
+import { adjust } from '../router.js';
+import { Empty, Failed, Filter, Shortened, Waiting } from '../ui/bits.js';
+import { GroupLink } from '../ui/names.js';
+import { Table } from '../ui/table.js';
+import { count, countOrUnknown, left } from '../words.js';
+
+/** @import * as T from '../types.js' */
+
+/** @type {Record<T.Diagnosis, [words: string, tone: string]>} */
+const VERDICTS = {
+  well: ['keeps up', ''], idle: ['no members, nothing to read', ''], held: ['waits for a transaction', 'open-text'], slow: ['falls behind', 'open-text'], stopped: ['nobody reads', 'bad-text'], rebalancing: ['keeps rebalancing', 'bad-text'],
+};
+
+/** @type {T.Column<T.Group>[]} */
+const COLUMNS = [
+  { head: 'Group', wide: true, by: (group) => group.group_id, cell: (group) => html`<${GroupLink} data-row class="name" id=${group.group_id} />` },
+  { head: 'State', by: (group) => group.diagnosis, cell: (group) => html`<span class=${VERDICTS[group.diagnosis][1]}>${VERDICTS[group.diagnosis][0]}</span>` },
+  { head: 'Members', number: true, rank: 2, by: (group) => group.members, cell: (group) => count(group.members) },
+  { head: 'Lag', number: true, by: left, cell: (group) => countOrUnknown(left(group)), hint: 'Lag to the last stable offset: the consumers\' own work' },
+  { head: 'Lag to the end', number: true, by: (group) => group.lag_high_watermark, cell: (group) => countOrUnknown(group.lag_high_watermark), hint: 'Lag to the high watermark: with what open transactions hold back' },
+  { head: 'Reads', rank: 3, wide: true, cell: (group) => group.topics.join(', ') },
+];
+
+/** @param {{ query: T.Given }} props */
+export function Groups({ query }) {
+  const { answer, items, problem, since_ms, again } = useList('/v1/groups', (/** @type {T.Group} */ group) => group.group_id, { filter: query.filter, every_ms: 2000 });
+  useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter') });
+  return html`<header class="head"><h1>Groups</h1>${answer && html`<p class="dim">${count(answer.total)}</p>`}<span class="push"></span>
+      <${Filter} what="groups" value=${query.filter} /></header>
+    <${Failed} ...${{ problem, since_ms, again }} />${!answer && !problem && html`<${Waiting} />`}
+    ${answer && (answer.total === 0 ? html`<${Empty} title="No consumer groups yet"><p>A group appears when a consumer joins it, or commits an offset.</p></${Empty}>`
+      : items.length === 0 ? html`<${Empty} title="No group is called that"><p><button type="button" onClick=${() => adjust({ filter: undefined })}>Clear the filter</button></p></${Empty}>`
+      : html`<${Table} stack caption="Consumer groups" columns=${COLUMNS} items=${items} keyOf="group_id" sorted=${{ head: 'Lag to the end', down: true }} />
+        <p class="scan">“Lag” is the consumers' own work. What is more in “Lag to the end” are markers, and what open transactions hold back.</p>`)}
+    <${Shortened} page=${answer} filtered />`;
+}

@@ -1,0 +1,228 @@
+// The records of a topic: rows in log order, transactions as lanes beside them, their ends as dividers.
+import { now, useAsk, useTick } from '../api.js';
+import { html, useEffect, useMemo, useRef, useState } from '../html.js';
+import { focusOn, step, useKeys } from '../keys.js';
+import { PAGE, useFollow, useLog } from '../reading.js';
+import { adjust, Link, parse } from '../router.js';
+import { arrange } from '../rows.js';
+import { Choice, Empty, Failed, Notice, Waiting } from '../ui/bits.js';
+import { Command, Owner } from '../ui/names.js';
+import { Raw } from '../ui/text.js';
+import { clock, count, counted, iso, lasting, localTime, size } from '../words.js';
+import { Record } from './record.js';
+
+/** @import * as T from '../types.js' */
+
+const VIEWS = [['all', 'Everything', 'Committed, open and aborted records'], ['committed', 'As read_committed', 'What a consumer with isolation.level=read_committed is given']];
+
+/** What one request may use up before its page is full. */
+const LIMITS = new Set(['offsets', 'bytes', 'time']);
+
+const follow = (/** @type {boolean} */ on) => adjust(on ? { follow: 'on', from: undefined } : { follow: undefined });
+const whose = (/** @type {T.Txn} */ txn) => txn.transactional_id ?? `producer ${txn.producer_id}`;
+
+/** Whether an end of the log has moved since it was read. @param {T.Log | null} read @param {T.Log | null} ends @param {keyof T.Bounds} end */
+const moved = (read, ends, end) => !!read?.partitions.some((old) => ends?.partitions.some((each) => each.partition === old.partition && each[end] > old[end]));
+
+/**
+ * @param {{ topic: T.Topic, query: T.Given, round: number, lost: boolean } & import('./record.js').Copying} props
+ *   `round` counts what was sent here; `lost`: the page already says that the broker does not answer
+ */
+export function Messages({ topic, query, round, lost, onSent, onEdit }) {
+  const { partition = '', from = 'newest', search = '', view = 'all', record = '' } = query;
+  const single = partition !== '' || topic.partitions === 1;
+  const newest = from === 'newest';
+  const live = newest && query.follow === 'on';
+  const { answer, problem, since_ms, again, more } = useLog(topic.name, { partition, from, search, view });
+  const { missed, broken } = useFollow(live ? topic.name : null, partition, again);
+  // Without Follow the rows stand still, and the page only says that there is something new.
+  const ends = useAsk(answer && !live ? `/v1/topics/${encodeURIComponent(topic.name)}/records` : null, { limit: 0 }, { every_ms: 2000 }).answer;
+  const released = moved(answer, ends, 'last_stable_offset');
+  const outdated = released || moved(answer, ends, 'high_watermark') || moved(answer, ends, 'log_start');
+  useEffect(() => { if (answer && !lost) again(); }, [round, lost]);
+  useEffect(() => { if (outdated && !search && answer?.items.length === 0 && !answer.next) again(); }, [ends]);
+  useTick(1000);
+  const [opened, open] = useState(/** @type {Set<string>} */ (new Set()));
+  const shown = useMemo(() => answer && arrange(answer, { view, opened, newest, single: single && !search, found: search !== '', atEnd: newest ? answer.dropped === 0 : !answer.next }), [answer, opened, single]);
+  useEffect(() => { if (shown && query.at === 'stable') document.querySelector('.line.stable')?.scrollIntoView({ block: 'center' }); }, [!shown, query.at, partition]);
+  const turn = (/** @type {string} */ ref) => open((old) => { const next = new Set(old); if (!next.delete(ref)) next.add(ref); return next; });
+  useKeys({
+    j: () => step(1), k: () => step(-1), v: () => adjust({ view: view === 'all' ? 'committed' : undefined }), l: () => follow(!live),
+    '/': () => focusOn('#search'),
+  });
+  const records = answer?.items.filter((item) => item.kind === 'record') ?? [];
+  const at = records.findIndex((item) => `${item.partition}.${item.offset}` === record);
+  const beside = (/** @type {number} */ by) => (at < 0 ? undefined : records[at + (newest ? -by : by)]);
+  // A transaction that may have ended does not go on getting older.
+  const at_ms = answer && (released || lost) ? answer.now_unix_ms : now();
+  return html`
+    <${Bar} topic=${topic} query=${query} live=${live} again=${outdated ? again : null} />
+    ${!lost && html`<${Failed} problem=${problem} since_ms=${since_ms} again=${again} />`}
+    ${broken && !lost && html`<${Notice} kind="bad"><p role="alert"><strong>New records are not followed.</strong> The broker refuses the stream, as it does when too many pages follow. It is asked again every 2 seconds.</p></${Notice}>`}
+    ${answer ? html`<${LeftOut} scan=${answer.scan} topic=${topic} />` : !problem && html`<${Waiting} />`}
+    ${missed && missed.records > 0 && html`<button type="button" class="missed main" onClick=${() => scrollTo(0, 0)}>${!missed.exact && 'Up to '}${counted(missed.records, 'new record')}</button>`}
+    <div class="with-drawer"><div class="log-side">
+    ${shown && (shown.rows.length > 0
+      ? html`<${Log} rows=${shown.rows} lanes=${shown.lanes} ...${{ topic, single, turn, opened, record, search, at_ms }} /><${Scan} ...${{ answer, view, search, more, again }} />`
+      : html`<${Nothing} ...${{ topic, answer, view, search, from, more }} />`)}
+    </div>
+    ${/^\d+\.\d+$/.test(record) && html`<${Record} wanted=${record} newer=${beside(1)} older=${beside(-1)} ...${{ topic, onSent, onEdit }} />`}</div>`;
+}
+
+/** @param {{ topic: T.Topic, query: T.Given, live: boolean, again: (() => void) | null }} props `again`: only if there is something new */
+function Bar({ topic, query, live, again }) {
+  const { partition = '', from = 'newest', search = '', view = 'all' } = query;
+  const [kind, value] = from.split(/:(.*)/s);
+  const start = (/** @type {string} */ next) => adjust({ from: next === 'newest' ? undefined : next === 'oldest' ? 'oldest' : next === 'offset' ? 'offset:0' : `time:${Math.floor(now() - 60_000)}`, record: undefined, follow: undefined });
+  return html`<div class="bar" role="search">
+    <label class="pair"><span>Partition</span><select value=${topic.partitions > 1 ? partition : ''} onChange=${(/** @type {T.Typed} */ event) => adjust({ partition: event.target.value, record: undefined })}>
+      ${topic.partitions > 1 && html`<option value="">all ${topic.partitions}</option>`}${Array.from({ length: topic.partitions }, (_, n) => html`<option value=${topic.partitions > 1 ? n : ''}>${n}</option>`)}</select></label>
+    <label class="pair"><span>Start at</span><select value=${kind} onChange=${(/** @type {T.Typed} */ event) => start(event.target.value)}>
+      <option value="newest">newest</option><option value="oldest">oldest</option><option value="offset">offset</option><option value="time">time</option></select></label>
+    ${kind === 'offset' && html`<input class="short" type="number" min="0" aria-label="Offset" value=${value} onChange=${(/** @type {T.Typed} */ event) => adjust({ from: `offset:${event.target.value || 0}` })} />`}
+    ${kind === 'time' && html`<input type="datetime-local" step="1" aria-label="Time" value=${localTime(Number(value))} onChange=${(/** @type {T.Typed} */ event) => event.target.value && adjust({ from: `time:${new Date(event.target.value).getTime()}` })} />`}
+    <input id="search" type="search" placeholder="Search keys, values and headers" aria-label="Search keys, values and headers" value=${search} onChange=${(/** @type {T.Typed} */ event) => adjust({ search: event.target.value, record: undefined })} onInput=${(/** @type {T.Typed} */ event) => event.target.value === '' && adjust({ search: undefined })} />
+    ${again && html`<button type="button" class="quiet" title="The log has changed since these rows were read" onClick=${again}>Read again</button>`}<span class="push"></span>
+    <${Choice} label="Show" name="view" value=${view} options=${VIEWS} onChange=${(/** @type {string} */ next) => adjust({ view: next === 'all' ? undefined : next })} />
+    <label class="switch"><input type="checkbox" checked=${live} onChange=${() => follow(!live)} /><span>Follow</span></label>
+  </div>`;
+}
+
+/**
+ * @param {{ rows: T.Row[], lanes: number, topic: T.Topic, single: boolean, turn: (ref: string) => void, opened: Set<string>, record: string, search: string, at_ms: number }} props
+ *   `at_ms`: the time up to which open transactions are known to have lasted
+ */
+function Log({ rows, lanes, topic, single, turn, opened, record, search, at_ms }) {
+  // The transaction that is pointed at.
+  const [lit, light] = useState(/** @type {string | null} */ (null));
+  const today = new Date(now()).toDateString();
+  const dates = rows.some((row) => row.kind === 'record' && new Date(row.item.timestamp_unix_ms).toDateString() !== today);
+  const query = parse(location.hash).query;
+  const wide = single ? 6 : 7;
+  const widths = useRef(/** @type {HTMLElement | null} */ (null));
+  useEffect(() => { widths.current?.style.setProperty('--lanes', String(lanes)); }, [lanes]);
+  const hover = (/** @type {T.Row} */ { txn }) => (txn ? { onMouseEnter: () => light(txn.ref), onMouseLeave: () => light(null) } : {});
+  const tone = (/** @type {T.Row} */ row) => [row.standing ?? '', row.beyond && !(row.kind === 'marker' && row.ends.length > 1) ? 'beyond' : '', row.txn && lit === row.txn.ref ? 'lit' : ''].join(' ');
+  return html`<table class=${dates ? 'log dates' : 'log'} ref=${widths}>
+    <caption class="aside">Records of ${topic.name}</caption>
+    <thead><tr><th class="lanes"><span class="aside">Transactions</span></th>${!single && html`<th class="number part" title="Partition">Part.</th>`}<th class="number">Offset</th><th class="time">Time</th><th class="key">Key</th><th>Value</th><th class="number size">Size</th></tr></thead>
+    <tbody>${rows.map((row) => {
+      if (row.kind === 'line') return html`<tr key=${row.line} class=${`line ${row.line}`}><${Lanes} row=${row} lit=${lit} /><td colspan=${wide - 1}><${Line} row=${row} at_ms=${at_ms} /></td></tr>`;
+      if (row.kind === 'open') {
+        return html`<tr key=${`open${row.txn.ref}`} class=${`marker beyond ${tone(row)}`} ...${hover(row)}><${Lanes} row=${row} lit=${lit} /><td class="number offset"></td><td colspan="4"><${StillOpen} txn=${row.txn} at_ms=${at_ms} /></td></tr>`;
+      }
+      const first = row.kind === 'fold' ? row.items[0] : row.item;
+      const key = `${row.kind}${first.partition}.${first.offset}`;
+      const part = !single && html`<td class="number part">${first.partition}</td>`;
+      if (row.kind === 'marker') {
+        const several = row.ends.length > 1; // of several partitions: none of their places would be right
+        return html`<tr key=${key} class=${`marker ${row.item.outcome} ${tone(row)}`} ...${hover(row)}><${Lanes} row=${row} lit=${lit} />${several ? !single && html`<td class="part"></td>` : part}<td class="number offset">${several ? '' : first.offset}</td><td colspan="4"><${Ended} txn=${row.txn} outcome=${row.item.outcome} ends=${row.ends} turn=${row.txn && opened.has(row.txn.ref) ? turn : null} /></td></tr>`;
+      }
+      if (row.kind === 'fold') {
+        const records = row.items.filter((item) => item.kind === 'record').length;
+        const marker = row.items.find((item) => item.kind === 'marker');
+        return html`<tr key=${key} class=${`fold ${tone(row)}`} ...${hover(row)}><${Lanes} row=${row} lit=${lit} />${part}
+          <td class="number offset">${first.offset}</td><td colspan="4"><span class="ended">
+          ${marker ? html`<${Ended} txn=${row.txn} outcome=${marker.outcome} />` : html`<s>${counted(records, 'aborted record')}</s>`}
+          <button type="button" class="quiet" data-row aria-expanded="false" onClick=${() => row.txn && turn(row.txn.ref)}>Show</button></span></td></tr>`;
+      }
+      const { item } = row;
+      const at = `${item.partition}.${item.offset}`;
+      return html`<tr key=${key} class=${`record ${tone(row)} ${record === at ? 'chosen' : ''}`} ...${hover(row)} onClick=${(/** @type {T.Typed} */ event) => !event.target.closest('a') && !getSelection()?.toString() && adjust({ record: at })}>
+        <${Lanes} row=${row} lit=${lit} />${part}
+        <td class="number offset"><${Link} data-row to=${['topics', topic.name]} query=${{ ...query, record: at }} aria-current=${record === at ? 'true' : undefined}>${item.offset}</${Link}></td>
+        <td class="time" title=${iso(item.timestamp_unix_ms)}>${clock(item.timestamp_unix_ms, now())}</td>
+        <td class="key"><${Short} bytes=${item.key} none="no key" find=${search} /></td><td class="value"><${Short} bytes=${item.value} none="tombstone" find=${search} />${row.standing === 'open' && html`<span class="aside">, not committed yet</span>`}${row.standing === 'never' && html`<span class="aside">, aborted</span>`}</td><td class="number size">${item.value && size(item.value.size)}</td></tr>`;
+    })}</tbody></table>`;
+}
+
+/** @param {{ row: T.Row, lit: string | null }} props */
+function Lanes({ row, lit }) {
+  const [top, ...rest] = [...(row.lanes ?? [])].sort((a, b) => (b.mark ? 1 : 0) - (a.mark ? 1 : 0));
+  return html`<td class="lanes">${[top, ...rest].filter(Boolean).map((each) => html`
+    <i key=${each.ref} class=${`lane at-${each.lane} ${each.state} ${each.up ? 'up' : ''} ${each.down ? 'down' : ''} ${lit === each.ref ? 'lit' : ''}`}></i>
+    ${each.mark && html`<b class=${`dot at-${each.lane} ${each.state} ${each.mark === 'open' ? 'unended' : each.mark}`}></b>`}`)}</td>`;
+}
+
+/** OPEN · billing-7 · epoch 4 · 3 records · 41.2 s so far @param {{ txn: T.Txn, at_ms: number }} props */
+const StillOpen = ({ txn, at_ms }) => html`<span class="ended"><b class="open-text">OPEN</b><${Owner} of=${txn} />
+  <span>epoch ${txn.producer_epoch}</span><span>${!txn.records_exact && 'at least '}${counted(txn.records, 'record')}</span><span>${lasting(at_ms - txn.began_unix_ms)} so far</span></span>`;
+
+/** COMMIT · billing-7 · epoch 4 · 37 records · 212 ms @param {{ txn: T.Txn, outcome: string, ends?: (T.Txn | null)[], turn?: ((ref: string) => void) | null }} props */
+function Ended({ txn, outcome, ends = [], turn }) {
+  if (ends.length > 1) {
+    const ids = [...new Set(ends.filter((each) => each !== null).map(whose))];
+    return html`<span class="ended"><b>${outcome === 'commit' ? 'COMMIT' : 'ABORT'}</b><span>${counted(ends.length, 'marker')}</span><span><${Raw} text=${ids.slice(0, 4).join(', ')} />${ids.length > 4 ? ` and ${ids.length - 4} more` : ''}</span></span>`;
+  }
+  const more = txn.records_exact ? '' : 'at least ';
+  return html`<span class="ended"><b>${outcome === 'commit' ? 'COMMIT' : 'ABORT'}</b>
+    <${Owner} of=${txn} />
+    <span>epoch ${txn.producer_epoch}</span><span>${txn.state === 'aborted' ? html`<s>${more}${counted(txn.records, 'record')}</s>` : `${more}${counted(txn.records, 'record')}`}</span>${txn.open_ms !== null && html`<span>${lasting(txn.open_ms)}</span>`}
+    ${turn && html`<button type="button" class="quiet" aria-expanded="true" onClick=${() => turn(txn.ref)}>Fold</button>`}</span>`;
+}
+
+/** @param {{ row: T.Row & { kind: 'line' }, at_ms: number }} props */
+function Line({ row, at_ms }) {
+  const { line, bounds } = row;
+  const { last_stable_offset: stable, high_watermark: watermark } = bounds;
+  if (line === 'both') return html`<span>High watermark and last stable offset <b>${count(watermark)}</b>. Every consumer can read up to here.</span>`;
+  if (line === 'watermark') return html`<span>High watermark <b>${count(watermark)}</b>. The log ends here.</span>`;
+  return html`<span>Last stable offset <b>${count(stable)}</b>. <span class="strong">read_committed consumers stop here;</span> ${counted(watermark - stable, 'offset waits', 'offsets wait')}${row.holder ? html` for <${Raw} text=${whose(row.holder)} cut=${40} />, open for ${lasting(at_ms - row.holder.began_unix_ms)}` : ''}.</span>`;
+}
+
+/** As the broker compares: only ASCII has a case, so no position shifts. */
+const folded = (/** @type {string} */ text) => text.replaceAll(/[A-Z]+/g, (each) => each.toLowerCase());
+
+/** @param {{ bytes: T.Bytes | null, none: string, find: string }} props */
+function Short({ bytes, none, find }) {
+  if (bytes === null) return html`<span class="tag">${none}</span>`;
+  if (bytes.size === 0) return html`<span class="tag">empty</span>`;
+  if (bytes.text === undefined) return html`<span class="tag">${bytes.size} B binary</span>`;
+  // What was searched for is shown, however far into the value it is.
+  const at = find ? folded(bytes.text).indexOf(folded(find)) : -1;
+  if (at < 0) return html`<${Raw} text=${bytes.text} />${bytes.cut && '…'}`;
+  const from = at < 40 ? 0 : at - 20;
+  const end = at + find.length;
+  return html`${from + (bytes.skipped ?? 0) > 0 && '…'}<${Raw} text=${bytes.text.slice(from, at)} /><mark><${Raw} text=${bytes.text.slice(at, end)} /></mark><${Raw} text=${bytes.text.slice(end, end + 200)} />`;
+}
+
+/** @param {{ scan: T.Scan, topic: T.Topic }} props */
+const LeftOut = ({ scan: { partitions_left_out: left, unreadable }, topic }) => html`
+  ${left > 0 && html`<${Notice}><p>Only the first ${count(topic.partitions - left)} of ${count(topic.partitions)} partitions are read together. Choose one of the others to see it.</p></${Notice}>`}
+  ${unreadable.length > 0 && html`<${Notice} kind="bad"><p>${unreadable.length === 1 ? 'Partition' : 'Partitions'} ${unreadable.join(', ')} could not be read: records are missing here.</p></${Notice}>`}`;
+
+/** 171 records, 9 aborted, 20 transaction markers @param {T.Scan} scan */
+const contents = ({ records, aborted_records: aborted, markers }) => [counted(records, 'record'), aborted > 0 && `${count(aborted)} aborted`, markers > 0 && counted(markers, 'transaction marker')].filter(Boolean).join(', ');
+
+/** Ends the sentence about the offsets that were searched. @param {T.Log} log */
+function unsearched({ next, scan, partitions }) {
+  if (next) return `. The rest has not been searched${LIMITS.has(scan.ended_by) ? `: one search ends at its limit of ${scan.ended_by}` : ''}.`;
+  return scan.partitions_left_out === 0 && scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? ', which are all.' : '. There are no more in this direction.';
+}
+
+const stored = (/** @type {T.Bounds[]} */ partitions) => partitions.reduce((sum, each) => sum + each.high_watermark - each.log_start, 0);
+
+/** @param {{ answer: T.Stretch, view: string, search: string, more: () => void, again: () => void }} props */
+function Scan({ answer, view, search, more, again }) {
+  const { scan, items, next, dropped } = answer;
+  const found = items.length + dropped;
+  return html`<p class="scan">${search ? html`${counted(found, 'record contains', 'records contain')} “<${Raw} text=${search} />”, of ${counted(scan.offsets, 'offset')} read${unsearched(answer)}`
+    : `${view === 'committed' ? `${counted(found, 'record')} shown of ` : ''}${counted(scan.offsets, 'offset')}: ${contents(scan)}.`} ${next && html`<button type="button" onClick=${more}>${search ? 'Search on' : `Read ${PAGE} more`}</button>`}
+    ${dropped > 0 && html` The first ${counted(dropped, 'row')} made room for these. <button type="button" class="quiet" onClick=${() => { again(); scrollTo(0, 0); }}>Back to the first</button>`}</p>`;
+}
+
+/** @param {{ topic: T.Topic, answer: T.Log, view: string, search: string, from: string, more: () => void }} props */
+function Nothing({ topic, answer, view, search, from, more }) {
+  const { scan, partitions, next } = answer;
+  const on = next && html`<button type="button" onClick=${more}>${search ? 'Search on' : 'Read on'}</button> `;
+  const waiting = partitions.reduce((sum, each) => sum + each.high_watermark - each.last_stable_offset, 0);
+  if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : 'Nothing found'}><p class="wrap">No key, value or header contains “<${Raw} text=${search} />” in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer)}</p><p>${on}<button type="button" onClick=${() => adjust({ search: undefined })}>Clear the search</button></p></${Empty}>`;
+  if (scan.unreadable.length > 0 && !next) return null;
+  if (stored(partitions) === 0) return html`<${Empty} title="No records yet"><p>Send one here with <kbd>m</kbd>, or from a terminal:</p><${Command} before="echo hello | kcat -b" after="-t ${topic.name} -P" /></${Empty}>`;
+  if (view === 'committed' && scan.offsets + waiting > 0) {
+    return html`<${Empty} title="A read_committed consumer sees nothing here"><p>${scan.offsets > 0 && `${counted(scan.offsets, 'offset')} read: ${contents(scan)}. `}${waiting > 0 && `${counted(waiting, 'offset waits', 'offsets wait')} for a transaction that is still open.`}</p>
+      <p>${on}<button type="button" onClick=${() => adjust({ view: undefined })}>Show everything</button></p></${Empty}>`;
+  }
+  if (next) return html`<${Empty} title="Nothing read yet"><p>The request reached its limit before the first record.</p><p>${on}</p></${Empty}>`;
+  return html`<${Empty} title="Nothing from there on"><p>The log ends before it (${from}).</p><p><button type="button" onClick=${() => adjust({ from: undefined })}>Go to the newest</button></p></${Empty}>`;
+}

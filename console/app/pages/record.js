@@ -1,0 +1,100 @@
+// One record: first whether a consumer gets it, then what it is.
+import { change, now, useAsk, useAttempt } from '../api.js';
+import { html, useEffect, useRef, useState } from '../html.js';
+import { useKeys } from '../keys.js';
+import { adjust } from '../router.js';
+import { standing } from '../rows.js';
+import { Facts, Failed, Refused, Waiting } from '../ui/bits.js';
+import { Bytes } from '../ui/bytes.js';
+import { GroupLink, Owner } from '../ui/names.js';
+import { Copy, Raw } from '../ui/text.js';
+import { ago, count, counted, dated, iso, lasting, size } from '../words.js';
+import { Sent } from './produce.js';
+
+/** @import * as T from '../types.js' */
+
+const at = (/** @type {T.Entry} */ item) => `${item.partition}.${item.offset}`;
+
+/** @typedef {{ onSent: () => void, onEdit: (copy: T.Entry) => void }} Copying */
+
+/** @param {{ topic: T.Topic, wanted: string, older?: T.Entry, newer?: T.Entry } & Copying} props `wanted`: partition.offset */
+export function Record({ topic, wanted, older, newer, onSent, onEdit }) {
+  const panel = useRef(/** @type {HTMLElement | null} */ (null));
+  const close = () => { adjust({ record: undefined }); /** @type {HTMLElement | null} */ (document.querySelector('.chosen [data-row]'))?.focus(); };
+  useKeys({ Escape: close });
+  useEffect(() => { panel.current?.scrollTo(0, 0); }, [wanted]);
+  // Where it lies over the list, the keyboard goes with it.
+  useEffect(() => { if (matchMedia('(max-width: 1180px)').matches) panel.current?.focus(); }, []);
+  const [partition, offset] = wanted.split('.');
+  // Lists cut keys and values off, and the record need not be on the page at all.
+  const asked = useAsk(`/v1/topics/${encodeURIComponent(topic.name)}/partitions/${partition}/records/${offset}`, {}, { every_ms: 2000 });
+  const { answer: item, problem } = asked;
+  return html`<aside class="drawer" ref=${panel} aria-label="Record ${wanted}" tabindex="-1">
+    <header><div><h2 class="figure">${count(Number(offset))}</h2><p class="dim">partition ${partition} of <${Raw} text=${topic.name} cut=${40} /></p></div><span class="push"></span>
+      <button type="button" class="quiet" disabled=${!newer} onClick=${() => newer && adjust({ record: at(newer) })}>Newer</button><button type="button" class="quiet" disabled=${!older} onClick=${() => older && adjust({ record: at(older) })}>Older</button>
+      <button type="button" class="quiet" onClick=${close}>Close</button></header>
+    ${problem?.status === 404 ? html`<p class="verdict">${problem.message}</p>` : html`<${Failed} ...${asked} />
+      ${item?.kind === 'record' ? html`<${Whole} key=${wanted} ...${{ topic, item, onSent, onEdit }} />` : item ? html`<${Marker} item=${item} />` : !problem && html`<${Waiting} />`}`}</aside>`;
+}
+
+/** @param {{ item: T.Located & T.Marker }} props */
+const Marker = ({ item: { outcome, transaction } }) => html`<p class="verdict"><strong>A transaction ended here.</strong> Its marker took this offset; there is no record.
+  ${transaction && html` It is the ${outcome} of <${Owner} of=${transaction} />.`}</p>`;
+
+/** The question people come with. @param {{ topic: T.Topic, item: T.Located }} props */
+function Verdict({ topic, item }) {
+  const { transaction: txn, bounds } = item;
+  const id = txn && html`<${Owner} of=${txn} />`;
+  const stands = standing(item, txn, bounds);
+  const blocked = useAsk(stands === 'waits' ? '/v1/partitions/blocked' : null, {}, { every_ms: 1000 }).answer;
+  const holder = blocked?.items.find((each) => each.topic === topic.name && each.partition === item.partition && each.last_stable_offset === bounds.last_stable_offset)?.holder;
+  switch (stands) {
+    case 'never': return html`<p class="verdict never"><strong>A read_committed consumer never gets it.</strong> Its transaction, ${id}, was aborted.</p>`;
+    case 'open': return html`<p class="verdict open"><strong>A read_committed consumer does not get it yet.</strong> Its transaction, ${id}, has been open for ${lasting(now() - (txn?.began_unix_ms ?? now()))}.</p>`;
+    case 'waits': return html`<p class="verdict open"><strong>A read_committed consumer does not get it yet.</strong> ${txn ? 'It is committed, but waits' : 'It waits'} behind ${holder ? html`<${Owner} of=${holder} />, open for ${lasting(now() - holder.started_unix_ms)}` : 'an older transaction that is still open'}.</p>`;
+    default: return html`<p class="verdict seen"><strong>Every consumer gets it.</strong> ${txn ? html`Committed with ${id}.` : 'It was sent outside of a transaction.'}</p>`;
+  }
+}
+
+/** Did my consumer get it? @param {{ topic: T.Topic, item: T.Entry }} props */
+function Readers({ topic, item }) {
+  const { answer } = useAsk(`/v1/topics/${encodeURIComponent(topic.name)}/readers`, { partition: item.partition }, { every_ms: 2000 });
+  if (!answer?.items.length) return null;
+  return html`<section><header><h3>Groups</h3></header><${Facts} items=${answer.items.map(({ group_id: id, committed_offset: next }) => [
+    html`<${GroupLink} id=${id} />`, next !== null && next > item.offset ? 'has read past it' : html`<strong>not yet</strong>`,
+    next === null ? 'it has committed nothing here' : next > item.offset ? null : `${counted(item.offset - next, 'offset')} before it`,
+  ])} /></section>`;
+}
+
+/** @param {{ topic: T.Topic, item: T.Entry } & Copying} props */
+function Actions({ topic, item, onSent, onEdit }) {
+  const { key, value, headers, partition } = item;
+  const [sent, setSent] = useState(/** @type {T.Sent | null} */ (null));
+  const { problem, attempt } = useAttempt();
+  const send = async () => {
+    if (await attempt(async () => setSent(await change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/records`, { key, value, headers, partition, transaction: null })))) onSent();
+  };
+  const cut = item.headers_cut || [key, value, ...headers.map((each) => each.value)].some((bytes) => bytes?.cut);
+  const able = cut ? { disabled: true, title: 'It is too large to be sent from here' } : {};
+  return html`<footer><button type="button" ...${able} onClick=${send}>Send again</button><button type="button" ...${able} onClick=${() => onEdit(item)}>Edit a copy</button><span class="push"></span><${Copy} text=${location.href} label="Copy link" /></footer>
+    <${Refused} problem=${problem} />${sent && !problem && html`<${Sent} key=${sent} sent=${sent} again=${onSent} />`}`;
+}
+
+/** @param {{ topic: T.Topic, item: T.Located & T.Entry } & Copying} props */
+function Whole({ topic, item, onSent, onEdit }) {
+  const txn = item.transaction;
+  const raw = (/** @type {string} */ part) => `v1/topics/${encodeURIComponent(topic.name)}/partitions/${item.partition}/records/${item.offset}/${part}`;
+  return html`<${Verdict} ...${{ topic, item }} />
+    <${Bytes} what="Value" value=${item.value} download=${raw('value')} />
+    <${Bytes} what="Key" value=${item.key} download=${raw('key')} />
+    <section><header><h3>Headers</h3><span class="dim">${item.headers_cut ? `the first ${item.headers.length}` : item.headers.length || 'none'}</span></header>
+      ${item.headers.length > 0 && html`<table class="headers"><caption class="aside">Headers</caption><tbody>${item.headers.map((each) => html`<tr><th scope="row"><${Raw} text=${each.name} /></th><td>${each.value === null ? html`<span class="tag">null</span>` : each.value.size === 0 ? html`<span class="tag">empty</span>` : each.value.text === undefined ? html`<span class="tag">${each.value.size} B binary</span>` : html`<${Raw} text=${each.value.text} />`}</td></tr>`)}</tbody></table>`}</section>
+    <${Readers} ...${{ topic, item }} />
+    <section><header><h3>About it</h3></header><${Facts} items=${[
+      ['Time', html`<span class="figure">${iso(item.timestamp_unix_ms)}</span>`, `${dated(item.timestamp_unix_ms) ? ago(now() - item.timestamp_unix_ms) : 'no time'}, set by the ${item.timestamp_type === 'create' ? 'producer' : 'broker'}`],
+      ['Size', size(item.size_bytes), item.compression === 'none' ? 'not compressed' : `in a batch compressed with ${item.compression}`],
+      item.producer && ['Producer', html`<span class="figure">${item.producer.producer_id}</span>`, `epoch ${item.producer.producer_epoch}, sequence ${count(item.producer.sequence)}`],
+      txn && ['Transaction', html`<${Owner} of=${txn} />`, `${txn.state}, ${txn.records_exact ? '' : 'at least '}${counted(txn.records, 'record')} in this partition from ${count(txn.first_offset)}`],
+    ]} /></section>
+    <${Actions} ...${{ topic, item, onSent, onEdit }} />`;
+}

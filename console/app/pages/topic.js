@@ -1,0 +1,94 @@
+// One topic: its messages first, then partitions, groups and settings.
+import { change, MOST_ITEMS, useAsk, useTick } from '../api.js';
+import { html, useState } from '../html.js';
+import { useKeys } from '../keys.js';
+import { PAGE } from '../reading.js';
+import { Link } from '../router.js';
+import { Empty, Failed, Shortened, Waiting } from '../ui/bits.js';
+import { Confirm } from '../ui/dialog.js';
+import { GroupLink, WaitedFor } from '../ui/names.js';
+import { Table } from '../ui/table.js';
+import { Raw } from '../ui/text.js';
+import { count, counted, countOrUnknown, kept, left, period, recordsOf, size } from '../words.js';
+import { Missing } from './missing.js';
+import { Messages } from './messages.js';
+import { Produce } from './produce.js';
+import { Settings } from './settings.js';
+
+/** @import * as T from '../types.js' */
+
+/** Partitions that hold readers back and have a sentence of their own. */
+const MOST_HELD = 3;
+/** Busy producers hold readers back all the time, for moments: to say each would make the page jump. */
+const HELD_NOTICE_MS = 1000;
+const TABS = [['', 'Messages'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['settings', 'Settings']];
+
+/** @param {{ name: string, tab?: string, query: T.Given }} props */
+export function Topic({ name, tab = '', query }) {
+  const path = /** @type {const} */ (`/v1/topics/${encodeURIComponent(name)}`);
+  const { answer: topic, problem, since_ms, again } = useAsk(path, {}, { every_ms: 2000 });
+  const [dock, setDock] = useState(/** @type {{ copy: T.Entry | null } | null} */ (null));
+  const [round, setRound] = useState(0);
+  useKeys({ m: () => setDock({ copy: null }) });
+  if (problem?.status === 404) return html`<${Missing} what="topic" name=${name} />`;
+  if (!TABS.some(([key]) => key === tab)) return html`<${Missing} />`;
+  const sent = () => setRound((old) => old + 1);
+  return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['topics']}>Topics</${Link}></nav><h1 class="long" title=${name}><${Raw} text=${name} /></h1>
+      ${topic && html`<p class="dim facts-line">${counted(topic.partitions, 'partition')}, ${recordsOf(topic)}${topic.aborted_records ? ` and ${count(topic.aborted_records)} aborted` : ''}, ${size(topic.size_bytes)}, kept ${kept(topic) < 0 ? 'forever' : `for ${period(kept(topic))}`}</p>`}
+      <span class="push"></span><button type="button" class="main" onClick=${() => setDock({ copy: null })}>Send a record</button></header>
+    <${Failed} ...${{ problem, since_ms, again }} />
+    ${topic?.held && html`<${Held} name=${name} />`}
+    <nav class="tabs" aria-label="Parts of the topic">${TABS.map(([key, text]) => html`<${Link} to=${['topics', name, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
+    ${!topic && !problem && html`<${Waiting} />`}
+    ${topic && tab === '' && html`<${Messages} round=${round} topic=${topic} query=${query} lost=${problem !== null} onSent=${sent} onEdit=${(/** @type {T.Entry} */ copy) => setDock({ copy })} />`}
+    ${topic && tab === 'partitions' && html`<${Partitions} topic=${topic} />`}
+    ${topic && tab === 'groups' && html`<${Readers} topic=${topic} />`}
+    ${topic && tab === 'settings' && html`<${Settings} topic=${topic} />`}
+    ${dock && topic && html`<${Produce} key=${dock} topic=${topic} copy=${dock.copy} onSent=${sent} onClose=${() => setDock(null)} />`}`;
+}
+
+/** Who holds this topic's readers back, in one sentence a partition. @param {{ name: string }} props */
+function Held({ name }) {
+  const { answer } = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
+  useTick(1000);
+  const held = answer?.items.filter((each) => each.topic === name && each.held_ms >= HELD_NOTICE_MS) ?? [];
+  // The link leads to the line of the last stable offset, which may be further back than the newest page.
+  const line = (/** @type {T.Blocked} */ each) => ({ partition: each.partition, at: 'stable', from: each.held_records > PAGE / 2 ? `offset:${Math.max(0, each.last_stable_offset - 10)}` : undefined });
+  return html`${held.slice(0, MOST_HELD).map((each) => html`<div class="notice open" key=${each.partition}><p>
+    Partition ${each.partition} holds read_committed consumers back: <${Link} to=${['topics', name]} query=${line(each)}>${counted(each.held_records, 'offset waits', 'offsets wait')}</${Link}> for <${WaitedFor} holder=${each.holder} /></p></div>`)}
+    ${held.length > MOST_HELD && html`<div class="notice open"><p><${Link} to=${['transactions']}>${counted(held.length - MOST_HELD, 'more partition holds', 'more partitions hold')} them back.</${Link}></p></div>`}`;
+}
+
+/** @param {{ topic: T.Topic }} props */
+function Partitions({ topic }) {
+  const [adding, add] = useState(false);
+  const [more, setMore] = useState('');
+  const { answer, problem, again } = useAsk(`/v1/topics/${encodeURIComponent(topic.name)}/records`, { limit: 0 }, { every_ms: 2000 });
+  if (!answer) return problem ? html`<${Failed} problem=${problem} again=${again} />` : html`<${Waiting} />`;
+  /** @type {T.Column<T.Bounds>[]} */
+  const columns = [
+    { head: 'Partition', number: true, cell: (each) => html`<${Link} data-row to=${['topics', topic.name]} query=${{ partition: each.partition }}>${each.partition}</${Link}>` },
+    { head: 'First offset', number: true, rank: 2, cell: (each) => count(each.log_start) },
+    { head: 'Last stable offset', number: true, cell: (each) => count(each.last_stable_offset), hint: 'As far as a read_committed consumer gets' },
+    { head: 'High watermark', number: true, cell: (each) => count(each.high_watermark), hint: 'The end of the log' },
+    { head: 'Held back', wide: true, cell: (each) => (each.high_watermark > each.last_stable_offset ? html`<span class="open-text">${counted(each.high_watermark - each.last_stable_offset, 'offset')}</span>` : html`<span class="dim">nothing</span>`) },
+  ];
+  return html`<${Table} stack caption="Partitions of ${topic.name}" columns=${columns} items=${answer.partitions} keyOf="partition" />
+    <section class="block"><div class="deed"><div><strong>Add partitions</strong><p class="dim">Partitions can be added and never removed. A key's partition depends on their number: records of one key sent before and after are in different partitions, and no longer in order.</p></div><button type="button" onClick=${() => { setMore(String(topic.partitions + 1)); add(true); }}>Add partitions…</button></div></section>
+    ${adding && html`<${Confirm} title="Add partitions" action="Add partitions" danger=${false} onClose=${() => add(false)} onDo=${() => change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/partitions`, { count: Number(more) })}>
+      <label class="field"><span>Partitions <small>${topic.partitions} now</small></span><input type="number" required min=${topic.partitions + 1} max="10000" value=${more} onInput=${(/** @type {T.Typed} */ event) => setMore(event.target.value)} /></label></${Confirm}>`}`;
+}
+
+/** @param {{ topic: T.Topic }} props */
+function Readers({ topic }) {
+  const { answer, problem, again } = useAsk('/v1/groups', { limit: MOST_ITEMS }, { every_ms: 5000 });
+  if (!answer) return problem ? html`<${Failed} problem=${problem} again=${again} />` : html`<${Waiting} />`;
+  const groups = answer.items.filter((group) => group.topics.includes(topic.name));
+  if (groups.length === 0) return html`<${Empty} title="No group reads this topic"><p>A group appears here when it has committed an offset. A consumer that never commits cannot be seen.</p></${Empty}>`;
+  /** @type {T.Column<T.Group>[]} */
+  const columns = [
+    { head: 'Group', wide: true, cell: (group) => html`<${GroupLink} data-row id=${group.group_id} />` },
+    { head: 'Members', number: true, cell: (group) => count(group.members) }, { head: 'Lag', number: true, cell: (group) => countOrUnknown(left(group)) }, { head: 'Lag to the end', number: true, cell: (group) => countOrUnknown(group.lag_high_watermark) },
+  ];
+  return html`<${Table} caption="Groups that read ${topic.name}" columns=${columns} items=${groups} keyOf="group_id" /><${Shortened} page=${answer} />`;
+}

@@ -1,0 +1,63 @@
+// Every topic: what is in it, how new it is, and whether its readers are held back.
+import { change, now, useAttempt, useList } from '../api.js';
+import { html, useState } from '../html.js';
+import { focusOn, step, useKeys } from '../keys.js';
+import { adjust, go, Link } from '../router.js';
+import { Empty, Failed, Filter, Refused, Shortened, Waiting } from '../ui/bits.js';
+import { Dialog } from '../ui/dialog.js';
+import { Command } from '../ui/names.js';
+import { Table } from '../ui/table.js';
+import { ago, count, counted, kept, lasting, period, size } from '../words.js';
+
+/** @import * as T from '../types.js' */
+
+/** Offsets are known at once, records only when they have been counted. @param {{ topic: T.Topic }} props */
+const Records = ({ topic }) => (topic.offsets === null ? html`<span class="dim">unknown</span>` : topic.records === null ? html`<span title="Not counted yet: aborted records and markers take offsets, too">≤ ${count(topic.offsets)}</span>` : count(topic.records));
+
+/** @type {T.Column<T.Topic>[]} */
+const COLUMNS = [
+  { head: 'Topic', by: (topic) => topic.name, wide: true, cell: (topic) => html`<${Link} data-row class="name" title=${topic.name} to=${['topics', topic.name]}>${topic.name}</${Link}>` },
+  { head: 'Records', number: true, by: (topic) => topic.records ?? topic.offsets, cell: (topic) => html`<${Records} topic=${topic} />`, hint: 'Committed and open records. Aborted ones and transaction markers are not counted.' },
+  { head: 'Aborted', number: true, rank: 2, by: (topic) => topic.aborted_records, cell: (topic) => (topic.aborted_records ? count(topic.aborted_records) : html`<span class="dim">${topic.aborted_records ?? 'not counted'}</span>`) },
+  { head: 'Partitions', number: true, rank: 2, by: (topic) => topic.partitions, cell: (topic) => count(topic.partitions) },
+  { head: 'Size', number: true, rank: 2, by: (topic) => topic.size_bytes, cell: (topic) => size(topic.size_bytes) },
+  { head: 'Keeps', rank: 3, by: kept, cell: (topic) => period(kept(topic)) },
+  { head: 'Groups', number: true, rank: 3, by: (topic) => topic.groups, cell: (topic) => count(topic.groups) },
+  { head: 'Newest', number: true, by: (topic) => topic.newest_unix_ms, cell: (topic) => (topic.newest_unix_ms ? ago(now() - topic.newest_unix_ms) : html`<span class="dim">none</span>`) },
+  { head: 'Readers held back', rank: 2, by: (topic) => topic.held?.held_ms ?? 0, cell: (topic) => topic.held && html`<span class="open-text">${counted(topic.held.records, 'offset')}, ${lasting(topic.held.held_ms)}</span>` },
+];
+
+/** @param {{ query: T.Given }} props */
+export function Topics({ query }) {
+  const { answer, items, problem, since_ms, again } = useList('/v1/topics', (/** @type {T.Topic} */ topic) => topic.name, { filter: query.filter, every_ms: 2000 });
+  const [making, make] = useState(false);
+  useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter'), c: () => make(true) });
+  return html`<header class="head"><h1>Topics</h1>${answer && html`<p class="dim">${query.filter ? `${count(items.length)} of ${count(answer.total)}` : count(answer.total)}</p>`}<span class="push"></span>
+      <${Filter} what="topics" value=${query.filter} />
+      <button type="button" class="main" onClick=${() => make(true)}>New topic</button></header>
+    <${Failed} ...${{ problem, since_ms, again }} />
+    ${!answer && !problem && html`<${Waiting} />`}
+    ${answer && (answer.total === 0 ? html`<${Empty} title="No topics yet"><p>A topic is made when a client first writes to it, or here with <kbd>c</kbd>. To see something at work:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`
+      : items.length === 0 ? html`<${Empty} title="No topic is called that"><p><button type="button" onClick=${() => adjust({ filter: undefined })}>Clear the filter</button></p></${Empty}>`
+        : html`<${Table} caption="Topics" columns=${COLUMNS} items=${items} keyOf="name" />`)}
+    <${Shortened} page=${answer} filtered />
+    ${making && html`<${NewTopic} onClose=${() => make(false)} />`}`;
+}
+
+/** @param {{ onClose: () => void }} props */
+function NewTopic({ onClose }) {
+  const [draft, set] = useState({ name: '', partitions: 1, retention: '' });
+  const wrong = draft.name !== '' && !/^[a-zA-Z0-9._-]{1,249}$/.test(draft.name) ? 'Letters, digits, dot, dash and underscore, 249 at most.' : null;
+  const edit = (/** @type {string} */ field) => (/** @type {T.Typed} */ event) => set({ ...draft, [field]: event.target.value });
+  const { problem, attempt } = useAttempt();
+  const make = async (/** @type {Event} */ event) => {
+    event.preventDefault();
+    if (await attempt(() => change('POST', '/v1/topics', { ...draft, partitions: Number(draft.partitions) }))) { onClose(); go(['topics'], { filter: draft.name }); }
+  };
+  return html`<${Dialog} title="New topic" onClose=${onClose}><form onSubmit=${make}>
+    <label class="field"><span>Name</span><input value=${draft.name} onInput=${edit('name')} aria-invalid=${!!wrong} autocomplete="off" spellcheck="false" autofocus />${wrong && html`<small class="bad-text" role="alert">${wrong}</small>`}</label>
+    <label class="field"><span>Partitions <small>more can be added, none removed</small></span><input type="number" required min="1" max="10000" value=${draft.partitions} onInput=${edit('partitions')} /></label>
+    <label class="field"><span>Keep records for <small>7d, 12h, forever; empty: the broker's default</small></span><input value=${draft.retention} onInput=${edit('retention')} /></label>
+    <${Refused} problem=${problem} />
+    <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${!draft.name || !!wrong}>Create topic</button></footer></form></${Dialog}>`;
+}

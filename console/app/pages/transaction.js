@@ -1,0 +1,89 @@
+// One transactional id: what its transaction does now, moment by moment, and how the ones before went.
+import { change, now, useAsk, useTick } from '../api.js';
+import { html, useState } from '../html.js';
+import { Link } from '../router.js';
+import { Age, Facts, Failed, Notice, State, Waiting } from '../ui/bits.js';
+import { Confirm } from '../ui/dialog.js';
+import { GroupLink } from '../ui/names.js';
+import { Table } from '../ui/table.js';
+import { Raw, visible } from '../ui/text.js';
+import { ago, clock, count, counted, countOrUnknown, iso, lasting, place } from '../words.js';
+import { Missing } from './missing.js';
+import { Fencings } from './transactions.js';
+
+/** @import * as T from '../types.js' */
+
+/** The ids under which the console sends records: it is their producer, so it can commit. */
+const OWN_ID = /^console-([1-9]|1[0-6])$/;
+const CAUSES = { Client: 'its producer', Timeout: 'the timeout', Admin: 'an operator', NewOwner: 'a new producer with this id' };
+const where = (/** @type {T.Place & { first_offset?: number }} */ each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition, from: each.first_offset === undefined ? undefined : `offset:${each.first_offset}` }}>${place(each)}</${Link}>`;
+/** What happened, and more about it. @type {Record<T.Moment['kind'], (each: T.Moment) => [string, T.Content]>} */
+const MOMENTS = {
+  begun: () => ['began', ''], partition: (each) => ['added', where(each)], group: (each) => ['offsets', html`of <${GroupLink} id=${each.group_id} />, ${counted(each.offsets, 'partition')}`],
+  records: (each) => ['records', html`${count(each.records)} in ${where(each)}, offsets ${count(each.first_offset)} to ${count(each.last_offset)}`],
+  asked: (each) => [`${each.outcome} asked`, `by ${CAUSES[each.cause] ?? each.cause}`], sealed: (each) => ['sealed', html`${where(each)}: everything is on disk`],
+  decided: (each) => [each.outcome === 'commit' ? 'committed' : 'aborted', html`<strong>the decision is stored</strong>, and cannot be taken back`],
+  marker: (each) => [`marker ${each.done} of ${each.of}`, where(each)], marker_retry: (each) => ['marker waits', html`${where(each)}: ${each.why}. It is tried again.`], over: () => ['complete', 'readers see the outcome'],
+};
+
+/** @type {[keyof T.Phases, string][]} */
+const PHASES = [['work', 'the application'], ['seal', 'sealing: records to disk'], ['decide', 'the decision to disk'], ['markers', 'markers to disk']];
+
+/** @param {{ txn: T.ProducerDetail }} props */
+function Timeline({ txn }) {
+  const open = txn.state === 'Ongoing';
+  const moments = txn.moments;
+  return html`<ol class="timeline">${moments.map((each, at) => {
+    const [what, more] = MOMENTS[each.kind](each);
+    return html`<li class=${each.kind} key=${at}><span class="figure at">+${lasting(each.at_ms)}</span><i></i><span class="what">${what}</span><span>${more}</span></li>`;
+  })}
+  ${open && html`<li class="now" key="now"><span class="figure at">+${lasting(txn.age_ms)}</span><i></i><span class="what">now</span><span>open; nothing new for ${lasting((txn.age_ms ?? 0) - (moments.at(-1)?.at_ms ?? 0))}</span></li>
+    <li class="later" key="end"><span class="figure at">+${lasting(txn.timeout_ms)}</span><i></i><span class="what">timeout</span><span>in ${lasting(txn.time_left_ms)} the broker aborts it and fences its producer</span></li>`}</ol>`;
+}
+
+/** @param {{ phases: T.Phases }} props */
+function Phases({ phases }) {
+  const all = PHASES.reduce((sum, [name]) => sum + phases[name], 0) || 1;
+  return html`<svg class="phases" viewBox="0 0 100 6" preserveAspectRatio="none" role="img" aria-label=${PHASES.map(([name, words]) => `${words} ${count(phases[name])} ms`).join(', ')}>${PHASES.map(([name], at) => {
+    const before = PHASES.slice(0, at).reduce((sum, [each]) => sum + phases[each], 0);
+    return html`<rect class=${name} x=${(before / all) * 100} y="0" width=${(phases[name] / all) * 100} height="6"><title>${PHASES[at][1]}: ${count(phases[name])} ms</title></rect>`;
+  })}</svg>`;
+}
+
+/** @type {T.Column<T.Earlier>[]} */
+const HISTORY = [
+  { head: 'Began', cell: (each) => html`<span class="figure" title=${iso(each.began_unix_ms)}>${clock(each.began_unix_ms, now())}</span>` },
+  { head: 'Ended', cell: (each) => html`<span class=${each.outcome === 'abort' ? 'bad-text' : ''}>${each.outcome === 'commit' ? 'committed' : `aborted by ${CAUSES[each.cause]}`}</span>` },
+  { head: 'Records', number: true, rank: 2, cell: (each) => countOrUnknown(each.records) }, { head: 'Partitions', number: true, rank: 2, cell: (each) => count(each.partitions) },
+  { head: 'Open for', number: true, cell: (each) => lasting(each.open_ms) }, { head: 'Where the time went', wide: true, rank: 2, cell: (each) => html`<${Phases} phases=${each.phases_ms} />` },
+];
+
+/** @param {{ id: string }} props */
+export function Transaction({ id }) {
+  const path = /** @type {const} */ (`/v1/transactions/${encodeURIComponent(id)}`);
+  const { answer: txn, problem, since_ms, again } = useAsk(path, {}, { every_ms: 1000 });
+  const [asked, setAsked] = useState(/** @type {'abort' | 'fence' | 'commit' | null} */ (null));
+  useTick(1000);
+  if (problem?.status === 404) return html`<${Missing} what="transaction" name=${id} />`;
+  const act = (/** @type {string} */ action) => () => change('POST', `${path}/${action}`);
+  const open = txn?.state === 'Ongoing';
+  return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['transactions']}>Transactions</${Link}></nav><h1 class="long"><${Raw} text=${id} cut=${200} /></h1>${txn && html`<${State} state=${txn.state} />`}<span class="push"></span>
+      ${open && OWN_ID.test(id) && html`<button type="button" onClick=${() => setAsked('commit')}>Commit transaction…</button>`}
+      <button type="button" disabled=${!txn} onClick=${() => setAsked('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} onClick=${() => setAsked('abort')}>Abort transaction…</button></header>
+    <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
+    ${txn && html`${txn.holds.length > 0 && html`<${Notice} kind="open"><p><strong>It holds readers back</strong> in ${txn.holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
+      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />` : html`<p class="dim">${txn.state === 'Empty' ? 'None since its producer started.' : 'Its moments were not kept: the broker remembers the newest 10,000 transactions since its start.'}</p>`}</section>
+        <section><h2 class="section">Owner</h2><${Facts} items=${[
+          ['Open for', html`<${Age} ...${txn} />`], ['Producer', html`<span class="figure">${txn.producer_id}</span>`, `epoch ${txn.producer_epoch}`],
+          txn.client && ['Client', html`<${Raw} text=${txn.client.client_id ?? 'no name'} cut=${60} />`, html`<span class="figure">${txn.client.address}</span>`],
+          ['Timeout', lasting(txn.timeout_ms), 'transaction.timeout.ms'], txn.groups.length > 0 && ['Carries offsets of', txn.groups.map((each, at) => html`${at > 0 && ', '}<${GroupLink} id=${each} />`)],
+        ]} /></section></div>
+      <h2 class="section">Fenced producers of this id</h2><${Fencings} own items=${txn.fencings} since_unix_ms=${txn.history_since_unix_ms} />
+      <h2 class="section">Before</h2>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${HISTORY} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
+        <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">Nothing since ${ago(now() - txn.history_since_unix_ms)}, when the broker started.</p>`}`}
+    ${txn && asked === 'abort' && html`<${Confirm} title="Abort the transaction of ${id}?" action="Abort transaction" onClose=${() => setAsked(null)} onDo=${act('abort')}>
+      <p>Its records in ${counted(txn.partitions.length, 'partition')} will never reach read_committed consumers${txn.groups.length ? `, and ${visible(txn.groups.join(', '))} reads its input again` : ''}. Readers go on at once.</p>
+      <p><strong>Its producer is fenced:</strong> the next call of ${visible(txn.client?.client_id ?? 'the client')} fails for good, and the application has to start a new producer.</p></${Confirm}>`}
+    ${asked === 'commit' && html`<${Confirm} title="Commit the transaction of ${id}?" action="Commit transaction" danger=${false} onClose=${() => setAsked(null)} onDo=${act('commit')}><p>Every consumer gets the record that was sent here and left open.</p></${Confirm}>`}
+    ${asked === 'fence' && html`<${Confirm} title="Fence the producer of ${id}?" action="Fence producer" onClose=${() => setAsked(null)} onDo=${act('fence')}><p>The producer that holds the id loses it, and its next call fails for good.${open ? ' The open transaction is aborted.' : ''} Use it to stop an instance that you cannot reach.</p></${Confirm}>`}`;
+}

@@ -1,0 +1,91 @@
+// Who holds readers back, every transactional id, and who was fenced.
+import { change, now, useAsk, useList, useTick } from '../api.js';
+import { html, useState } from '../html.js';
+import { focusOn, step, useKeys } from '../keys.js';
+import { adjust, Link } from '../router.js';
+import { Age, Choice, Empty, Failed, Filter, Shortened, State, Waiting } from '../ui/bits.js';
+import { Confirm } from '../ui/dialog.js';
+import { Command } from '../ui/names.js';
+import { Table } from '../ui/table.js';
+import { Raw, visible } from '../ui/text.js';
+import { ago, count, counted, FENCINGS, iso, lasting, place } from '../words.js';
+
+/** @import * as T from '../types.js' */
+
+export const UNFINISHED = { state: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] };
+export const NEWEST_FENCINGS = { limit: 50 };
+
+/** @param {{ id: string }} props */
+const To = ({ id }) => html`<${Link} data-row class="name" to=${['transactions', id]}><${Raw} text=${id} cut=${120} /></${Link}>`;
+
+/** @type {T.Column<T.Blocked>[]} */
+const BLOCKED = [
+  { head: 'Partition', cell: (each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}>` },
+  { head: 'Waiting', number: true, cell: (each) => count(each.held_records), hint: 'Offsets between the last stable offset and the high watermark' },
+  { head: 'Held by', wide: true, cell: (each) => (!each.holder ? html`<span class="dim">a transaction that is just ending</span>` : each.holder.transactional_id ? html`<${To} id=${each.holder.transactional_id} />` : html`<span class="bad-text">producer ${each.holder.producer_id}: no coordinator knows it</span>`) },
+  { head: 'For', cell: (each) => (each.holder ? html`<${Age} ...${each.holder} />` : lasting(each.held_ms)) },
+  { head: 'Client', rank: 3, cell: (each) => each.holder?.client && html`<${Raw} text=${each.holder.client.client_id ?? ''} cut=${40} /> <span class="dim figure">${each.holder.client.address}</span>` },
+];
+
+/** One that no coordinator knows ends by no timeout: only here. @param {{ items: T.Blocked[] }} props */
+function Blocked({ items }) {
+  const [asked, setAsked] = useState(/** @type {(T.Place & { producer_id: number }) | null} */ (null));
+  const end = (/** @type {T.Place & { producer_id: number }} */ { topic, partition, producer_id }) => change('POST', `/v1/partitions/${encodeURIComponent(topic)}/${partition}/end`, { producer_id });
+  /** @type {T.Column<T.Blocked>[]} */
+  const columns = [...BLOCKED, { head: 'Act', act: true, cell: ({ topic, partition, holder }) => holder && !holder.transactional_id && html`<button type="button" class="quiet" onClick=${() => setAsked({ topic, partition, producer_id: holder.producer_id })}>End it…</button>` }];
+  return html`<${Table} stack caption="Partitions that hold readers back" columns=${columns} items=${items} keyOf=${place} />
+    ${asked && html`<${Confirm} title="End what hangs in ${place(asked)}?" action="End it" onClose=${() => setAsked(null)} onDo=${() => end(asked)}>
+      <p>Producer ${asked.producer_id} left records there, and no coordinator knows their transaction: it never times out. Ending it aborts them, and readers go on.</p></${Confirm}>`}`;
+}
+
+/** @type {T.Column<T.Producer>[]} */
+const IDS = [
+  { head: 'Transactional id', wide: true, by: (each) => each.transactional_id, cell: (each) => html`<${To} id=${each.transactional_id} />` },
+  { head: 'State', by: (each) => each.state, cell: (each) => html`<${State} state=${each.state} />` },
+  { head: 'Open for', by: (each) => each.age_ms ?? -1, cell: (each) => (each.age_ms === null ? html`<span class="dim">${each.started_unix_ms ? `${each.state.startsWith('Prepare') ? 'began' : 'last'} ${ago(now() - each.started_unix_ms)}` : 'never'}</span>` : html`<${Age} ...${each} />`) },
+  { head: 'Partitions', number: true, rank: 2, cell: (each) => each.partitions.length || '' },
+  { head: 'Producer', rank: 3, number: true, cell: (each) => html`<span title="producer id / epoch">${each.producer_id}/${each.producer_epoch}</span>` },
+  { head: 'Client', rank: 2, cell: (each) => each.client && html`<span class="figure">${each.client.address}</span>` },
+];
+
+/** @param {{ items: T.Producer[] }} props */
+export const Ids = ({ items }) => html`<${Table} caption="Transactional ids" columns=${IDS} items=${items} keyOf="transactional_id" />`;
+
+/** @type {T.Column<T.Fencing>[]} */
+const FENCED = [
+  { head: 'When', cell: (each) => html`<span title=${iso(each.at_unix_ms)}>${ago(now() - each.at_unix_ms)}</span>` },
+  { head: 'Transactional id', wide: true, cell: (each) => html`<${Link} class="name" to=${['transactions', each.transactional_id]}><${Raw} text=${each.transactional_id} /></${Link}>` },
+  { head: 'Why', wide: true, cell: (each) => html`<span title=${FENCINGS[each.reason]?.[1]}>${FENCINGS[each.reason]?.[0] ?? each.reason}${each.operator ? `, ${visible(each.operator)}` : ''}</span>` },
+  { head: 'Epoch', number: true, rank: 2, cell: (each) => `${each.old_producer.epoch} → ${each.new_producer.epoch}` },
+  { head: 'New owner', rank: 3, cell: (each) => each.client && html`<span class="figure">${each.client.address}</span>` },
+];
+
+/** On the page of one id there is room to say what it means, and no need to say the id. */
+const FENCED_HERE = FENCED.filter((each) => each.head !== 'Transactional id').map((column) => (column.head !== 'Why' ? column
+  : { ...column, cell: (/** @type {T.Fencing} */ each) => html`${column.cell(each)}<br /><small>${FENCINGS[each.reason]?.[1]}</small>` }));
+
+/** @param {{ items: T.Fencing[], total?: number, since_unix_ms?: number, own?: boolean }} props `own`: all are of one id */
+export const Fencings = ({ items, total = 0, since_unix_ms: since, own }) => (items.length === 0 ? html`<p class="dim">None since ${since ? ago(now() - since) : 'the start'}.</p>` : html`<${Table} caption="Fencings" columns=${own ? FENCED_HERE : FENCED} items=${items} keyOf=${(/** @type {T.Fencing} */ each, /** @type {number} */ at) => `${Math.max(total, items.length) - at} ${each.at_unix_ms}`} />
+  ${total > items.length && html`<p class="scan">The newest ${count(items.length)} of ${count(total)}.</p>`}`);
+
+/** @param {{ query: T.Given }} props */
+export function Transactions({ query }) {
+  const { filter = '', only = 'all' } = query;
+  const ids = useList('/v1/transactions', (/** @type {T.Producer} */ each) => each.transactional_id, { filter, query: only === 'open' ? UNFINISHED : {}, every_ms: 1000 });
+  const blocked = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
+  const fencings = useAsk('/v1/fencings', NEWEST_FENCINGS, { every_ms: 5000 });
+  useTick(1000);
+  useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter') });
+  if (only !== 'open' && ids.answer?.total === 0 && !ids.problem && !blocked.answer?.total) {
+    return html`<header class="head"><h1>Transactions</h1></header><${Empty} title="No transactions yet"><p>A producer with a <code>transactional.id</code> appears here after <code>initTransactions</code>. To watch some that commit, abort, hang and are fenced:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`;
+  }
+  const worst = blocked.answer?.items;
+  return html`<header class="head"><h1>Transactions</h1>${worst && html`<p class=${worst.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(blocked.answer?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : 'No reader is held back.'}</p>`}</header>
+    <${Failed} ...${ids} />
+    ${worst && worst.length > 0 && html`<${Blocked} items=${worst} /><${Shortened} page=${blocked.answer} />`}
+    <div class="section-head"><h2 class="section">Transactional ids</h2><${Choice} label="Which" name="only" value=${only} options=${[['all', 'All'], ['open', 'Open now']]} onChange=${(/** @type {string} */ next) => adjust({ only: next === 'all' ? undefined : next })} />
+        <span class="push"></span><${Filter} what="ids" value=${filter} /></div>
+    ${ids.items.length > 0 ? html`<${Ids} items=${ids.items} />` : ids.answer ? html`<p class="dim">${filter ? 'No id is called that.' : 'None is open.'}</p>` : !ids.problem && html`<${Waiting} />`}
+    <${Shortened} page=${ids.answer} filtered />
+    ${fencings.answer && html`<h2 class="section">Fenced producers</h2><${Fencings} ...${fencings.answer} />`}`;
+}

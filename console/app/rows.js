@@ -1,0 +1,115 @@
+// From a page of records to what stands in the list: rows, folded runs, lines, and the lanes of transactions beside them. Pure.
+
+/** @import * as T from './types.js' */
+
+/** Where a record stands with a read_committed consumer. @param {{ offset: number }} item @param {{ state: string } | null | undefined} txn @param {T.Bounds} bounds @returns {T.Standing} */
+export function standing(item, txn, bounds) {
+  if (txn?.state === 'aborted') return 'never';
+  if (txn?.state === 'open') return 'open';
+  return item.offset >= bounds.last_stable_offset ? 'waits' : 'seen';
+}
+
+const MOST_LANES = 6;
+/** Open transactions that have a row of their own at the end of the log. */
+const MOST_OPEN = 5;
+
+/**
+ * @param {Pick<T.Log, 'partitions' | 'items' | 'transactions'>} log
+ * @param {{ view?: string, opened?: Set<string>, newest?: boolean, single?: boolean, found?: boolean, atEnd?: boolean }} [how]
+ *   `single`: the rows are all that one partition has there, without gaps; `found`: each was searched for, so none is folded;
+ *   `atEnd`: no record that the view shows is newer than these
+ * @returns {{ rows: T.Row[], lanes: number }}
+ */
+export function arrange({ partitions, items, transactions }, { view = 'all', opened = new Set(), newest = true, single = true, found = false, atEnd = true } = {}) {
+  const txns = new Map(transactions.map((txn) => [txn.ref, txn]));
+  const bounds = new Map(partitions.map((each) => [each.partition, each]));
+  const boundsOf = (/** @type {{ partition: number }} */ { partition }) => bounds.get(partition) ?? partitions[0];
+  /** @type {T.Row[]} */
+  const rows = [];
+  for (const item of items) {
+    const txn = txns.get(item.txn ?? '') ?? null;
+    const where = item.kind === 'marker' ? 'marker' : standing(item, txn, boundsOf(item));
+    if (view === 'committed' && where !== 'seen') continue;
+    const before = rows.at(-1);
+    const commit = item.kind === 'marker' && item.outcome === 'commit';
+    if (!single && commit && before?.kind === 'marker' && before.ends.length > 0) { before.ends.push(txn); continue; }
+    const aborted = where === 'never' || (where === 'marker' && txn?.state === 'aborted');
+    if (aborted && !found && !opened.has(item.txn ?? '')) {
+      if (before?.kind === 'fold' && before.txn === txn) { before.items.push(item); continue; }
+      rows.push({ kind: 'fold', txn, items: [item], partition: item.partition });
+    } else {
+      const { partition } = item;
+      rows.push(item.kind === 'record' ? { kind: 'record', item, txn, standing: where, partition } : { kind: 'marker', item, txn, standing: where, partition, ends: commit ? [txn] : [] });
+    }
+  }
+  for (const row of rows) row.beyond = lowest(row) >= boundsOf(row).last_stable_offset;
+  if (!single) return { rows, lanes: view === 'committed' ? 0 : dots(rows) };
+  const lined = withLines(rows, partitions[0], { newest, view, atEnd, open: transactions.filter((txn) => txn.state === 'open') });
+  return { rows: lined, lanes: view === 'committed' ? 0 : drawLanes(lined, newest) };
+}
+
+/** What the log has in this row. @param {T.Row} row @returns {T.Item[]} */
+const itemsOf = (row) => (row.kind === 'fold' ? row.items : row.kind === 'record' || row.kind === 'marker' ? [row.item] : []);
+const lowest = (/** @type {T.Row} */ row) => Math.min(...itemsOf(row).map((item) => item.offset));
+
+/** Puts the last stable offset and the high watermark where they stand, if the page reaches them. @param {T.Row[]} rows @param {T.Bounds} bounds @param {{ newest: boolean, view: string, atEnd: boolean, open: T.Txn[] }} how */
+function withLines(rows, bounds, { newest, view, atEnd, open }) {
+  if (!bounds || rows.length === 0) return rows;
+  const { last_stable_offset: stable, high_watermark: watermark } = bounds;
+  const { partition } = bounds;
+  /** @type {T.Row} */
+  const end = { kind: 'line', line: stable === watermark ? 'both' : 'watermark', bounds, partition, txn: null };
+  const lined = newest ? [...rows] : [...rows].reverse();
+  const shows = (/** @type {number} */ offset) => rows.some((row) => itemsOf(row).some((item) => item.offset === offset));
+  const at = lined.filter((row) => row.beyond).length;
+  if (stable < watermark && (view === 'committed' ? atEnd : shows(stable) || shows(stable - 1))) lined.splice(at, 0, { kind: 'line', line: 'stable', bounds, partition, txn: null, holder: open.find((txn) => txn.first_offset === stable) });
+  // A transaction that is open has no marker yet: its row stands where the marker would come.
+  const waiting = [...open].sort((a, b) => a.first_offset - b.first_offset).slice(0, MOST_OPEN).map((txn) => /** @type {T.Row} */ ({ kind: 'open', txn, partition }));
+  if (view === 'all' && shows(watermark - 1)) lined.unshift(end, ...waiting);
+  if (view === 'committed' && atEnd && stable === watermark) lined.unshift(end);
+  return newest ? lined : lined.reverse();
+}
+
+/** Over several partitions lanes would cross without end: there is one dot for what is not committed. @param {T.Row[]} rows */
+function dots(rows) {
+  for (const row of rows) {
+    if (row.txn && row.kind !== 'marker' && row.txn.state !== 'committed') row.lanes = [{ lane: 0, state: row.txn.state, ref: row.txn.ref, mark: row.kind }];
+  }
+  return 1;
+}
+
+/** Gives each transaction a lane from its first row to its marker; one that goes on beyond the page runs to its edge. @param {T.Row[]} rows @param {boolean} newest */
+function drawLanes(rows, newest) {
+  /** @type {Map<string, { txn: T.Txn, from: number, to: number, lane: number, above?: boolean, below?: boolean }>} */
+  const spans = new Map();
+  rows.forEach((row, at) => {
+    if (!row.txn) return;
+    const span = spans.get(row.txn.ref) ?? { txn: row.txn, from: at, to: at, lane: 0 };
+    span.to = at;
+    spans.set(row.txn.ref, span);
+  });
+  const has = (/** @type {{ from: number, to: number }} */ span, /** @type {number} */ offset) => [rows[span.from], rows[span.to]].some((row) => itemsOf(row).some((item) => item.offset === offset));
+  for (const span of spans.values()) {
+    const ends = span.txn.marker_offset === null ? rows[newest ? span.from : span.to].kind === 'open' : has(span, span.txn.marker_offset);
+    const begins = has(span, span.txn.first_offset);
+    const [top, bottom] = newest ? [ends, begins] : [begins, ends];
+    if (!top) { span.from = 0; span.above = true; }
+    if (!bottom) { span.to = rows.length - 1; span.below = true; }
+  }
+  /** The last row of each lane. @type {number[]} */
+  const free = [];
+  for (const span of [...spans.values()].sort((a, b) => a.from - b.from || a.to - b.to)) {
+    let lane = free.findIndex((until) => until < span.from);
+    if (lane < 0) lane = Math.min(free.length, MOST_LANES - 1);
+    free[lane] = Math.max(free[lane] ?? -1, span.to);
+    span.lane = lane;
+  }
+  const all = [...spans.values()];
+  rows.forEach((row, at) => {
+    row.lanes = all.filter((span) => span.from <= at && at <= span.to).map((span) => ({
+      lane: span.lane, state: span.txn.state, ref: span.txn.ref,
+      up: at > span.from || span.above, down: at < span.to || span.below, mark: row.txn !== span.txn ? null : row.kind === 'fold' && row.items.some((item) => item.kind === 'marker') ? 'marker' : row.kind,
+    }));
+  });
+  return free.length;
+}

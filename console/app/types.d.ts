@@ -1,0 +1,129 @@
+// Types for the checker and for readers; nothing here runs. First what the API answers, then what parts of the page share.
+import type { Content } from './template.js';
+
+export type { Content };
+
+export type Bytes = { size: number, text?: string, base64?: string, cut?: boolean, skipped?: number };
+export type Header = { name: string, value: Bytes | null };
+export type Page<Item> = { total: number, items: Item[] };
+export type Client = { client_id: string | null, address: string };
+export type Place = { topic: string, partition: number };
+
+export type Broker = {
+  version: string, revision: string, rustc: string, cluster_id: string, started_unix_ms: number, reasons: string[], read_only: boolean, security: string, durability: string, marker_sync: string,
+  listeners: Listener[], apis: { name: string, min: number, max: number }[],
+  storage: { data_dir: string, disk_total_bytes: number | null, disk_free_bytes: number | null, low_free_bytes: number, log_bytes: number | null, fsync_p99_ms: number | null, records_refused: boolean },
+  counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, held_partitions: number },
+};
+export type Listener = { name: string, bind: string, advertised: string, connections: number, wrong_door_connections: number };
+
+export type Setting = { name: string, value: string, source: string };
+export type Topic = {
+  name: string, partitions: number, offsets: number | null, records: number | null, aborted_records: number | null, size_bytes: number, newest_unix_ms: number | null, groups: number,
+  held: { partitions: number, records: number, held_ms: number } | null, settings: Setting[],
+};
+
+/** The ends of a partition's log. */
+export type Bounds = { partition: number, log_start: number, last_stable_offset: number, high_watermark: number };
+export type Item = Entry | Marker;
+export type Entry = {
+  kind: 'record', partition: number, offset: number, timestamp_unix_ms: number, txn: string | null, timestamp_type: string, key: Bytes | null, value: Bytes | null, headers: Header[],
+  headers_cut?: boolean, size_bytes: number, compression: string, producer: { producer_id: number, producer_epoch: number, sequence: number } | null,
+};
+export type Marker = { kind: 'marker', partition: number, offset: number, timestamp_unix_ms: number, txn: string | null, outcome: 'commit' | 'abort' };
+/** What one transaction did in one partition. */
+export type Txn = {
+  ref: string, transactional_id: string | null, producer_id: number, producer_epoch: number, partition: number, state: 'open' | 'committed' | 'aborted', first_offset: number, marker_offset: number | null,
+  records: number, records_exact: boolean, began_unix_ms: number, open_ms: number | null,
+};
+export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, unreadable: number[] };
+export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], transactions: Txn[], scan: Scan, next: string | null };
+/** Pages that follow each other, without the `dropped` rows that were read first. */
+export type Stretch = Log & { dropped: number };
+/** What is at one offset. */
+export type Located = Item & { transaction: Txn | null, bounds: Bounds };
+export type Owner = { transactional_id: string | null, producer_id?: number };
+export type Holder = Owner & { started_unix_ms: number, time_left_ms: number | null };
+export type Sent = { topic: string, partition: number, offset: number, transactional_id: string | null, state?: string, time_left_ms?: number };
+
+export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null };
+export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing';
+export type Group = Lag & { group_id: string, diagnosis: Diagnosis, members: number, topics: string[] };
+export type Member = { member_id: string, client_id: string, address: string, partitions: [topic: string, partitions: number[]][] };
+export type Committed = Place & Lag & {
+  log_start: number | null, last_stable_offset: number | null, high_watermark: number | null,
+  committed_offset: number | null, owner: string | null, committed_unix_ms: number | null, pending_txn: string | null,
+  holder: Holder | null,
+};
+export type GroupDetail = { group_id: string, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
+export type Moved = Place & { offset: number, before: number | null };
+export type Reader = { group_id: string, partition: number, committed_offset: number | null };
+
+export type Producer = {
+  transactional_id: string, state: string, producer_id: number, producer_epoch: number, client: Client | null, started_unix_ms: number | null, age_ms: number | null, timeout_ms: number, time_left_ms: number | null,
+  partitions: Place[], groups: string[],
+};
+export type Moment = Place & {
+  kind: 'begun' | 'partition' | 'group' | 'records' | 'asked' | 'sealed' | 'decided' | 'marker' | 'marker_retry' | 'over', at_ms: number,
+  records: number, first_offset?: number, last_offset: number, group_id: string, offsets: number, outcome: string, cause: Cause, done: number, of: number, why: string,
+};
+export type Cause = 'Client' | 'Timeout' | 'Admin' | 'NewOwner';
+export type Phases = { work: number, seal: number, decide: number, markers: number };
+export type Earlier = { began_unix_ms: number, outcome: string, cause: Cause, open_ms: number, records: number | null, partitions: number, phases_ms: Phases };
+export type Fencing = {
+  at_unix_ms: number, transactional_id: string, reason: string, old_producer: { id: number, epoch: number }, new_producer: { id: number, epoch: number }, operator: string | null, client: Client | null,
+};
+export type ProducerDetail = Producer & { moments: Moment[], holds: (Place & { held_records: number })[], history: Earlier[], history_since_unix_ms: number, fencings: Fencing[] };
+export type Blocked = Place & {
+  last_stable_offset: number, held_records: number, held_ms: number,
+  holder: { transactional_id: string | null, producer_id: number, client: Client | null, started_unix_ms: number, age_ms: number, timeout_ms: number | null, time_left_ms: number | null } | null,
+};
+
+/** What a question is answered with, by its path. */
+export type Answer<Path extends string> =
+  Path extends '/v1/broker' ? Broker
+  : Path extends '/v1/topics' ? Page<Topic>
+  : Path extends `/v1/topics/${string}/records/${string}` ? Located
+  : Path extends `/v1/topics/${string}/records` ? Log
+  : Path extends `/v1/topics/${string}/readers` ? Page<Reader>
+  : Path extends `/v1/topics/${string}` ? Topic
+  : Path extends '/v1/groups' ? Page<Group>
+  : Path extends `/v1/groups/${string}` ? GroupDetail
+  : Path extends '/v1/transactions' ? Page<Producer>
+  : Path extends `/v1/transactions/${string}` ? ProducerDetail
+  : Path extends '/v1/partitions/blocked' ? Page<Blocked>
+  : Path extends '/v1/fencings' ? Page<Fencing> & { since_unix_ms: number }
+  : any;
+
+/** An answer as a page has it: the last good one, and why there is no newer one. */
+export type Asked<Value> = { answer: Value | null, problem: Problem | null, since_ms: number | null, again: () => void };
+export type Problem = Error & { status?: number };
+
+export type Column<Item> = {
+  head: string, cell: (item: Item) => Content,
+  /** To sort by. */
+  by?: (item: Item) => string | number | null,
+  number?: boolean, wide?: boolean,
+  /** 2: not on a phone; 3: only where there is room. */
+  rank?: 2 | 3,
+  hint?: string,
+  /** Buttons: the head is for screen readers. */
+  act?: boolean,
+};
+
+/** A row of the log as it is drawn, see rows.js. */
+export type Row = { partition: number, txn: Txn | null, standing?: Standing, beyond?: boolean, lanes?: Lane[] } & (
+  | { kind: 'record', item: Entry }
+  | { kind: 'marker', item: Marker, ends: (Txn | null)[] }
+  | { kind: 'fold', items: Item[] }
+  | { kind: 'open', txn: Txn }
+  | { kind: 'line', line: 'stable' | 'watermark' | 'both', bounds: Bounds, holder?: Txn });
+export type Standing = 'seen' | 'waits' | 'open' | 'never' | 'marker';
+export type Lane = { lane: number, state: Txn['state'], ref: string, up?: boolean, down?: boolean, mark: string | null };
+
+/** An event of a field. */
+export type Typed = Event & { target: HTMLInputElement };
+
+export type Query = Record<string, string | string[] | number | null | undefined>;
+/** The part of an address behind the '?'. */
+export type Given = Record<string, string | undefined>;

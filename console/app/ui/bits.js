@@ -1,0 +1,64 @@
+// The small parts that pages are made of.
+import { html } from '../html.js';
+import { adjust } from '../router.js';
+import { count, lasting, STATES } from '../words.js';
+
+/** @import * as T from '../types.js' */
+
+/**
+ * One of several: a radio group that looks like one control.
+ * @param {{ label: string, name: string, value: string, options: string[][], onChange: (value: string) => void }} props `options`: value, text, tooltip
+ */
+export const Choice = ({ label, name, value, options, onChange }) => html`
+  <fieldset class="choice"><legend class="aside">${label}</legend>
+    ${options.map(([option, text, title]) => html`
+      <label title=${title}><input type="radio" name=${name} value=${option} checked=${value === option} onChange=${() => onChange(option)} /><span>${text}</span></label>`)}
+  </fieldset>`;
+
+/** Narrows a page's list. What is typed is part of the address. @param {{ what: string, value?: string }} props */
+export const Filter = ({ what, value = '' }) => html`<input id="filter" type="search" placeholder="Filter ${what}" aria-label="Filter ${what}" value=${value} onInput=${(/** @type {T.Typed} */ event) => adjust({ filter: event.target.value })} />`;
+
+/** @param {{ state: string }} props */
+export const State = ({ state }) => {
+  const [word, meaning] = STATES[state] ?? [state, ''];
+  return html`<span class="state ${word}" title=${meaning}>${word}</span>`;
+};
+
+/** @param {{ share: number, late: boolean, label: string }} props */
+export const Meter = ({ share, late, label }) => html`<span class=${late ? 'meter late' : 'meter'} role="meter" aria-label=${label} aria-valuemin="0" aria-valuemax="100" aria-valuenow=${Math.round(share * 100)}><i style=${{ width: `${share * 100}%` }}></i></span>`;
+
+/** How old a transaction is against its timeout. @param {{ age_ms?: number | null, timeout_ms?: number | null }} props */
+export function Age({ age_ms, timeout_ms }) {
+  if (age_ms === null || age_ms === undefined) return html`<span class="dim">nothing open</span>`;
+  if (!timeout_ms) return html`<span class="age"><span class="figure bad-text">${lasting(age_ms)}</span><span class="dim">no timeout</span></span>`;
+  const share = Math.min(1, age_ms / timeout_ms);
+  return html`<span class="age"><span class="figure">${lasting(age_ms)}</span>
+    <${Meter} share=${share} late=${share > 0.5} label="Share of its timeout" /><span class="dim">of ${lasting(timeout_ms)}</span></span>`;
+}
+
+/** @param {{ items: (false | null | undefined | T.Content[])[] }} props `items`: name, value, and what explains it */
+export const Facts = ({ items }) => html`<dl class="facts">${items.filter((each) => !!each).map(([name, value, hint]) => html`
+  <div><dt>${name}</dt><dd>${value}${hint && html`<small>${hint}</small>`}</dd></div>`)}</dl>`;
+
+/** A page's first answer is on its way. Nothing is shown for a moment, so that quick answers do not flicker. */
+export const Waiting = () => html`<p class="waiting" role="status">Reading…</p>`;
+
+/** @param {{ title: string, alone?: boolean, children: T.Content }} props `alone`: nothing else heads the page */
+export const Empty = ({ title, alone, children }) => html`<div class="empty">${alone ? html`<h1>${title}</h1>` : html`<h2>${title}</h2>`}${children}</div>`;
+
+/** The answer failed: alone, or above the rows of the last good one. @param {Partial<T.Asked<any>>} props */
+export function Failed({ problem, since_ms, again }) {
+  if (!problem) return null;
+  const old = since_ms ? ` What you see is from ${new Date(since_ms).toLocaleTimeString('en-GB')}.` : '';
+  return html`<div class="notice bad" role="alert"><p><strong>${problem.message}</strong>${old}${problem.status === 0 ? ' It is asked again every 2 seconds.' : ''}</p>
+    ${again && html`<button type="button" onClick=${again}>Ask again</button>`}</div>`;
+}
+
+/** Says that a list is longer than what the broker gave of it. @param {{ page: T.Page<unknown> | null, filtered?: boolean }} props */
+export const Shortened = ({ page, filtered }) => page && page.total > page.items.length && html`<p class="scan">Only the first ${count(page.items.length)} of ${count(page.total)} were read.${filtered && ' The filter finds the others by the beginning of their name.'}</p>`;
+
+/** Why something that was asked for did not happen. @param {{ problem: Error | null }} props */
+export const Refused = ({ problem }) => problem && html`<p class="bad-text" role="alert">${problem.message}</p>`;
+
+/** @param {{ kind?: '' | 'open' | 'bad' | 'good', children: T.Content }} props */
+export const Notice = ({ kind = '', children }) => html`<div class="notice ${kind}">${children}</div>`;

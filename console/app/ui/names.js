@@ -1,0 +1,30 @@
+// Links to what clients have named, and commands with this broker's address in them.
+import { now, useAsk } from '../api.js';
+import { html } from '../html.js';
+import { Link } from '../router.js';
+import { lasting } from '../words.js';
+import { Raw } from './text.js';
+
+/** @import * as T from '../types.js' */
+
+/** @param {{ id: string }} props */
+export const GroupLink = ({ id, ...rest }) => html`<${Link} to=${['groups', id]} ...${rest}><${Raw} text=${id} cut=${120} /></${Link}>`;
+
+/** Whose a transaction is. Once its id has expired, only the producer's number is left. @param {{ of: T.Owner }} props */
+export const Owner = ({ of: { transactional_id: id, producer_id } }) => (id === null
+  ? html`<span>${producer_id === undefined ? 'an unknown producer' : `producer ${producer_id}`}</span>`
+  : html`<${Link} to=${['transactions', id]}><${Raw} text=${id} cut=${120} /></${Link}>`);
+
+/** Ends the sentence "88 offsets wait for …". @param {{ holder: T.Holder | null }} props */
+export function WaitedFor({ holder }) {
+  if (!holder) return 'a transaction that is just ending.';
+  if (holder.transactional_id === null) return html`a transaction of <${Owner} of=${holder} /> that no coordinator knows. <${Link} to=${['transactions']}>End it by hand.</${Link}>`;
+  return html`<${Owner} of=${holder} />, open for ${lasting(now() - holder.started_unix_ms)}. ${holder.time_left_ms === null ? 'It is decided, and its markers are being written.' : `The broker aborts it in ${lasting(holder.time_left_ms)} unless it ends.`}`;
+}
+
+/** @param {{ before: string, after?: string }} props the words around the address that clients are told */
+export function Command({ before, after }) {
+  const listeners = useAsk('/v1/broker').answer?.listeners ?? [];
+  const listener = listeners.find((each) => each.name === 'external') ?? listeners[0];
+  return listener && html`<pre class="snippet" tabindex="0">${[before, listener.advertised, after].filter(Boolean).join(' ')}</pre>`;
+}

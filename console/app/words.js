@@ -1,0 +1,112 @@
+// Numbers, sizes and times in words. Pure.
+
+// Made once: toLocaleString() makes a new one for each of thousands of cells.
+const numbers = new Intl.NumberFormat('en');
+export const count = (/** @type {number | null | undefined} */ value) => (value === null || value === undefined ? '' : numbers.format(value));
+
+/** "1 record", "2 records". @param {number} value @param {string} one */
+export const counted = (value, one, many = `${one}s`) => `${count(value)} ${value === 1 ? one : many}`;
+
+/** @param {number | null | undefined} bytes */
+export function size(bytes) {
+  if (bytes === null || bytes === undefined) return '';
+  if (bytes < 1024) return `${bytes} B`;
+  const units = ['KiB', 'MiB', 'GiB', 'TiB'];
+  let value = bytes;
+  let unit = -1;
+  while (value >= 1024 && unit < units.length - 1) { value /= 1024; unit += 1; }
+  return `${value < 10 ? Math.round(value * 10) / 10 : Math.round(value)} ${units[unit]}`;
+}
+
+/** The same words as `oncelog txn` prints. @param {number | null | undefined} ms */
+export function lasting(ms) {
+  if (ms === null || ms === undefined) return '';
+  const whole = Math.max(0, Math.floor(ms));
+  if (whole < 1000) return `${whole} ms`;
+  if (whole < 60_000) return `${Math.floor(whole / 100) / 10} s`;
+  /** @param {number} large @param {string} unit @param {number} small @param {string} part */
+  const both = (large, unit, small, part) => (small ? `${large} ${unit} ${small} ${part}` : `${large} ${unit}`);
+  if (whole < 3_600_000) return both(Math.floor(whole / 60_000), 'min', Math.floor((whole % 60_000) / 1000), 's');
+  if (whole < 172_800_000) return both(Math.floor(whole / 3_600_000), 'h', Math.floor((whole % 3_600_000) / 60_000), 'min');
+  return `${Math.floor(whole / 86_400_000)} days`;
+}
+
+/** How long a topic keeps its records, in milliseconds; -1 for ever, which is also what comes of asking for compaction. @param {import('./types.js').Topic} topic */
+export function kept(topic) {
+  const setting = (/** @type {string} */ name) => topic.settings.find((each) => each.name === name)?.value;
+  return setting('cleanup.policy')?.includes('delete') ? Number(setting('retention.ms')) : -1;
+}
+
+/** As people write a period: 7 days, 1 hour. @param {number} ms */
+export function period(ms) {
+  if (ms < 0) return 'forever';
+  /** @type {[number, string][]} */
+  const units = [[86_400_000, 'day'], [3_600_000, 'hour'], [60_000, 'minute'], [1000, 'second']];
+  const fit = units.find(([unit]) => ms >= unit && ms % unit === 0);
+  return fit ? counted(ms / fit[0], fit[1]) : `${count(ms)} ms`;
+}
+
+/** @param {number} ms */
+export function ago(ms) {
+  if (ms < -5000) return `in ${lasting(-ms)}`;
+  if (ms < 1000) return 'now';
+  if (ms < 60_000) return `${Math.floor(ms / 1000)} s ago`;
+  if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min ago`;
+  if (ms < 172_800_000) return `${Math.floor(ms / 3_600_000)} h ago`;
+  return `${Math.floor(ms / 86_400_000)} days ago`;
+}
+
+const two = (/** @type {number} */ value) => String(value).padStart(2, '0');
+
+/** A producer may set any number as a record's time; -1 is Kafka's for none. */
+export const dated = (/** @type {number} */ unix_ms) => unix_ms !== -1 && !Number.isNaN(new Date(unix_ms).getTime());
+
+/** Time of day to the millisecond; with the date if it is another day than `now`. @param {number} unix_ms @param {number} now */
+export function clock(unix_ms, now) {
+  const at = new Date(unix_ms);
+  if (!dated(unix_ms)) return 'no time';
+  const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
+  const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}.${String(at.getMilliseconds()).padStart(3, '0')}`;
+  return new Date(now).toDateString() === at.toDateString() ? time : `${day} ${time.slice(0, 8)}`;
+}
+
+export const iso = (/** @type {number} */ unix_ms) => (dated(unix_ms) ? new Date(unix_ms).toISOString() : String(unix_ms));
+
+/** As a field of the type datetime-local has it. @param {number} unix_ms */
+export const localTime = (unix_ms) => (dated(unix_ms) ? iso(unix_ms - new Date(unix_ms).getTimezoneOffset() * 60_000).slice(0, 19) : '');
+
+/** The broker's errors are written to follow "error: ". A name at the beginning stays as it is spelt. @param {string} text */
+export const sentence = (text) => text.replace(/^(?=(?:an?|the|there|this|that|it|its|no|not|nothing|only|four|offset|partition|topic|group|records) )./, (first) => first.toUpperCase()).replace(/[^.?]$/, '$&.');
+
+export const countOrUnknown = (/** @type {number | null} */ value) => (value === null ? 'unknown' : count(value));
+
+/** Counts are never guessed: until records have been counted, their offsets are a bound. @param {import('./types.js').Topic} topic */
+export const recordsOf = ({ records, offsets }) => (records !== null ? counted(records, 'record') : offsets === null ? 'an unknown number of records' : `up to ${counted(offsets, 'record')}`);
+
+/** Records that a group could read now; counted near the end, else as many as there are offsets. @param {import('./types.js').Lag} each */
+export const left = (each) => each.left_records ?? each.lag_stable;
+
+export const place = (/** @type {import('./types.js').Place} */ { topic, partition }) => `${topic}-${partition}`;
+
+/** Kafka's names of states are for tools; people get these. @type {Record<string, [word: string, meaning: string]>} */
+export const STATES = {
+  Empty: ['idle', 'No transaction since its producer started.'],
+  Ongoing: ['open', 'Open: records may still be added.'],
+  PrepareCommit: ['committing', 'Decided: it commits. Markers are being written.'],
+  PrepareAbort: ['aborting', 'Decided: it aborts. Markers are being written.'],
+  CompleteCommit: ['committed', 'The last transaction was committed.'],
+  CompleteAbort: ['aborted', 'The last transaction was aborted.'],
+};
+
+/** @type {Record<string, string>} */
+export const GROUP_STATES = {
+  Stable: 'running', Empty: 'no members', PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing', Dead: 'gone',
+};
+
+/** @type {Record<string, [word: string, meaning: string]>} */
+export const FENCINGS = {
+  InitProducerId: ['taken over', 'Another producer called initTransactions with this id. If two instances run, their ids are not unique.'],
+  TimeoutBump: ['timed out', 'The transaction outlived its timeout, and the broker aborted it.'],
+  Admin: ['by an operator', 'Somebody ended the transaction or fenced the id.'],
+  StaleEpoch: ['tried again', 'A producer that had been fenced before sent something. See the fencing before it.'],
+};
