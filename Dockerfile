@@ -53,10 +53,10 @@ LABEL org.opencontainers.image.title="oncelog" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}" \
       org.opencontainers.image.created="${CREATED}"
-# The data directory, the listeners and the admin port are in this file, which docker/rootfs makes: settings that stood here
-# would win over the user's KAFKA_ variables and configuration file.
+# The data directory, the listeners, the admin port and the console's are in this file, which docker/rootfs makes: settings
+# that stood here would win over the user's KAFKA_ variables and configuration file.
 ENV ONCELOG_DEFAULTS=/usr/share/oncelog/defaults.toml
-EXPOSE 9092 29092 9644
+EXPOSE 9092 29092 9644 9645
 # A number, so that Kubernetes can see that it is not root.
 USER 65532:65532
 STOPSIGNAL SIGTERM

@@ -1,6 +1,7 @@
 # oncelog with Prometheus and Grafana, all set up, on this machine only.
 #
-#   docker compose up --wait                      broker at localhost:9092, Grafana at http://localhost:3000
+#   docker compose up --wait                      broker at localhost:9092, its console at http://localhost:9645,
+#                                                 Grafana at http://localhost:3000
 #   docker compose --profile demo up --wait       and a load that commits, aborts, hangs and is fenced
 #   OTEL_EXPORTER_OTLP_ENDPOINT=http://jaeger:4318 docker compose --profile tracing up --wait
 #                                                 and traces, at http://localhost:16686
@@ -20,6 +21,8 @@ services:
       # What clients are told must be what they can reach: the published port for those outside, the name for those inside.
       ONCELOG_LISTENERS__EXTERNAL__ADVERTISED: localhost:${ONCELOG_PORT:-9092}
       ONCELOG_LISTENERS__INTERNAL__ADVERTISED: oncelog:29092
+      # The image's console only reads. This one is published to this machine alone, so it may change things too.
+      ONCELOG_CONSOLE__READ_ONLY: ${ONCELOG_CONSOLE__READ_ONLY-false}
       ONCELOG_DURABILITY: ${ONCELOG_DURABILITY:-}
       ONCELOG_TOPICS__DEFAULT_PARTITIONS: ${ONCELOG_TOPICS__DEFAULT_PARTITIONS:-}
       ONCELOG_TRANSACTIONS__MAX_TIMEOUT_MS: ${ONCELOG_TRANSACTIONS__MAX_TIMEOUT_MS:-}
@@ -27,6 +30,9 @@ services:
     ports:
       - 127.0.0.1:${ONCELOG_PORT:-9092}:9092
       - 127.0.0.1:${ONCELOG_ADMIN_PORT:-9644}:9644
+      # The console: ONCELOG_CONSOLE_PORT, or else 9645. A stack that sets ONCELOG_ADMIN_PORT may run beside another one, so
+      # it gets a free port of 19600-19645 instead of 9645; `docker compose port oncelog 9645` says which.
+      - 127.0.0.1:${ONCELOG_CONSOLE_PORT:-${ONCELOG_ADMIN_PORT:+19600-1}9645}:9645
     volumes:
       - data:/var/lib/oncelog
     # The image brings its own health check: healthy means that transactions can be served.

@@ -256,6 +256,11 @@ REFUSED = [
     ({"persistence": {"size": "ten gigabytes"}}, "size"),
     ({"terminationGracePeriodSeconds": 0}, "terminationGracePeriodSeconds"),
     ({"networkPolicy": {"enabled": "yes"}}, "enabled"),
+    ({"config": {"console": {"bind": "0.0.0.0:9645"}}}, "console"),
+    ({"console": {"readOnly": "no"}}, "readOnly"),
+    ({"console": {"hosts": ["https://oncelog.example.com"]}}, "hosts"),
+    ({"console": {"port": 9644}}, "admin.port has port 9644 already"),
+    ({"console": {"service": {"enabled": True}}, "admin": {"port": 9645}}, "set console.port"),
 ]
 
 
@@ -299,6 +304,59 @@ def upgrade(chart):
     shown("immutable fields kept", len(IMMUTABLE))
 
 
+PUBLISHED = {"service": {"enabled": True}}
+SERVICE_NAMES = ",".join(f"orders-oncelog-console{rest}" for rest in ("", ".shop", ".shop.svc", ".shop.svc.cluster.local"))
+OPEN = {"BIND": "0.0.0.0:9645", "READ_ONLY": "true", "HOSTS": SERVICE_NAMES}
+BESIDE = {"name": "beside", "image": "beside:1", "ports": [{"containerPort": 9645}]}
+# Values, the ONCELOG_CONSOLE__ variables they make, and words of the notes. An empty bind is the broker's own, on loopback.
+CONSOLES = [
+    ({}, {"BIND": ""}, "port-forward pod/orders-oncelog-0 9645"),
+    ({"console": {"readOnly": True}}, {"BIND": "", "READ_ONLY": "true"}, "(read only)"),
+    ({"console": PUBLISHED}, OPEN, "http://orders-oncelog-console.shop.svc.cluster.local:9645"),
+    ({"console": PUBLISHED | {"readOnly": False}}, OPEN | {"READ_ONLY": "false"}, "can change and delete"),
+    ({"console": PUBLISHED | {"hosts": ["a.example"]}}, OPEN | {"HOSTS": f"{SERVICE_NAMES},a.example"}, "(read only)"),
+    ({"console": PUBLISHED | {"enabled": False}}, {"BIND": "off"}, ""),
+    ({"admin": {"port": 9645}}, {"BIND": ""}, "no console, because admin.port"),
+    ({"listeners": {"external": {"port": 9645}}}, {"BIND": ""}, "no console, because listeners.external.port"),
+    ({"extraContainers": [BESIDE]}, {"BIND": "off"}, "no console, because the container beside"),
+    ({"admin": {"port": 9645}, "console": {"port": 9646}}, {"BIND": "127.0.0.1:9646"}, "http://localhost:9646"),
+]
+
+
+def console_case(chart, given, wanted, words):
+    objects, notes = render(chart, given | {"networkPolicy": {"enabled": True}})
+    prefix = "ONCELOG_CONSOLE__"
+    env = {name.removeprefix(prefix): value for name, value in together(given, objects).items() if name.startswith(prefix)}
+    if env != wanted:
+        wrong(f"{given} sets the console to {env}, not {wanted}")
+    if words not in notes:
+        wrong(f"the notes of {given} do not say {words}")
+    published = wanted["BIND"].startswith("0.0.0.0")
+    if any(s["metadata"]["name"] == "orders-oncelog-console" for s in objects["services.yaml"]) != published:
+        wrong(f"{given}: the console must have a Service exactly if it listens for other Pods")
+    rules = objects["networkpolicy.yaml"][0]["spec"]["ingress"]
+    peers = [rule.get("from") for rule in rules if rule["ports"][0]["port"] == "console"]
+    clients = [{"podSelector": {"matchLabels": {"orders-oncelog-client": "true"}}}]
+    if peers != ([clients] if published else []):
+        wrong(f"{given}: the NetworkPolicy opens the console to {peers}")
+    return objects, notes
+
+
+def console(chart):
+    """Also as `helm upgrade --reuse-values` renders it for a release whose chart had no console."""
+    with tempfile.TemporaryDirectory() as temporary:
+        copy = pathlib.Path(temporary) / "oncelog"
+        shutil.copytree(CHART, copy)
+        older = values(copy / "values.yaml")
+        del older["console"], older["networkPolicy"]["console"]
+        (copy / "values.yaml").write_text(yaml.safe_dump(older))
+        with helm.Chart.load(copy) as reused:
+            for case in CONSOLES:
+                if console_case(chart, *case) != console_case(reused, *case):
+                    wrong(f"{case[0]} gives something else with --reuse-values")
+    shown("consoles, also with reused values", len(CONSOLES))
+
+
 def main():
     if sys.argv[1:] not in ([], ["--update"]):
         sys.exit("usage: conformance/chart/check [--update]")
@@ -308,8 +366,9 @@ def main():
         rendered(chart)
         refused(chart)
         upgrade(chart)
+        console(chart)
         # As a part of another chart, under the longest name that Helm takes.
-        for document in flat(render(chart, {"global": {"a": 1}, "enabled": True}, name="a" * 53)[0]):
+        for document in flat(render(chart, {"global": {"a": 1}, "enabled": True, "console": PUBLISHED}, name="a" * 53)[0]):
             if len(document["metadata"]["name"]) > 61:
                 wrong(f"{document['metadata']['name']} is too long for a Service or the Pod of a StatefulSet")
     print(f"chart {'FAILED' if problems else 'passed'}: {sum(counts.values())} shown, {len(problems)} wrong")

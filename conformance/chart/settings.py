@@ -5,7 +5,7 @@ import re
 
 SOURCE = pathlib.Path("src/config/settings.rs")
 # What the chart sets by itself.
-OWN = ("data_dir", "listeners.", "admin.")
+OWN = ("data_dir", "listeners.", "admin.", "console.")
 CONSTANTS = {"INT": 2**31 - 1, "YEARS": 10 * 365 * 24 * 3_600_000, "MIB": 1 << 20, "i64::MAX": 2**63 - 1}
 
 

@@ -29,8 +29,8 @@ replicas: 1
 ## How the broker is set ---------------------------------------------------------------------------------------------
 
 # oncelog's own settings by their own names, as in oncelog.toml; they become environment variables. `oncelog config`
-# lists them all. The data directory, the listeners and the admin port are the chart's. A change is a change of the Pod, so
-# that no checksum of a ConfigMap is needed to have it restarted.
+# lists them all. The data directory, the listeners, the admin port and the console are the chart's. A change is a change of
+# the Pod, so that no checksum of a ConfigMap is needed to have it restarted.
 #
 # config:
 #   durability: strict
@@ -76,6 +76,25 @@ listeners:
 admin:
   # /metrics, /livez, /readyz and /v1/…
   port: 9644
+
+# The web page that shows records, groups and transactions. It asks for no password.
+console:
+  # Off, the broker has no console, and there is no Service for it.
+  enabled: true
+  # The container's port. If other values use 9645, there is no console until this names another one.
+  port: 9645
+  # true or false. Unless set, it only reads with the Service, and can change things without it.
+  readOnly: null
+  # Host names that browsers may use for it, such as that of an Ingress; without scheme and port. localhost, IP addresses
+  # and the names of its Service are always allowed.
+  hosts: []
+  service:
+    # On, other Pods reach it at the Service …-console. Off, it listens on the Pod's loopback, for `kubectl port-forward`.
+    enabled: false
+    # The port of the Service.
+    port: 9645
+    # Of the Service.
+    annotations: {}
 
 service:
   # The client Service.
@@ -196,6 +215,8 @@ networkPolicy:
   externalClients: []
   # Who may use the admin port: Prometheus, usually. Empty: the same namespace.
   admin: []
+  # Who may use the console, if it has a Service. Empty: Pods of the same namespace with the label of clients.
+  console: []
   # Where the broker may go; DNS always. It needs nothing else but the collector of traces, if there is one.
   egress: []
 

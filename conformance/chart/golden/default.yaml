@@ -162,6 +162,8 @@ spec:
           value: 127.0.0.1:9094
         - name: ONCELOG_ADMIN__BIND
           value: 0.0.0.0:9644
+        - name: ONCELOG_CONSOLE__BIND
+          value: ''
         image: oncelog:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
@@ -296,12 +298,16 @@ spec:
 #
 # and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
 #
-# Who can reach it: there is no authentication, so whoever reaches a port may read, write and delete.
+# Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
 #
 # See whether a transaction works, from another Pod, and what clients are told:
 #
 #   helm test orders --namespace shop --logs
+#
+# The console is at http://localhost:9645 while this runs:
+#
+#   kubectl --namespace shop port-forward pod/orders-oncelog-0 9645
 #
 # Metrics and health:
 #

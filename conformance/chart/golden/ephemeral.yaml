@@ -124,6 +124,8 @@ spec:
           value: 127.0.0.1:9094
         - name: ONCELOG_ADMIN__BIND
           value: 0.0.0.0:9644
+        - name: ONCELOG_CONSOLE__BIND
+          value: 'off'
         - name: ONCELOG_DURABILITY
           value: relaxed
         - name: ONCELOG_GROUPS__MIN_SESSION_TIMEOUT_MS
@@ -211,7 +213,7 @@ spec:
 #
 # and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
 #
-# Who can reach it: there is no authentication, so whoever reaches a port may read, write and delete.
+# Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
 #
 # Metrics and health:

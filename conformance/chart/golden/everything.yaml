@@ -53,6 +53,13 @@ spec:
     ports:
     - port: admin
       protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          payments-log-client: 'true'
+    ports:
+    - port: console
+      protocol: TCP
   podSelector:
     matchLabels:
       app.kubernetes.io/component: broker
@@ -197,6 +204,32 @@ spec:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/name: oncelog
   type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    example.com/owner: payments
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    example.com/team: payments
+    helm.sh/chart: oncelog-0.1.0
+  name: payments-log-console
+  namespace: shop
+spec:
+  ports:
+  - name: console
+    port: 9645
+    targetPort: console
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
 # statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
@@ -275,6 +308,12 @@ spec:
           value: broker-{ordinal}.example.com:443
         - name: ONCELOG_ADMIN__BIND
           value: 0.0.0.0:8080
+        - name: ONCELOG_CONSOLE__BIND
+          value: 0.0.0.0:8081
+        - name: ONCELOG_CONSOLE__READ_ONLY
+          value: 'true'
+        - name: ONCELOG_CONSOLE__HOSTS
+          value: payments-log-console,payments-log-console.shop,payments-log-console.shop.svc,payments-log-console.shop.svc.cluster.example
         - name: ONCELOG_DURABILITY
           value: strict
         - name: ONCELOG_MARKER_SYNC
@@ -309,6 +348,8 @@ spec:
           name: kafka-external
         - containerPort: 8080
           name: admin
+        - containerPort: 8081
+          name: console
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -461,14 +502,21 @@ spec:
 # Clients outside bootstrap at the ClusterIP Service payments-log-external, port 443,
 # and are then told to connect to broker-{ordinal}.example.com:443, which must lead there.
 #
-# Who can reach it: there is no authentication, so whoever reaches a port may read, write and delete.
+# Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Clients in this cluster: Pods of this namespace with the label payments-log-client: "true", and networkPolicy.clients.
 # - Port 8080, metrics and the administration of transactions: networkPolicy.admin.
+# - The console, which shows every record: Pods of this namespace with the label payments-log-client: "true".
 # - Clients outside: networkPolicy.externalClients.
 #
 # See whether a transaction works, from another Pod, and what clients are told:
 #
 #   helm test orders --namespace shop --logs
+#
+# The console (read only) is at http://localhost:8081 while this runs:
+#
+#   kubectl --namespace shop port-forward pod/payments-log-0 8081
+#
+# In this cluster it is at http://payments-log-console.shop.svc.cluster.example:9645.
 #
 # Metrics and health:
 #

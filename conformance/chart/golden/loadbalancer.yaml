@@ -192,6 +192,8 @@ spec:
           value: kafka.example.com:9094
         - name: ONCELOG_ADMIN__BIND
           value: 0.0.0.0:9644
+        - name: ONCELOG_CONSOLE__BIND
+          value: ''
         image: oncelog:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
@@ -378,13 +380,17 @@ spec:
 # Clients outside bootstrap at the LoadBalancer Service orders-oncelog-external, port 9094,
 # and are then told to connect to kafka.example.com:9094, which must lead there.
 #
-# Who can reach it: there is no authentication, so whoever reaches a port may read, write and delete.
+# Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
 # - Clients outside: 10.0.0.0/8.
 #
 # See whether a transaction works, from another Pod, and what clients are told:
 #
 #   helm test orders --namespace shop --logs
+#
+# The console is at http://localhost:9645 while this runs:
+#
+#   kubectl --namespace shop port-forward pod/orders-oncelog-0 9645
 #
 # Metrics and health:
 #

@@ -10,6 +10,8 @@ config:
     min_session_timeout_ms: 1000
   log:
     format: json
+console:
+  enabled: false
 podDisruptionBudget:
   enabled: false
 serviceAccount:

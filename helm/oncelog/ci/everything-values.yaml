@@ -19,6 +19,12 @@ listeners:
       port: 443
 admin:
   port: 8080
+console:
+  port: 8081
+  service:
+    enabled: true
+    annotations:
+      example.com/owner: payments
 service:
   port: 9192
   annotations:

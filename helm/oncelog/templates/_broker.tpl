@@ -60,6 +60,7 @@
 {{- end }}
 - name: ONCELOG_ADMIN__BIND
   value: 0.0.0.0:{{ .Values.admin.port }}
+{{ include "oncelog.consoleEnv" . }}
 {{- include "oncelog.settings" (dict "prefix" "ONCELOG_" "tree" .Values.config) }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
@@ -127,6 +128,10 @@ containers:
       - {name: kafka-external, containerPort: {{ .Values.listeners.external.port }}}
       {{- end }}
       - {name: admin, containerPort: {{ .Values.admin.port }}}
+      {{- $console := include "oncelog.console" . | fromYaml }}
+      {{- if $console.service.enabled }}
+      - {name: console, containerPort: {{ $console.port }}}
+      {{- end }}
     startupProbe:
       {{- include "oncelog.probe" (dict "path" "/livez" "with" .Values.probes.startup) | nindent 6 }}
     readinessProbe:

@@ -38,6 +38,19 @@ spec:
         {{- else }}
         - podSelector: {}
         {{- end }}
+    {{- if (include "oncelog.console" $ | fromYaml).service.enabled }}
+    - ports:
+        - {port: console, protocol: TCP}
+      from:
+        {{- if .console }}
+        {{- toYaml .console | nindent 8 }}
+        {{- else }}
+        {{- /* It shows records, so not the whole namespace as for the admin port. */}}
+        - podSelector:
+            matchLabels:
+              {{ include "oncelog.clientLabel" $ }}: "true"
+        {{- end }}
+    {{- end }}
   egress:
     - ports:
         - {port: 53, protocol: UDP}

@@ -85,3 +85,27 @@ spec:
       {{- end }}
 {{- end }}
 {{- end }}
+{{- with (include "oncelog.console" . | fromYaml).service }}
+{{- if .enabled }}
+---
+# The console.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .name }}
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "oncelog.labels" $ | nindent 4 }}
+  {{- with .annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  # Its pages say why a broker is not ready.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "oncelog.selector" $ | nindent 4 }}
+  ports:
+    - {name: console, port: {{ .port }}, targetPort: console}
+{{- end }}
+{{- end }}

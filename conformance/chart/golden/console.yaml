@@ -1,0 +1,397 @@
+# networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  egress:
+  - ports:
+    - port: 53
+      protocol: UDP
+    - port: 53
+      protocol: TCP
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          orders-oncelog-client: 'true'
+    ports:
+    - port: kafka
+      protocol: TCP
+  - from:
+    - podSelector: {}
+    ports:
+    - port: admin
+      protocol: TCP
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: ingress
+    ports:
+    - port: console
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  policyTypes:
+  - Ingress
+  - Egress
+# poddisruptionbudget.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  unhealthyPodEvictionPolicy: AlwaysAllow
+# serviceaccount.yaml
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+# services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog-headless
+  namespace: shop
+spec:
+  clusterIP: None
+  ports:
+  - name: kafka
+    port: 9092
+    targetPort: kafka
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  ports:
+  - name: kafka
+    port: 9092
+    targetPort: kafka
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+    oncelog.service: admin
+  name: orders-oncelog-admin
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: admin
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog-console
+  namespace: shop
+spec:
+  ports:
+  - name: console
+    port: 80
+    targetPort: console
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+# statefulset.yaml
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  minReadySeconds: 0
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  podManagementPolicy: Parallel
+  replicas: 1
+  revisionHistoryLimit: 10
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  serviceName: orders-oncelog-headless
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/name: oncelog
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: NODE_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.hostIP
+        - name: ONCELOG_DATA_DIR
+          value: /var/lib/oncelog
+        - name: ONCELOG_LISTENERS__INTERNAL__BIND
+          value: 0.0.0.0:9092
+        - name: ONCELOG_LISTENERS__INTERNAL__ADVERTISED
+          value: '{pod_name}.orders-oncelog-headless.shop.svc.cluster.local:9092'
+        - name: ONCELOG_LISTENERS__EXTERNAL__BIND
+          value: 127.0.0.1:9094
+        - name: ONCELOG_ADMIN__BIND
+          value: 0.0.0.0:9644
+        - name: ONCELOG_CONSOLE__BIND
+          value: 0.0.0.0:9645
+        - name: ONCELOG_CONSOLE__READ_ONLY
+          value: 'false'
+        - name: ONCELOG_CONSOLE__HOSTS
+          value: orders-oncelog-console,orders-oncelog-console.shop,orders-oncelog-console.shop.svc,orders-oncelog-console.shop.svc.cluster.local,oncelog.example.com
+        image: oncelog:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /livez
+            port: admin
+          periodSeconds: 10
+          timeoutSeconds: 5
+        name: oncelog
+        ports:
+        - containerPort: 9092
+          name: kafka
+        - containerPort: 9644
+          name: admin
+        - containerPort: 9645
+          name: console
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: admin
+          periodSeconds: 2
+          timeoutSeconds: 3
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 100m
+            memory: 128Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 600
+          httpGet:
+            path: /livez
+            port: admin
+          periodSeconds: 1
+          timeoutSeconds: 3
+        volumeMounts:
+        - mountPath: /var/lib/oncelog
+          name: data
+        - mountPath: /tmp
+          name: tmp
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: orders-oncelog
+      terminationGracePeriodSeconds: 60
+      volumes:
+      - emptyDir:
+          sizeLimit: 64Mi
+        name: tmp
+  updateStrategy:
+    type: RollingUpdate
+  volumeClaimTemplates:
+  - metadata:
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/name: oncelog
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: 10Gi
+# tests/transaction.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/component: test
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    orders-oncelog-client: 'true'
+  name: orders-oncelog-test
+  namespace: shop
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - doctor
+    - --bootstrap
+    - orders-oncelog.shop.svc.cluster.local:9092
+    - --transaction
+    - --timeout-s
+    - '60'
+    image: oncelog:0.1.0
+    imagePullPolicy: IfNotPresent
+    name: doctor
+    resources:
+      limits:
+        memory: 256Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+  enableServiceLinks: false
+  restartPolicy: Never
+  securityContext:
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+# NOTES.txt
+# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+#
+# The image oncelog:0.1.0 is in no public registry: nodes must have it already, or image.registry must name yours.
+#
+# Clients in this cluster bootstrap at
+#
+#   orders-oncelog.shop.svc.cluster.local:9092
+#
+# and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
+#
+# Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
+# - Clients in this cluster: Pods of this namespace with the label orders-oncelog-client: "true".
+# - Port 9644, metrics and the administration of transactions: Pods of this namespace.
+# - The console, which shows every record and can change and delete: networkPolicy.console.
+#
+# See whether a transaction works, from another Pod, and what clients are told:
+#
+#   helm test orders --namespace shop --logs
+#
+# The console is at http://localhost:9645 while this runs:
+#
+#   kubectl --namespace shop port-forward pod/orders-oncelog-0 9645
+#
+# In this cluster it is at http://orders-oncelog-console.shop.svc.cluster.local:80.
+#
+# Metrics and health:
+#
+#   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
+#
+# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name takes it up again.

@@ -1,0 +1,71 @@
+{{/*
+The values of the console as YAML, complete: `helm upgrade --reuse-values` gives a release none of the defaults that
+its own chart did not have. `takenBy` names what else in the Pod has the port, `runs` says whether there is a console.
+*/}}
+{{- define "oncelog.console" -}}
+{{- $given := .Values.console | default dict -}}
+{{- $service := $given.service | default dict -}}
+{{- $enabled := ne (toString $given.enabled) "false" -}}
+{{- $port := $given.port | default 9645 | int -}}
+{{- $published := and $enabled ($service.enabled | default false) -}}
+{{- $takenBy := "" -}}
+{{- range $name, $other := dict "admin" .Values.admin "listeners.internal" .Values.listeners.internal "listeners.external" .Values.listeners.external -}}
+  {{- if eq (int $other.port) $port }}{{ $takenBy = printf "%s.port" $name }}{{ end -}}
+{{- end -}}
+{{- $takenBeside := false -}}
+{{- range $container := concat (.Values.extraContainers | default list) (.Values.extraInitContainers | default list) -}}
+  {{- range $container.ports -}}
+    {{- if and (eq (int .containerPort) $port) (eq (.protocol | default "TCP") "TCP") -}}
+      {{- $takenBy = printf "the container %s" $container.name -}}
+      {{- $takenBeside = true -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- $asked := or $published (ne $port 9645) -}}
+{{- if and $enabled $asked $takenBy -}}
+  {{- fail (printf "%s has port %d already: set console.port to another one" $takenBy $port) -}}
+{{- end -}}
+runs: {{ and $enabled (not $takenBy) }}
+takenBy: {{ ternary $takenBy "" $enabled | quote }}
+port: {{ $port }}
+{{- if or (not $enabled) $takenBeside }}
+bind: "off"
+{{- else if $asked }}
+bind: {{ ternary "0.0.0.0" "127.0.0.1" $published }}:{{ $port }}
+{{- else }}
+bind: ""
+{{- end }}
+readOnly: {{ ternary $given.readOnly $published (kindIs "bool" $given.readOnly) }}
+hosts: {{ $given.hosts | default list | toJson }}
+service:
+  enabled: {{ $published }}
+  name: {{ include "oncelog.fullname" . }}-console
+  port: {{ $service.port | default 9645 | int }}
+  annotations: {{ $service.annotations | default dict | toJson }}
+{{- end }}
+
+{{/*
+An empty bind takes away the image's 0.0.0.0 and leaves the broker's own default, 127.0.0.1:9645. Unlike that address
+spelled out, it does not stop the start where the port is taken, or where the image is one without a console.
+*/}}
+{{- define "oncelog.consoleEnv" -}}
+{{- $console := include "oncelog.console" . | fromYaml -}}
+- name: ONCELOG_CONSOLE__BIND
+  value: {{ $console.bind | quote }}
+{{- if $console.runs }}
+{{- if or $console.readOnly $console.service.enabled }}
+- name: ONCELOG_CONSOLE__READ_ONLY
+  value: {{ $console.readOnly | quote }}
+{{- end }}
+{{- $hosts := $console.hosts }}
+{{- if $console.service.enabled }}
+{{- $name := $console.service.name }}
+{{- $short := printf "%s.%s" $name .Release.Namespace }}
+{{- $hosts = concat (list $name $short (printf "%s.svc" $short) (include "oncelog.fqdn" (dict "name" $name "root" .))) $hosts }}
+{{- end }}
+{{- with $hosts }}
+- name: ONCELOG_CONSOLE__HOSTS
+  value: {{ uniq . | join "," | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
