@@ -5,7 +5,7 @@ export type { Content };
 
 export type Bytes = { size: number, text?: string, base64?: string, cut?: boolean, skipped?: number };
 export type Header = { name: string, value: Bytes | null };
-export type Page<Item> = { total: number, items: Item[] };
+export type Page<Each> = { total: number, items: Each[] };
 export type Client = { client_id: string | null, address: string };
 export type Place = { topic: string, partition: number };
 
@@ -36,7 +36,7 @@ export type Txn = {
   ref: string, transactional_id: string | null, producer_id: number, producer_epoch: number, partition: number, state: 'open' | 'committed' | 'aborted', first_offset: number, marker_offset: number | null,
   records: number, records_exact: boolean, began_unix_ms: number, open_ms: number | null,
 };
-export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, unreadable: number[] };
+export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, too_large: number, unreadable: number[] };
 export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], transactions: Txn[], scan: Scan, next: string | null };
 /** Pages that follow each other, without the `dropped` rows that were read first. */
 export type Stretch = Log & { dropped: number };
@@ -44,7 +44,7 @@ export type Stretch = Log & { dropped: number };
 export type Located = Item & { transaction: Txn | null, bounds: Bounds };
 export type Owner = { transactional_id: string | null, producer_id?: number };
 export type Holder = Owner & { started_unix_ms: number, time_left_ms: number | null };
-export type Sent = { topic: string, partition: number, offset: number, transactional_id: string | null, state?: string, time_left_ms?: number };
+export type Sent = { topic: string, partition: number, offset: number, transactional_id: string | null, producer_epoch?: number, state?: string, time_left_ms?: number };
 
 export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null };
 export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing';
@@ -99,10 +99,10 @@ export type Answer<Path extends string> =
 export type Asked<Value> = { answer: Value | null, problem: Problem | null, since_ms: number | null, again: () => void };
 export type Problem = Error & { status?: number };
 
-export type Column<Item> = {
-  head: string, cell: (item: Item) => Content,
+export type Column<Each> = {
+  head: string, cell: (item: Each) => Content,
   /** To sort by. */
-  by?: (item: Item) => string | number | null,
+  by?: (item: Each) => string | number | null,
   number?: boolean, wide?: boolean,
   /** 2: not on a phone; 3: only where there is room. */
   rank?: 2 | 3,

@@ -49,7 +49,7 @@ export function period(ms) {
 /** @param {number} ms */
 export function ago(ms) {
   if (ms < -5000) return `in ${lasting(-ms)}`;
-  if (ms < 1000) return 'now';
+  if (ms < 1000) return 'just now';
   if (ms < 60_000) return `${Math.floor(ms / 1000)} s ago`;
   if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min ago`;
   if (ms < 172_800_000) return `${Math.floor(ms / 3_600_000)} h ago`;

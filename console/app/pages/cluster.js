@@ -14,7 +14,7 @@ const local = (/** @type {string} */ address) => /^(localhost|127\.|\[::1\])/.te
 /** @type {T.Column<T.Listener>[]} */
 const LISTENERS = [
   { head: 'Listener', cell: (each) => each.name }, { head: 'Listens at', cell: (each) => html`<span class="figure">${each.bind}</span>` },
-  { head: 'Tells clients to connect to', wide: true, cell: (each) => html`<strong class="figure">${each.advertised}</strong>${each.wrong_door_connections > 0 ? html`<br /><span class="bad-text">${counted(each.wrong_door_connections, 'connection')} came from other machines, which cannot reach that. Set <code>listeners.${each.name}.advertised</code>.</span>` : local(each.advertised) ? html`<br /><span class="dim">Clients on this machine only.</span>` : ''}` },
+  { head: 'Tells clients to connect to', wide: true, cell: (each) => html`<div><strong class="figure">${each.advertised}</strong>${each.wrong_door_connections > 0 ? html`<br /><span class="bad-text">${counted(each.wrong_door_connections, 'connection')} came from other machines, which cannot reach that. Set <code>listeners.${each.name}.advertised</code>.</span>` : local(each.advertised) ? html`<br /><span class="dim">Clients on this machine only.</span>` : ''}</div>` },
   { head: 'Connections', number: true, rank: 2, cell: (each) => count(each.connections) },
 ];
 
@@ -43,7 +43,7 @@ export function Cluster() {
         ['Acknowledged means', broker.durability === 'strict' ? 'on disk' : 'in the page cache', broker.durability === 'strict' ? 'it survives a power cut' : 'it survives a crash of the process, not a power cut'],
         ['A commit is answered', broker.marker_sync === 'answer' ? 'when readers can see it' : 'when the decision is on disk'], ['Copies', 'one', 'there is no replication'],
       ]} /></section>
-      <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision}, Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], ['Security', broker.security === 'none' ? 'none' : 'SASL and ACLs', html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
+      <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision === 'unknown' ? '' : `${broker.revision}, `}Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], ['Security', broker.security === 'none' ? 'none' : 'SASL and ACLs', html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
       <h2 class="section">Fenced producers</h2>${fencings.answer && html`<${Fencings} ...${fencings.answer} />`}
       <details><summary>Kafka requests it answers</summary><${Table} caption="Requests" columns=${REQUESTS} items=${broker.apis} keyOf="name" /></details>`}`;
 }

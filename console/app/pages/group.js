@@ -12,8 +12,8 @@ import { Reset } from './reset.js';
 
 /** @import * as T from '../types.js' */
 
-/** Offsets that the group has not read and may not read yet. @param {T.Committed} each */
-const heldBack = (each) => (each.high_watermark ?? 0) - Math.max(each.last_stable_offset ?? 0, each.committed_offset ?? 0);
+/** Offsets that the group may not read yet. One that is beyond the last stable offset reads uncommitted records, and waits for nobody. @param {T.Committed} each */
+const heldBack = ({ committed_offset: next, last_stable_offset: stable, high_watermark: end }) => (stable === null || end === null || (next ?? 0) > stable ? 0 : end - stable);
 
 /** Why is my consumer stuck? @param {{ group: T.GroupDetail }} props */
 function Why({ group }) {

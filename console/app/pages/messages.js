@@ -122,7 +122,7 @@ function Log({ rows, lanes, topic, single, turn, opened, record, search, at_ms }
         const records = row.items.filter((item) => item.kind === 'record').length;
         const marker = row.items.find((item) => item.kind === 'marker');
         return html`<tr key=${key} class=${`fold ${tone(row)}`} ...${hover(row)}><${Lanes} row=${row} lit=${lit} />${part}
-          <td class="number offset">${first.offset}</td><td colspan="4"><span class="ended">
+          <td class="number offset">${(marker ?? first).offset}</td><td colspan="4"><span class="ended">
           ${marker ? html`<${Ended} txn=${row.txn} outcome=${marker.outcome} />` : html`<s>${counted(records, 'aborted record')}</s>`}
           <button type="button" class="quiet" data-row aria-expanded="false" onClick=${() => row.txn && turn(row.txn.ref)}>Show</button></span></td></tr>`;
       }
@@ -187,8 +187,9 @@ function Short({ bytes, none, find }) {
 }
 
 /** @param {{ scan: T.Scan, topic: T.Topic }} props */
-const LeftOut = ({ scan: { partitions_left_out: left, unreadable }, topic }) => html`
+const LeftOut = ({ scan: { partitions_left_out: left, too_large: large, unreadable }, topic }) => html`
   ${left > 0 && html`<${Notice}><p>Only the first ${count(topic.partitions - left)} of ${count(topic.partitions)} partitions are read together. Choose one of the others to see it.</p></${Notice}>`}
+  ${large > 0 && html`<${Notice}><p>${counted(large, 'record is', 'records are')} left out: such a batch needs more memory than the console may use. Consumers are not affected.</p></${Notice}>`}
   ${unreadable.length > 0 && html`<${Notice} kind="bad"><p>${unreadable.length === 1 ? 'Partition' : 'Partitions'} ${unreadable.join(', ')} could not be read: records are missing here.</p></${Notice}>`}`;
 
 /** 171 records, 9 aborted, 20 transaction markers @param {T.Scan} scan */
@@ -197,7 +198,7 @@ const contents = ({ records, aborted_records: aborted, markers }) => [counted(re
 /** Ends the sentence about the offsets that were searched. @param {T.Log} log */
 function unsearched({ next, scan, partitions }) {
   if (next) return `. The rest has not been searched${LIMITS.has(scan.ended_by) ? `: one search ends at its limit of ${scan.ended_by}` : ''}.`;
-  return scan.partitions_left_out === 0 && scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? ', which are all.' : '. There are no more in this direction.';
+  return scan.partitions_left_out + scan.too_large + scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? ', which are all.' : '. There are no more in this direction.';
 }
 
 const stored = (/** @type {T.Bounds[]} */ partitions) => partitions.reduce((sum, each) => sum + each.high_watermark - each.log_start, 0);
@@ -217,7 +218,7 @@ function Nothing({ topic, answer, view, search, from, more }) {
   const on = next && html`<button type="button" onClick=${more}>${search ? 'Search on' : 'Read on'}</button> `;
   const waiting = partitions.reduce((sum, each) => sum + each.high_watermark - each.last_stable_offset, 0);
   if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : 'Nothing found'}><p class="wrap">No key, value or header contains “<${Raw} text=${search} />” in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer)}</p><p>${on}<button type="button" onClick=${() => adjust({ search: undefined })}>Clear the search</button></p></${Empty}>`;
-  if (scan.unreadable.length > 0 && !next) return null;
+  if (scan.too_large + scan.unreadable.length > 0 && !next) return null;
   if (stored(partitions) === 0) return html`<${Empty} title="No records yet"><p>Send one here with <kbd>m</kbd>, or from a terminal:</p><${Command} before="echo hello | kcat -b" after="-t ${topic.name} -P" /></${Empty}>`;
   if (view === 'committed' && scan.offsets + waiting > 0) {
     return html`<${Empty} title="A read_committed consumer sees nothing here"><p>${scan.offsets > 0 && `${counted(scan.offsets, 'offset')} read: ${contents(scan)}. `}${waiting > 0 && `${counted(waiting, 'offset waits', 'offsets wait')} for a transaction that is still open.`}</p>

@@ -23,7 +23,7 @@ const COLUMNS = [
   { head: 'Size', number: true, rank: 2, by: (topic) => topic.size_bytes, cell: (topic) => size(topic.size_bytes) },
   { head: 'Keeps', rank: 3, by: kept, cell: (topic) => period(kept(topic)) },
   { head: 'Groups', number: true, rank: 3, by: (topic) => topic.groups, cell: (topic) => count(topic.groups) },
-  { head: 'Newest', number: true, by: (topic) => topic.newest_unix_ms, cell: (topic) => (topic.newest_unix_ms ? ago(now() - topic.newest_unix_ms) : html`<span class="dim">none</span>`) },
+  { head: 'Newest', number: true, by: (topic) => topic.newest_unix_ms, cell: (topic) => (topic.newest_unix_ms ? ago(now() - topic.newest_unix_ms) : html`<span class="dim">${topic.offsets === 0 ? 'none' : 'unknown'}</span>`) },
   { head: 'Readers held back', rank: 2, by: (topic) => topic.held?.held_ms ?? 0, cell: (topic) => topic.held && html`<span class="open-text">${counted(topic.held.records, 'offset')}, ${lasting(topic.held.held_ms)}</span>` },
 ];
 

@@ -20,7 +20,7 @@ const where = (/** @type {T.Place & { first_offset?: number }} */ each) => html`
 /** What happened, and more about it. @type {Record<T.Moment['kind'], (each: T.Moment) => [string, T.Content]>} */
 const MOMENTS = {
   begun: () => ['began', ''], partition: (each) => ['added', where(each)], group: (each) => ['offsets', html`of <${GroupLink} id=${each.group_id} />, ${counted(each.offsets, 'partition')}`],
-  records: (each) => ['records', html`${count(each.records)} in ${where(each)}, offsets ${count(each.first_offset)} to ${count(each.last_offset)}`],
+  records: (each) => ['records', html`${count(each.records)} in ${where(each)}, ${each.first_offset === each.last_offset ? 'offset' : `offsets ${count(each.first_offset)} to`} ${count(each.last_offset)}`],
   asked: (each) => [`${each.outcome} asked`, `by ${CAUSES[each.cause] ?? each.cause}`], sealed: (each) => ['sealed', html`${where(each)}: everything is on disk`],
   decided: (each) => [each.outcome === 'commit' ? 'committed' : 'aborted', html`<strong>the decision is stored</strong>, and cannot be taken back`],
   marker: (each) => [`marker ${each.done} of ${each.of}`, where(each)], marker_retry: (each) => ['marker waits', html`${where(each)}: ${each.why}. It is tried again.`], over: () => ['complete', 'readers see the outcome'],
@@ -53,7 +53,7 @@ function Phases({ phases }) {
 /** @type {T.Column<T.Earlier>[]} */
 const HISTORY = [
   { head: 'Began', cell: (each) => html`<span class="figure" title=${iso(each.began_unix_ms)}>${clock(each.began_unix_ms, now())}</span>` },
-  { head: 'Ended', cell: (each) => html`<span class=${each.outcome === 'abort' ? 'bad-text' : ''}>${each.outcome === 'commit' ? 'committed' : `aborted by ${CAUSES[each.cause]}`}</span>` },
+  { head: 'Ended', wide: true, cell: (each) => html`<span class=${each.outcome === 'abort' ? 'bad-text' : ''}>${each.outcome === 'commit' ? 'committed' : `aborted by ${CAUSES[each.cause]}`}</span>` },
   { head: 'Records', number: true, rank: 2, cell: (each) => countOrUnknown(each.records) }, { head: 'Partitions', number: true, rank: 2, cell: (each) => count(each.partitions) },
   { head: 'Open for', number: true, cell: (each) => lasting(each.open_ms) }, { head: 'Where the time went', wide: true, rank: 2, cell: (each) => html`<${Phases} phases=${each.phases_ms} />` },
 ];
@@ -65,14 +65,14 @@ export function Transaction({ id }) {
   const [asked, setAsked] = useState(/** @type {'abort' | 'fence' | 'commit' | null} */ (null));
   useTick(1000);
   if (problem?.status === 404) return html`<${Missing} what="transaction" name=${id} />`;
-  const act = (/** @type {string} */ action) => () => change('POST', `${path}/${action}`);
+  const act = (/** @type {string} */ action) => () => change('POST', `${path}/${action}`, action === 'commit' ? { producer_epoch: txn?.producer_epoch } : {});
   const open = txn?.state === 'Ongoing';
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['transactions']}>Transactions</${Link}></nav><h1 class="long"><${Raw} text=${id} cut=${200} /></h1>${txn && html`<${State} state=${txn.state} />`}<span class="push"></span>
       ${open && OWN_ID.test(id) && html`<button type="button" onClick=${() => setAsked('commit')}>Commit transaction…</button>`}
       <button type="button" disabled=${!txn} onClick=${() => setAsked('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} onClick=${() => setAsked('abort')}>Abort transaction…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`${txn.holds.length > 0 && html`<${Notice} kind="open"><p><strong>It holds readers back</strong> in ${txn.holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
-      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />` : html`<p class="dim">${txn.state === 'Empty' ? 'None since its producer started.' : 'Its moments were not kept: the broker remembers the newest 10,000 transactions since its start.'}</p>`}</section>
+      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />` : html`<p class="dim">${txn.state === 'Empty' ? 'None since its producer started.' : `${txn.state.startsWith('Complete') ? 'It is complete: readers see the outcome. ' : ''}Its moments were not kept: the broker remembers the newest 10,000 transactions since its start.`}</p>`}</section>
         <section><h2 class="section">Owner</h2><${Facts} items=${[
           ['Open for', html`<${Age} ...${txn} />`], ['Producer', html`<span class="figure">${txn.producer_id}</span>`, `epoch ${txn.producer_epoch}`],
           txn.client && ['Client', html`<${Raw} text=${txn.client.client_id ?? 'no name'} cut=${60} />`, html`<span class="figure">${txn.client.address}</span>`],
@@ -80,7 +80,7 @@ export function Transaction({ id }) {
         ]} /></section></div>
       <h2 class="section">Fenced producers of this id</h2><${Fencings} own items=${txn.fencings} since_unix_ms=${txn.history_since_unix_ms} />
       <h2 class="section">Before</h2>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${HISTORY} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
-        <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">Nothing since ${ago(now() - txn.history_since_unix_ms)}, when the broker started.</p>`}`}
+        <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">Nothing since ${ago(now() - txn.history_since_unix_ms)}, which is as far back as the broker remembers.</p>`}`}
     ${txn && asked === 'abort' && html`<${Confirm} title="Abort the transaction of ${id}?" action="Abort transaction" onClose=${() => setAsked(null)} onDo=${act('abort')}>
       <p>Its records in ${counted(txn.partitions.length, 'partition')} will never reach read_committed consumers${txn.groups.length ? `, and ${visible(txn.groups.join(', '))} reads its input again` : ''}. Readers go on at once.</p>
       <p><strong>Its producer is fenced:</strong> the next call of ${visible(txn.client?.client_id ?? 'the client')} fails for good, and the application has to start a new producer.</p></${Confirm}>`}

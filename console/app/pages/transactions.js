@@ -20,7 +20,7 @@ const To = ({ id }) => html`<${Link} data-row class="name" to=${['transactions',
 
 /** @type {T.Column<T.Blocked>[]} */
 const BLOCKED = [
-  { head: 'Partition', cell: (each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}>` },
+  { head: 'Partition', cell: (each) => html`<${Link} class="place" to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}>` },
   { head: 'Waiting', number: true, cell: (each) => count(each.held_records), hint: 'Offsets between the last stable offset and the high watermark' },
   { head: 'Held by', wide: true, cell: (each) => (!each.holder ? html`<span class="dim">a transaction that is just ending</span>` : each.holder.transactional_id ? html`<${To} id=${each.holder.transactional_id} />` : html`<span class="bad-text">producer ${each.holder.producer_id}: no coordinator knows it</span>`) },
   { head: 'For', cell: (each) => (each.holder ? html`<${Age} ...${each.holder} />` : lasting(each.held_ms)) },
