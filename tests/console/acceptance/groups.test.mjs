@@ -1,0 +1,72 @@
+// Groups: the reason for a lag, and resetting offsets.
+import assert from 'node:assert/strict';
+import { broker, clients, scene, times } from '../stage/stage.mjs';
+
+scene('a group that has read everything shows 0; one that waits names the transaction, and moves on when it ends', async (tab) => {
+  const producer = await clients.begin('invoicer', 'invoices', ['one']);
+  await producer.commit();
+  await (await clients.join('mailer', 'invoices')).next();
+  await tab.open('groups?filter=mailer');
+  await tab.says('thead', 'Members Lag Lag to the end');
+  await tab.lists('tbody td', ['mailer', 'keeps up', '1', '0', '1', 'invoices']);
+  await producer.send('invoices', ['two', 'three']);
+  await tab.says('tbody', 'waits for a transaction');
+  await tab.page.getByRole('link', { name: 'mailer' }).click();
+  await tab.says('.notice', 'invoices-0: this group has read all it may. 2 offsets wait for invoicer, open for');
+  await producer.commit();
+  await tab.says('.notice', 'It keeps up. Everything that can be read has been read.');
+  await tab.says('tbody tr', /^invoices-0 4 0 1 mailer-1/);
+});
+
+scene('a group that reads beyond the last stable offset waits for nobody', async (tab) => {
+  await clients.begin('drafter', 'drafts', times(5, String));
+  await clients.commit('uncommitted', 'drafts', 3);
+  for (const address of ['groups?filter=uncommitted', 'groups/uncommitted']) {
+    await tab.open(address);
+    await tab.counts('tbody tr', 1);
+    assert.doesNotMatch((await tab.texts('main'))[0], /waits for a transaction|drafter/);
+  }
+});
+
+scene('a reset does what its dry run said', async (tab) => {
+  // The browser is in Berlin, an hour ahead in January.
+  await broker.change('POST', 'topics', { name: 'reports', partitions: 1, retention: 'forever' });
+  await clients.send('reports', times(50, (n) => ({ value: `${n}`, timestamp: Date.UTC(2024, 0, 15, 11, n) })));
+  let before = 40;
+  await clients.commit('monthly', 'reports', before);
+  await tab.open('groups/monthly');
+  await tab.says('.notice', 'Nobody reads.');
+  for (const { to, value, offset } of [{ to: 'Oldest', offset: 0 }, { to: 'Time', value: '2024-01-15T12:16:30', offset: 17 }, { to: 'Shift by', value: '-5', offset: 12 }, { to: 'Offset', value: '30', offset: 30 }, { to: 'End', offset: 50 }]) {
+    await tab.says('tbody tr', `reports-0 ${before} `);
+    await tab.click('Reset offsets…');
+    await tab.choose(to);
+    if (value) await tab.page.locator('dialog .bar > input').fill(value);
+    await tab.says('dialog', `${Math.abs(offset - before)} offsets will ${offset < before ? 'be read again' : 'never be read'}. Nothing has changed yet.`);
+    assert.equal(await clients.committed('monthly', 'reports'), before);
+    await tab.click('Reset 1 offset');
+    await tab.says('dialog', '1 offset reset.');
+    assert.equal(await clients.committed('monthly', 'reports'), offset);
+    await tab.click('Close');
+    before = offset;
+  }
+});
+
+scene('a reset is refused if the group has committed since the dry run, or runs', async (tab) => {
+  tab.expectsRefusals = true;
+  await clients.send('jobs', times(10, String));
+  await clients.commit('workers', 'jobs', 5);
+  await tab.open('groups/workers');
+  await tab.click('Reset offsets…');
+  await tab.says('dialog', '5 offsets will be read again');
+  await clients.commit('workers', 'jobs', 9);
+  await tab.click('Reset 1 offset');
+  await tab.counts('dialog [role=alert]', 1);
+  await tab.says('dialog', '9 offsets will be read again');
+
+  await (await clients.join('workers', 'jobs')).next();
+  await tab.click('Reset 1 offset');
+  await tab.says('dialog [role=alert]', /member/);
+  await tab.click('Cancel');
+  await tab.lists('button:disabled[title^="Stop its members"]', ['Reset offsets…']);
+  assert.equal(await clients.committed('workers', 'jobs'), 10);
+});

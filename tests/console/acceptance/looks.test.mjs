@@ -1,0 +1,80 @@
+// Every page and dialog in light, in dark and on a phone: no findings by axe, and no horizontal scrolling.
+import assert from 'node:assert/strict';
+import axe from 'axe-core';
+import { payments } from '../stage/payments.mjs';
+import { Broker, clients, scene } from '../stage/stage.mjs';
+
+const LONG = 'w'.repeat(249);
+const RULES = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
+const LOOKS = /** @type {const} */ ([['light', 390], ['dark', 1440], ['light', 1440]]);
+
+await payments(clients);
+await clients.create(LONG, 2);
+await clients.begin(LONG, LONG, [{ key: LONG, value: '\u202e\u001b', partition: 0 }, { value: Buffer.from([255]), partition: 1 }]);
+await clients.commit(LONG, LONG, 0);
+await clients.commit('monthly', 'payments', 3);
+await (await clients.join('settlement', 'payments')).next();
+
+/** Notes what is wrong with the page as it is. @param {import('../stage/stage.mjs').Tab} tab @param {string} name */
+async function inspect({ page, wrong }, name) {
+  if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source);
+  for (const [colorScheme, width] of LOOKS) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize({ width, height: 900 });
+    const found = await page.evaluate(async (runOnly) => {
+      const { violations } = await /** @type {typeof axe} */ (Reflect.get(window, 'axe')).run(document, { runOnly, resultTypes: ['violations'], preload: false });
+      const boxes = [document.documentElement, ...document.querySelectorAll('dialog, .drawer, .dock')];
+      return [...violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`), ...boxes.filter((box) => box.scrollWidth > box.clientWidth).map((box) => `${box.localName} scrolls sideways`)];
+    }, RULES);
+    wrong.push(...found.map((each) => `${name}, ${colorScheme}, ${width} px: ${each}`.replaceAll(LONG, 'LONG')));
+  }
+}
+
+/** An address, the last thing to appear there, and a button to press. @type {Record<string, string[][]>} */
+const PAGES = {
+  topics: [['topics', 'tbody'], ['topics/payments', '.notice'], ['topics/payments?view=committed', '.log'], ['topics/payments?search=a-', 'mark'], ['topics/payments?record=0.13', '.drawer dt a'],
+    ['topics/payments/partitions', 'tbody'], ['topics/payments/groups', 'tbody'], ['topics/payments/settings', 'tbody']],
+  'groups, transactions, cluster and access': [['groups', 'tbody'], ['groups/settlement', '.notice.open'], ['groups/monthly', '.notice.bad'], ['transactions', 'caption:text("Fencings")'],
+    ['transactions/billing-7', '.timeline'], ['transactions/demo-shared-id', '.phases'], ['cluster', 'caption:text("Fencings")'], ['access', '.empty']],
+  'names of 249 characters': [[`topics/${LONG}`, '.notice'], [`topics/${LONG}?record=0.0`, '.drawer dt a'], [`groups/${LONG}`, 'dialog tbody', 'Reset offsets…'], [`transactions/${LONG}`, 'dialog', 'Abort transaction…']],
+  'forms and dialogs': [['topics', 'dialog', 'New topic'], ['topics/payments', '.dock', 'Send a record'], ['topics/payments/settings', 'dialog', 'Delete topic…'], ['access', '[role=option]', 'Go to Ctrl K']],
+};
+
+for (const [name, pages] of Object.entries(PAGES)) {
+  scene(`axe and widths: ${name}`, async (tab) => {
+    for (const [address, last, button] of pages) {
+      await tab.open(address);
+      if (button) await tab.click(button);
+      await tab.page.locator(last).first().waitFor();
+      await inspect(tab, `${address} ${button ?? ''}`);
+      await tab.press('Escape');
+    }
+  });
+}
+
+scene('axe and widths: not found, keys, empty, and no answer', async (tab) => {
+  tab.expectsRefusals = true;
+  await tab.open('topics/paymnets');
+  await tab.says('.empty', 'Did you mean payments');
+  await inspect(tab, 'not found');
+  await tab.press('?');
+  await inspect(tab, 'keys');
+  const own = await new Broker().start();
+  for (const address of ['groups', 'transactions', 'topics']) {
+    await tab.open(address, own);
+    await inspect(tab, `empty ${address}`);
+  }
+  await own.stop();
+  await tab.says('[role=alert]', 'does not answer');
+  await inspect(tab, 'no answer');
+});
+
+scene('the look follows the system, or the button, also after a reload', async (tab) => {
+  const scheme = () => tab.page.evaluate(() => getComputedStyle(document.documentElement).colorScheme);
+  await tab.page.emulateMedia({ colorScheme: 'dark' });
+  await tab.open('access');
+  assert.equal(await scheme(), 'dark');
+  await tab.click('Look: auto');
+  await tab.page.reload();
+  assert.equal(await scheme(), 'light');
+});

@@ -1,0 +1,24 @@
+// Pictures of the five main pages; `run --pictures` puts them into the documentation.
+import { join } from 'node:path';
+import { payments } from '../stage/payments.mjs';
+import { given } from '../stage/processes.mjs';
+import { clients, scene } from '../stage/stage.mjs';
+
+scene('pictures of the five main pages', async (tab) => {
+  await payments(clients);
+  await (await clients.join('settlement', 'payments')).next();
+  // A topic's records are counted once it has been opened.
+  for (const topic of ['demo-audit', 'demo-orders', 'demo-payments']) await tab.open(`topics/${topic}`);
+  for (const { name, address, last, height } of [
+    { name: 'group', address: 'groups/settlement', last: 'has read all it may', height: 440 },
+    { name: 'log', address: 'topics/payments?record=0.13', last: /holds read_committed.*waits behind billing-7.*settlement/, height: 900 },
+    { name: 'transactions', address: 'transactions', last: 'taken over', height: 760 },
+    { name: 'cluster', address: 'cluster', last: /Records [1-9].*taken over/, height: 840 },
+    { name: 'topics', address: 'topics', last: '5 offsets', height: 320 },
+  ]) {
+    await tab.page.setViewportSize({ width: 1440, height });
+    await tab.open(address);
+    await tab.says('main', last);
+    await tab.page.screenshot({ path: join(given('CONSOLE_PICTURES'), `console-${name}.png`) });
+  }
+});

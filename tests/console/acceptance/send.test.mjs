@@ -1,0 +1,80 @@
+// Sending from the page, as a real consumer then finds it.
+import assert from 'node:assert/strict';
+import { textOf } from '../stage/clients.mjs';
+import { clients, scene } from '../stage/stage.mjs';
+
+const values = async (/** @type {string} */ topic) => (await clients.read(topic)).map((each) => textOf(each.value));
+
+scene('plain, committed, aborted, and left open and then committed or aborted', async (tab) => {
+  await clients.create('sent');
+  await tab.open('topics/sent');
+  await tab.press('m');
+  const send = async (/** @type {string} */ value, /** @type {string} */ how, /** @type {RegExp} */ result) => {
+    await tab.page.locator('#value').fill(value);
+    await tab.choose(how);
+    await tab.click('Send');
+    await tab.says('.dock .notice', result);
+  };
+  await send('a', 'Without', /offset 0\.$/);
+  await send('b', 'Commit', /offset 1, and committed/);
+  await send('c', 'Abort', /offset 3, and aborted/);
+  await send('d', 'Leave open', /offset 5\. Its transaction, console-\d+, is open for another/);
+  assert.deepEqual(await values('sent'), ['a', 'b']);
+  await tab.click('Commit');
+  await tab.says('.dock .notice', 'offset 5, and committed');
+  await send('e', 'Leave open', /offset 7\. Its/);
+  await tab.click('Abort');
+  await tab.says('.dock .notice', 'offset 7, and aborted');
+  await tab.lists('tr.record .value', ['d', 'b', 'a']);
+  await send('f', 'Leave open', /offset 9\. Its/);
+  await tab.page.locator('.dock').getByRole('link', { name: /console-/ }).click();
+  await tab.click('Commit transaction…', 'Commit transaction');
+  await tab.says('.head .state', 'committed');
+  assert.deepEqual(await values('sent'), ['a', 'b', 'd', 'f']);
+});
+
+scene('Send again and an unedited copy have the same bytes', async (tab) => {
+  const binary = Buffer.from([0, 255, 13, 10, 128]);
+  /** @type {import('../stage/clients.mjs').Outgoing[]} */
+  const originals = [
+    { key: binary, value: Buffer.alloc(5000, binary), headers: [['null', null], ['empty', ''], ['a:b', ' c\n'], ['twice', binary], ['twice', '(null)']] },
+    { key: '', value: '\ufeffone\r\ntwo' }, { key: 'two\nlines', value: null }, { key: null, value: '' },
+  ];
+  for (const [n, original] of originals.entries()) {
+    await clients.send(`copied-${n}`, [original]);
+    await tab.open(`topics/copied-${n}?record=0.0`);
+    await tab.click('Send again');
+    await tab.says('.drawer .notice', 'offset 1');
+    await tab.click('Edit a copy', 'Send');
+    await tab.says('.dock .notice', 'offset 2');
+    const [first, ...copies] = (await clients.read(`copied-${n}`)).map(({ key, value, headers }) => ({ key, value, headers }));
+    assert.deepEqual(copies, [first, first]);
+  }
+});
+
+scene('a key selects the partition of the Java client\'s murmur2, as librdkafka has it', async (tab) => {
+  const keys = ['a', '21', 'abc', 'four', 'foobar', 'a-little-bit-long-string', 'größe', '注文-7'];
+  await clients.create('keyed', 13);
+  await (await clients.producer(null, { partitioner: 'murmur2_random' })).send('keyed', keys.map((key) => ({ key, value: 'client' })));
+  await tab.open('topics/keyed');
+  await tab.press('m');
+  for (const [n, { key, partition }] of (await clients.read('keyed')).entries()) {
+    await tab.page.locator('.key-field input').fill(textOf(key));
+    await tab.press('Control+Enter');
+    await tab.counts('tr.record', keys.length + n + 1);
+    await tab.says('.dock .notice', `Stored in partition ${partition} `);
+  }
+});
+
+scene('a value that is not what it says is not sent', async (tab) => {
+  await clients.create('checked');
+  await tab.open('topics/checked');
+  await tab.press('m');
+  await tab.page.locator('#value').fill('{"a":');
+  for (const format of ['JSON', 'Base64']) {
+    await tab.choose(format);
+    await tab.click('Send');
+    await tab.says('.dock [role=alert]', new RegExp(`The value is not ${format}`, 'i'));
+  }
+  assert.deepEqual(await values('checked'), []);
+});

@@ -1,0 +1,100 @@
+// Transactions: who holds readers back, and ending it.
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { textOf } from '../stage/clients.mjs';
+import { Broker, clients, scene, within } from '../stage/stage.mjs';
+
+scene('two clicks lead to the owner; Abort frees a waiting consumer within 100 ms and fences the application', async (tab, report) => {
+  const { page } = tab;
+  await clients.send('orders', ['before']);
+  const consumer = await clients.join('shipping', 'orders');
+  await consumer.next();
+  report(`from the click on Abort to the consumer's record: ${await within(100, async (round) => {
+    const id = `stuck-${round}`;
+    const producer = await clients.begin(id, 'orders', ['never']);
+    await clients.send('orders', ['behind']);
+    await tab.open('');
+    await page.getByRole('link', { name: /readers back/ }).click();
+    await page.getByRole('table', { name: 'Partitions that hold readers back' }).getByRole('link', { name: id }).click();
+    await tab.says('.facts', `Client ${id}-app 127.0.0.1:`);
+    await tab.says('.timeline', /began.* records 1 in orders-0/);
+    await tab.click('Abort transaction…');
+    await tab.says('dialog', `the next call of ${id}-app fails for good`);
+    await page.evaluate(() => addEventListener('click', () => { document.body.dataset.clicked = String(Date.now()); }, { capture: true, once: true }));
+    await tab.click('Abort transaction');
+    const { value, received_unix_ms } = await consumer.next();
+    const took_ms = received_unix_ms - Number(await page.locator('body').getAttribute('data-clicked'));
+    assert.ok(took_ms > 0, 'the consumer did not wait');
+    assert.equal(textOf(value), 'behind');
+    await assert.rejects(producer.commit(), /fenced/i);
+    await tab.says('.timeline', /abort asked by an operator.* complete/);
+    await tab.says('td', 'by an operator, console');
+    return took_ms;
+  })}`);
+});
+
+scene('the oldest that holds readers back is at the top; Fence takes an id from its producer', async (tab) => {
+  const own = await new Broker().start();
+  const oldest = await own.clients.begin('m', 'middle', ['x']);
+  await own.clients.begin('z', 'zulu', ['x', 'y']);
+  await own.clients.begin('a', 'alpha', ['x']);
+  await tab.open('transactions', own);
+  await tab.lists('table.stack .name', ['m', 'z', 'a']);
+  await oldest.commit();
+  await tab.choose('Open now');
+  await tab.counts('table:not(.stack) .name', 2);
+  await tab.open('transactions/m');
+  await tab.says('.timeline', /began.*commit asked.*committed.*marker 1 of 1.*complete/);
+  await tab.click('Fence producer…', 'Fence producer');
+  await tab.says('td', 'by an operator');
+  await assert.rejects(async () => { await oldest.send('middle', ['late']); await oldest.commit(); });
+});
+
+scene('kill -9 between decision and marker still ends in "complete"', async (tab) => {
+  tab.expectsRefusals = true;
+  const own = await new Broker().start();
+  const producer = await own.clients.begin('survivor', 'ledger', ['kept']);
+  await own.fault('hold-markers?transactional_id=survivor');
+  const committed = producer.commit();
+  await tab.open('transactions/survivor', own);
+  await tab.says('.head .state', 'committing');
+  await tab.says('.timeline', 'the decision is stored');
+  await own.stop('SIGKILL');
+  await own.start();
+  await tab.says('.head .state', 'committed');
+  await tab.says('.columns', /\bcomplete\b/);
+  await committed;
+  assert.deepEqual((await own.clients.read('ledger')).map((each) => textOf(each.value)), ['kept']);
+});
+
+scene('a transaction that no coordinator knows is ended by the start that finds it, and shown by its producer\'s number', async (tab) => {
+  const own = await new Broker().start();
+  await (await own.clients.begin('known', 'orphans', ['kept'])).commit();
+  const earlier = readdirSync(own.data).filter((name) => name.startsWith('meta.db')).map((name) => ({ name, bytes: readFileSync(join(own.data, name)) }));
+  await own.clients.begin('forgotten', 'orphans', ['lost']);
+  await own.stop('SIGKILL');
+  for (const { name, bytes } of earlier) writeFileSync(join(own.data, name), bytes);
+  await tab.open('transactions', await own.start());
+  await tab.says('.head', 'No reader is held back.');
+  await tab.open('topics/orphans?record=0.2');
+  await tab.says('tr.fold', /ABORT producer \d+ epoch/);
+  await tab.says('.verdict', /Its transaction, producer \d+, was aborted/);
+});
+
+// As the test above shows, only a bug can leave such a transaction open. So one answer is altered on its way to the page.
+scene('"End it" is offered for a holder without an id (answer altered), and the broker refuses it for one that it knows', async (tab) => {
+  tab.expectsRefusals = true;
+  const producer = await clients.begin('disguised', 'hanging', ['x']);
+  await tab.page.route('**/v1/partitions/blocked', async (route) => {
+    const item = (await tab.broker.get('partitions/blocked')).items.find((/** @type {{ topic: string }} */ each) => each.topic === 'hanging');
+    await route.fulfill({ json: { total: 1, items: [{ ...item, holder: { ...item.holder, transactional_id: null, client: null, timeout_ms: null, time_left_ms: null } }] } });
+  });
+  await tab.open('transactions');
+  await tab.says('td', /producer \d+: no coordinator knows it/);
+  const [response] = await Promise.all([tab.page.waitForResponse('**/v1/partitions/hanging/0/end'), tab.click('End it…', 'End it')]);
+  assert.equal(response.status(), 409);
+  await tab.counts('dialog [role=alert]', 1);
+  await tab.page.unrouteAll({ behavior: 'wait' });
+  await producer.commit();
+});

@@ -1,0 +1,18 @@
+// node --test: from the form's fields to a record.
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { draftOf, recordOf } from '../../../console/app/draft.js';
+
+test('what is typed', () => {
+  assert.deepEqual(recordOf({ ...draftOf(null), headers: 'url: a:b\n\nbare\nnone: (null)\nraw: (base64) /w', partition: '0' }, null), {
+    key: null, value: { text: '' }, partition: 0, transaction: null,
+    headers: [{ name: 'url', value: { text: 'a:b' } }, { name: 'bare', value: { text: '' } }, { name: 'none', value: null }, { name: 'raw', value: { base64: '/w==' } }],
+  });
+});
+
+test('adding a header to a copy leaves all else as it was', () => {
+  const copy = { key: { size: 0, text: '' }, value: { size: 2, text: '\r\n' }, headers: [{ name: 'a', value: { size: 6, text: '(null)' } }, { name: 'a', value: null }, { name: ' b:\n', value: { size: 1, text: ' ' } }] };
+  const draft = draftOf(copy);
+  const { key, value, headers } = recordOf({ ...draft, headers: `${draft.headers}\nc: d` }, copy);
+  assert.deepEqual([key, value, headers], [{ text: '' }, { base64: 'DQo=' }, [...copy.headers, { name: 'c', value: { text: 'd' } }]]);
+});
