@@ -159,7 +159,7 @@ fn files(dir: &Path) -> Vec<PathBuf> {
     for path in entries.map(|entry| entry.unwrap().path()) {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() {
-            if name != "target" && (!name.starts_with('.') || name == ".ci") {
+            if name != "target" && name != "node_modules" && (!name.starts_with('.') || name == ".ci") {
                 found.extend(files(&path));
             }
         } else if name != ".git" {

@@ -5,6 +5,7 @@
 //!        bench recovery [--gigabytes N] [--partitions N] [--transactional PERCENT] [PROGRAM]
 //!                                        fills a directory, kills the broker under load, and measures the next starts
 //!        bench recovery-ids [--ids N] [PROGRAM]   the same with many transactional ids
+//!        bench console [--rounds N] [PROGRAM]     what the console costs commits, and its search a producer
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
 //! PROGRAM is the broker that `cargo build --release` has built. Directories are made in `TMPDIR`, which should be on a
@@ -16,6 +17,7 @@
 #[path = "../../tests/it/process/child.rs"]
 #[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
 mod child;
+mod console;
 mod figures;
 mod fill;
 #[path = "../../tests/it/raw/mod.rs"]
@@ -39,6 +41,7 @@ fn main() {
         partitions: number(&mut words, "--partitions", 100),
         transactional_percent: number(&mut words, "--transactional", 25),
     };
+    let rounds = number(&mut words, "--rounds", 20);
     let ids = number(&mut words, "--ids", 100_000);
     let program = words.pop().filter(|word| word.to_str().and_then(Mode::of).is_none());
     let program = program.unwrap_or_else(|| built().unwrap_or_else(|| PathBuf::from(default)));
@@ -50,6 +53,7 @@ fn main() {
     match mode {
         Some(Mode::Recovery) => return recovery::run(&program, fill),
         Some(Mode::RecoveryIds) => return recovery_ids::run(&program, ids),
+        Some(Mode::Console) => return console::run(&program, rounds),
         None => {}
     }
     starts::empty(&program);
@@ -65,6 +69,7 @@ fn main() {
 enum Mode {
     Recovery,
     RecoveryIds,
+    Console,
 }
 
 impl Mode {
@@ -72,6 +77,7 @@ impl Mode {
         match word {
             "recovery" => Some(Self::Recovery),
             "recovery-ids" => Some(Self::RecoveryIds),
+            "console" => Some(Self::Console),
             _ => None,
         }
     }

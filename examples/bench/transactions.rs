@@ -16,7 +16,7 @@ const SEEN: usize = 200;
 const COUNTED: Duration = Duration::from_secs(5);
 
 /// Who sends them, and where.
-struct Producer {
+pub(crate) struct Producer {
     client: Client,
     id: String,
     owner: Pid,
@@ -25,14 +25,14 @@ struct Producer {
 }
 
 impl Producer {
-    fn new(server: &Server, part: i32) -> Self {
+    pub(crate) fn new(server: &Server, part: i32) -> Self {
         let (mut client, id) = (server.connect(), format!("id-{part}"));
         let owner = client.owner(&id);
         Self { client, id, owner, part, sequence: 0 }
     }
 
     /// A transaction of one record, up to its end.
-    fn open(&mut self) {
+    pub(crate) fn open(&mut self) {
         let codes = self.client.add_partitions(&self.id, self.owner, &[("topic", self.part)]);
         assert_eq!(codes, [0], "AddPartitionsToTxn");
         let batch = Batch::transactional(self.owner, self.sequence, 1);
@@ -41,7 +41,7 @@ impl Producer {
         self.sequence += 1;
     }
 
-    fn commit(&mut self) {
+    pub(crate) fn commit(&mut self) {
         self.client.end_txn_surely(&self.id, self.owner, true);
     }
 }

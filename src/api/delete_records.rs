@@ -10,7 +10,7 @@ use super::codes::Codes;
 use super::service::Reply;
 use super::together::together;
 use super::{Call, Ctx};
-use crate::engine::catalog::{Catalog, Cleanup, is_internal};
+use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::{Offset, PartId, Refusal};
 
 #[cfg(test)]
@@ -56,15 +56,12 @@ fn once(topics: &[DeleteRecordsTopic]) -> BTreeMap<&TopicName, BTreeMap<i32, Off
     asked
 }
 
-/// The partition, if a client may cut its log: not where records go by key alone (T-540).
+/// The partition, if a client may cut its log.
 fn deletable(ctx: &Ctx, catalog: &Catalog, (topic, index): (&str, i32)) -> Result<PartId, Refusal> {
     if is_internal(topic) {
         return Err(Refusal::InvalidTopic);
     }
     let topic = catalog.topic(topic).ok_or(Refusal::UnknownTopicOrPartition)?;
     let part = topic.part(index).ok_or(Refusal::UnknownTopicOrPartition)?;
-    match ctx.broker.settings_of(topic).cleanup {
-        Cleanup::Compact => Err(Refusal::PolicyViolation),
-        Cleanup::Delete | Cleanup::CompactAndDelete | Cleanup::Never => Ok(part),
-    }
+    ctx.broker.may_delete_records(topic).map(|()| part)
 }

@@ -56,7 +56,7 @@ mod sasl;
 mod scram_credentials;
 pub mod service;
 mod sync_group;
-mod together;
+pub(crate) mod together;
 pub mod traces;
 mod txn_offset_commit;
 mod unregister_broker;

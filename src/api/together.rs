@@ -11,7 +11,7 @@ enum Part<F: Future> {
 
 /// Awaits all, and gives their outcomes in order. They are polled for the first time in order, and all of them before
 /// anything is waited for.
-pub(super) async fn together<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
+pub(crate) async fn together<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     let mut parts: Vec<Part<F>> = futures.into_iter().map(|future| Part::Running(Box::pin(future))).collect();
     poll_fn(|context| {
         let mut running = false;
@@ -34,7 +34,7 @@ pub(super) async fn together<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
 }
 
 /// Awaits the first of them to be done.
-pub(super) async fn first<F: Future>(futures: Vec<F>) -> F::Output {
+pub(crate) async fn first<F: Future>(futures: Vec<F>) -> F::Output {
     let mut running: Vec<Pin<Box<F>>> = futures.into_iter().map(Box::pin).collect();
     poll_fn(|context| {
         let mut ready = running.iter_mut().filter_map(|future| match future.as_mut().poll(context) {

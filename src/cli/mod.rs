@@ -16,7 +16,7 @@ mod settings;
 mod table;
 mod topic;
 pub mod txn;
-mod values;
+pub(crate) mod values;
 mod verify;
 
 use std::ffi::OsString;

@@ -79,7 +79,7 @@ pub(super) fn unix_ms(text: &str) -> Result<i64, String> {
 }
 
 /// A length of time, in milliseconds.
-pub(super) fn length_ms(text: &str) -> Result<i64, String> {
+pub(crate) fn length_ms(text: &str) -> Result<i64, String> {
     let length = text.parse::<Span>().ok().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
     let length =
         length.filter(|length| !length.is_negative()).and_then(|length| i64::try_from(length.as_millis()).ok());

@@ -60,6 +60,7 @@ pub struct Cluster {
     nodes: BTreeMap<i32, HostPort>,
     found: BTreeMap<Whom, i32>,
     open: BTreeMap<i32, Connection>,
+    is_pinned: bool,
 }
 
 /// The node that stands for whichever bootstrap address answered.
@@ -79,9 +80,17 @@ impl Cluster {
             nodes: BTreeMap::new(),
             found: BTreeMap::new(),
             open: BTreeMap::new(),
+            is_pinned: false,
         };
         own.connection(ANYONE).await?;
         Ok(own)
+    }
+
+    /// Sends every request over the bootstrap connection. For a single broker whose advertised address may not be reachable
+    /// from here.
+    #[must_use]
+    pub fn pinned(self) -> Self {
+        Self { is_pinned: true, ..self }
     }
 
     /// Asks whoever has to be asked. An error code in the answer is for the caller to see.
@@ -178,6 +187,9 @@ impl Cluster {
 
     /// The node that has to be asked, found if it is not known.
     pub(super) async fn find(&mut self, whom: &Whom) -> Result<i32, Failure> {
+        if self.is_pinned {
+            return Ok(ANYONE);
+        }
         if let Some(node) = self.found.get(whom) {
             return Ok(*node);
         }

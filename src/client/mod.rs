@@ -10,6 +10,7 @@ pub mod dial;
 mod failure;
 mod group;
 mod groups;
+mod partitioner;
 mod producer;
 mod reader;
 mod records;
@@ -20,8 +21,10 @@ pub use cluster::{Cluster, Part, Whom};
 pub use failure::Failure;
 pub use group::{Member, is_over};
 pub use groups::{Group, Joined, Listed};
+pub use partitioner::partition_for;
 pub use producer::Producer;
 pub use reader::{Isolation, Position, Read, Session};
+pub use records::Record;
 pub use topics::{Partition, Setting, Source, Topic};
 
 /// What DescribeConfigs and its kind call a topic.

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 };
 
 use super::cluster::{Whom, text};
-use super::records::Batch;
+use super::records::{Batch, Record};
 use super::{Cluster, Failure, Member, Part};
 use crate::clock::Clock;
 
@@ -82,7 +82,7 @@ impl Producer {
     ///
     /// # Errors
     /// As [`Cluster::insist`].
-    pub async fn send(&mut self, part: &Part, values: Vec<String>) -> Result<i64, Failure> {
+    pub async fn send(&mut self, part: &Part, values: Vec<impl Into<Record>>) -> Result<i64, Failure> {
         if self.id.is_some() && !self.added.contains(part) {
             self.add(part).await?;
         }
@@ -93,9 +93,9 @@ impl Producer {
     ///
     /// # Errors
     /// As [`Cluster::insist`].
-    pub async fn send_unannounced(&mut self, part: &Part, values: Vec<String>) -> Result<i64, Failure> {
+    pub async fn send_unannounced(&mut self, part: &Part, values: Vec<impl Into<Record>>) -> Result<i64, Failure> {
         let batch = self.batch(part, values);
-        let count = i32::try_from(batch.values.len()).unwrap_or(0);
+        let count = i32::try_from(batch.records.len()).unwrap_or(0);
         let offset = self.deliver(part, &batch).await?;
         self.skip(part, count);
         Ok(offset)
@@ -111,17 +111,28 @@ impl Producer {
         Ok((first, self.deliver(part, &batch).await?))
     }
 
+    /// The epoch that the broker gave it; -1 for a plain producer.
+    #[must_use]
+    pub fn epoch(&self) -> i16 {
+        self.identity.1
+    }
+
     /// Leaves out so many sequences, or goes back by so many.
     pub fn skip(&mut self, part: &Part, by: i32) {
         let next = self.sequences.entry(part.clone()).or_insert(0);
         *next = next.wrapping_add(by) & i32::MAX;
     }
 
-    fn batch(&self, part: &Part, values: Vec<String>) -> Batch {
+    fn batch(&self, part: &Part, values: Vec<impl Into<Record>>) -> Batch {
         let (id, epoch) = self.identity;
         let sequence = if id < 0 { -1 } else { self.sequences.get(part).copied().unwrap_or(0) };
         let (transactional, wall_ms) = (self.id.is_some(), self.clock.now().wall_ms);
-        Batch { producer: (id, epoch, sequence), transactional, wall_ms, values }
+        Batch {
+            producer: (id, epoch, sequence),
+            transactional,
+            wall_ms,
+            records: values.into_iter().map(Into::into).collect(),
+        }
     }
 
     async fn deliver(&mut self, part: &Part, batch: &Batch) -> Result<i64, Failure> {

@@ -1,10 +1,27 @@
-//! Record batches as a client writes and reads them: not compressed, values that are text, no keys.
+//! Record batches as a client writes and reads them: not compressed; of what is read, the values as text.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::engine::batch::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum};
 
 const TRANSACTIONAL: i16 = 1 << 4;
+
+/// A record to be sent.
+#[derive(Debug, Clone, Default)]
+pub struct Record {
+    /// `None` for no key.
+    pub key: Option<Vec<u8>>,
+    /// `None` for a tombstone.
+    pub value: Option<Vec<u8>>,
+    /// Names and values, in order.
+    pub headers: Vec<(String, Option<Vec<u8>>)>,
+}
+
+impl From<String> for Record {
+    fn from(value: String) -> Self {
+        Self { value: Some(value.into_bytes()), ..Self::default() }
+    }
+}
 
 /// A batch to be sent.
 #[derive(Debug, Clone)]
@@ -14,14 +31,14 @@ pub(super) struct Batch {
     pub(super) transactional: bool,
     /// When it is written, in milliseconds since 1970.
     pub(super) wall_ms: i64,
-    pub(super) values: Vec<String>,
+    pub(super) records: Vec<Record>,
 }
 
 impl Batch {
     /// Its bytes, or nothing if it holds more than one batch can.
     pub(super) fn encode(&self) -> Option<Bytes> {
         let records = self.records()?;
-        let count = i32::try_from(self.values.len()).ok()?;
+        let count = i32::try_from(self.records.len()).ok()?;
         let (id, epoch, sequence) = self.producer;
         let mut checked = BytesMut::new();
         checked.put_i16(if self.transactional { TRANSACTIONAL } else { 0 });
@@ -47,17 +64,19 @@ impl Batch {
 
     fn records(&self) -> Option<BytesMut> {
         let mut all = BytesMut::new();
-        for (delta, value) in (0_i32..).zip(&self.values) {
+        for (delta, Record { key, value, headers }) in (0_i32..).zip(&self.records) {
             let mut record = BytesMut::new();
             record.put_i8(0);
             put_varint(&mut record, 0);
             put_varint(&mut record, delta);
-            put_varint(&mut record, -1);
-            put_varint(&mut record, i32::try_from(value.len()).ok()?);
-            record.put_slice(value.as_bytes());
-            put_varint(&mut record, 0);
-            put_varint(&mut all, i32::try_from(record.len()).ok()?);
-            all.put_slice(&record);
+            put_field(&mut record, key.as_deref())?;
+            put_field(&mut record, value.as_deref())?;
+            put_varint(&mut record, i32::try_from(headers.len()).ok()?);
+            for (name, value) in headers {
+                put_field(&mut record, Some(name.as_bytes()))?;
+                put_field(&mut record, value.as_deref())?;
+            }
+            put_field(&mut all, Some(&record))?;
         }
         Some(all)
     }
@@ -115,6 +134,12 @@ fn split(from: &mut Bytes) -> Option<Option<Bytes>> {
             (length <= from.len()).then(|| Some(from.split_to(length)))
         }
     }
+}
+
+fn put_field(out: &mut BytesMut, bytes: Option<&[u8]>) -> Option<()> {
+    put_varint(out, bytes.map_or(Ok(-1), |bytes| i32::try_from(bytes.len())).ok()?);
+    out.put_slice(bytes.unwrap_or_default());
+    Some(())
 }
 
 fn put_varint(out: &mut BytesMut, value: i32) {

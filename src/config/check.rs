@@ -10,7 +10,7 @@ use super::declared::Declared;
 use super::flags::Flags;
 use super::settings::{Accepts, SETTINGS, Setting, Settings, find};
 use super::sources::{Entry, Origin, Surroundings, gather};
-use super::{Config, ConfigError, Endpoint, HostPort, Loaded, Ratio, Shown, limits, listeners, shares};
+use super::{Config, ConfigError, Endpoint, HostPort, Loaded, Ratio, Shown, console, limits, listeners, shares};
 
 /// See [`Config::load`].
 pub(super) fn load(flags: &Flags, around: &Surroundings) -> Result<Loaded, ConfigError> {
@@ -41,7 +41,8 @@ pub(super) fn load(flags: &Flags, around: &Surroundings) -> Result<Loaded, Confi
     let listeners = listeners::resolve(&settings, &winners, around)?;
     let set = |key: &&str| winners.get(*key).is_some_and(|entry| entry.origin != Origin::Default);
     let given = SETTINGS.iter().map(|setting| setting.key).filter(set).collect();
-    let config = Config { given, ..settings.with_listeners(listeners) };
+    let mut config = Config { given, ..settings.with_listeners(listeners) };
+    config.console.bind = config.console.bind.set_by(winners.get("console.bind").map(|entry| &entry.origin));
     listeners::apart(&config)?;
     Ok(Loaded { values: shown(&figment, &winners, &derived), config, notes })
 }
@@ -60,6 +61,10 @@ fn check(setting: &Setting, entry: &Entry) -> Result<(), ConfigError> {
         }
         Accepts::Choice(words) => value.as_str().is_some_and(|word| words.contains(&word)),
         Accepts::Address => value.as_str().is_some_and(|text| text.parse::<HostPort>().is_ok()),
+        Accepts::AddressOrOff => {
+            value.as_str().is_some_and(|text| text == console::OFF || text.parse::<HostPort>().is_ok())
+        }
+        Accepts::Hosts => console::hosts(value).is_some(),
         Accepts::Advertised | Accepts::Directory => value.as_str().is_some_and(|text| !text.is_empty()),
         Accepts::Level => value.as_str().is_some_and(is_level),
         Accepts::Endpoint => value.as_str().is_some_and(|text| Endpoint::read(text).is_some()),
@@ -106,6 +111,8 @@ pub(super) fn wanted(accepts: Accepts) -> String {
         Accepts::Age => "a whole number of milliseconds, 1 or more, or -1 for ever".to_owned(),
         Accepts::Choice(words) => words.join(" or "),
         Accepts::Address => "an address with a port, such as 0.0.0.0:9092 or [::1]:9092".to_owned(),
+        Accepts::AddressOrOff => "an address with a port, such as 127.0.0.1:9645, or off".to_owned(),
+        Accepts::Hosts => "host names without scheme or port, such as oncelog,console.example.com".to_owned(),
         Accepts::Advertised => "a name clients can reach, such as broker.example.com:9092 or {hostname}".to_owned(),
         Accepts::Directory => "a directory".to_owned(),
         Accepts::Level => "error, warn, info, debug or trace, or directives like info,oncelog::net=debug".to_owned(),
@@ -146,7 +153,9 @@ fn shown(figment: &Figment, winners: &BTreeMap<String, Entry>, derived: &BTreeMa
 fn readable(setting: &Setting, value: &Value) -> String {
     match setting.accepts {
         Accepts::Topics => Declared::read(value).map(|topics| topics.to_string()).unwrap_or_default(),
+        Accepts::Hosts => console::hosts(value).unwrap_or_default().join(","),
         Accepts::Switch
+        | Accepts::AddressOrOff
         | Accepts::Number { .. }
         | Accepts::Age
         | Accepts::Choice(_)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::address::{Advertised, HostPort};
 use super::settings::Settings;
 use super::sources::{Entry, Origin, Surroundings};
-use super::{Config, ConfigError, nearest};
+use super::{Config, ConfigError, ConsoleBind, nearest};
 
 /// The listeners that are open, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -165,7 +165,10 @@ fn without_bind(name: &ListenerName, key: &str) -> ConfigError {
 /// No two listeners may share an address, or the second could not open.
 pub(super) fn apart(config: &Config) -> Result<(), ConfigError> {
     let listeners = config.listeners.iter().map(|(name, own)| (format!("listeners.{}.bind", name.as_str()), &own.bind));
-    let all = listeners.chain([("admin.bind".to_owned(), &config.admin.bind)]).collect::<Vec<_>>();
+    let mut all = listeners.chain([("admin.bind".to_owned(), &config.admin.bind)]).collect::<Vec<_>>();
+    if let ConsoleBind::Required(bind) = &config.console.bind {
+        all.push(("console.bind".to_owned(), bind));
+    }
     for (i, (key, bind)) in all.iter().enumerate() {
         for (other, taken) in all.iter().take(i) {
             if bind.port != 0 && bind.port == taken.port && (bind.host == taken.host || wild(bind) || wild(taken)) {

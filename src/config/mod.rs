@@ -5,6 +5,7 @@
 
 mod address;
 mod check;
+mod console;
 mod declared;
 mod defaults;
 mod flags;
@@ -28,6 +29,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 pub use address::{Advertised, HostPort};
+pub use console::{Console, ConsoleBind};
 pub use declared::DeclaredTopic;
 pub use flags::Flags;
 pub use kafka_names::Property;
@@ -50,6 +52,8 @@ pub struct Config {
     pub listeners: Listeners,
     /// The HTTP port for metrics, health and operators.
     pub admin: Admin,
+    /// The web console.
+    pub console: Console,
     /// What an acknowledgement promises.
     pub durability: Durability,
     /// When `EndTxn` is answered.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::address::HostPort;
+use super::console::WrittenConsole;
 use super::declared::Declared;
 use super::{
     Admin, Config, Durability, Faults, Groups, ListenerName, Listeners, Log, LogFormat, MarkerSync, Memory, Net,
@@ -34,6 +35,8 @@ pub(super) enum Accepts {
     Age,
     Choice(&'static [&'static str]),
     Address,
+    AddressOrOff,
+    Hosts,
     Advertised,
     Directory,
     Level,
@@ -77,6 +80,9 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("listeners.internal.bind", Address, "where clients of the same container network connect; off unless set"),
     row("listeners.internal.advertised", Advertised, "where they are told to connect; this host's name unless set"),
     row("admin.bind", Address, "HTTP for metrics, health and operators"),
+    row("console.bind", Accepts::AddressOrOff, "where the web console listens"),
+    row("console.read_only", Switch, "the console changes nothing; unless set, true where it listens beyond loopback"),
+    row("console.hosts", Accepts::Hosts, "names the console may be reached by, beside localhost and IP addresses"),
     row("durability", Choice(&["strict", "relaxed"]), "strict: acknowledged survives a power cut; relaxed: page cache"),
     row("marker_sync", Choice(&["answer", "redo"]), "answer: EndTxn waits until its markers are on disk"),
     row("on_sync_failure", Choice(&["restart", "exit"]), "what the process does when the disk fails to sync"),
@@ -168,6 +174,7 @@ pub(super) struct Settings {
     pub(super) data_dir: PathBuf,
     pub(super) listeners: BTreeMap<String, WrittenListener>,
     admin: Admin,
+    console: WrittenConsole,
     durability: Durability,
     marker_sync: MarkerSync,
     on_sync_failure: OnSyncFailure,
@@ -201,6 +208,7 @@ impl Settings {
             data_dir: self.data_dir,
             listeners,
             admin: self.admin,
+            console: self.console.resolve(),
             durability: self.durability,
             marker_sync: self.marker_sync,
             on_sync_failure: self.on_sync_failure,
@@ -227,6 +235,7 @@ impl Default for Settings {
             // Where the external one listens by default is an entry of its own, for it can give way (`defaults`).
             listeners: ["external", "internal"].map(|name| (name.to_owned(), WrittenListener::default())).into(),
             admin: Admin { bind: HostPort::new("127.0.0.1", 9644) },
+            console: WrittenConsole::default(),
             durability: Durability::Strict,
             marker_sync: MarkerSync::Answer,
             on_sync_failure: OnSyncFailure::Restart,

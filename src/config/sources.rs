@@ -204,6 +204,8 @@ pub(super) fn entry(key: &str, text: &str, origin: Origin) -> Result<Entry, Conf
             Accepts::Choice(_)
             | Accepts::Topics
             | Accepts::Address
+            | Accepts::AddressOrOff
+            | Accepts::Hosts
             | Accepts::Advertised
             | Accepts::Directory
             | Accepts::Level

@@ -688,3 +688,24 @@ fn nothing_may_be_kept() {
     assert_eq!(env(&["ONCELOG_TOPICS__RETENTION_MS=0"]).unwrap().config.topics.retention_ms, 0);
     assert!(env(&["KAFKA_LOG_RETENTION_MS=0"]).is_err(), "Kafka refuses it");
 }
+
+#[test]
+fn the_console_only_reads_beyond_loopback_unless_told_otherwise() {
+    let required = |host| super::ConsoleBind::Required(super::HostPort::new(host, 1));
+    for (file, bind, read_only) in [
+        ("admin.bind = '127.0.0.1:9645'", Config::builtin().console.bind, false),
+        ("console.bind = '[::1]:1'", required("::1"), false),
+        ("console.bind = '0.0.0.0:1'", required("0.0.0.0"), true),
+        ("console = { bind = '0.0.0.0:1', read_only = false }", required("0.0.0.0"), false),
+        ("console.bind = 'off'", super::ConsoleBind::Off, true),
+    ] {
+        let console = load(&[], file, &[]).unwrap().config.console;
+        assert_eq!((console.bind, console.read_only), (bind, read_only), "{file}");
+    }
+    for file in ["console.hosts = ['a', 'b.c']", "console.hosts = 'a, b.c'"] {
+        assert_eq!(load(&[], file, &[]).unwrap().config.console.hosts, ["a", "b.c"]);
+    }
+    for wrong in ["HOSTS=http://a", "HOSTS=*", "BIND=9645", "BIND=127.0.0.1:9644"] {
+        assert!(env(&[&format!("ONCELOG_CONSOLE__{wrong}")]).is_err(), "{wrong}");
+    }
+}

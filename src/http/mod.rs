@@ -1,33 +1,27 @@
-//! The admin port: metrics, health, and what operators ask, over HTTP/1.1.
+//! The admin port: metrics, health, and what operators ask, over HTTP/1.1. The console has a port of its own.
 //!
 //! Nothing here can hold the broker up: requests have no body worth reading, heads are small and must come in time, and
 //! there are only so many connections.
 
 pub(crate) mod ask;
 pub mod backup;
+mod connections;
+pub(crate) mod console;
 pub mod faults;
 mod health;
 pub mod probe;
 mod routes;
 pub mod v1;
 
-use std::convert::Infallible;
-use std::net::SocketAddr;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use http_body_util::Full;
-use hyper::body::{Bytes, Incoming};
+use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, watch};
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use hyper::{Response, StatusCode};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
 
 use crate::metrics::Metrics;
 use backup::{BackupStep, BackupTold};
@@ -85,87 +79,14 @@ pub struct Readiness {
 
 /// Connections at one time; the next one waits in the system's queue.
 const MAX_CONNECTIONS: usize = 64;
-/// Bytes a request's head may have.
-const MAX_HEAD_BYTES: usize = 16_384;
-/// How long a head may take to come, which is also how long a kept connection may be idle.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a whole connection may live, so that a reader that does not read cannot keep its place.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long open requests are given at the end.
-const FAREWELL: Duration = Duration::from_secs(2);
-/// Pause after a failed accept: out of descriptors, most likely, which passes.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves until `stop` says true, then gives open requests a moment to end.
-pub async fn serve(listener: TcpListener, admin: Arc<dyn Admin>, mut stop: watch::Receiver<bool>) {
-    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    let mut connections = JoinSet::new();
-    // One line, however long it lasts.
-    let mut fails = false;
-    loop {
-        let next = async {
-            let place = Arc::clone(&places).acquire_owned().await;
-            (place, listener.accept().await)
-        };
-        tokio::select! {
-            (place, accepted) = next => match accepted {
-                Ok((socket, peer)) => {
-                    fails = false;
-                    let (admin, stop) = (Arc::clone(&admin), stop.clone());
-                    connections.spawn(async move {
-                        connection((socket, peer), admin, stop).await;
-                        drop(place);
-                    });
-                }
-                Err(error) => {
-                    if !std::mem::replace(&mut fails, true) {
-                        tracing::warn!(%error, "the admin port cannot accept connections");
-                    }
-                    sleep(ACCEPT_PAUSE).await;
-                }
-            },
-            Some(_) = connections.join_next() => {}
-            () = stopped(&mut stop) => break,
-        }
-    }
-    let all_over = async { while connections.join_next().await.is_some() {} };
-    if timeout(FAREWELL, all_over).await.is_err() {
-        connections.shutdown().await;
-    }
-}
-
-/// Comes back once `stop` says true, or nobody is left who could say it.
-async fn stopped(stop: &mut watch::Receiver<bool>) {
-    if stop.wait_for(|over| *over).await.is_err() {
-        tracing::debug!("the admin port ends because its owner is gone");
-    }
-}
-
-async fn connection((socket, peer): (TcpStream, SocketAddr), admin: Arc<dyn Admin>, mut stop: watch::Receiver<bool>) {
-    let service = service_fn(move |request: Request<Incoming>| {
+pub async fn serve(listener: TcpListener, admin: Arc<dyn Admin>, stop: watch::Receiver<bool>) {
+    let route = move |request, peer| {
         let admin = Arc::clone(&admin);
-        async move { Ok::<_, Infallible>(routes::route(&admin, &request, peer).await) }
-    });
-    let serving = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(MAX_HEAD_BYTES)
-        .max_headers(64)
-        .serve_connection(TokioIo::new(socket), service);
-    let mut serving = pin!(serving);
-    let whole = async {
-        tokio::select! {
-            ended = serving.as_mut() => return ended,
-            () = stopped(&mut stop) => serving.as_mut().graceful_shutdown(),
-        }
-        serving.await
+        async move { routes::route(&admin, &request, peer).await }
     };
-    match timeout(CONNECTION_TIMEOUT, whole).await {
-        Ok(Ok(())) => {}
-        // A scraper that hangs up in the middle is not worth more.
-        Ok(Err(error)) => tracing::debug!(%error, "a connection to the admin port ended early"),
-        Err(_) => tracing::debug!("a connection to the admin port was open too long"),
-    }
+    connections::serve(listener, "admin", MAX_CONNECTIONS, route, stop).await;
 }
 
 fn text(status: StatusCode, body: &str) -> Response<Full<Bytes>> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use http_body_util::Full;
 use hyper::body::Bytes;
-use hyper::header::{ALLOW, HeaderValue, ORIGIN};
+use hyper::header::{ALLOW, HeaderMap, HeaderValue, ORIGIN};
 use hyper::{Method, Request, Response, StatusCode};
 
 use super::backup::BackupStep;
@@ -147,7 +147,12 @@ fn who<B>(request: &Request<B>, peer: SocketAddr) -> Result<Who, String> {
     if request.headers().contains_key(ORIGIN) {
         return Err("pages in a browser are not served".to_owned());
     }
-    let named = request.headers().get(OPERATOR).map(|name| String::from_utf8_lossy(name.as_bytes()).trim().to_owned());
+    operator(request.headers(), peer)
+}
+
+/// The operator that a request names, or the sentence that asks for one.
+pub(super) fn operator(headers: &HeaderMap, peer: SocketAddr) -> Result<Who, String> {
+    let named = headers.get(OPERATOR).map(|name| String::from_utf8_lossy(name.as_bytes()).trim().to_owned());
     let Some(operator) = named.filter(|name| !name.is_empty()) else {
         return Err(format!("say who asks, in the header {OPERATOR}: it goes into the log"));
     };
@@ -156,7 +161,7 @@ fn who<B>(request: &Request<B>, peer: SocketAddr) -> Result<Who, String> {
 
 /// Runs to its end by itself: whoever asked may hang up, and what the ledger has been asked for is counted and told all the
 /// same. `None` when the broker ends under it.
-async fn outliving<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Option<T> {
+pub(super) async fn outliving<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Option<T> {
     #[expect(clippy::disallowed_methods, reason = "it outlives its connection")]
     let working = tokio::spawn(work);
     working.await.ok()

@@ -1,7 +1,9 @@
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
+use super::connections::MAX_HEAD_BYTES;
 use super::*;
 use crate::config::{Config, HostPort};
 use crate::engine::ledger::show::Shown;

@@ -10,9 +10,9 @@ use super::answer;
 use crate::engine::ledger::show::Shown;
 
 /// Items on a page, unless it is said.
-const LIMIT: usize = 1_000;
+pub(super) const LIMIT: usize = 1_000;
 /// Most items on a page.
-const LIMIT_MOST: usize = 10_000;
+pub(crate) const LIMIT_MOST: usize = 10_000;
 
 /// Some of what there is, and how much that is.
 #[derive(Debug, Serialize, Deserialize)]
@@ -94,6 +94,9 @@ pub struct Blocked {
     pub last_stable_offset: i64,
     /// What they could have.
     pub watermark: i64,
+    /// The same, under the name that the console's routes use.
+    #[serde(default)]
+    pub high_watermark: i64,
     /// Offsets between the two.
     pub held_records: i64,
     /// Since when, in milliseconds.

@@ -245,6 +245,18 @@ impl Metrics {
         self.wrong_doors.inc(listener);
     }
 
+    /// How long the start took, recovery included.
+    #[must_use]
+    pub fn start_seconds(&self) -> f64 {
+        self.start.get()
+    }
+
+    /// A listener's open connections, and how many since the start were given an address that they cannot reach.
+    #[must_use]
+    pub fn connections_of(&self, listener: &ListenerName) -> (i64, u64) {
+        (self.connections.get(listener), self.wrong_doors.get(listener))
+    }
+
     /// Everything as Prometheus reads it; its type is [`CONTENT_TYPE`].
     ///
     /// # Errors

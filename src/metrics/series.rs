@@ -4,7 +4,7 @@
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use prometheus::core::Collector;
+use prometheus::core::{Collector, Metric};
 use prometheus::{
     Error, Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
     Opts, Registry,
@@ -138,6 +138,10 @@ fn shape(name: &str, help: &str, buckets: &[f64]) -> HistogramOpts {
 pub(super) struct Counters<L>(BTreeMap<L, IntCounter>);
 
 impl<L: Ord> Counters<L> {
+    pub(super) fn get(&self, label: &L) -> u64 {
+        self.0.get(label).map_or(0, IntCounter::get)
+    }
+
     pub(super) fn inc(&self, label: impl Borrow<L>) {
         if let Some(series) = self.0.get(label.borrow()) {
             series.inc();
@@ -150,6 +154,10 @@ impl<L: Ord> Counters<L> {
 pub(super) struct Gauges<L>(BTreeMap<L, IntGauge>);
 
 impl<L: Ord> Gauges<L> {
+    pub(super) fn get(&self, label: &L) -> i64 {
+        self.0.get(label).map_or(0, IntGauge::get)
+    }
+
     pub(super) fn set(&self, label: L, value: i64) {
         if let Some(series) = self.0.get(&label) {
             series.set(value);
@@ -168,6 +176,19 @@ impl<L: Ord> Gauges<L> {
 pub(super) struct Histograms<L>(BTreeMap<L, Histogram>);
 
 impl<L: Ord> Histograms<L> {
+    /// The lowest bucket bound that covers 99 of 100 observations in each series; `None` without any, or beyond the last.
+    pub(super) fn p99(&self) -> Option<f64> {
+        let bound = |series: &Histogram| {
+            let metric = series.metric();
+            let all = metric.get_histogram();
+            let wanted = all.get_sample_count() - all.get_sample_count() / 100;
+            let bucket = all.get_bucket().iter().find(|bucket| bucket.cumulative_count() >= wanted);
+            bucket.map_or(f64::INFINITY, |bucket| bucket.upper_bound())
+        };
+        let used = self.0.values().filter(|series| series.get_sample_count() > 0);
+        used.map(bound).reduce(f64::max).filter(|bound| bound.is_finite())
+    }
+
     pub(super) fn observe(&self, label: L, value: f64) {
         if let Some(series) = self.0.get(&label) {
             series.observe(value);

@@ -93,6 +93,12 @@ impl Storage {
 }
 
 impl Metrics {
+    /// An upper bound of the seconds that 99 of 100 flushes since the start took, if one is known.
+    #[must_use]
+    pub fn fsync_p99_seconds(&self) -> Option<f64> {
+        self.storage.fsync.p99()
+    }
+
     /// A sync came back.
     pub fn synced(&self, file: SyncedFile, took: Duration) {
         self.storage.fsync.observe(file, took.as_secs_f64());

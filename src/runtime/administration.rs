@@ -1,7 +1,10 @@
 //! What administrators ask of groups and topics, as the edge sees it.
 
-use crate::engine::catalog::{ChangeConfigs, GrowTopic, Refused};
+use std::sync::Arc;
+
+use crate::engine::catalog::{ChangeConfigs, Cleanup, GrowTopic, Refused, Topic};
 use crate::engine::group::{GroupDescription, GroupListing};
+use crate::engine::ledger::progress::{GroupProgress, OffsetReset};
 use crate::engine::{GroupId, PartId, Refusal};
 use crate::runtime::broker::{Broker, misplaced};
 use crate::runtime::post::{Answer, Command, Show};
@@ -28,6 +31,36 @@ impl Broker {
             return Err(misplaced());
         };
         Ok(groups)
+    }
+
+    /// The members and offsets of those of these groups that exist.
+    ///
+    /// # Errors
+    /// Only when the process stops.
+    pub async fn group_progress(&self, ids: Vec<GroupId>) -> Result<Vec<GroupProgress>, Refusal> {
+        let Answer::Progress(groups) = self.ask(Command::Show(Show::Progress(ids))).await? else {
+            return Err(misplaced());
+        };
+        Ok(groups)
+    }
+
+    /// Replaces offsets of a group without members, all or none.
+    ///
+    /// # Errors
+    /// As [`Ledger::reset_offsets`](crate::engine::ledger::Ledger::reset_offsets).
+    pub async fn reset_offsets(&self, group: GroupId, resets: Vec<OffsetReset>) -> Result<(), Refusal> {
+        self.ask(Command::ResetOffsets(group, resets)).await.map(drop)
+    }
+
+    /// Whether records of this topic may be deleted by offset: not where they go by key alone (T-540).
+    ///
+    /// # Errors
+    /// `PolicyViolation`.
+    pub fn may_delete_records(&self, topic: &Arc<Topic>) -> Result<(), Refusal> {
+        match self.settings_of(topic).cleanup {
+            Cleanup::Compact => Err(Refusal::PolicyViolation),
+            Cleanup::Delete | Cleanup::CompactAndDelete | Cleanup::Never => Ok(()),
+        }
     }
 
     /// DeleteGroups, in the order asked for.

@@ -362,7 +362,8 @@ impl Broker {
     }
 
     /// Whether the disk has less room than records may use: offsets, decisions and markers must go on fitting.
-    pub(super) fn is_short_of_room(&self) -> bool {
+    #[must_use]
+    pub fn is_short_of_room(&self) -> bool {
         self.router.partitions.space().room() == Room::Low || self.pretends_full_disk()
     }
 

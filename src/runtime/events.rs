@@ -10,9 +10,10 @@ use crate::config::Durability;
 use crate::engine::group::{Departure, Why};
 use crate::engine::txn::end::Cause;
 use crate::engine::{GroupId, Now, Outcome, PartId, Producer, Refusal, TransactionalId};
-use crate::metrics::{EndReason, FencingReason, Invariant, MarkerError, Metrics, SequenceError};
+use crate::metrics::{EndReason, FencingReason, Invariant, MarkerError, Metrics, PreviousClient, SequenceError};
 use crate::runtime::complaints::Complaints;
 use crate::runtime::fencing::{Connected, Fencing, Fencings};
+use crate::runtime::history::History;
 use crate::runtime::tracks::{Moment, Tracks};
 
 /// Most groups whose unguarded offsets are told of.
@@ -103,6 +104,7 @@ pub struct Events {
     complaints: Arc<Complaints>,
     fencings: Arc<Fencings>,
     tracks: Option<Arc<dyn Tracks>>,
+    history: Option<Arc<History>>,
     /// Groups whose unguarded offsets have been told of: once is enough.
     unguarded: Arc<Mutex<BTreeSet<GroupId>>>,
 }
@@ -112,7 +114,7 @@ impl Events {
     #[must_use]
     pub fn new(metrics: Arc<Metrics>) -> Self {
         let (complaints, fencings, unguarded) = (Arc::default(), Arc::default(), Arc::default());
-        Self { metrics, complaints, fencings, tracks: None, unguarded }
+        Self { metrics, complaints, fencings, tracks: None, history: None, unguarded }
     }
 
     /// The same, with the moments of transactions told to `tracks`.
@@ -121,10 +123,22 @@ impl Events {
         Self { tracks, ..self }
     }
 
-    /// Whether anybody keeps traces: what only they need is not gathered otherwise.
+    /// The same, with transactions and fencings remembered in `history`.
+    #[must_use]
+    pub fn remembered(self, history: Option<Arc<History>>) -> Self {
+        Self { history, ..self }
+    }
+
+    /// What the console shows of recent transactions; `None` where it is off.
+    #[must_use]
+    pub fn history(&self) -> Option<&History> {
+        self.history.as_deref()
+    }
+
+    /// Whether traces or the history are kept: what only they need is not gathered otherwise.
     #[must_use]
     pub fn is_tracked(&self) -> bool {
-        self.tracks.is_some()
+        self.tracks.is_some() || self.history.is_some()
     }
 
     /// Whether anybody keeps a trace of this transaction.
@@ -137,6 +151,9 @@ impl Events {
     pub fn note(&self, moment: &Moment<'_>) {
         if let Some(tracks) = &self.tracks {
             tracks.note(moment);
+        }
+        if let Some(history) = &self.history {
+            history.note(moment);
         }
     }
 
@@ -183,11 +200,15 @@ impl Events {
     /// An id changed hands with nothing open is no fencing to the metrics, for whoever had it may be long gone.
     fn fenced(&self, fencing: &Fencing) {
         let Fencing { id, old, new, reason, aborts, .. } = fencing;
-        if *reason != FencingReason::InitProducerId || *aborts {
+        let counts = *reason != FencingReason::InitProducerId || *aborts;
+        if counts {
             self.metrics.fenced(*reason);
             self.note(&Moment::Fenced { id, old: *old, new: *new, reason: *reason });
         }
         let previous = self.fencings.previous(fencing);
+        if counts || previous == Some(PreviousClient::Connected) {
+            self.history().inspect(|history| history.fenced(fencing));
+        }
         previous.into_iter().for_each(|previous| self.metrics.taken_over(previous));
         self.fencings.say(fencing, previous, self.trace_id(id).as_deref());
     }

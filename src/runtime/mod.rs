@@ -12,6 +12,8 @@ pub mod events;
 pub mod faults;
 pub mod fencing;
 pub mod figures;
+pub mod history;
+mod inspect;
 pub mod ledger;
 pub mod line;
 pub mod mailroom;

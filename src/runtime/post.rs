@@ -1,20 +1,20 @@
 //! What owners say to one another and to those who wait: letters, answers, and the post that carries both.
 
+mod partition;
+
 use std::sync::Arc;
 
-use bytes::Bytes;
+pub use partition::{Append, Keeping, PartLetter, Trim};
 
-use crate::engine::batch::Header;
-use crate::engine::batch::check::Times;
 use crate::engine::catalog::{Catalog, ChangeConfigs, CreateTopic, GrowTopic, Refused};
 use crate::engine::group::{GroupAnswer, GroupDescription, GroupListing, Join, LeavingMember, Sync};
 use crate::engine::ledger::clients::Client;
 use crate::engine::ledger::groups::GroupReads;
 use crate::engine::ledger::offsets::{OffsetKey, Seen, SeenOffset};
+use crate::engine::ledger::progress::{GroupProgress, OffsetReset};
 use crate::engine::ledger::rows::{PartRow, RecoveryPoint};
 use crate::engine::ledger::show::{Described, Find};
-use crate::engine::log::{LogSettings, Retention};
-use crate::engine::partition::{AdminMark, Grant, MarkOrder, ProducerState};
+use crate::engine::partition::{AdminMark, ProducerState};
 use crate::engine::txn::{Addition, Position};
 use crate::engine::{
     Claim, GroupId, Offset, Outcome, PartId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
@@ -224,6 +224,8 @@ pub enum Command {
     DeleteGroups(Vec<GroupId>),
     /// OffsetDelete.
     DeleteOffsets(GroupId, Vec<PartId>),
+    /// An operator replaces offsets of a group without members.
+    ResetOffsets(GroupId, Vec<OffsetReset>),
     /// CreateTopics and auto-creation; each with the id it will have.
     CreateTopics(Vec<(CreateTopic, TopicId)>),
     /// DeleteTopics.
@@ -261,6 +263,8 @@ pub enum Show {
     Reads(Option<GroupId>),
     /// DescribeGroups.
     Groups(Vec<GroupId>),
+    /// The members and offsets of these groups.
+    Progress(Vec<GroupId>),
     /// ListGroups, unfiltered.
     AllGroups,
     /// The ledger in figures.
@@ -331,6 +335,8 @@ pub enum Answer {
     Offsets(Vec<(PartId, Seen)>),
     /// DescribeGroups: in the order asked for; none for a group that there is not.
     Groups(Vec<(GroupId, Option<GroupDescription>)>),
+    /// The members and offsets of groups.
+    Progress(Vec<GroupProgress>),
     /// ListGroups.
     GroupList(Vec<(GroupId, GroupListing)>),
     /// DeleteGroups, OffsetDelete: each in the order asked for.
@@ -380,119 +386,4 @@ pub struct Produced {
     pub append_time_ms: i64,
     /// The partition's first offset.
     pub log_start: Offset,
-}
-
-/// To a partition's owner.
-#[derive(Debug)]
-pub enum PartLetter {
-    /// Store one batch.
-    Append(Box<Append>),
-    /// A batch was refused on its way here, and its producer may send it again.
-    Missed(Box<Header>),
-    /// A transaction may write here.
-    Grant(Grant),
-    /// Close a transaction's permission, at this place of the mailbox.
-    Seal {
-        /// Its id.
-        id: TransactionalId,
-        /// Its producer id.
-        producer_id: i64,
-        /// Its number.
-        number: u64,
-        /// Which gather asks.
-        round: u64,
-    },
-    /// No decision came of the seal: the permission is open again.
-    Unseal {
-        /// Its producer id.
-        producer_id: i64,
-        /// Its number.
-        number: u64,
-    },
-    /// Write these markers; all of one commit travel in one letter.
-    Mark(Vec<(u64, MarkOrder)>),
-    /// Write a marker that a tool asks for; the ledger has nothing against it.
-    AdminMark {
-        /// The marker.
-        mark: AdminMark,
-        /// Who waits.
-        to: ReplyTo,
-    },
-    /// DescribeProducers.
-    Describe(ReplyTo),
-    /// The topic wants its logs kept otherwise, from the next append on.
-    Keep(Keeping),
-    /// Let go what has expired, by what the topic wants when this is read: the sweep may have looked before a change.
-    Retain,
-    /// DeleteRecords: everything below this offset goes; -1 for all that readers may have.
-    DeleteRecords {
-        /// The first offset that stays.
-        offset: Offset,
-        /// Who waits.
-        to: ReplyTo,
-    },
-    /// The log is on disk up to a snapshot's place: the snapshot is to be written, then the log start moved.
-    Trim(Box<Trim>),
-    /// A new log start is on disk: what lies below it goes.
-    LogStartStored {
-        /// The log start.
-        log_start: Offset,
-        /// Who waits.
-        to: Option<ReplyTo>,
-    },
-    /// A new log start found no room: everything stays as it is.
-    LogStartRefused {
-        /// Who waits.
-        to: Option<ReplyTo>,
-    },
-    /// Remove more files of segments that have left the log.
-    Unlink,
-    /// Make the partition ready to be read.
-    Load,
-    /// Its topic is deleted.
-    Drop,
-    /// Write what a clean stop writes.
-    Close,
-}
-
-/// How a topic wants its partitions' logs kept.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Keeping {
-    /// Segment and index settings in effect.
-    pub log: LogSettings,
-    /// Whose timestamps the topic keeps.
-    pub times: Times,
-    /// What goes by age or size, if anything does.
-    pub retention: Option<Retention>,
-}
-
-/// A log start on its way up over whole segments. What is known of producers must outlive their records (T-542), so a
-/// snapshot comes first.
-#[derive(Debug)]
-pub struct Trim {
-    /// The new log start.
-    pub log_start: Offset,
-    /// The producers.
-    pub snapshot: Vec<u8>,
-    /// The log end that the snapshot stands for.
-    pub at: Offset,
-    /// Who waits.
-    pub to: Option<ReplyTo>,
-}
-
-/// One batch on its way into a partition.
-#[derive(Debug)]
-pub struct Append {
-    /// Who waits; nobody with acks=0.
-    pub to: Option<ReplyTo>,
-    /// The batch's header, checked.
-    pub header: Header,
-    /// Its bytes, exactly one batch.
-    pub batch: Bytes,
-    /// The transactional id that the request named.
-    pub id: Option<TransactionalId>,
-    /// Whether the answer must wait for the disk: acks=all; transactional batches always do.
-    pub durable: bool,
-    /// Whose timestamps the topic keeps.
-    pub times: Times,
 }

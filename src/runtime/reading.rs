@@ -319,7 +319,12 @@ impl Broker {
     }
 
     /// What a read from `from` came to.
-    fn settled<T>(&self, readable: &Readable, from: Offset, done: Result<T, StoreError>) -> Result<T, Refusal> {
+    pub(super) fn settled<T>(
+        &self,
+        readable: &Readable,
+        from: Offset,
+        done: Result<T, StoreError>,
+    ) -> Result<T, Refusal> {
         readable.judge(from, done).map_err(|unread| match unread {
             Unread::Refused(refusal) => refusal,
             Unread::Failed(error) => self.unreadable(readable.part, error),

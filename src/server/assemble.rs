@@ -26,6 +26,7 @@ use crate::metrics::Metrics;
 use crate::runtime::broker::{Broker, Identity};
 use crate::runtime::events::Events;
 use crate::runtime::faults::Faults;
+use crate::runtime::history::History;
 use crate::runtime::ledger::thread::{Flushing, Written, drive, flush};
 use crate::runtime::ledger::{LedgerOwner, Settings as LedgerSettings};
 use crate::runtime::partition::load::Source;
@@ -71,7 +72,11 @@ pub(super) struct Engines {
 }
 
 /// Opens the store, recovers, and sets every owner going.
-pub(super) fn engines(config: &Arc<Config>, parts: Parts) -> Result<(Engines, Broker), StartError> {
+pub(super) fn engines(
+    config: &Arc<Config>,
+    parts: Parts,
+    history: Option<Arc<History>>,
+) -> Result<(Engines, Broker), StartError> {
     let Parts { clock, wrap_disk, wrap_store, on_broken, traces } = parts;
     let real: Arc<dyn Disk> = Arc::new(OsDisk::new(&config.data_dir).map_err(|error| StartError(error.to_string()))?);
     let disk = wrap_disk(real);
@@ -85,7 +90,7 @@ pub(super) fn engines(config: &Arc<Config>, parts: Parts) -> Result<(Engines, Br
     metrics.hide_state();
     let recovery = stage(traces.as_ref(), "recover");
     let tracks = traces.map(|traces| traces as Arc<dyn Tracks>);
-    let (events, defaults) = (Events::new(Arc::clone(&metrics)).tracked(tracks), defaults(config));
+    let (events, defaults) = (Events::new(Arc::clone(&metrics)).tracked(tracks).remembered(history), defaults(config));
     let connected = events.connected();
     defaults.levels.check().map_err(StartError)?;
     let settings = ledger_settings(config, boot.starts.this(), &defaults);

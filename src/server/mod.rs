@@ -2,6 +2,7 @@
 
 mod absent;
 mod assemble;
+mod console_port;
 mod declared;
 mod kafka_volume;
 mod known;
@@ -38,6 +39,7 @@ use crate::store::disk::Disk;
 use crate::store::meta::LedgerStore;
 use crate::telemetry::{self, Traces};
 use assemble::Engines;
+use console_port::ConsolePort;
 use wrong_door::WrongDoor;
 
 pub use restart::hear_signals;
@@ -99,6 +101,8 @@ pub struct Running {
     pub listening: Vec<(ListenerName, SocketAddr)>,
     /// Where the admin port listens.
     pub admin: SocketAddr,
+    /// Where the console listens, if it does.
+    pub console: Option<SocketAddr>,
     /// The broker itself.
     pub broker: Arc<Broker>,
     stop: watch::Sender<bool>,
@@ -123,6 +127,9 @@ async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Re
         running.listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
     for line in welcome.welcome(&bound) {
         tracing::info!("{line}");
+    }
+    if let Some(at) = running.console {
+        console_port::announce(at, &welcome.console);
     }
     tracing::info!(admin = %running.admin, data_dir = %welcome.data_dir.display(), "ready");
     stop.await;
@@ -155,12 +162,14 @@ async fn begin(config: Config, parts: Parts) -> Result<Running, StartError> {
 pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> {
     let config = Arc::new(config);
     let doors = Doors::bind(&config)?;
+    let console = ConsolePort::bind(&config.console)?;
+    let history = console.is_some().then(|| ops::history(&config, &parts.clock));
     let root = config.data_dir.clone();
     kafka_volume::refuse(&root)?;
     refuse_unfinished(&root).map_err(StartError)?;
     let lock = lock(&root)?;
     let traces = parts.traces.clone();
-    let (engines, mut broker) = assemble::engines(&config, parts)?;
+    let (engines, mut broker) = assemble::engines(&config, parts, history.clone())?;
     let (bound, told) = doors.addresses(&config)?;
     broker.state("listeners", bound);
     broker.state("advertised.listeners", told);
@@ -172,6 +181,7 @@ pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> 
     let (stop, stopping) = watch::channel(false);
     let mut edges = JoinSet::new();
     let (listeners, admin) = doors.listen()?;
+    let (console, console_at) = console.map(ConsolePort::listen).transpose()?.flatten().unzip();
     let mut listening = Vec::new();
     let mut advertised = Vec::new();
     for (name, listener) in &listeners {
@@ -192,12 +202,17 @@ pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> 
         edges.spawn(crate::net::serve(listener, name, edge, stopping));
     }
     let admin_at = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
-    let operations = Arc::new(ops::Ops::new(Arc::clone(&broker), Arc::clone(&config), (bound, traces)));
+    let operations =
+        Arc::new(ops::Ops::new(Arc::clone(&broker), Arc::clone(&config), (bound, traces)).with_history(history));
     edges.spawn(ops::watch_late(Arc::clone(&operations), stopping.clone()));
     edges.spawn(ops::open_wanted(Arc::clone(&operations), stopping.clone()));
+    if let Some(listener) = console {
+        let backend = Arc::new(ops::Console::new(Arc::clone(&operations)));
+        edges.spawn(crate::http::console::serve(listener, backend, Arc::clone(&config), stopping.clone()));
+    }
     edges.spawn(crate::http::serve(admin, operations, stopping));
     broker.metrics().started(broker.clock().exact(), broker.clock().now().wall_ms);
-    Ok(Running { listening, admin: admin_at, broker, stop, edges, engines, _lock: lock })
+    Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, edges, engines, _lock: lock })
 }
 
 impl Running {

@@ -277,6 +277,12 @@ impl Space {
         file.sync_data()
     }
 
+    /// The thresholds as of the last measurement.
+    #[must_use]
+    pub fn marks(&self) -> Marks {
+        self.state.lock().marks
+    }
+
     /// What an operator must know of it.
     #[must_use]
     pub fn alarms(&self) -> Vec<String> {

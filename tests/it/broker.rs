@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use oncelog::config::{Config, HostPort, ListenerName};
+use oncelog::config::{Config, ConsoleBind, HostPort, ListenerName};
 use oncelog::server::{Parts, Running, start};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
@@ -27,6 +27,7 @@ pub(crate) fn config(dir: &TempDir) -> Config {
     config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 0);
     config.listeners.open(ListenerName::External).advertised.host = "127.0.0.1".to_owned();
     config.admin.bind = HostPort::new("127.0.0.1", 0);
+    config.console.bind = ConsoleBind::Required(HostPort::new("127.0.0.1", 0));
     config.storage.reserve_bytes = 0;
     config
 }

@@ -15,6 +15,7 @@ mod cases;
 mod commands;
 mod compression;
 mod configs;
+mod console;
 mod declared;
 mod demo;
 mod demo_verify;

@@ -20,10 +20,10 @@ fn log(pieces: &[Piece]) -> Bytes {
         match piece {
             Piece::Data(id, values) => {
                 let transactional = *id >= 0;
-                let values: Vec<String> = values.iter().map(|value| (*value).to_owned()).collect();
+                let records = values.iter().map(|value| (*value).to_owned().into()).collect();
                 let count = i64::try_from(values.len()).unwrap();
                 let mut batch =
-                    Batch { producer: (*id, 0, 0), transactional, wall_ms: 1, values }.encode().unwrap().to_vec();
+                    Batch { producer: (*id, 0, 0), transactional, wall_ms: 1, records }.encode().unwrap().to_vec();
                 patch(&mut batch, offset, 0);
                 log.extend(batch);
                 offset = offset.checked_add(count).unwrap();

@@ -15,8 +15,8 @@ const RULES: Rules = Rules {
 };
 
 fn batch(producer: (i64, i16, i32), transactional: bool, values: &[&str]) -> Batch {
-    let values = values.iter().map(|value| (*value).to_owned()).collect();
-    Batch { producer, transactional, wall_ms: RULES.now_wall_ms, values }
+    let records = values.iter().map(|value| (*value).to_owned().into()).collect();
+    Batch { producer, transactional, wall_ms: RULES.now_wall_ms, records }
 }
 
 /// The broker's own check takes what is written here, and sees in it what was meant.

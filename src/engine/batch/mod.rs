@@ -4,6 +4,7 @@
 //! the checksum, are patched when a place in the log is given.
 
 pub mod check;
+pub mod contents;
 pub mod headers;
 mod inflate;
 pub mod marker;
@@ -129,6 +130,12 @@ impl Header {
     #[must_use]
     pub fn is_log_append_time(&self) -> bool {
         self.attributes & LOG_APPEND_TIME != 0
+    }
+
+    /// The timestamp of a record with this delta; in a batch of LogAppendTime, the batch's own (T-345).
+    #[must_use]
+    pub fn record_timestamp(&self, delta: i64) -> i64 {
+        if self.is_log_append_time() { self.max_timestamp } else { self.base_timestamp.wrapping_add(delta) }
     }
 
     /// Whether the base timestamp is a delete horizon (left by compaction).

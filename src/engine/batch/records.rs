@@ -112,9 +112,7 @@ pub(super) fn read_record<S: Source>(source: &mut S, header: &Header) -> Result<
     if source.taken().saturating_sub(start) != size {
         return Err(Broken::Record);
     }
-    let timestamp =
-        if header.is_log_append_time() { header.max_timestamp } else { header.base_timestamp.wrapping_add(delta) };
-    Ok(Record { offset_delta, timestamp, key, value })
+    Ok(Record { offset_delta, timestamp: header.record_timestamp(delta), key, value })
 }
 
 /// Passes over a field with its length before it.

@@ -26,6 +26,8 @@ pub struct ChangeConfigs {
 impl ChangeConfigs {
     /// The number of the operation that gives a key a value.
     pub const SET: i8 = 0;
+    /// The operation that takes a key back to its default.
+    pub const DELETE: i8 = 1;
 }
 
 /// What is to become of a resource's settings.

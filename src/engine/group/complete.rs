@@ -118,6 +118,7 @@ impl Step {
         let leader = led.filter(|id| parked.contains_key(id)).or_else(|| oldest().map(|m| m.id.clone()));
         let Some(leader) = leader else { return };
         group.generation = group.generation.saturating_add(1);
+        group.rebalances = [group.rebalances[1], group.rebalances[2], Some(now.mono_ms)];
         group.restart_sessions(now);
         let until_ms = now.mono_ms.saturating_add(group.roster.rebalance_timeout_ms());
         let protocol = group.roster.elect(&leader);

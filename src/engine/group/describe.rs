@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::{Group, State};
-use crate::engine::{InstanceId, MemberId, Refusal};
+use crate::engine::{InstanceId, MemberId, Now, Refusal};
 
 /// What DescribeGroups shows. An unknown group is "Dead" there (G-462).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +44,30 @@ pub struct MemberDescription {
     pub assignment: Bytes,
 }
 
+impl MemberDescription {
+    /// The topics and partitions of a consumer's assignment; `None` if the bytes are not one. They are the group leader's,
+    /// so no count in them is trusted.
+    #[must_use]
+    pub fn assigned(&self) -> Option<Vec<(&str, Vec<i32>)>> {
+        let (_version, rest) = self.assignment.split_first_chunk::<2>()?;
+        let (topics, mut rest) = rest.split_first_chunk()?;
+        let mut assigned = Vec::new();
+        for _ in 0..u32::from_be_bytes(*topics) {
+            let (length, tail) = rest.split_first_chunk()?;
+            let (name, tail) = tail.split_at_checked(u16::from_be_bytes(*length).into())?;
+            let (count, tail) = tail.split_first_chunk()?;
+            let bytes = usize::try_from(u32::from_be_bytes(*count)).ok()?.checked_mul(4)?;
+            let (partitions, tail) = tail.split_at_checked(bytes)?;
+            if !partitions.is_empty() {
+                let partitions = partitions.as_chunks().0.iter().copied().map(i32::from_be_bytes);
+                assigned.push((std::str::from_utf8(name).ok()?, partitions.collect()));
+            }
+            rest = tail;
+        }
+        Some(assigned)
+    }
+}
+
 /// The names of all states that a group can be in.
 pub const STATE_NAMES: [&str; 4] = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
 
@@ -52,6 +76,12 @@ impl Group {
     #[must_use]
     pub fn member_count(&self) -> usize {
         self.sessions.len()
+    }
+
+    /// Whether it has members, and has begun three generations within the last minute.
+    #[must_use]
+    pub fn keeps_rebalancing(&self, now: Now) -> bool {
+        !self.is_empty() && self.rebalances[0].is_some_and(|began| now.mono_ms.saturating_sub(began) < 60_000)
     }
 
     /// The state's name, as Kafka spells it (G-461).

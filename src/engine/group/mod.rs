@@ -58,6 +58,8 @@ use roster::Roster;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     generation: i32,
+    /// When the three newest generations began, the oldest first, in monotonic milliseconds. Not stored.
+    rebalances: [Option<i64>; 3],
     protocol_type: Option<Arc<str>>,
     roster: Roster,
     /// When each member's session ends, monotonic milliseconds. Holds exactly the roster's ids.
@@ -165,6 +167,7 @@ impl Group {
         let row = GroupRow { generation: 0, protocol_type: None, state: RowState::Empty { since_ms: now.wall_ms } };
         Self {
             generation: 0,
+            rebalances: [None; 3],
             protocol_type: None,
             roster: Roster::default(),
             sessions: Arc::default(),
@@ -199,6 +202,7 @@ impl Group {
         let row = Arc::new(row);
         let mut group = Self {
             generation: row.generation,
+            rebalances: [None; 3],
             protocol_type: row.protocol_type.clone(),
             row: Arc::clone(&row),
             ..Self::new(now)

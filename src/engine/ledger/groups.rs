@@ -41,6 +41,17 @@ pub enum Assigned {
     ByMember,
 }
 
+impl GroupReads {
+    pub(super) fn of(group: &Group) -> Self {
+        let topics = match group.subscription() {
+            Subscription::Topics(topics) => topics,
+            Subscription::Unknown => BTreeSet::new(),
+        };
+        let assigned = if group.protocol_type() == "consumer" { Assigned::ByGroup } else { Assigned::ByMember };
+        Self { topics, has_members: !group.is_empty(), assigned }
+    }
+}
+
 impl Followed {
     fn answer(reply: ReplyTo, answer: impl Into<GroupAnswer>) -> Self {
         Self { answers: vec![(reply, answer.into())], departures: Vec::new() }
@@ -182,16 +193,8 @@ impl Ledger {
     /// What groups read, up to `most` from an id on.
     #[must_use]
     pub fn group_reads(&self, from: Option<&GroupId>, most: usize) -> Vec<(GroupId, GroupReads)> {
-        let reads = |(id, group): (&GroupId, &Group)| {
-            let topics = match group.subscription() {
-                Subscription::Topics(topics) => topics,
-                Subscription::Unknown => BTreeSet::new(),
-            };
-            let assigned = if group.protocol_type() == "consumer" { Assigned::ByGroup } else { Assigned::ByMember };
-            (id.clone(), GroupReads { topics, has_members: !group.is_empty(), assigned })
-        };
         let from = from.cloned().unwrap_or_else(|| GroupId::from(""));
-        self.groups.range(from, |_| true).take(most).map(reads).collect()
+        self.groups.range(from, |_| true).take(most).map(|(id, group)| (id.clone(), GroupReads::of(group))).collect()
     }
 
     /// Whether a TxnOffsetCommit of `claim` goes unchecked into a group that has members.

@@ -8,6 +8,7 @@
 pub mod clients;
 pub mod groups;
 pub mod offsets;
+pub mod progress;
 pub mod recover;
 pub mod reset;
 pub mod rows;

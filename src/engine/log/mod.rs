@@ -2,6 +2,7 @@
 
 pub mod epochs;
 pub mod index;
+pub mod outline;
 pub mod retention;
 pub mod scan;
 pub mod segments;

@@ -77,3 +77,21 @@ impl LedgerOwner {
         effects.then.push(Then::Answer(to, Answer::Changed(results)));
     }
 }
+
+/// What a turn changes in the catalog, as one change: its news is the catalog after all of them, and nobody may see a topic
+/// there whose partitions are only told of later.
+pub(super) fn changes(effects: &[Effects]) -> Option<CatalogChange> {
+    let mut all: Option<CatalogChange> = None;
+    for then in effects.iter().flat_map(|effect| &effect.then) {
+        if let Then::Catalog(CatalogChange { created, deleted, changed }) = then {
+            let all = all.get_or_insert_default();
+            all.created.extend_from_slice(created);
+            all.deleted.extend_from_slice(deleted);
+            all.changed.extend_from_slice(changed);
+        }
+    }
+    if let Some(CatalogChange { created, deleted, .. }) = &mut all {
+        created.retain(|(part, _)| !deleted.contains(part));
+    }
+    all
+}

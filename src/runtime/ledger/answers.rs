@@ -49,6 +49,7 @@ impl LedgerOwner {
             | Command::Show(_)
             | Command::DeleteGroups(_)
             | Command::DeleteOffsets(..)
+            | Command::ResetOffsets(..)
             | Command::CreateTopics(_)
             | Command::DeleteTopics(_)
             | Command::GrowTopics { .. }
@@ -91,6 +92,7 @@ impl LedgerOwner {
             Show::Offsets(from) => Answer::SeenOffsets(self.ledger.seen_offsets(from.as_ref(), OFFSETS_AT_ONCE)),
             Show::Reads(from) => Answer::Reads(self.ledger.group_reads(from.as_ref(), GROUPS_AT_ONCE)),
             Show::Groups(ids) => self.describe_groups(ids),
+            Show::Progress(ids) => Answer::Progress(self.ledger.group_progress(ids, now)),
             Show::AllGroups => self.list_groups(),
             Show::Gauges => Answer::Gauges(Box::new(self.gauges(now))),
         }

@@ -34,6 +34,7 @@ pub(super) fn client_of(command: &Command) -> Option<&Arc<Client>> {
         | Command::FetchOffsets { .. }
         | Command::DeleteGroups(_)
         | Command::DeleteOffsets(..)
+        | Command::ResetOffsets(..)
         | Command::CreateTopics(_)
         | Command::DeleteTopics(_)
         | Command::GrowTopics { .. }

@@ -27,6 +27,7 @@ use crate::engine::ledger::reset::Emptied;
 use crate::engine::ledger::rows::{PartRow, RecoveryPoint};
 use crate::engine::ledger::{Ledger, Waits};
 use crate::engine::partition::Grant;
+use crate::engine::txn::Addition;
 use crate::engine::txn::end::Cause;
 use crate::engine::{GroupId, Now, Offset, Outcome, PartId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
 use crate::known_bugs::{Bug, is_in};
@@ -170,8 +171,10 @@ struct CatalogChange {
 /// A change of the owner's memory, made only after the commit.
 #[derive(Debug)]
 enum Then {
-    /// A transaction has begun; said only to whoever keeps traces.
+    /// A transaction has begun; only traces and the history are told.
     Begun { id: TransactionalId, number: u64, producer: Producer },
+    /// Partitions, a group, or so many offsets of a group have joined a transaction; only the history is told.
+    Added { producer: Producer, addition: Addition, offsets: usize },
     /// Begin, or join, the end of an open transaction.
     Begin { id: TransactionalId, number: u64, want: Want },
     /// A decision is stored.
@@ -197,6 +200,7 @@ impl LedgerOwner {
         for (id, txn, ongoing) in ledger.open_transactions() {
             let (number, producer, found_since_wall_ms) = (ongoing.number, txn.producer, Some(ongoing.started_wall_ms));
             events.note(&Moment::Begun { number, id, producer, found_since_wall_ms });
+            events.history().inspect(|history| history.found_open(id, producer, ongoing));
             events.connected().expected.add(id, producer);
         }
         let phases = Phases::inherited(&ledger);
@@ -242,7 +246,7 @@ impl LedgerOwner {
         let mut decided = BTreeSet::new();
         steps.retain(|step| !matches!(step, Step::Decide(id) if !decided.insert(id.clone())));
         let effects = self.store_steps(&steps, now)?;
-        let mut changes = changes(&effects);
+        let mut changes = administration::changes(&effects);
         // Files are made and removed by what these say; a row that a power cut took back would leave files that nobody knows.
         if changes.is_some() || steps.iter().any(|step| matches!(step, Step::MoveLogStart(_))) {
             turn.needs = Needs::Disk;
@@ -439,6 +443,10 @@ impl LedgerOwner {
             match then {
                 Then::Begun { id, number, producer } => {
                     self.events.note(&Moment::Begun { number, id: &id, producer, found_since_wall_ms: None });
+                    self.events.history().inspect(|history| history.begun(number, id, producer, now.wall_ms));
+                }
+                Then::Added { producer, addition, offsets } => {
+                    self.events.history().inspect(|history| history.added(producer.id, &addition, offsets));
                 }
                 Then::Begin { id, number, want } => self.begin_ending(&id, number, want, (now, turn)),
                 Then::Decided { id, seq, outcome, cause, took_ms } => {
@@ -460,24 +468,6 @@ impl LedgerOwner {
             }
         }
     }
-}
-
-/// What a turn changes in the catalog, as one change: its news is the catalog after all of them, and nobody may see a topic
-/// there whose partitions are only told of later.
-fn changes(effects: &[Effects]) -> Option<CatalogChange> {
-    let mut all: Option<CatalogChange> = None;
-    for then in effects.iter().flat_map(|effect| &effect.then) {
-        if let Then::Catalog(CatalogChange { created, deleted, changed }) = then {
-            let all = all.get_or_insert_default();
-            all.created.extend_from_slice(created);
-            all.deleted.extend_from_slice(deleted);
-            all.changed.extend_from_slice(changed);
-        }
-    }
-    if let Some(CatalogChange { created, deleted, .. }) = &mut all {
-        created.retain(|(part, _)| !deleted.contains(part));
-    }
-    all
 }
 
 /// A grant says which commit holds the row it rests on: the last one written, which is that one or a later one.

@@ -113,6 +113,7 @@ impl LedgerOwner {
             | Command::FetchOffsets { .. } => self.ask_group(to, command, now, effects),
             Command::DeleteGroups(ids) => self.delete_groups(to, ids, effects),
             Command::DeleteOffsets(group, parts) => self.delete_offsets(to, (group, parts), effects),
+            Command::ResetOffsets(id, resets) => effects.answer_result(to, self.ledger.reset_offsets(id, resets, now)),
             Command::AbortTxn { id } => self.abort_on_request((to, command), (id, Cause::Admin), now, effects),
             Command::Force(force) => self.force((to, command), force, now, effects),
             Command::Show(show) => effects.answer(to, self.shown(show, now)),
@@ -173,6 +174,9 @@ impl LedgerOwner {
                 if begins {
                     effects.then.push(Then::Begun { id: id.clone(), number: granted.number, producer });
                 }
+                if self.events.history().is_some() {
+                    effects.then.push(Then::Added { producer, addition: addition.clone(), offsets: 0 });
+                }
                 self.first_unflushed.extend(granted.first_ever.iter().copied());
                 // The row that says that a partition holds transactions must be on disk before its log can, whoever's
                 // add it came with: a start would not look for an open one there. An add that is repeated is answered
@@ -211,6 +215,10 @@ impl LedgerOwner {
                 effects.then.push(Then::Say(unguarded));
             }
             Ok(()) => {}
+        }
+        if staged.is_ok() && self.events.history().is_some() {
+            let addition = Addition::Group(group.clone());
+            effects.then.push(Then::Added { producer: *producer, addition, offsets: offsets.len() });
         }
         effects.answer_result(to, staged);
     }

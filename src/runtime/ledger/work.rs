@@ -24,8 +24,9 @@ impl LedgerOwner {
         (now, turn): (Now, &mut Turn),
     ) {
         let ending = self.endings.remove(id);
-        if let Some(ending) = ending.as_ref().filter(|ending| self.events.follows(ending.number)) {
-            let (number, places) = (ending.number, self.places(ending));
+        if let Some(ending) = ending.as_ref().filter(|_| self.events.is_tracked()) {
+            let number = ending.number;
+            let places = if self.events.follows(number) { self.places(ending) } else { Vec::new() };
             let partitions = ending.seals.len();
             self.events.note(&Moment::Decided { number, debt: seq, outcome, cause, places: &places, partitions });
         }

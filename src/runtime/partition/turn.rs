@@ -37,7 +37,7 @@ pub(super) struct Gathered {
     mixed: bool,
     /// What the bytes are, for the metrics.
     counted: Vec<Counted>,
-    /// Batches of producers among the bytes.
+    /// Batches of producers among the bytes, with their offsets.
     sequenced: Vec<Header>,
 }
 
@@ -157,7 +157,7 @@ impl PartitionOwner {
             Ok(Admission::Append { base_offset, .. }) => {
                 gathered.batches.push(self.placed(&append, base_offset, now));
                 gathered.counted.push(Counted::batch(&append.header, append.batch.len()));
-                gathered.sequenced.extend(append.header.producer().map(|_| append.header));
+                gathered.sequenced.extend(append.header.producer().map(|_| Header { base_offset, ..append.header }));
                 gathered.mixed = true;
                 let append_time_ms = if append.times == Times::LogAppendTime { now.wall_ms } else { -1 };
                 let log_start = self.engine.log_start();
@@ -257,6 +257,7 @@ impl PartitionOwner {
             self.log.note_aborted(aborted);
         }
         self.tally.count(&gathered.counted);
+        self.settings.events.history().inspect(|history| history.wrote(self.part, &gathered.sequenced));
         self.shared.set_producers(self.engine.producer_count());
         for debt in &gathered.marked {
             self.settings.events.note(&Moment::Appended { debt: *debt, part: self.part });

@@ -168,6 +168,7 @@ impl World {
             | Answer::Offsets(_)
             | Answer::Groups(_)
             | Answer::GroupList(_)
+            | Answer::Progress(_)
             | Answer::Each(_)
             | Answer::Created(_)
             | Answer::Deleted(_)

@@ -109,7 +109,7 @@ impl Ops {
     }
 
     /// Where partitions begin and end; those are left out of which that is not known yet, and are being opened for it.
-    async fn ends_of(&self, parts: Vec<PartId>) -> BTreeMap<PartId, LogEnds> {
+    pub(super) async fn ends_of(&self, parts: Vec<PartId>) -> BTreeMap<PartId, LogEnds> {
         let mut ends = self.known_ends(&parts);
         let unknown = |ends: &BTreeMap<PartId, LogEnds>| -> Vec<PartId> {
             parts.iter().filter(|part| !ends.contains_key(part)).copied().collect()
@@ -123,12 +123,17 @@ impl Ops {
         ends.extend(found);
         let unknown = unknown(&ends);
         if !unknown.is_empty() {
-            self.ends_known.wanted.send_modify(|wanted| wanted.extend(&unknown));
+            self.open_soon(unknown.iter().copied());
             let mut wanted = self.ends_known.wanted.subscribe();
             drop(tokio::time::timeout(PATIENCE, wanted.wait_for(BTreeSet::is_empty)).await);
             ends.extend(self.known_ends(&unknown));
         }
         ends
+    }
+
+    /// Has partitions opened in the background, a few at a time.
+    pub(super) fn open_soon(&self, parts: impl IntoIterator<Item = PartId>) {
+        self.ends_known.wanted.send_modify(|wanted| wanted.extend(parts));
     }
 
     /// What readers may know, else what the files said.
@@ -179,7 +184,7 @@ fn lags(
     groups.iter().map(|(id, reading)| (id.clone(), shown(reading))).collect()
 }
 
-fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
+pub(super) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
     let from = offset.max(ends.log_start);
     let to = |end: Offset| u64::try_from(end.saturating_sub(from)).unwrap_or(0);
     GroupLag { to_stable: to(ends.last_stable), to_watermark: to(ends.watermark) }

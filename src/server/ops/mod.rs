@@ -1,6 +1,7 @@
 //! What the admin port shows and does, and what the edge's counters tell.
 
 mod backup;
+mod console;
 mod faults;
 mod gauges;
 mod held;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+pub(super) use console::{Console, history};
 pub(super) use lags::open_wanted;
 pub(super) use late::watch_late;
 pub(super) use watcher::Watcher;
@@ -28,6 +30,7 @@ use crate::http::v1::{Acted, Action, Blocked, Filter, ListenerShown, NotActed, P
 use crate::http::{Admin, Pending, Readiness};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
+use crate::runtime::history::History;
 use crate::telemetry::Traces;
 
 /// The broker as the admin port sees it.
@@ -42,6 +45,7 @@ pub(super) struct Ops {
     /// Watermarks at the last look.
     ends: Mutex<BTreeMap<PartId, Offset>>,
     ends_known: Ends,
+    history: Option<Arc<History>>,
 }
 
 impl Ops {
@@ -52,7 +56,21 @@ impl Ops {
         (bound, traces): (Vec<(ListenerName, u16)>, Option<Arc<Traces>>),
     ) -> Self {
         let started_wall_ms = broker.clock().now().wall_ms;
-        Self { broker, config, bound, traces, started_wall_ms, ends: Mutex::default(), ends_known: Ends::default() }
+        Self {
+            broker,
+            config,
+            bound,
+            traces,
+            started_wall_ms,
+            ends: Mutex::default(),
+            ends_known: Ends::default(),
+            history: None,
+        }
+    }
+
+    /// The same, with what is remembered for the console.
+    pub(super) fn with_history(self, history: Option<Arc<History>>) -> Self {
+        Self { history, ..self }
     }
 }
 

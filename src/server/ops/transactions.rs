@@ -8,11 +8,12 @@ use super::gauges::{held_ms, holds_back};
 use crate::engine::catalog::Catalog;
 use crate::engine::ledger::clients::LastClient;
 use crate::engine::ledger::show::{Described, Find};
-use crate::engine::{Now, PartId, Refusal, TransactionalId};
+use crate::engine::{Now, PartId, Producer, Refusal, TransactionalId};
 use crate::http::v1::{
     Acted, Action, Blocked, Client, Filter, Holder, NotActed, Page, STOPS, TakenOver, TopicPartition, Transaction, Who,
 };
-use crate::metrics::OperatorAction;
+use crate::metrics::{FencingReason, OperatorAction};
+use crate::runtime::history::PastFencing;
 use crate::runtime::partition::published::{OldestOpen, Published};
 
 /// Blocked partitions that are shown; the others are counted.
@@ -86,6 +87,7 @@ impl Ops {
                 place,
                 last_stable_offset: view.last_stable,
                 watermark: view.watermark,
+                high_watermark: view.watermark,
                 held_records: view.watermark.saturating_sub(view.last_stable),
                 held_ms: held_ms(&view, now.wall_ms),
                 holder,
@@ -118,7 +120,7 @@ impl Ops {
             target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address,
             "asked for by an operator"
         );
-        let result = self.act_on(action, &id).await;
+        let result = self.act_on(action, &id, &operator).await;
         match &result {
             Ok(Acted { fenced, done, transaction, .. }) => {
                 let (producer_id, epoch) = (transaction.producer_id, transaction.producer_epoch);
@@ -135,7 +137,8 @@ impl Ops {
         result
     }
 
-    async fn act_on(&self, action: Action, id: &str) -> Result<Acted, NotActed> {
+    async fn act_on(&self, action: Action, id: &str, operator: &str) -> Result<Acted, NotActed> {
+        let before = self.show(id.to_owned()).await?;
         let key = TransactionalId::from(id);
         let (acted, counted) = match action {
             Action::Abort => {
@@ -147,6 +150,13 @@ impl Ops {
             }
         };
         self.broker.metrics().operator_acted(counted);
+        if let Some(history) = self.history.as_ref().filter(|_| acted.fenced) {
+            let [old, new] =
+                [&before, &acted.transaction].map(|txn| Producer { id: txn.producer_id, epoch: txn.producer_epoch });
+            let (wall_ms, reason, operator) =
+                (self.broker.clock().now().wall_ms, FencingReason::Admin, Some(operator.to_owned()));
+            history.add_fencing(PastFencing { wall_ms, id: id.into(), reason, old, new, client: None, operator });
+        }
         Ok(acted)
     }
 
@@ -207,7 +217,7 @@ fn not_acted(action: &str, refusal: Refusal) -> NotActed {
     }
 }
 
-fn named(catalog: &Catalog, part: PartId) -> Option<TopicPartition> {
+pub(super) fn named(catalog: &Catalog, part: PartId) -> Option<TopicPartition> {
     let (topic, partition) = catalog.part(part)?;
     Some(TopicPartition { topic: Arc::clone(topic).name.to_string(), partition })
 }

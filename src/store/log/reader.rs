@@ -1,22 +1,27 @@
 //! Reading, by any thread, past the owner.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::engine::Offset;
-use crate::engine::batch::{HEADER_BYTES, Header};
+use crate::engine::batch::{HEADER_BYTES, Header, marker};
 use crate::engine::log::OffsetEntry;
+use crate::engine::log::outline::BatchHead;
 use crate::engine::log::scan::check_shape;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
 use crate::store::log::entries::Lookup;
 use crate::store::log::segment::{Handle, Segment, shown};
-use crate::store::log::window::{Walked, Window, as_u64};
+use crate::store::log::window::{View, Walked, Window, as_u64};
 use crate::store::log::{ReadHow, Shared};
 
 /// Bytes of the buffer that looks for the first batch of a read.
 const LOCATE_BYTES: usize = 8 * 1024;
+
+/// Bytes of the buffer that collects headers: small, because most of a large batch is skipped.
+const HEADS_BYTES: usize = 2 * 1024;
 
 /// A walk longer than this through a sealed segment says that its index has lost entries.
 const SUSPICIOUS_WALK_BYTES: u64 = 4 * 1024 * 1024;
@@ -132,6 +137,23 @@ impl LogReader {
     /// # Errors
     /// `Damaged`: an index cannot be read, so that no answer is right.
     pub fn aborted(&self, from: Offset, upper: Offset, how: ReadHow) -> Result<Option<Vec<(i64, Offset)>>, StoreError> {
+        let Some(entries) = self.aborted_entries(from, upper, how)? else { return Ok(None) };
+        let mut found: Vec<_> = entries.iter().map(|entry| (entry.producer_id, entry.first_offset)).collect();
+        found.sort_unstable_by_key(|(producer_id, first_offset)| (*first_offset, *producer_id));
+        found.dedup();
+        Ok(Some(found))
+    }
+
+    /// The same transactions as the index has them, in the order of their markers.
+    ///
+    /// # Errors
+    /// As [`aborted`](Self::aborted).
+    pub fn aborted_entries(
+        &self,
+        from: Offset,
+        upper: Offset,
+        how: ReadHow,
+    ) -> Result<Option<Vec<Aborted>>, StoreError> {
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let mut found = Vec::new();
@@ -139,7 +161,7 @@ impl LogReader {
         for segment in segments.iter().skip(first) {
             let mut take = |entry: Aborted| {
                 if entry.touches(from, upper) {
-                    found.push((entry.first_offset, entry.producer_id));
+                    found.push(entry);
                 }
                 over = entry.ends_search(upper);
                 !over
@@ -151,9 +173,46 @@ impl LogReader {
                 Lookup::WouldBlock => return Ok(None),
             }
         }
-        found.sort_unstable();
-        found.dedup();
-        Ok(Some(found.into_iter().map(|(first_offset, producer_id)| (producer_id, first_offset)).collect()))
+        Ok(Some(found))
+    }
+
+    /// The first `most` batches that have an offset in `range`, without their records. Waits for the device. Segments that
+    /// are removed meanwhile are left out, so the caller has to look at the log start afterwards.
+    ///
+    /// # Errors
+    /// `Damaged`: a place on the way cannot be read.
+    pub fn heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
+        let (from, limit) = (range.start, range.end);
+        let wish = ReadWish { from, limit, max_bytes: 0, at_least_one: false, room: 0, how: ReadHow::Block };
+        let segments = self.shared.segments();
+        let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
+        let (mut heads, mut next) = (Vec::new(), from);
+        for (at, segment) in segments.iter().enumerate().skip(first) {
+            if heads.len() >= most || next >= limit {
+                break;
+            }
+            let mut pos = match self.locate(segment, &wish, at.saturating_add(1) < segments.len())? {
+                Located::At(pos) => pos,
+                Located::Beyond | Located::WouldBlock => continue,
+                Located::Misled(pos) => return Err(segment.damaged(pos, "not a batch")),
+            };
+            let Handle::File(file) = segment.handle(ReadHow::Block)? else { continue };
+            let mut window = Window::new(file, segment.path(), segment.bytes(), HEADS_BYTES);
+            while heads.len() < most && next < limit {
+                let (header, size) = match window.walk(pos)? {
+                    Walked::Batch(header, size) => (header, size),
+                    Walked::End | Walked::WouldBlock => break,
+                    Walked::Flawed(_) => return Err(segment.damaged(pos, "not a batch")),
+                };
+                let marker = match header.is_control().then(|| window.view(pos, size)).transpose()? {
+                    Some(View::Bytes(batch)) => marker::read(batch).and_then(|marker| marker.outcome),
+                    Some(View::Short | View::WouldBlock) | None => None,
+                };
+                heads.extend((header.base_offset < limit).then_some(BatchHead { header, marker }));
+                (pos, next) = (pos.saturating_add(as_u64(size)), header.next_offset());
+            }
+        }
+        Ok(heads)
     }
 
     fn is_removed(&self, segment: &Arc<Segment>) -> bool {

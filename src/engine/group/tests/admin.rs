@@ -168,7 +168,7 @@ fn restart() {
 
     let left = Bench::left();
     let found = Group::from_row((**left.group.row()).clone(), &left.settings, left.now);
-    assert_eq!(found, left.group);
+    assert_eq!(found, Group { rebalances: [None; 3], ..left.group });
     assert_eq!(found.deadline(), None);
 }
 

@@ -1,0 +1,79 @@
+//! Settings of the web console.
+
+use figment::value::Value;
+use serde::{Deserialize, Serialize};
+
+use super::{HostPort, Origin};
+
+/// The value of `console.bind` that switches the console off.
+pub(super) const OFF: &str = "off";
+
+/// The web console.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Console {
+    /// Where it listens.
+    pub bind: ConsoleBind,
+    /// Whether every change is refused.
+    pub read_only: bool,
+    /// Names by which it may be reached, beside `localhost` and IP addresses.
+    pub hosts: Vec<String>,
+}
+
+/// Where the console listens, and what a taken port means.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ConsoleBind {
+    /// There is no console, and nothing is remembered for it.
+    Off,
+    /// A default. If the port is taken the broker runs without a console, so that a second broker on a machine needs no
+    /// setting for it.
+    IfFree(HostPort),
+    /// The user's choice. If the port is taken the start fails.
+    Required(HostPort),
+}
+
+impl ConsoleBind {
+    /// Makes the address required if the user chose it.
+    pub(super) fn set_by(self, origin: Option<&Origin>) -> Self {
+        match (self, origin) {
+            (Self::IfFree(at), Some(Origin::File(_) | Origin::Env(_) | Origin::Flag(_))) => Self::Required(at),
+            (bind, _) => bind,
+        }
+    }
+}
+
+/// The settings as they are written. Each has been checked when they are resolved.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct WrittenConsole {
+    bind: String,
+    read_only: Option<bool>,
+    hosts: Value,
+}
+
+impl Default for WrittenConsole {
+    fn default() -> Self {
+        Self { bind: "127.0.0.1:9645".to_owned(), read_only: None, hosts: Value::from("") }
+    }
+}
+
+impl WrittenConsole {
+    pub(super) fn resolve(self) -> Console {
+        let bind = self.bind.parse::<HostPort>();
+        Console {
+            read_only: self.read_only.unwrap_or_else(|| !bind.as_ref().is_ok_and(HostPort::is_loopback)),
+            bind: bind.map_or(ConsoleBind::Off, ConsoleBind::IfFree),
+            hosts: hosts(&self.hosts).unwrap_or_default(),
+        }
+    }
+}
+
+/// Reads a list of host names, or a text with commas between them. `None` if one of them is not a bare name.
+pub(super) fn hosts(value: &Value) -> Option<Vec<String>> {
+    let names: Vec<&str> = match value.as_array() {
+        Some(list) => list.iter().map(Value::as_str).collect::<Option<_>>()?,
+        None => value.as_str()?.split(',').collect(),
+    };
+    let is_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
+    let names = names.into_iter().map(str::trim).filter(|name| !name.is_empty());
+    names.map(|name| is_name(name).then(|| name.to_owned())).collect()
+}

@@ -1,0 +1,89 @@
+//! The keys, values and headers of a stored batch, for people to look at.
+
+use std::borrow::Cow;
+
+use super::inflate::{Broken, Inflated, Plain, Reach, Source};
+use super::records::{varint, varlong};
+use super::{HEADER_BYTES, Header};
+use crate::engine::Offset;
+
+/// The records of one batch, uncompressed.
+pub struct Contents<'a> {
+    header: Header,
+    bytes: Cow<'a, [u8]>,
+}
+
+/// One record, borrowed from its batch.
+#[derive(Debug, Clone, Copy)]
+pub struct StoredRecord<'a> {
+    /// Its offset in the partition.
+    pub offset: Offset,
+    /// Milliseconds since 1970, as a consumer sees them.
+    pub timestamp: i64,
+    /// `None` if it has no key.
+    pub key: Option<&'a [u8]>,
+    /// `None` for a tombstone.
+    pub value: Option<&'a [u8]>,
+    /// Its uncompressed size in bytes.
+    pub size: usize,
+    headers: &'a [u8],
+}
+
+impl<'a> Contents<'a> {
+    /// Decompresses one whole batch, if it is compressed.
+    ///
+    /// # Errors
+    /// `BeyondReach` if that takes more than `most_bytes`; otherwise what is wrong with the batch.
+    pub fn of(batch: &'a [u8], most_bytes: usize) -> Result<Self, Broken> {
+        let header = Header::read(batch).ok_or(Broken::Record)?;
+        let payload = header.size().and_then(|size| batch.get(HEADER_BYTES..size)).ok_or(Broken::Record)?;
+        if header.codec() == 0 {
+            return Ok(Self { header, bytes: Cow::Borrowed(payload) });
+        }
+        let mut source = Inflated::new(header.codec(), payload, Reach { unpacked_bytes: most_bytes, ..Reach::WHOLE })?;
+        let mut bytes = Vec::new();
+        while let Some(piece) = source.piece()? {
+            bytes.extend_from_slice(piece);
+        }
+        Ok(Self { header, bytes: Cow::Owned(bytes) })
+    }
+
+    /// The uncompressed size in bytes.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// The records in order. What follows an error means nothing.
+    pub fn records(&self) -> impl Iterator<Item = Result<StoredRecord<'_>, Broken>> {
+        let mut source = Plain::new(&self.bytes);
+        (0..self.header.count).map(move |_| StoredRecord::read(&mut source, &self.header))
+    }
+}
+
+impl<'a> StoredRecord<'a> {
+    fn read(source: &mut Plain<'a>, header: &Header) -> Result<Self, Broken> {
+        let whole = field(source)?.ok_or(Broken::Record)?;
+        let mut record = Plain::new(whole);
+        record.byte()?;
+        let timestamp = header.record_timestamp(varlong(&mut record)?);
+        let offset = header.base_offset.saturating_add(varint(&mut record)?.into());
+        let (key, value) = (field(&mut record)?, field(&mut record)?);
+        varint(&mut record)?;
+        let headers = whole.get(record.taken()..).ok_or(Broken::Record)?;
+        Ok(Self { offset, timestamp, key, value, size: whole.len(), headers })
+    }
+
+    /// The name and value of each header. Their sizes were checked before the batch was stored.
+    pub fn headers(&self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + use<'a> {
+        let mut source = Plain::new(self.headers);
+        std::iter::from_fn(move || Some((field(&mut source).ok()??, field(&mut source).ok()?)))
+    }
+}
+
+fn field<'a>(source: &mut Plain<'a>) -> Result<Option<&'a [u8]>, Broken> {
+    match varint(source)? {
+        -1 => Ok(None),
+        length => source.take(usize::try_from(length).map_err(|_| Broken::Record)?).map(Some),
+    }
+}

@@ -1,0 +1,147 @@
+//! What the headers of a log's batches show without the records: where transactions begin and end, and how many records
+//! there are.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::engine::batch::Header;
+use crate::engine::partition::Aborted;
+use crate::engine::{Offset, Outcome, Producer};
+
+/// A stored batch without its records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BatchHead {
+    /// The batch's header.
+    pub header: Header,
+    /// How a transaction ends here, if the batch is a marker.
+    pub marker: Option<Outcome>,
+}
+
+impl BatchHead {
+    /// How many of its records have an offset in `range`. A control batch has none.
+    #[must_use]
+    pub fn records_in(&self, range: &Range<Offset>) -> i64 {
+        if self.header.is_control() {
+            return 0;
+        }
+        let (from, to) = (self.header.base_offset.max(range.start), self.header.next_offset().min(range.end));
+        to.saturating_sub(from).min(self.header.count.into()).max(0)
+    }
+
+    /// Whether it belongs to one of these aborted transactions.
+    #[must_use]
+    pub fn is_among(&self, aborted: &[Aborted]) -> bool {
+        let Header { producer_id, base_offset, .. } = self.header;
+        self.header.is_transactional() && aborted.iter().any(|txn| txn.holds(producer_id, base_offset))
+    }
+}
+
+impl Aborted {
+    /// Whether this producer's transactional batch at `offset` belongs to the transaction.
+    #[must_use]
+    pub fn holds(&self, producer_id: i64, offset: Offset) -> bool {
+        self.producer_id == producer_id && (self.first_offset..=self.last_offset).contains(&offset)
+    }
+}
+
+/// What a stretch of one partition holds of one transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TxnExtent {
+    /// The producer of its first batch. The marker has a higher epoch if that producer was fenced.
+    pub producer: Producer,
+    /// Its first offset in the stretch, which is the marker's if it has no record there.
+    pub first_offset: Offset,
+    /// Its last offset in the stretch, the marker included.
+    pub last_offset: Offset,
+    /// The timestamp at `first_offset`.
+    pub first_timestamp: i64,
+    /// Its records in the stretch.
+    pub records: i64,
+    /// Whether it is certain that it has no record before the stretch.
+    pub has_start: bool,
+    /// The outcome and the timestamp of its marker, if that is in the stretch.
+    pub marker: Option<(Outcome, i64)>,
+}
+
+impl TxnExtent {
+    /// Whether this producer's transactional batch at `offset` belongs to the transaction.
+    #[must_use]
+    pub fn holds(&self, producer_id: i64, offset: Offset) -> bool {
+        self.producer.id == producer_id && (self.first_offset..=self.last_offset).contains(&offset)
+    }
+}
+
+/// The transactions in consecutive batches, by first offset.
+#[must_use]
+pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
+    let from_zero = heads.first().is_some_and(|first| first.header.base_offset == 0);
+    let mut all: Vec<TxnExtent> = Vec::new();
+    let mut newest: BTreeMap<i64, usize> = BTreeMap::new();
+    for head in heads.iter().filter(|head| head.header.is_transactional()) {
+        let header = &head.header;
+        let Some(producer) = header.producer() else { continue };
+        let records = head.records_in(&(0..Offset::MAX));
+        let (last_offset, marker) = (header.last_offset(), head.marker.map(|outcome| (outcome, header.max_timestamp)));
+        match newest.get(&producer.id).and_then(|at| all.get_mut(*at)) {
+            Some(open) if open.marker.is_none() => {
+                *open = TxnExtent { records: open.records.saturating_add(records), last_offset, marker, ..*open };
+            }
+            earlier => {
+                // Sequence 0 is the first batch of an epoch, and no transaction spans two epochs.
+                let has_start = from_zero || earlier.is_some() || header.base_sequence == 0;
+                let (first_offset, first_timestamp) = (header.base_offset, header.record_timestamp(0));
+                newest.insert(producer.id, all.len());
+                all.push(TxnExtent {
+                    producer,
+                    first_offset,
+                    last_offset,
+                    first_timestamp,
+                    records,
+                    has_start,
+                    marker,
+                });
+            }
+        }
+    }
+    all
+}
+
+/// The records of a partition, counted batch by batch.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RecordCount {
+    /// The offsets that have been counted.
+    pub range: Range<Offset>,
+    /// Records that are not aborted; those of open transactions are among them.
+    pub records: i64,
+    /// Records of aborted transactions.
+    pub aborted: i64,
+    /// Commit and abort markers.
+    pub markers: i64,
+    open: BTreeMap<i64, i64>,
+}
+
+impl RecordCount {
+    /// An empty count that begins at `offset`.
+    #[must_use]
+    pub fn starting_at(offset: Offset) -> Self {
+        Self { range: offset..offset, ..Self::default() }
+    }
+
+    /// Counts the next batch.
+    pub fn add(&mut self, head: &BatchHead) {
+        let records = head.records_in(&(self.range.end..Offset::MAX));
+        self.range.end = head.header.next_offset();
+        self.records = self.records.saturating_add(records);
+        if let Some(outcome) = head.marker {
+            self.markers = self.markers.saturating_add(1);
+            let ended = self.open.remove(&head.header.producer_id).unwrap_or(0);
+            if outcome == Outcome::Abort {
+                self.records = self.records.saturating_sub(ended);
+                self.aborted = self.aborted.saturating_add(ended);
+            }
+        } else if head.header.is_transactional() {
+            let open = self.open.entry(head.header.producer_id).or_default();
+            *open = open.saturating_add(records);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Accepts HTTP/1.1 connections, bounded in number, in time and in the size of a request's head.
+
+use std::convert::Infallible;
+use std::error::Error;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::body::{Body, Bytes, Incoming};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// Bytes a request's head may have.
+pub(super) const MAX_HEAD_BYTES: usize = 16_384;
+/// How long a head may take to come, which is also how long a kept connection may be idle.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a whole connection may live, so that a reader that does not read cannot keep its place.
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(600);
+/// How long open requests are given at the end.
+const FAREWELL: Duration = Duration::from_secs(2);
+/// Pause after a failed accept: out of descriptors, most likely, which passes.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Serves until `stop` says true, then gives open requests a moment to end.
+pub(super) async fn serve<F, B>(
+    listener: TcpListener,
+    name: &'static str,
+    most_connections: usize,
+    route: impl Fn(Request<Incoming>, SocketAddr) -> F + Clone + Send + 'static,
+    mut stop: watch::Receiver<bool>,
+) where
+    F: Future<Output = Response<B>> + Send + 'static,
+    B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
+{
+    let places = Arc::new(Semaphore::new(most_connections));
+    let mut connections = JoinSet::new();
+    // One line, however long it lasts.
+    let mut fails = false;
+    loop {
+        let next = async {
+            let place = Arc::clone(&places).acquire_owned().await;
+            (place, listener.accept().await)
+        };
+        tokio::select! {
+            (place, accepted) = next => match accepted {
+                Ok((socket, peer)) => {
+                    fails = false;
+                    let (route, stop) = (route.clone(), stop.clone());
+                    connections.spawn(async move {
+                        connection(socket, move |request| route(request, peer), stop).await;
+                        drop(place);
+                    });
+                }
+                Err(error) => {
+                    if !std::mem::replace(&mut fails, true) {
+                        tracing::warn!(%error, "the {name} port cannot accept connections");
+                    }
+                    sleep(ACCEPT_PAUSE).await;
+                }
+            },
+            Some(_) = connections.join_next() => {}
+            () = stopped(&mut stop) => break,
+        }
+    }
+    let all_over = async { while connections.join_next().await.is_some() {} };
+    if timeout(FAREWELL, all_over).await.is_err() {
+        connections.shutdown().await;
+    }
+}
+
+/// Comes back once `stop` says true, or nobody is left who could say it.
+async fn stopped(stop: &mut watch::Receiver<bool>) {
+    if stop.wait_for(|over| *over).await.is_err() {
+        tracing::debug!("an HTTP port ends because its owner is gone");
+    }
+}
+
+async fn connection<F, B>(socket: TcpStream, route: impl Fn(Request<Incoming>) -> F, mut stop: watch::Receiver<bool>)
+where
+    F: Future<Output = Response<B>> + Send + 'static,
+    B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
+{
+    let service = service_fn(move |request| {
+        let answer = route(request);
+        async move { Ok::<_, Infallible>(answer.await) }
+    });
+    let serving = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEAD_TIMEOUT)
+        .max_buf_size(MAX_HEAD_BYTES)
+        .max_headers(64)
+        .serve_connection(TokioIo::new(socket), service);
+    let mut serving = pin!(serving);
+    let whole = async {
+        tokio::select! {
+            ended = serving.as_mut() => return ended,
+            () = stopped(&mut stop) => serving.as_mut().graceful_shutdown(),
+        }
+        serving.await
+    };
+    match timeout(CONNECTION_TIMEOUT, whole).await {
+        Ok(Ok(())) => {}
+        // A scraper that hangs up in the middle is not worth more.
+        Ok(Err(error)) => tracing::debug!(%error, "a connection to an HTTP port ended early"),
+        Err(_) => tracing::debug!("a connection to an HTTP port was open too long"),
+    }
+}

@@ -1,0 +1,55 @@
+//! The console's pages, as `build.rs` packed them.
+
+use std::io::Read;
+
+use flate2::read::GzDecoder;
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::header::{CACHE_CONTROL, CONTENT_ENCODING, ETAG, HeaderValue, IF_NONE_MATCH, VARY};
+use hyper::http::request::Parts;
+use hyper::{Response, StatusCode};
+
+use super::{ApiError, Backend, accepts_gzip};
+use crate::http::answer;
+
+struct File {
+    path: &'static str,
+    content_type: &'static str,
+    gzip: &'static [u8],
+}
+
+include!(concat!(env!("OUT_DIR"), "/console.rs"));
+
+pub(super) fn serve(request: &Parts, backend: &dyn Backend) -> Result<Response<Full<Bytes>>, ApiError> {
+    let path = request.uri.path();
+    if path == "/" {
+        return index(request);
+    }
+    let wanted = path.strip_prefix(&format!("/{HASH}/"));
+    let file = FILES.iter().find(|file| Some(file.path) == wanted);
+    let file = file.ok_or_else(|| ApiError::unknown("There is nothing here. The console is at /."))?;
+    if let Some(source) = backend.source_file(file.path) {
+        return Ok(answer(StatusCode::OK, file.content_type, source));
+    }
+    let mut response = answer(StatusCode::OK, file.content_type, file.gzip);
+    if accepts_gzip(&request.headers) {
+        response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    } else {
+        let mut plain = Vec::new();
+        GzDecoder::new(file.gzip).read_to_end(&mut plain).map_err(ApiError::internal)?;
+        *response.body_mut() = plain.into();
+    }
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("max-age=31536000, immutable"));
+    response.headers_mut().insert(VARY, HeaderValue::from_static("accept-encoding"));
+    Ok(response)
+}
+
+fn index(request: &Parts) -> Result<Response<Full<Bytes>>, ApiError> {
+    let tag: HeaderValue = format!("\"{HASH}\"").parse().map_err(ApiError::internal)?;
+    let is_cached = request.headers.get(IF_NONE_MATCH) == Some(&tag);
+    let (status, body) = if is_cached { (StatusCode::NOT_MODIFIED, "") } else { (StatusCode::OK, INDEX) };
+    let mut response = answer(status, "text/html; charset=utf-8", body);
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+    response.headers_mut().insert(ETAG, tag);
+    Ok(response)
+}

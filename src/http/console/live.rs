@@ -1,0 +1,46 @@
+//! Server-sent events as the body of an answer.
+
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use hyper::body::{Body, Bytes, Frame};
+use hyper::header::HeaderValue;
+use hyper::{Response, StatusCode};
+use tokio::sync::mpsc::Receiver;
+
+use crate::http::answer;
+
+pub(crate) struct Event {
+    pub(crate) name: &'static str,
+    /// What a client sends as `Last-Event-ID` to continue after this event.
+    pub(crate) id: String,
+    /// JSON on one line.
+    pub(crate) data: Vec<u8>,
+}
+
+/// Ends when the sender is dropped. The sender learns that the client has gone when this is dropped.
+pub(super) struct Stream(Receiver<Event>);
+
+pub(super) fn response(events: Receiver<Event>) -> Response<Stream> {
+    let mut response = answer(StatusCode::OK, "text/event-stream", "").map(|_| Stream(events));
+    // nginx holds events back without it.
+    response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+    response
+}
+
+impl Body for Stream {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        self.0.poll_recv(context).map(|event| {
+            let Event { name, id, data } = event?;
+            let head = format!("event: {name}\nid: {id}\ndata: ");
+            Some(Ok(Frame::data([head.as_bytes(), &data, b"\n\n"].concat().into())))
+        })
+    }
+}

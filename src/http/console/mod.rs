@@ -1,0 +1,227 @@
+//! The console's port: its pages, and the JSON API behind them.
+//!
+//! It is not the admin port, because that one is often open to a whole network for its metrics, and because health probes
+//! must not wait behind browsers.
+
+mod files;
+mod guard;
+mod live;
+pub(crate) mod requests;
+mod routes;
+
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use http_body_util::{BodyExt, Either, Full, LengthLimitError, Limited};
+use hyper::body::{Bytes, Incoming};
+use hyper::header::{ACCEPT_ENCODING, CONTENT_DISPOSITION, CONTENT_ENCODING, HeaderMap, HeaderValue};
+use hyper::{Method, Request, Response, StatusCode};
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
+use tokio::time::timeout;
+
+pub(crate) use live::Event;
+
+use super::routes::outliving;
+use super::v1::{NotActed, STOPS, Who, problem};
+use super::{Pending, answer, connections};
+use crate::config;
+use crate::runtime::reading::Reads;
+use requests::{Change, Query};
+
+/// A browser keeps up to six connections open.
+const MAX_CONNECTIONS: usize = 128;
+const QUERIES_AT_ONCE: usize = 8;
+/// Changes have places of their own, so that an abort does not wait behind searches.
+const CHANGES_AT_ONCE: usize = 4;
+const MAX_BODY_BYTES: usize = 1 << 20;
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a request waits for its turn, and an answer for memory.
+const PATIENCE: Duration = Duration::from_secs(5);
+const COMPRESSED_FROM_BYTES: usize = 4_096;
+
+/// What the console's port needs from the broker.
+pub(crate) trait Backend: Send + Sync {
+    fn query(self: Arc<Self>, query: Query) -> Pending<'static, Result<Reply, ApiError>>;
+
+    /// Carries out a change that has passed the guard, and logs who asked for it.
+    fn change(self: Arc<Self>, change: Change, who: Who) -> Pending<'static, Result<Reply, ApiError>>;
+
+    /// In a debug build, one of the packed files as the source tree has it now, so that a reload shows an edit.
+    fn source_file(&self, path: &'static str) -> Option<Vec<u8>>;
+}
+
+pub(crate) enum Reply {
+    Json(StatusCode, Vec<u8>),
+    Download { file_name: String, bytes: Vec<u8> },
+    Events(mpsc::Receiver<Event>),
+}
+
+/// A status, and one sentence that says what is wrong.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ApiError {
+    pub(crate) status: StatusCode,
+    pub(crate) sentence: String,
+}
+
+impl ApiError {
+    pub(crate) fn new(status: StatusCode, sentence: impl Into<String>) -> Self {
+        Self { status, sentence: sentence.into() }
+    }
+
+    pub(crate) fn invalid(sentence: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, sentence)
+    }
+
+    pub(crate) fn forbidden(sentence: impl Into<String>) -> Self {
+        Self::new(StatusCode::FORBIDDEN, sentence)
+    }
+
+    pub(crate) fn unknown(sentence: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, sentence)
+    }
+
+    pub(crate) fn conflict(sentence: impl Into<String>) -> Self {
+        Self::new(StatusCode::CONFLICT, sentence)
+    }
+
+    pub(crate) fn unavailable(sentence: impl Into<String>) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, sentence)
+    }
+
+    pub(crate) fn internal(error: impl std::fmt::Display) -> Self {
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("The answer could not be made: {error}."))
+    }
+}
+
+impl From<NotActed> for ApiError {
+    fn from(why: NotActed) -> Self {
+        match why {
+            NotActed::Unknown => Self::unknown("There is no such transactional id."),
+            NotActed::Conflict(why) => Self::conflict(why),
+            NotActed::Unavailable(why) => Self::unavailable(why),
+        }
+    }
+}
+
+type Body = Either<Full<Bytes>, live::Stream>;
+
+struct Port {
+    backend: Arc<dyn Backend>,
+    settings: config::Console,
+    queries: Semaphore,
+    /// Searches wait for one another, and other reads must not wait behind them.
+    searches: Semaphore,
+    changes: Semaphore,
+    /// Memory of answers that browsers have not taken yet. Consumers have their own, and never wait for it.
+    unsent: Reads,
+}
+
+/// Serves until `stop` says true.
+pub(crate) async fn serve(
+    listener: TcpListener,
+    backend: Arc<dyn Backend>,
+    config: Arc<config::Config>,
+    stop: watch::Receiver<bool>,
+) {
+    let port = Arc::new(Port {
+        backend,
+        settings: config.console.clone(),
+        queries: Semaphore::new(QUERIES_AT_ONCE),
+        searches: Semaphore::new(QUERIES_AT_ONCE),
+        changes: Semaphore::new(CHANGES_AT_ONCE),
+        unsent: Reads::of(config.memory.answer_bytes / 2),
+    });
+    let route = move |request, peer| {
+        let port = Arc::clone(&port);
+        async move {
+            // A browser that hangs up neither cuts a change short, nor frees a place whose work goes on.
+            let routed = outliving(async move { port.route(request, peer).await }).await;
+            let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(STOPS)));
+            let mut response = routed.unwrap_or_else(|error| problem(error.status, error.sentence).map(Either::Left));
+            guard::protect(response.headers_mut());
+            response
+        }
+    };
+    connections::serve(listener, "console", MAX_CONNECTIONS, route, stop).await;
+}
+
+impl Port {
+    async fn route(&self, request: Request<Incoming>, peer: SocketAddr) -> Result<Response<Body>, ApiError> {
+        let (head, body) = request.into_parts();
+        guard::admit(&head, &self.settings)?;
+        let backend = Arc::clone(&self.backend);
+        if head.method != Method::GET && head.method != Method::HEAD {
+            let who = guard::admit_change(&head, &self.settings, peer)?;
+            let _turn = turn(&self.changes).await?;
+            let change = routes::change(&head, &read(body).await?)?;
+            self.respond(backend.change(change, who).await?, &head.headers).await
+        } else if head.uri.path().starts_with("/v1/") {
+            let query = routes::query(&head)?;
+            let is_search = matches!(&query, Query::Records { rows, .. } if !rows.search.is_empty());
+            let _turn = turn(if is_search { &self.searches } else { &self.queries }).await?;
+            self.respond(backend.query(query).await?, &head.headers).await
+        } else {
+            Ok(files::serve(&head, &*backend)?.map(Either::Left))
+        }
+    }
+
+    async fn respond(&self, reply: Reply, asked: &HeaderMap) -> Result<Response<Body>, ApiError> {
+        let (status, kind, bytes, header) = match reply {
+            Reply::Events(events) => return Ok(live::response(events).map(Either::Right)),
+            Reply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(asked) => {
+                let packed = tokio::task::spawn_blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
+                let encoding = (CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+                (status, "application/json", packed.map_err(ApiError::internal)?, Some(encoding))
+            }
+            Reply::Json(status, text) => (status, "application/json", text, None),
+            Reply::Download { file_name, bytes } => {
+                let name = format!("attachment; filename=\"{file_name}\"").parse().map_err(ApiError::internal)?;
+                (StatusCode::OK, "application/octet-stream", bytes, Some((CONTENT_DISPOSITION, name)))
+            }
+        };
+        let mut bytes = Bytes::from(bytes);
+        // Small answers are bounded by the number of connections, and get through whatever other browsers do.
+        if bytes.len() >= COMPRESSED_FROM_BYTES {
+            bytes = timeout(PATIENCE, self.unsent.exactly(bytes.len())).await.map_err(|_| busy())?.bind(bytes);
+        }
+        let mut response = answer(status, kind, bytes);
+        response.headers_mut().extend(header);
+        Ok(response.map(Either::Left))
+    }
+}
+
+async fn turn(places: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {
+    timeout(PATIENCE, places.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
+}
+
+fn busy() -> ApiError {
+    ApiError::unavailable("The console has too many requests at once; try again.")
+}
+
+async fn read(body: Incoming) -> Result<Bytes, ApiError> {
+    match timeout(BODY_TIMEOUT, Limited::new(body, MAX_BODY_BYTES).collect()).await {
+        Ok(Ok(body)) => Ok(body.to_bytes()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(ApiError::new(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            "The request is larger than 1 MiB. Send large records with a Kafka client.",
+        )),
+        Ok(Err(error)) => Err(ApiError::invalid(format!("The body cannot be read: {error}."))),
+        Err(_) => Err(ApiError::new(StatusCode::REQUEST_TIMEOUT, "The body did not arrive within 10 seconds.")),
+    }
+}
+
+fn accepts_gzip(headers: &HeaderMap) -> bool {
+    let accepted = headers.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    accepted.split(',').any(|coding| coding.trim() == "gzip")
+}
+
+fn gzip(bytes: &[u8]) -> io::Result<Vec<u8>> {
+    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+    packed.write_all(bytes)?;
+    packed.finish()
+}

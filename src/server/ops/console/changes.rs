@@ -1,0 +1,174 @@
+//! What the console changes, each with a line in the audit log.
+
+use std::collections::BTreeMap;
+
+use hyper::StatusCode;
+use serde_json::json;
+
+use super::{Answer, ApiError, Console, Reply};
+use crate::api::together::together;
+use crate::cli::values::length_ms;
+use crate::engine::catalog::{self, ChangeConfigs, CreateTopic, GrowTopic, Refused, ResourceKind};
+use crate::engine::partition::{AdminMark, Protocol};
+use crate::engine::{Outcome, Producer, Refusal};
+use crate::http::console::requests::{Change, NewTopic, SeenEpoch};
+use crate::http::v1::Who;
+use crate::runtime::post::TopicKey;
+
+/// Partitions that are purged side by side.
+const PURGED_AT_ONCE: usize = 64;
+/// Characters of each field of an audit line.
+const AUDITED_CHARS: usize = 1_024;
+
+impl Console {
+    pub(super) async fn carry_out(&self, change: Change, who: Who) -> Answer {
+        let short = |text: &str| text.chars().take(AUDITED_CHARS).collect::<String>();
+        let details = change.details().as_deref().map(short);
+        let (action, result, subject) = match change {
+            // Aborts and fencings write their own lines, and a dry run changes nothing.
+            Change::Act(id, action, SeenEpoch { producer_epoch: Some(epoch) })
+                if epoch != self.ops.show(id.clone()).await?.producer_epoch =>
+            {
+                (action.name(), Err(ApiError::conflict("That producer has been fenced already.")), id)
+            }
+            Change::Act(id, action, _) => {
+                let acted = self.ops.carry_out(action, id, who).await?;
+                return Ok(Reply::Json(
+                    if acted.done { StatusCode::OK } else { StatusCode::ACCEPTED },
+                    self.json(acted)?,
+                ));
+            }
+            Change::Reset(id, reset) if reset.dry_run => return self.reset(&id, reset).await,
+            Change::Reset(id, reset) => ("reset offsets", self.reset(&id, reset).await, id),
+            Change::CreateTopic(new) => ("create topic", self.create_topic(&new).await, new.name),
+            Change::DeleteTopic(name) => ("delete topic", self.delete_topic(&name).await, name),
+            Change::Configure(name, settings) => ("change settings", self.configure(&name, settings).await, name),
+            Change::AddPartitions(name, wanted) => ("add partitions", self.grow(&name, wanted.count).await, name),
+            Change::Purge(name) => ("purge", self.purge(&name).await, name),
+            Change::Send(name, record) => ("send", self.send(&name, record).await, name),
+            Change::Commit(id, own) => ("commit", self.commit(&id, own).await, id),
+            Change::EndHanging { topic, partition, hanging } => {
+                let ended = self.end_hanging(&topic, partition, hanging.producer_id).await;
+                ("end hanging transaction", ended, format!("{topic}-{partition}"))
+            }
+        };
+        let (Who { operator, address }, subject) = (who, short(&subject));
+        let (why, what) = match &result {
+            Ok(_) => (None, "carried out for an operator"),
+            Err(error) => (Some(short(&error.sentence)), "refused to an operator"),
+        };
+        tracing::warn!(target: "oncelog::audit", action, ?subject, details, ?operator, address, why, "{what}");
+        result
+    }
+
+    fn done(&self) -> Answer {
+        self.reply(json!({ "done": true }))
+    }
+
+    async fn create_topic(&self, new: &NewTopic) -> Answer {
+        let retention = setting_value("retention.ms", new.retention.as_deref().unwrap_or_default())?;
+        let configs = retention.map(|ms| ("retention.ms".to_owned(), Some(ms))).into_iter().collect();
+        let spec = CreateTopic { partitions: new.partitions, configs, ..CreateTopic::by_defaults(&new.name) };
+        for (_, created) in self.broker.create_topics(vec![spec]).await? {
+            created.map_err(|(refusal, message)| Refused { refusal, message })?;
+        }
+        self.done()
+    }
+
+    async fn delete_topic(&self, name: &str) -> Answer {
+        if !self.ops.config.topics.allow_delete {
+            return Err(ApiError::conflict("Topics cannot be deleted: topics.allow_delete is false."));
+        }
+        self.broker.delete_topics(vec![TopicKey::Id(self.topic(name)?.id)]).await?.pop().transpose()?;
+        self.done()
+    }
+
+    async fn configure(&self, name: &str, settings: BTreeMap<String, String>) -> Answer {
+        let mut keys = Vec::new();
+        for (key, written) in settings {
+            let value = setting_value(&key, &written)?;
+            keys.push((key, if value.is_some() { ChangeConfigs::SET } else { ChangeConfigs::DELETE }, value));
+        }
+        let change =
+            ChangeConfigs { kind: ResourceKind::TOPIC, name: name.into(), change: catalog::Change::Keys(keys) };
+        self.broker.change_configs(vec![change], false).await?.pop().transpose()?;
+        self.done()
+    }
+
+    async fn grow(&self, name: &str, count: i32) -> Answer {
+        let spec = GrowTopic { name: name.into(), count, assignments: None };
+        self.broker.grow_topics(vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
+        self.done()
+    }
+
+    async fn purge(&self, name: &str) -> Answer {
+        let topic = self.topic(name)?;
+        let compacted =
+            |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
+        self.broker.may_delete_records(&topic).map_err(compacted)?;
+        for parts in topic.parts.chunks(PURGED_AT_ONCE) {
+            let purged = together(parts.iter().map(|part| self.broker.delete_records(*part, -1)).collect()).await;
+            purged.into_iter().try_for_each(|purged| purged.map(drop))?;
+        }
+        self.done()
+    }
+
+    async fn end_hanging(&self, topic: &str, index: i32, producer_id: i64) -> Answer {
+        let part = self.part(topic, index)?;
+        let open = async || {
+            let mut producers = self.broker.describe_producers(part).await?.into_iter();
+            Ok::<_, Refusal>(producers.find(|own| own.id == producer_id && own.current_txn_start.is_some()))
+        };
+        let (before, owner) = (open().await?, self.broker.describe_owners(vec![producer_id]).await?.pop());
+        if let Some(owner) = owner.filter(|owner| owner.parts.contains(&part)) {
+            return Err(ApiError::conflict(format!(
+                "The coordinator knows this transaction. Abort {} instead.",
+                owner.id
+            )));
+        }
+        // One that ended while the coordinator was asked does not hang, and a marker would hit its successor.
+        let Some(hanging) = open().await?.filter(|now| Some(now) == before.as_ref()) else {
+            return Err(ApiError::conflict(format!(
+                "Producer {producer_id} has no hanging transaction in {topic}-{index}."
+            )));
+        };
+        let (producer, coordinator_epoch) =
+            (Producer { id: producer_id, epoch: hanging.epoch }, self.broker.identity().incarnation);
+        let mark = AdminMark { producer, outcome: Outcome::Abort, coordinator_epoch, protocol: Protocol::Classic };
+        self.broker.write_markers(mark, &[part]).await.pop().transpose()?;
+        self.done()
+    }
+}
+
+impl From<Refused> for ApiError {
+    fn from(Refused { refusal, message }: Refused) -> Self {
+        let statuses = [
+            (Refusal::UnknownTopicOrPartition, StatusCode::NOT_FOUND),
+            (Refusal::TopicAlreadyExists, StatusCode::CONFLICT),
+            (Refusal::KafkaStorageError, StatusCode::SERVICE_UNAVAILABLE),
+        ];
+        let status = statuses.into_iter().find(|(own, _)| *own == refusal);
+        Self::new(status.map_or(StatusCode::BAD_REQUEST, |(_, status)| status), message)
+    }
+}
+
+/// A value as Kafka writes it, from one as people do: `7d`, `forever`, `512MiB`, `any`. `None` for the broker's default.
+fn setting_value(key: &str, written: &str) -> Result<Option<String>, ApiError> {
+    let written = written.trim();
+    let wrong = |such_as| ApiError::invalid(format!("{key} is {written:?}: write a number, or such as {such_as}."));
+    let number = match (key.rsplit('.').next(), written.to_ascii_lowercase().as_str()) {
+        (_, "") => return Ok(None),
+        (Some("ms"), "forever") | (Some("bytes"), "any") => -1,
+        (Some("ms"), time) => time.parse().or_else(|_| length_ms(time)).map_err(|_| wrong("7d, 12h or forever"))?,
+        (Some("bytes"), size) => size_bytes(size).ok_or_else(|| wrong("512MiB, 1GiB or any"))?,
+        _ => return Ok(Some(written.to_owned())),
+    };
+    Ok(Some(number.to_string()))
+}
+
+fn size_bytes(lowercase: &str) -> Option<i64> {
+    let (number, unit) = lowercase.split_at(lowercase.find(char::is_alphabetic).unwrap_or(lowercase.len()));
+    let units = [("", "b"), ("kib", "kb"), ("mib", "mb"), ("gib", "gb"), ("tib", "tb")];
+    let (power, (binary, _)) = (0..).zip(units).find(|(_, (binary, decimal))| unit == *binary || unit == *decimal)?;
+    number.trim().parse::<i64>().ok()?.checked_mul(if unit == binary { 1_024_i64 } else { 1_000 }.pow(power))
+}

@@ -1,0 +1,86 @@
+//! How many records partitions hold. They are counted from batch headers while somebody looks, and each header once.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+
+use super::Console;
+use crate::engine::catalog::Topic;
+use crate::engine::log::outline::RecordCount;
+use crate::engine::{PartId, Refusal};
+use crate::runtime::broker::Readable;
+
+const HEADS: usize = 1_024;
+/// How long a request counts before it answers, and how long the background counts between two pauses.
+pub(super) const SLICE: Duration = Duration::from_millis(30);
+const PAUSE: Duration = Duration::from_millis(270);
+/// Slices that the background counts for one request: about as long as a page waits before it asks again.
+const SLICES: usize = 8;
+
+pub(super) struct Counts {
+    parts: Mutex<BTreeMap<PartId, RecordCount>>,
+    background: Arc<Semaphore>,
+}
+
+impl Default for Counts {
+    fn default() -> Self {
+        Self { parts: Mutex::default(), background: Arc::new(Semaphore::new(1)) }
+    }
+}
+
+impl Console {
+    /// Counts on until `deadline`, unless more than `most` offsets are left. `None` if the count has not reached the high
+    /// watermark. It blocks.
+    pub(super) fn count(&self, log: &Readable, most: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
+        let (view, mut parts) = (log.published, self.counts.parts.lock());
+        let count = parts.entry(log.part()).or_default();
+        if count.range.start < view.log_start {
+            *count = RecordCount::starting_at(view.log_start);
+        }
+        while count.range.end < view.watermark {
+            if view.watermark - count.range.end > most || Instant::now() >= deadline {
+                return Ok(None);
+            }
+            let heads = self.broker.batch_heads(log, &(count.range.end..view.watermark), HEADS)?;
+            if heads.is_empty() {
+                count.range.end = view.watermark;
+            }
+            heads.iter().for_each(|head| count.add(head));
+        }
+        Ok(Some(count.clone()))
+    }
+
+    /// It blocks.
+    pub(super) fn forget_counts_of_deleted(&self) {
+        let catalog = self.broker.catalog();
+        self.counts.parts.lock().retain(|part, _| catalog.part(*part).is_some());
+    }
+
+    /// Goes on counting a large topic for a while, unless one is being counted.
+    pub(super) fn count_in_background(self: &Arc<Self>, topic: Arc<Topic>) {
+        let Ok(place) = Arc::clone(&self.counts.background).try_acquire_owned() else { return };
+        let console = Arc::clone(self);
+        #[expect(clippy::disallowed_methods, reason = "it outlives its request by a bounded time")]
+        tokio::spawn(async move {
+            for _ in 0..SLICES {
+                sleep(PAUSE).await;
+                let topic = Arc::clone(&topic);
+                if console.blocking(move |own| own.count_slice(&topic)).await != Ok(true) {
+                    break;
+                }
+            }
+            drop(place);
+        });
+    }
+
+    /// Gives whether there is more to count. A partition that cannot be read stays without a count.
+    fn count_slice(&self, topic: &Topic) -> bool {
+        let deadline = Instant::now() + SLICE;
+        let mut logs = topic.parts.iter().filter_map(|part| self.broker.readable_now(*part)).flatten();
+        logs.any(|log| self.count(&log, i64::MAX, deadline) == Ok(None))
+    }
+}

@@ -1,0 +1,262 @@
+//! Consumer groups: their lag, and the reason for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::{Answer, ApiError, Console};
+use crate::engine::catalog::Catalog;
+use crate::engine::ledger::groups::Assigned;
+use crate::engine::ledger::progress::GroupProgress;
+use crate::engine::{GroupId, Offset, PartId};
+use crate::http::Admin;
+use crate::http::console::requests::Listing;
+use crate::http::v1::{Holder, Page};
+use crate::runtime::ends::LogEnds;
+use crate::server::ops::lags::behind;
+
+/// Groups that the coordinator describes in one turn.
+const GROUPS_AT_ONCE: usize = 64;
+/// Within this many offsets of the last stable offset, lag is counted in records.
+const COUNTED_LAG: u16 = 1_000;
+/// How long a request reads batch headers. After that, lag is given in offsets only.
+const READING: Duration = Duration::from_millis(500);
+/// A group is slow if the next record that it could read is older.
+const SLOW_MS: i64 = 60_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Diagnosis {
+    Stopped,
+    Rebalancing,
+    Held,
+    Slow,
+    Idle,
+    Well,
+}
+
+/// A figure that is not known is `None`.
+#[derive(Clone, Copy, Default, Serialize)]
+struct Lag {
+    lag_stable: Option<u64>,
+    lag_high_watermark: Option<u64>,
+    /// `lag_stable` without markers and aborted records.
+    left_records: Option<u64>,
+    #[serde(skip)]
+    next_age_ms: Option<i64>,
+}
+
+impl Lag {
+    fn readable(&self) -> Option<u64> {
+        self.left_records.or(self.lag_stable)
+    }
+}
+
+type Lags = BTreeMap<PartId, (Option<LogEnds>, Lag)>;
+
+#[derive(Serialize)]
+struct GroupShown<Members> {
+    group_id: String,
+    state: &'static str,
+    protocol: String,
+    assignor: String,
+    generation: i32,
+    diagnosis: Diagnosis,
+    members: Members,
+    topics: BTreeSet<String>,
+    #[serde(flatten)]
+    lag: Lag,
+}
+
+#[derive(Serialize)]
+struct GroupDetail<'a> {
+    #[serde(flatten)]
+    group: GroupShown<Vec<Value>>,
+    offsets: Vec<OffsetShown<'a>>,
+}
+
+#[derive(Serialize)]
+struct OffsetShown<'a> {
+    topic: &'a str,
+    partition: i32,
+    committed_offset: Option<Offset>,
+    committed_unix_ms: Option<i64>,
+    log_start: Option<Offset>,
+    last_stable_offset: Option<Offset>,
+    high_watermark: Option<Offset>,
+    #[serde(flatten)]
+    lag: Lag,
+    owner: Option<&'a str>,
+    pending_txn: Option<&'a str>,
+    holder: Option<&'a Holder>,
+}
+
+impl Console {
+    pub(super) async fn list_groups(self: &Arc<Self>, Listing { prefix, limit }: &Listing) -> Answer {
+        let mut ids: Vec<GroupId> = self.broker.list_groups().await?.into_iter().map(|(id, _)| id).collect();
+        ids.retain(|id| id.as_str().starts_with(prefix));
+        ids.sort_unstable();
+        let (total, mut items) = (ids.len(), Vec::new());
+        ids.truncate(*limit);
+        let deadline = Instant::now() + READING;
+        for some in ids.chunks(GROUPS_AT_ONCE) {
+            let (groups, catalog) = (self.broker.group_progress(some.to_vec()).await?, self.broker.catalog());
+            let ends = self.ends_for(&groups, &catalog).await;
+            let shown = self.blocking(move |own| {
+                let shown = |group: &GroupProgress| {
+                    summary(group, &own.lags(group, &ends, deadline), &catalog, group.description.members.len())
+                };
+                groups.iter().map(shown).collect::<Vec<_>>()
+            });
+            items.extend(shown.await?);
+        }
+        self.reply(Page { total, items })
+    }
+
+    pub(super) async fn group(&self, id: &str) -> Result<GroupProgress, ApiError> {
+        let found = self.broker.group_progress(vec![id.into()]).await?.pop();
+        found.ok_or_else(|| ApiError::unknown(format!("There is no group {id}.")))
+    }
+
+    pub(super) async fn show_group(self: &Arc<Self>, id: &str) -> Answer {
+        let (group, catalog) = (self.group(id).await?, self.broker.catalog());
+        let ends = self.ends_for(std::slice::from_ref(&group), &catalog).await;
+        let blocked = self.ops.blocked().await?.items;
+        let (lags, group) =
+            self.blocking(move |own| (own.lags(&group, &ends, Instant::now() + READING), group)).await?;
+        let holders: BTreeMap<_, _> =
+            blocked.iter().map(|own| ((&*own.place.topic, own.place.partition), &own.holder)).collect();
+        let (mut members, mut owners) = (Vec::new(), BTreeMap::new());
+        for member in &group.description.members {
+            let assigned = member.assigned().filter(|_| group.reads.assigned == Assigned::ByGroup).unwrap_or_default();
+            for (topic, indexes) in &assigned {
+                let parts = indexes.iter().filter_map(|index| catalog.part_id(topic, *index));
+                owners.extend(parts.map(|part| (part, member.client_id.as_str())));
+            }
+            members.push(json!({
+                "member_id": member.member.as_str(),
+                "client_id": member.client_id,
+                "address": member.client_host.trim_start_matches('/'),
+                "instance_id": member.instance.as_ref().map(|id| id.as_str()),
+                "partitions": assigned,
+            }));
+        }
+        let offsets = lags.iter().filter_map(|(part, (ends, lag))| {
+            let ((topic, partition), committed) = (catalog.part(*part)?, group.offsets.get(part));
+            Some(OffsetShown {
+                topic: topic.name.as_str(),
+                partition,
+                committed_offset: committed.map(|own| own.offset),
+                committed_unix_ms: committed.map(|own| own.at_wall_ms),
+                log_start: ends.map(|own| own.log_start),
+                last_stable_offset: ends.map(|own| own.last_stable),
+                high_watermark: ends.map(|own| own.watermark),
+                lag: *lag,
+                owner: owners.get(part).copied(),
+                pending_txn: group.pending.get(part).map(|id| id.as_str()),
+                holder: holders.get(&(topic.name.as_str(), partition)).and_then(|holder| holder.as_ref()),
+            })
+        });
+        let mut offsets: Vec<_> = offsets.collect();
+        offsets.sort_unstable_by_key(|own| (own.topic, own.partition));
+        self.reply(GroupDetail { group: summary(&group, &lags, &catalog, members), offsets })
+    }
+
+    async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> BTreeMap<PartId, LogEnds> {
+        let parts: BTreeSet<PartId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect();
+        self.ops.ends_of(parts.into_iter().collect()).await
+    }
+
+    /// It blocks.
+    fn lags(&self, group: &GroupProgress, ends: &BTreeMap<PartId, LogEnds>, deadline: Instant) -> Lags {
+        let lag = |part: PartId| {
+            let Some(ends) = ends.get(&part) else { return (None, Lag::default()) };
+            let from = group.offsets.get(&part).map_or(0, |own| own.offset).max(ends.log_start);
+            let offsets = behind(ends, from);
+            let lag = Lag {
+                lag_stable: Some(offsets.to_stable),
+                lag_high_watermark: Some(offsets.to_watermark),
+                ..Lag::default()
+            };
+            let counted = match offsets.to_stable {
+                0 => Some(Lag { left_records: Some(0), ..lag }),
+                _ if Instant::now() >= deadline => None,
+                _ => self.with_records(lag, part, from..ends.last_stable),
+            };
+            (Some(*ends), counted.unwrap_or(lag))
+        };
+        parts_read(group, &self.broker.catalog()).into_iter().map(|part| (part, lag(part))).collect()
+    }
+
+    /// Adds what the headers of the unread batches say. `None` while the partition cannot be read.
+    fn with_records(&self, lag: Lag, part: PartId, unread: std::ops::Range<Offset>) -> Option<Lag> {
+        let Some(log) = self.broker.readable_now(part) else {
+            self.ops.open_soon([part]);
+            return None;
+        };
+        let (log, is_near) = (log.ok()?, unread.end - unread.start <= COUNTED_LAG.into());
+        // Further back only the age of the next record is wanted, which may lie behind a few markers.
+        let mut heads = self.broker.batch_heads(&log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
+        let last = heads.last()?.header;
+        let aborted = self.broker.aborted_in(&log, &(unread.start..last.next_offset())).ok()?;
+        heads.retain(|head| !head.header.is_control() && !head.is_among(&aborted));
+        let next = heads.first().map(|head| head.header).or((!is_near).then_some(last));
+        Some(Lag {
+            left_records: is_near.then(|| heads.iter().map(|head| head.records_in(&unread).unsigned_abs()).sum()),
+            next_age_ms: next.filter(|next| next.max_timestamp >= 0).map(|next| self.now_ms() - next.max_timestamp),
+            ..lag
+        })
+    }
+}
+
+/// As in the metrics: members that share a topic read all its partitions, and other consumers those they commit for.
+fn parts_read(group: &GroupProgress, catalog: &Catalog) -> BTreeSet<PartId> {
+    let mut parts: BTreeSet<PartId> = group.offsets.keys().chain(group.pending.keys()).copied().collect();
+    if group.reads.assigned == Assigned::ByGroup {
+        let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
+        let topics: BTreeSet<_> = committed.chain(&group.reads.topics).collect();
+        parts.extend(topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|own| &own.parts));
+    }
+    parts
+}
+
+fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, members: Members) -> GroupShown<Members> {
+    let sum = |of: fn(&Lag) -> Option<u64>| lags.values().map(|(_, lag)| of(lag)).sum();
+    GroupShown {
+        group_id: group.id.to_string(),
+        state: group.description.state,
+        protocol: group.description.protocol_type.clone(),
+        assignor: group.description.protocol.clone(),
+        generation: group.generation,
+        diagnosis: diagnose(group, lags),
+        members,
+        topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect(),
+        lag: Lag {
+            lag_stable: sum(|lag| lag.lag_stable),
+            lag_high_watermark: sum(|lag| lag.lag_high_watermark),
+            left_records: sum(|lag| lag.left_records),
+            next_age_ms: None,
+        },
+    }
+}
+
+fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
+    let any = |applies: fn(&Lag) -> bool| lags.values().any(|(_, lag)| applies(lag));
+    if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {
+        Diagnosis::Stopped
+    } else if group.keeps_rebalancing {
+        Diagnosis::Rebalancing
+    } else if any(|lag| lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable) {
+        Diagnosis::Held
+    } else if any(|lag| lag.next_age_ms > Some(SLOW_MS)) {
+        Diagnosis::Slow
+    } else if group.reads.has_members {
+        Diagnosis::Well
+    } else {
+        Diagnosis::Idle
+    }
+}

@@ -1,0 +1,178 @@
+//! One transactional id with its moments and earlier transactions, and the newest fencings.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::items::outcome_name;
+use super::{Answer, Console};
+use crate::engine::catalog::Catalog;
+use crate::engine::txn::end::Cause;
+use crate::engine::{Offset, Producer};
+use crate::http::Admin;
+use crate::http::v1::{Blocked, TopicPartition, Transaction};
+use crate::runtime::history::{PastFencing, Timeline};
+use crate::runtime::post::MarkResult;
+use crate::server::ops::transactions::named;
+
+/// Earlier transactions, and fencings, that the page of one id shows.
+const EARLIER: usize = 20;
+
+#[derive(Serialize)]
+struct Detail {
+    #[serde(flatten)]
+    transaction: Transaction,
+    moments: Vec<Moment>,
+    holds: Vec<Blocked>,
+    history: Vec<Value>,
+    history_since_unix_ms: i64,
+    fencings: Vec<Value>,
+}
+
+#[derive(Serialize)]
+struct Moment {
+    at_ms: i64,
+    #[serde(flatten)]
+    kind: Kind,
+    #[serde(flatten)]
+    place: Option<TopicPartition>,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+enum Kind {
+    Begun,
+    Partition,
+    Records { records: i64, first_offset: Offset, last_offset: Offset },
+    Group { group_id: String, offsets: usize },
+    Asked { outcome: &'static str, cause: &'static str },
+    Sealed,
+    Decided { outcome: &'static str, partitions: usize },
+    Marker { done: usize, of: usize },
+    MarkerRetry { why: &'static str },
+    Over,
+}
+
+impl Console {
+    pub(super) fn timelines(&self, most: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
+        self.ops.history.as_ref().map(|history| history.timelines(most, wanted)).unwrap_or_default()
+    }
+
+    fn fencings(&self, id: Option<&str>) -> Vec<PastFencing> {
+        self.ops.history.as_ref().map(|history| history.fencings(id)).unwrap_or_default()
+    }
+
+    pub(super) fn list_fencings(&self, limit: usize) -> Answer {
+        let all = self.fencings(None);
+        let items: Value = all.iter().take(limit).map(fencing).collect();
+        self.reply(json!({ "total": all.len(), "items": items, "since_unix_ms": self.ops.started_wall_ms }))
+    }
+
+    pub(super) async fn show_transaction(&self, id: String) -> Answer {
+        let transaction = self.ops.transaction(id.clone()).await?;
+        let (started, is_open) = (transaction.started_unix_ms, transaction.age_ms.is_some());
+        // The coordinator answers with what is on disk. The history may be ahead of that, and is cut back to it.
+        let mut timelines = self.timelines(EARLIER + 1, |own| {
+            own.id.as_str() == id
+                && started.is_none_or(|started| own.began_wall_ms <= started)
+                && (is_open || own.decided.is_some())
+        });
+        let is_kept = timelines.first().is_some_and(|newest| Some(newest.began_wall_ms) == started);
+        let mut moments = if is_kept { moments(&timelines.remove(0), &self.broker.catalog()) } else { Vec::new() };
+        if let Some(decision) = moments.iter().position(|own| is_open && matches!(own.kind, Kind::Decided { .. })) {
+            moments.truncate(decision);
+        }
+        let mut holds = self.ops.blocked().await?.items;
+        holds.retain(|own| own.holder.as_ref().is_some_and(|holder| holder.transactional_id.as_ref() == Some(&id)));
+        let forgotten = self.ops.history.as_ref().and_then(|history| history.forgotten_wall_ms());
+        self.reply(Detail {
+            transaction,
+            moments,
+            holds,
+            history: timelines.iter().filter_map(earlier).take(EARLIER).collect(),
+            history_since_unix_ms: forgotten.unwrap_or(self.ops.started_wall_ms),
+            fencings: self.fencings(Some(&id)).iter().take(EARLIER).map(fencing).collect(),
+        })
+    }
+}
+
+fn moments(timeline: &Timeline, catalog: &Catalog) -> Vec<Moment> {
+    let mut all = vec![(0, Kind::Begun, None)];
+    for own in &timeline.parts {
+        all.push((own.added_us, Kind::Partition, Some(own.part)));
+        let records =
+            Kind::Records { records: own.records, first_offset: own.offsets.start, last_offset: own.offsets.end - 1 };
+        all.extend((own.records > 0).then_some((own.wrote_us, records, Some(own.part))));
+    }
+    for own in &timeline.groups {
+        all.push((own.at_us, Kind::Group { group_id: own.group.to_string(), offsets: own.offsets }, None));
+    }
+    if let Some(end) = timeline.asked {
+        all.push((end.at_us, Kind::Asked { outcome: outcome_name(end.outcome), cause: cause_name(end.cause) }, None));
+    }
+    all.extend(timeline.parts.iter().filter_map(|own| Some((own.sealed_us?, Kind::Sealed, Some(own.part)))));
+    let partitions = timeline.partitions;
+    if let Some(end) = timeline.decided {
+        all.push((end.at_us, Kind::Decided { outcome: outcome_name(end.outcome), partitions }, None));
+    }
+    let mut markers: Vec<_> = timeline.parts.iter().filter_map(|own| Some((own.marker?, own.part))).collect();
+    markers.sort_by_key(|((at_us, _), _)| *at_us);
+    let mut done = 0;
+    for ((at_us, result), part) in markers {
+        let kind = match result {
+            MarkResult::Failed(_) => Kind::MarkerRetry { why: "the disk refused it" },
+            MarkResult::Parked => Kind::MarkerRetry { why: "the partition is damaged" },
+            MarkResult::Appended | MarkResult::Synced | MarkResult::Gone => {
+                done += 1;
+                Kind::Marker { done, of: partitions }
+            }
+        };
+        all.push((at_us, kind, Some(part)));
+    }
+    all.extend(timeline.over_us.map(|at_us| (at_us, Kind::Over, None)));
+    all.retain(|(_, _, part)| part.is_none_or(|part| catalog.part(part).is_some()));
+    all.sort_by_key(|(at_us, _, _)| *at_us);
+    let place = |part: Option<_>| named(catalog, part?);
+    all.into_iter().map(|(at_us, kind, part)| Moment { at_ms: at_us / 1_000, kind, place: place(part) }).collect()
+}
+
+fn earlier(timeline: &Timeline) -> Option<Value> {
+    let (decided, over) = (timeline.decided?, timeline.over_us?);
+    let asked = timeline.asked.unwrap_or(decided).at_us;
+    let (sealed, flushed) = (timeline.sealed_us.unwrap_or(asked).max(asked), timeline.flushed_us.unwrap_or(over));
+    let ms = |us: i64| Duration::from_micros(us.max(0).unsigned_abs()).div_duration_f64(Duration::from_millis(1));
+    Some(json!({
+        "began_unix_ms": timeline.began_wall_ms,
+        "outcome": outcome_name(decided.outcome),
+        "cause": cause_name(decided.cause),
+        "open_ms": decided.at_us / 1_000,
+        "records": timeline.records,
+        "partitions": timeline.partitions,
+        "phases_ms": {
+            "work": ms(asked), "seal": ms(sealed - asked), "decide": ms(flushed - sealed), "markers": ms(over - flushed),
+        },
+    }))
+}
+
+fn fencing(own: &PastFencing) -> Value {
+    let producer = |Producer { id, epoch }| json!({ "id": id, "epoch": epoch });
+    json!({
+        "at_unix_ms": own.wall_ms,
+        "transactional_id": own.id.as_str(),
+        "reason": format!("{:?}", own.reason),
+        "old_producer": producer(own.old),
+        "new_producer": producer(own.new),
+        "operator": own.operator,
+        "client": own.client.as_ref().map(|client| json!({ "client_id": client.client_id, "address": client.address })),
+    })
+}
+
+fn cause_name(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Client => "Client",
+        Cause::Timeout => "Timeout",
+        Cause::Admin => "Admin",
+        Cause::NewOwner => "NewOwner",
+    }
+}

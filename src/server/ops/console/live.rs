@@ -1,0 +1,126 @@
+//! Follows the end of a topic. Each offset is either sent once, or counted in a gap.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::json;
+use tokio::sync::mpsc::{self, Sender};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::records::Bounds;
+use super::scan::{Cursor, Direction};
+use super::{Answer, ApiError, Console, Reply};
+use crate::api::together::first;
+use crate::engine::Refusal;
+use crate::engine::catalog::Topic;
+use crate::http::console::Event;
+use crate::http::console::requests::{MAX_ROWS, Positions, Rows};
+use crate::runtime::broker::Readable;
+
+pub(super) const MAX_STREAMS: usize = 16;
+/// A stream earns one row in this time, which is 200 a second, and can save up one page.
+const ROW_MS: u128 = 5;
+/// The shortest time between two pages.
+const PAUSE: Duration = Duration::from_millis(250);
+/// A quiet stream looks for new partitions this often, and repeats `ends` so that proxies keep it open.
+const KEEP_ALIVE: Duration = Duration::from_secs(2);
+
+struct Follower {
+    console: Arc<Console>,
+    topic: Arc<Topic>,
+    partition: Option<i32>,
+    cut: usize,
+    /// The next offset of each partition.
+    positions: Positions,
+    events: Sender<Event>,
+}
+
+impl Console {
+    pub(super) async fn follow(
+        self: Arc<Self>,
+        topic: &str,
+        partition: Option<i32>,
+        cut: usize,
+        resume: Option<Positions>,
+    ) -> Answer {
+        let (topic, parts) = (self.topic(topic)?, self.parts(topic, partition)?);
+        let place = Arc::clone(&self.streams).try_acquire_owned();
+        let place = place.map_err(|_| ApiError::unavailable("16 pages follow topics already. Close one of them."))?;
+        let (logs, _) = self.open_logs(&parts).await?;
+        let start = |(index, log): &(i32, Readable)| {
+            let end = log.published.watermark;
+            // A partition that the client does not know is new, and so is one that ends before the client's position.
+            let resumed =
+                |known: &Positions| known.0.get(index).copied().filter(|at| (0..=end).contains(at)).unwrap_or(0);
+            (*index, resume.as_ref().map_or(end, resumed))
+        };
+        let (positions, (events, stream)) = (Positions(logs.iter().map(start).collect()), mpsc::channel(1));
+        let follower =
+            Follower { console: Arc::clone(&self), topic, partition, cut, positions, events: events.clone() };
+        #[expect(clippy::disallowed_methods, reason = "it ends with its connection, or with the broker")]
+        tokio::spawn(async move {
+            tokio::select! {
+                // The browser connects again, and is then told what is wrong.
+                Err(why) = follower.run() => tracing::debug!(why.sentence, "a stream of the console ended"),
+                () = events.closed() => {}
+                () = self.broker.stopping() => {}
+            }
+            drop(place);
+        });
+        Ok(Reply::Events(stream))
+    }
+}
+
+impl Follower {
+    async fn run(mut self) -> Result<(), ApiError> {
+        let (mut allowed, mut since) = (MAX_ROWS, Instant::now());
+        loop {
+            let parts = self.console.parts(self.topic.name.as_str(), self.partition)?;
+            self.console.broker.catalog().topic_by_id(self.topic.id).ok_or(Refusal::UnknownTopicOrPartition)?;
+            let (logs, _) = self.console.open_logs(&parts).await?;
+            let left_out = parts.len() - logs.len();
+            let ends: Vec<Bounds> = logs.iter().map(|(index, log)| Bounds::of(*index, &log.published)).collect();
+            self.send("ends", json!({ "partitions": ends, "partitions_left_out": left_out })).await?;
+            let changes = logs.iter().map(|(_, log)| (log.published, log.watch())).collect::<Vec<_>>();
+            let earned = std::mem::replace(&mut since, Instant::now()).elapsed().as_millis() / ROW_MS;
+            allowed = allowed.saturating_add(usize::try_from(earned).unwrap_or(MAX_ROWS)).min(MAX_ROWS);
+            allowed -= self.catch_up(logs, allowed).await?;
+            sleep(PAUSE).await;
+            // A watch that fails belongs to a deleted partition, which the next round finds out.
+            let changes = changes
+                .into_iter()
+                .map(|(seen, mut watch)| async move { watch.wait_for(|now| *now != seen).await.is_ok() });
+            timeout(KEEP_ALIVE, first(changes.collect())).await.unwrap_or_default();
+        }
+    }
+
+    /// Sends the newest `limit` of the rows that have come, and gives their number.
+    async fn catch_up(&mut self, logs: Vec<(i32, Readable)>, limit: usize) -> Result<usize, ApiError> {
+        let (mut reached, mut cursors, mut deleted) = (self.positions.clone(), Vec::new(), 0);
+        for (index, log) in logs {
+            let view = log.published;
+            let from = reached.0.insert(index, view.watermark).unwrap_or(0);
+            deleted += (view.log_start - from).max(0);
+            cursors.push(Cursor::new(index, log, from.max(view.log_start)..view.watermark));
+        }
+        if reached.0 == self.positions.0 {
+            return Ok(0);
+        }
+        let rows = Rows { limit, search: String::new(), only_committed: false, cut: self.cut };
+        let (mut page, _) = self.console.read_page(cursors, Direction::Backward, rows).await?;
+        let skipped = deleted + page.unread + page.scan.too_large;
+        if skipped > 0 {
+            self.send("gap", json!({ "skipped": skipped })).await?;
+        }
+        page.items.reverse();
+        (self.positions, page.next) = (reached, None);
+        self.send("rows", &page).await?;
+        Ok(page.items.len())
+    }
+
+    async fn send(&self, name: &'static str, data: impl Serialize) -> Result<(), ApiError> {
+        let event = Event { name, id: self.positions.to_string(), data: self.console.json(data)? };
+        self.events.send(event).await.map_err(ApiError::internal)
+    }
+}

@@ -1,0 +1,276 @@
+//! Reads one page of records from several partitions, merged by time, within the limits of a request. It blocks.
+//!
+//! Partitions are merged by their batch headers, and a batch is read only when its turn has come. Every step passes at least
+//! one offset, and each partition is passed without gaps, so the next page continues exactly where this one ended.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use serde::Serialize;
+use tokio::time::Instant;
+
+use super::items::{Item, Search};
+use crate::engine::batch::Broken;
+use crate::engine::batch::contents::Contents;
+use crate::engine::log::outline::BatchHead;
+use crate::engine::partition::Aborted;
+use crate::engine::{Offset, Refusal};
+use crate::http::console::requests::Rows;
+use crate::runtime::broker::{Broker, Readable};
+
+const MAX_OFFSETS: i64 = 5_000;
+const MAX_BATCH_BYTES: usize = 8 << 20;
+/// Memory of the rows that have been unpacked, in all partitions together.
+const MAX_ROW_BYTES: usize = 4 << 20;
+/// Batch headers that are read at a time.
+const HEADS: u8 = 128;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    Forward,
+    Backward,
+}
+
+impl Direction {
+    /// The first `count` offsets of a range in this direction.
+    fn first(self, range: &Range<Offset>, count: i64) -> Range<Offset> {
+        match self {
+            Self::Forward => range.start..range.end.min(range.start.saturating_add(count)),
+            Self::Backward => range.start.max(range.end.saturating_sub(count))..range.end,
+        }
+    }
+
+    /// The offsets of a range that come before `offset` in this direction.
+    fn before(self, range: &Range<Offset>, offset: Offset) -> Range<Offset> {
+        match self {
+            Self::Forward => range.start..range.end.min(offset),
+            Self::Backward => range.start.max(offset + 1)..range.end,
+        }
+    }
+
+    /// The offsets of a range that come after `passed` in this direction.
+    fn after(self, range: &Range<Offset>, passed: &Range<Offset>) -> Range<Offset> {
+        match self {
+            Self::Forward => passed.end..range.end,
+            Self::Backward => range.start..passed.start,
+        }
+    }
+}
+
+fn overlap(one: &Range<Offset>, other: &Range<Offset>) -> Range<Offset> {
+    one.start.max(other.start)..one.end.min(other.end)
+}
+
+/// Where a scan stands in one partition.
+pub(super) struct Cursor {
+    pub(super) index: i32,
+    pub(super) log: Readable,
+    /// The offsets that have not been passed.
+    pub(super) left: Range<Offset>,
+    /// The next batches, and the aborted transactions that touch them.
+    heads: VecDeque<BatchHead>,
+    aborted: Vec<Aborted>,
+    /// The offsets of the first of those batches that have been unpacked, and the rows that were found there.
+    unpacked: Range<Offset>,
+    rows: VecDeque<Item>,
+    has_failed: bool,
+}
+
+impl Cursor {
+    pub(super) fn new(index: i32, log: Readable, left: Range<Offset>) -> Self {
+        Self {
+            index,
+            log,
+            left,
+            heads: VecDeque::new(),
+            aborted: Vec::new(),
+            unpacked: 0..0,
+            rows: VecDeque::new(),
+            has_failed: false,
+        }
+    }
+
+    /// The cursor with the lowest turn goes next. One that does not know its next batch yet has `None`, which is lowest.
+    fn turn(&self, direction: Direction) -> Option<i64> {
+        let (batch, row) = (self.heads.front()?.header, self.rows.front().map(|row| row.timestamp_unix_ms));
+        Some(match direction {
+            Direction::Forward => row.unwrap_or(batch.record_timestamp(0)),
+            Direction::Backward => row.unwrap_or(batch.max_timestamp).saturating_neg(),
+        })
+    }
+}
+
+/// What a scan has passed, whether it is shown or not.
+#[derive(Default, Serialize)]
+pub(super) struct Scanned {
+    offsets: i64,
+    records: i64,
+    aborted_records: i64,
+    markers: i64,
+    bytes: usize,
+    pub(super) ended_by: EndedBy,
+    /// Records that were skipped, because their batch alone needs more memory than a scan has.
+    pub(super) too_large: i64,
+    pub(super) partitions_left_out: usize,
+    pub(super) unreadable: Vec<i32>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum EndedBy {
+    Limit,
+    Offsets,
+    Bytes,
+    Time,
+    #[default]
+    End,
+}
+
+pub(super) struct Scan<'a> {
+    broker: &'a Broker,
+    direction: Direction,
+    wanted: &'a Rows,
+    search: Search,
+    max_unpacked_bytes: usize,
+    unpacked_bytes: usize,
+    row_bytes: usize,
+    items: Vec<Item>,
+    scanned: Scanned,
+}
+
+enum Stop {
+    OutOfBytes,
+    Unreadable,
+}
+
+impl From<Refusal> for Stop {
+    /// The runtime has reported what is wrong with the partition; the page names it, and shows the others.
+    fn from(_: Refusal) -> Self {
+        Self::Unreadable
+    }
+}
+
+impl<'a> Scan<'a> {
+    pub(super) fn new(broker: &'a Broker, direction: Direction, wanted: &'a Rows, max_unpacked_bytes: usize) -> Self {
+        let (search, items, scanned) = (Search::new(&wanted.search), Vec::new(), Scanned::default());
+        Self { broker, direction, wanted, search, max_unpacked_bytes, unpacked_bytes: 0, row_bytes: 0, items, scanned }
+    }
+
+    pub(super) fn run(mut self, cursors: &mut [Cursor], deadline: Instant) -> (Vec<Item>, Scanned) {
+        self.scanned.ended_by = loop {
+            let going = cursors.iter_mut().filter(|cursor| !cursor.left.is_empty() && !cursor.has_failed);
+            let Some(cursor) = going.min_by_key(|cursor| cursor.turn(self.direction)) else { break EndedBy::End };
+            if self.items.len() >= self.wanted.limit {
+                break EndedBy::Limit;
+            } else if self.scanned.offsets >= MAX_OFFSETS {
+                break EndedBy::Offsets;
+            } else if Instant::now() >= deadline {
+                break EndedBy::Time;
+            }
+            match self.step(cursor) {
+                Ok(()) => {}
+                Err(Stop::OutOfBytes) => break EndedBy::Bytes,
+                Err(Stop::Unreadable) => {
+                    cursor.has_failed = true;
+                    self.scanned.unreadable.push(cursor.index);
+                }
+            }
+        };
+        (self.items, self.scanned)
+    }
+
+    /// Takes the cursor's next row, or passes the offsets before it.
+    fn step(&mut self, cursor: &mut Cursor) -> Result<(), Stop> {
+        let Some(head) = cursor.heads.front().copied() else { return self.read_heads(cursor) };
+        let batch = head.header.base_offset..head.header.next_offset();
+        let mut passed = self.direction.first(&overlap(&batch, &cursor.left), MAX_OFFSETS - self.scanned.offsets);
+        let is_aborted = head.is_among(&cursor.aborted);
+        if head.header.is_control() {
+            let shown = head.marker.filter(|_| !self.wanted.only_committed && self.wanted.search.is_empty());
+            self.items.extend(shown.map(|outcome| Item::marker(cursor.index, &head.header, outcome)));
+            self.scanned.markers += 1;
+        } else if !(is_aborted && self.wanted.only_committed) {
+            if overlap(&passed, &cursor.unpacked).is_empty() {
+                self.unpack(cursor, &head, &passed)?;
+            }
+            passed = overlap(&passed, &cursor.unpacked);
+            match cursor.rows.front().map(|row| self.direction.before(&passed, row.offset)) {
+                Some(before) if before.is_empty() => {
+                    passed = self.direction.first(&passed, 1);
+                    self.items.extend(cursor.rows.pop_front());
+                }
+                Some(before) => passed = before,
+                None => {}
+            }
+        }
+        let counted = if is_aborted { &mut self.scanned.aborted_records } else { &mut self.scanned.records };
+        *counted += head.records_in(&passed);
+        self.scanned.offsets += passed.end - passed.start;
+        cursor.left = self.direction.after(&cursor.left, &passed);
+        if overlap(&batch, &cursor.left).is_empty() {
+            cursor.heads.pop_front();
+        }
+        Ok(())
+    }
+
+    fn read_heads(&self, cursor: &mut Cursor) -> Result<(), Stop> {
+        let range = self.direction.first(&cursor.left, HEADS.into());
+        let mut heads = self.broker.batch_heads(&cursor.log, &range, HEADS.into())?;
+        if heads.is_empty() {
+            cursor.left = self.direction.after(&cursor.left, &range);
+        } else if heads.iter().any(|head| head.header.is_transactional()) {
+            cursor.aborted = self.broker.aborted_in(&cursor.log, &range)?;
+        }
+        if self.direction == Direction::Backward {
+            heads.reverse();
+        }
+        cursor.heads = heads.into();
+        Ok(())
+    }
+
+    /// Finds as many rows in `range` as the page still has room for. The first batch of a scan is exempt from the limits
+    /// on bytes read, or a large one could never be passed.
+    fn unpack(&mut self, cursor: &mut Cursor, head: &BatchHead, range: &Range<Offset>) -> Result<(), Stop> {
+        let (size, is_first) = (head.header.size().unwrap_or(0), self.unpacked_bytes == 0);
+        if !is_first && (self.scanned.bytes + size > MAX_BATCH_BYTES || self.row_bytes > MAX_ROW_BYTES) {
+            return Err(Stop::OutOfBytes);
+        }
+        let room = self.max_unpacked_bytes.saturating_sub(self.unpacked_bytes);
+        let batch = (size <= room).then(|| self.broker.whole_batch(&cursor.log, &head.header)).transpose()?;
+        cursor.unpacked = range.clone();
+        let contents = match batch.as_ref().map_or(Err(Broken::BeyondReach), |batch| Contents::of(batch, room)) {
+            Ok(contents) => contents,
+            Err(Broken::BeyondReach) if is_first => {
+                self.scanned.too_large += head.records_in(range);
+                self.unpacked_bytes = self.max_unpacked_bytes;
+                return Ok(());
+            }
+            Err(Broken::BeyondReach) => return Err(Stop::OutOfBytes),
+            Err(_) => return Err(Stop::Unreadable),
+        };
+        self.scanned.bytes += size;
+        self.unpacked_bytes += contents.size();
+        let records = contents.records().filter(|record| record.map_or(true, |own| range.contains(&own.offset)));
+        let mut records: Vec<_> = records.collect::<Result<_, _>>().map_err(|_| Stop::Unreadable)?;
+        if self.direction == Direction::Backward {
+            records.reverse();
+        }
+        for record in &records {
+            if self.items.len() + cursor.rows.len() >= self.wanted.limit {
+                cursor.unpacked = self.direction.before(range, record.offset);
+                break;
+            }
+            if self.search.matches(record) {
+                self.row_bytes += Item::bytes_of(record, self.wanted.cut);
+                cursor.rows.push_back(Item::record(
+                    cursor.index,
+                    &head.header,
+                    record,
+                    self.wanted.cut,
+                    &mut self.search,
+                ));
+            }
+        }
+        Ok(())
+    }
+}

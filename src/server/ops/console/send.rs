@@ -1,0 +1,106 @@
+//! Sends a record over the Kafka port, so that the form gets the same results as any client, refusals included.
+//!
+//! Nothing is kept between requests. The coordinator knows which of the console's transactions are open, also after a restart.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::{Answer, ApiError, Console};
+use crate::client::{Cluster, Failure, Part, Producer, Record, partition_for};
+use crate::config::HostPort;
+use crate::engine::ledger::show::{Described, Shown};
+use crate::engine::{Outcome, TransactionalId};
+use crate::http::console::requests::{Ending, NewRecord, Payload, SeenEpoch};
+
+const CLIENT_ID: &str = "oncelog-console";
+const TRANSACTIONAL_IDS: u8 = 16;
+const TIMEOUT_MS: i32 = 60_000;
+const PATIENCE: Duration = Duration::from_secs(4);
+
+impl Console {
+    pub(super) async fn send(&self, topic: &str, new: NewRecord) -> Answer {
+        let bytes = |payload: Option<Payload>| payload.map(|payload| payload.0);
+        let headers = new.headers.into_iter().map(|header| (header.name, bytes(header.value))).collect();
+        let record = Record { key: bytes(new.key), value: bytes(new.value), headers };
+        let (partitions, any) = (self.topic(topic)?.partition_count(), self.now_ms().to_be_bytes());
+        let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
+        self.part(topic, index)?;
+        let (part, cluster) = (Part::new(topic, index), self.connect().await?);
+        let Some(ending) = new.transaction else {
+            let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
+            return self.reply(json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }));
+        };
+        let _sending = self.sending.lock().await;
+        let (id, timeout_ms) = (self.free_id().await?, TIMEOUT_MS.min(self.ops.max_timeout_ms()));
+        let mut producer = Producer::transactional(cluster, id.as_str(), timeout_ms).await?;
+        let sent = producer.send(&part, vec![record]).await;
+        let state = match ending {
+            Ending::Open if sent.is_ok() => Ok("open"),
+            Ending::Commit if sent.is_ok() => producer.end(true).await.map(|()| "committed"),
+            Ending::Abort | Ending::Open | Ending::Commit => producer.end(false).await.map(|()| "aborted"),
+        };
+        let (offset, state) = (sent?, state?);
+        self.reply(json!({
+            "topic": topic, "partition": index, "offset": offset, "state": state,
+            "transactional_id": id.as_str(), "producer_epoch": producer.epoch(),
+            "time_left_ms": (ending == Ending::Open).then_some(timeout_ms),
+        }))
+    }
+
+    /// Commits a transaction that the form left open. An application's transaction may be incomplete, so only the
+    /// application can commit it.
+    pub(super) async fn commit(&self, id: &str, SeenEpoch { producer_epoch }: SeenEpoch) -> Answer {
+        let mut own = self.broker.describe_txns(own_ids()).await?.into_iter().flatten();
+        let Some(txn) = own.find(|txn| txn.id.as_str() == id && is_own(txn)) else {
+            return Err(ApiError::conflict("Only a transaction that the console left open can be committed here."));
+        };
+        if txn.state != Shown::Ongoing || producer_epoch.is_some_and(|epoch| epoch != txn.producer.epoch) {
+            return Err(ApiError::conflict("The transaction is not open any more: it was ended, or it timed out."));
+        }
+        let ending = self.broker.end_txn(txn.id, txn.producer, Outcome::Commit, None).await;
+        // The decision stands although its markers take longer than a request waits.
+        let is_decided = |state: &str| [Shown::PrepareCommit, Shown::CompleteCommit].map(Shown::name).contains(&state);
+        match ending {
+            Err(refusal) if !is_decided(&self.ops.show(id.to_owned()).await?.state) => Err(refusal.into()),
+            ended => self.reply(json!({ "done": ended.is_ok() })),
+        }
+    }
+
+    async fn connect(&self) -> Result<Cluster, Failure> {
+        let listeners =
+            self.ops.bound.iter().filter_map(|(name, port)| {
+                Some(HostPort::new(&self.ops.config.listener(name)?.bind.host, *port).local())
+            });
+        let listeners: Vec<HostPort> = listeners.collect();
+        Ok(Cluster::connect(&listeners, CLIENT_ID, PATIENCE).await?.pinned())
+    }
+
+    async fn free_id(&self) -> Result<TransactionalId, ApiError> {
+        let is_idle =
+            |txn: &Described| matches!(txn.state, Shown::Empty | Shown::CompleteCommit | Shown::CompleteAbort);
+        let free = self.broker.describe_txns(own_ids()).await?.into_iter().find_map(|described| match described {
+            Ok(txn) => (is_own(&txn) && is_idle(&txn)).then_some(txn.id),
+            Err((unused, _)) => Some(unused),
+        });
+        free.ok_or_else(|| ApiError::conflict("All 16 transactions of the console are open. End one of them first."))
+    }
+}
+
+fn own_ids() -> Vec<TransactionalId> {
+    (1..=TRANSACTIONAL_IDS).map(|number| format!("console-{number}").into()).collect()
+}
+
+/// An application may have chosen the same id, and must be neither fenced nor committed for.
+fn is_own(txn: &Described) -> bool {
+    txn.client.as_ref().is_some_and(|last| last.client.client_id.as_deref() == Some(CLIENT_ID))
+}
+
+impl From<Failure> for ApiError {
+    fn from(failure: Failure) -> Self {
+        match failure.code() {
+            Some(_) => Self::conflict(format!("{failure}.")),
+            None => Self::unavailable(format!("It is not known whether the record was stored: {failure}.")),
+        }
+    }
+}

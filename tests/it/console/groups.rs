@@ -1,0 +1,77 @@
+//! Why a group lags, and resets of its offsets.
+
+use oncelog::clock::Clock;
+use oncelog::engine::Refusal;
+use oncelog::engine::ledger::progress::OffsetReset;
+use serde_json::json;
+
+use super::{fields, open, with_topic};
+use crate::broker::TestBroker;
+use crate::raw::batch::Batch;
+use crate::raw::groups::reads;
+use crate::raw::txn::Member;
+
+#[test]
+fn each_diagnosis_has_its_cause() {
+    let clock = Clock::manual(Batch::plain(1).timestamp + 59_000);
+    let broker = TestBroker::on(|_| {}, |parts| parts.clock = clock.clone());
+    let mut client = broker.connect();
+    client.create_topic("t", 1);
+    let seen = || fields(&broker.get("groups")["items"][0], "diagnosis left_records lag_stable lag_high_watermark");
+    let owner = open(&mut client, "first", 2);
+    client.end_txn_surely("first", owner, true);
+    let member = client.join("g", "consumer", &reads("t"));
+    // An assignment that claims two thousand million topics.
+    assert_eq!(client.sync("g", &member, b"\0\0\x7f\xff\xff\xff"), 0);
+    assert_eq!(seen(), json!(["well", 2, 3, 3]));
+    clock.advance(2_000);
+    assert_eq!(seen(), json!(["slow", 2, 3, 3]));
+    assert_eq!(client.offset_commit("g", &member, ("t", 0, 2)), 0);
+    assert_eq!(seen(), json!(["well", 0, 1, 1]), "a marker is no lag");
+    let owner = open(&mut client, "second", 5);
+    assert_eq!(seen(), json!(["held", 0, 1, 6]));
+    assert_eq!(broker.get("groups/g")["offsets"][0]["holder"]["transactional_id"], "second");
+    client.end_txn_surely("second", owner, false);
+    client.leave("g", &member);
+    assert_eq!(seen(), json!(["idle", 0, 7, 7]), "nor are aborted records");
+    client.produce("t", 0, None, &Batch::plain(1_000));
+    assert_eq!(seen(), json!(["stopped", null, 1_007, 1_007]));
+    for diagnosis in ["slow", "rebalancing"] {
+        let member = client.join("g", "consumer", &reads("t"));
+        assert_eq!(seen()[0], diagnosis);
+        client.leave("g", &member);
+    }
+}
+
+#[test]
+fn a_reset_changes_only_what_the_operator_saw() {
+    let (broker, mut client) = with_topic(1);
+    client.produce("t", 0, None, &Batch { timestamp: 100, ..Batch::plain(10) });
+    let outside = Member { generation: -1, id: String::new(), instance: None };
+    assert_eq!(client.offset_commit("g", &outside, ("t", 0, 5)), 0);
+    let reset = |dry_run: bool, item: &str, status| {
+        let body = format!(r#"{{"dry_run": {dry_run}, "items": [{{"topic": "t", "partition": 0, {item}}}]}}"#);
+        broker.call("POST /v1/groups/g/reset", &body, status)
+    };
+    for (dry_run, item, status, after) in [
+        (true, r#""offset": 1"#, 200, 5),
+        (false, r#""offset": 1, "expected": 4"#, 409, 5),
+        (false, r#""offset": 1, "expected": null"#, 409, 5),
+        (false, r#""expected": 5"#, 400, 5),
+        (false, r#""time_unix_ms": 103, "expected": 5"#, 200, 3),
+        (false, r#""offset": 99"#, 200, 10),
+    ] {
+        reset(dry_run, item, status);
+        assert_eq!(client.offset_fetch("g", ("t", 0), false), (0, after), "{item}");
+    }
+
+    // What changes between the console's look and the coordinator's step is refused there.
+    let (inside, runtime) = (&broker.running().broker, tokio::runtime::Builder::new_current_thread().build().unwrap());
+    let part = inside.catalog().part_id("t", 0).unwrap();
+    let late =
+        |before| runtime.block_on(inside.reset_offsets("g".into(), vec![OffsetReset { part, before, offset: 0 }]));
+    assert_eq!(late(Some(3)), Err(Refusal::UnstableOffsetCommit));
+    client.join("g", "consumer", &reads("t"));
+    assert_eq!(late(Some(10)), Err(Refusal::NonEmptyGroup));
+    reset(true, r#""offset": 1"#, 409);
+}

@@ -1,0 +1,73 @@
+//! The console's port and its JSON API. Its pages are tried in a browser by `tests/console`.
+
+mod changes;
+mod groups;
+mod limits;
+mod port;
+mod records;
+
+use serde_json::Value;
+
+use crate::broker::TestBroker;
+use crate::raw::Client;
+use crate::raw::batch::{Batch, Pid};
+use crate::raw::http::{Answer, request};
+
+/// What the console's own page sends with a change.
+const OWN: [&str; 4] =
+    ["Host: localhost:1", "Origin: http://localhost:1", "Content-Type: application/json", "X-Oncelog-Operator: me"];
+
+impl TestBroker {
+    fn ask(&self, line: &str, headers: &[&str], body: &str) -> Answer {
+        request(self.running().console.unwrap(), line, headers, body)
+    }
+
+    #[track_caller]
+    fn call(&self, line: &str, body: &str, status: u16) -> Value {
+        let answer = self.ask(line, &OWN, body);
+        let (got, json) = (answer.status, answer.json());
+        assert_eq!(got, status, "{line} {body:.200}: {json}");
+        json
+    }
+
+    #[track_caller]
+    fn get(&self, path: &str) -> Value {
+        self.call(&format!("GET /v1/{path}"), "", 200)
+    }
+
+    /// Every page of topic `t` that its cursors lead to.
+    fn pages(&self, from: &str, query: &str) -> Vec<Value> {
+        let page = |from: &str| self.get(&format!("topics/t/records?from={from}&{query}"));
+        std::iter::successors(Some(page(from)), |last| last["next"].as_str().map(page)).take(2_000).collect()
+    }
+}
+
+/// A broker with a topic `t`.
+fn with_topic(partitions: i32) -> (TestBroker, Client) {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", partitions), 0);
+    (broker, client)
+}
+
+/// Leaves a transaction with so many records open in `t-0`.
+fn open(client: &mut Client, id: &str, records: usize) -> Pid {
+    let owner = client.owner(id);
+    assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
+    assert_eq!(client.produce("t", 0, Some(id), &Batch::transactional(owner, 0, records)).code, 0);
+    owner
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
+}
+
+/// These fields of an object, as a list.
+fn fields(object: &Value, names: &str) -> Value {
+    names.split(' ').map(|name| object[name].clone()).collect()
+}
+
+/// One field of each object of a list.
+fn column(objects: &Value, name: &str) -> Value {
+    list(objects).iter().map(|object| object[name].clone()).collect()
+}

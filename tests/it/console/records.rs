@@ -1,0 +1,153 @@
+//! Pages of records against a model of what was written.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::{column, fields, list, open, with_topic};
+use crate::broker::TestBroker;
+use crate::process::child::eventually;
+use crate::raw::Client;
+use crate::raw::batch::{Batch, Codec};
+use crate::raw::data::Isolation;
+
+/// Who writes (producer 4 without a transaction), where, how many records, and how its transaction ends afterwards.
+type Step = (usize, i32, u8, Option<bool>);
+/// The id, state and record count of each record's transaction, by partition and offset.
+type Model = BTreeMap<(i64, i64), Value>;
+
+fn write(client: &mut Client, steps: &[Step]) -> Model {
+    let ids = ["a", "b", "c", "d"];
+    let (owners, mut unended) = (ids.map(|id| client.owner(id)), ids.map(|_| Vec::new()));
+    let (mut model, mut sequences) = (Model::new(), BTreeMap::new());
+    for (n, &(who, part, count, end)) in steps.iter().enumerate() {
+        let (id, mut batch) = (ids.get(who).copied(), Batch::plain(count.into()));
+        if let Some(id) = id {
+            let sequence = sequences.entry((who, part)).or_insert(0);
+            assert_eq!(client.add_partitions(id, owners[who], &[("t", part)]), [0]);
+            batch = Batch::transactional(owners[who], *sequence, count.into());
+            *sequence += i32::from(count);
+        }
+        batch.timestamp += i64::try_from(n * 7 % 40).unwrap();
+        let first = client.produce("t", part, id, &batch.compressed([Codec::None, Codec::Gzip][n % 2])).base_offset;
+        let written = (first..first + i64::from(count)).map(|offset| (i64::from(part), offset));
+        let Some(id) = id else {
+            model.extend(written.map(|at| (at, Value::Null)));
+            continue;
+        };
+        unended[who].extend(written);
+        let state = end.map_or("open", |commit| if commit { "committed" } else { "aborted" });
+        for at in &unended[who] {
+            model.insert(*at, json!([id, state, unended[who].iter().filter(|own| own.0 == at.0).count(), true]));
+        }
+        if let Some(commit) = end {
+            client.end_txn_surely(id, owners[who], commit);
+            unended[who].clear();
+        }
+    }
+    model
+}
+
+fn compare(broker: &TestBroker, model: &Model, limit: usize) {
+    let place = |item: &Value| (item["partition"].as_i64().unwrap(), item["offset"].as_i64().unwrap());
+    for from in ["oldest", "newest"] {
+        let mut shown = Model::new();
+        for page in broker.pages(from, &format!("limit={limit}")) {
+            for item in list(&page["items"]).iter().filter(|item| item["kind"] == "record") {
+                let txn = list(&page["transactions"]).iter().find(|txn| txn["ref"] == item["txn"]);
+                let txn = txn.map_or(Value::Null, |txn| fields(txn, "transactional_id state records records_exact"));
+                assert_eq!(shown.insert(place(item), txn), None, "twice: {item}");
+            }
+        }
+        assert_eq!(&shown, model, "from {from}");
+        let pages = broker.pages(from, &format!("limit={limit}&view=committed"));
+        for part in 0..3 {
+            let own = pages.iter().flat_map(|page| list(&page["items"])).filter(|item| item["partition"] == part);
+            let mut own: Vec<_> =
+                own.map(|item| (place(item).1, item["value"]["text"].as_str().unwrap().to_owned())).collect();
+            if from == "newest" {
+                own.reverse();
+            }
+            assert_eq!(own, broker.connect().read_from(("t", part), 0, Isolation::ReadCommitted));
+        }
+    }
+    let aborted = model.values().filter(|txn| txn[1] == "aborted").count();
+    let counted = eventually("counts", || Some(broker.get("topics/t")).filter(|topic| !topic["records"].is_null()));
+    assert_eq!(fields(&counted, "records aborted_records"), json!([model.len() - aborted, aborted]));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 8, max_shrink_iters: 30, failure_persistence: None, ..Default::default() })]
+
+    /// After the restart the broker remembers nothing, and everything comes from the log.
+    #[test]
+    fn cursors_lead_to_every_record_once_with_its_transaction(
+        steps in prop::collection::vec((0..5_usize, 0..3, 1..20_u8, prop::option::weighted(0.3, any::<bool>())), 80),
+        limit in 5..90_usize,
+    ) {
+        let (mut broker, mut client) = with_topic(3);
+        let model = write(&mut client, &steps);
+        compare(&broker, &model, limit);
+        broker.stop();
+        broker.start_again(|_| {});
+        compare(&broker, &model, limit);
+    }
+}
+
+#[test]
+fn the_state_is_right_where_the_marker_is_beyond_reach() {
+    // With 64 partitions, 128 headers of each are within reach.
+    let (mut broker, mut client) = with_topic(64);
+    let [_, commits, aborts] = ["stays", "commits", "aborts"].map(|id| open(&mut client, id, 1));
+    for _ in 0..400 {
+        client.produce("t", 0, None, &Batch::plain(1));
+    }
+    client.end_txn_surely("commits", commits, true);
+    client.end_txn_surely("aborts", aborts, false);
+    for is_remembered in [true, false] {
+        let txns = &broker.get("topics/t/records?from=oldest&limit=3")["transactions"];
+        assert_eq!(column(txns, "state"), json!(["open", "committed", "aborted"]));
+        assert_eq!(column(txns, "marker_offset"), json!([null, null, 404]));
+        assert_eq!(column(txns, "records_exact"), json!(vec![is_remembered; 3]));
+        let txns = &broker.get("topics/t/records?limit=1")["transactions"];
+        assert_eq!(column(txns, "transactional_id"), json!(["aborts", "stays"]));
+        broker.stop();
+        broker.start_again(|_| {});
+    }
+}
+
+#[test]
+fn partitions_are_merged_by_time_and_a_page_starts_where_it_is_told() {
+    let (broker, mut client) = with_topic(2);
+    for (part, timestamp) in [(0, 10), (0, 30), (1, 20), (1, 40)] {
+        client.produce("t", part, None, &Batch { timestamp, ..Batch::plain(2) });
+    }
+    assert_eq!(client.delete_records(2, ("t", 0), 1), (0, 1));
+    for (query, times) in [
+        ("", json!([41, 40, 31, 30, 21, 20, 11])),
+        ("from=oldest&search=E-1", json!([11, 21, 31, 41])),
+        ("from=time:31", json!([31, 40, 41])),
+        ("from=offset:3&partition=1", json!([41])),
+        ("from=offset:-9223372036854775808&limit=1", json!([11])),
+        ("from=offset:9223372036854775807", json!([])),
+        ("from=before:0.9223372036854775807,1.-9223372036854775808", json!([31, 30, 11])),
+    ] {
+        assert_eq!(
+            column(&broker.get(&format!("topics/t/records?{query}"))["items"], "timestamp_unix_ms"),
+            times,
+            "{query}"
+        );
+    }
+    for (rest, status) in [
+        ("records?from=later", 400),
+        ("records?limit=-1", 400),
+        ("records?veiw=all", 400),
+        ("records?partition=2", 404),
+        ("partitions/0/records/0", 404),
+        ("partitions/0/records/1/key", 404),
+        ("partitions/0/records/9223372036854775807", 404),
+    ] {
+        broker.call(&format!("GET /v1/topics/t/{rest}"), "", status);
+    }
+}
