@@ -246,11 +246,16 @@ fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, membe
 
 fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
     let any = |applies: fn(&Lag) -> bool| lags.values().any(|(_, lag)| applies(lag));
+    // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
+    let waits = |(part, (ends, lag)): (&PartId, &(Option<LogEnds>, Lag))| {
+        let is_beyond = group.offsets.get(part).map(|own| own.offset) > ends.map(|ends| ends.last_stable);
+        !is_beyond && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
+    };
     if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {
         Diagnosis::Stopped
     } else if group.keeps_rebalancing {
         Diagnosis::Rebalancing
-    } else if any(|lag| lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable) {
+    } else if lags.iter().any(waits) {
         Diagnosis::Held
     } else if any(|lag| lag.next_age_ms > Some(SLOW_MS)) {
         Diagnosis::Slow
