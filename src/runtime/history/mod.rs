@@ -53,14 +53,14 @@ pub struct PastFencing {
 
 #[derive(Default)]
 struct Timelines {
-    /// Those that are not over, by transaction number.
-    running: BTreeMap<u64, Timeline>,
+    /// Those that are not over, by transaction number. Boxed, so that the map moves pointers while the lock is held.
+    running: BTreeMap<u64, Box<Timeline>>,
     /// The number of each producer's undecided transaction.
     by_producer: BTreeMap<i64, u64>,
     /// The number of the transaction of each decision whose markers are pending.
     by_decision: BTreeMap<u64, u64>,
     /// The oldest first.
-    over: VecDeque<Timeline>,
+    over: VecDeque<Box<Timeline>>,
     bytes: usize,
     /// When the newest of the forgotten transactions began.
     forgotten_wall_ms: Option<i64>,
@@ -76,11 +76,12 @@ enum Key {
 
 impl Timelines {
     fn find(&mut self, key: Key) -> Option<&mut Timeline> {
-        self.running.get_mut(match &key {
+        let number = match &key {
             Key::Number(number) => number,
             Key::Producer(id) => self.by_producer.get(id)?,
             Key::Decision(seq) => self.by_decision.get(seq)?,
-        })
+        };
+        self.running.get_mut(number).map(Box::as_mut)
     }
 
     /// Forgets the oldest transactions that are over. False if the running ones take all the room.
@@ -94,8 +95,9 @@ impl Timelines {
     }
 
     fn finish(&mut self, number: u64, now_us: i64) {
-        if let Some(timeline) = self.running.remove(&number) {
-            self.over.push_back(Timeline { over_us: Some(now_us.saturating_sub(timeline.began_mono_us)), ..timeline });
+        if let Some(mut timeline) = self.running.remove(&number) {
+            timeline.over_us = Some(now_us.saturating_sub(timeline.began_mono_us));
+            self.over.push_back(timeline);
         }
     }
 }
@@ -110,7 +112,8 @@ impl History {
     /// Copies of the newest `most` transactions that are `wanted`, the newest first.
     pub fn timelines(&self, most: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
         let all = self.timelines.lock();
-        all.over.iter().chain(all.running.values()).rev().filter(|own| wanted(own)).take(most).cloned().collect()
+        let newest = all.over.iter().chain(all.running.values()).rev().map(Box::as_ref);
+        newest.filter(|own| wanted(own)).take(most).cloned().collect()
     }
 
     /// Up to when transactions have been forgotten, if any have.
@@ -160,7 +163,7 @@ impl History {
         if all.make_room(self.most_bytes) {
             all.bytes += timeline.bytes();
             all.by_producer.insert(timeline.producer.id, number);
-            all.running.insert(number, timeline);
+            all.running.insert(number, Box::new(timeline));
         }
     }
 

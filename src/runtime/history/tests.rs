@@ -40,7 +40,7 @@ fn long_ids_stay_within_the_memory_whether_their_transactions_end_or_not() {
             }
         }
         let all = history.timelines.lock();
-        let bytes: usize = all.over.iter().chain(all.running.values()).map(Timeline::bytes).sum();
+        let bytes: usize = all.over.iter().chain(all.running.values()).map(|own| own.bytes()).sum();
         assert!(bytes.abs_diff(1 << 20) < 32_000, "{bytes}");
         assert_eq!(all.bytes, bytes);
     }
