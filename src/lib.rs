@@ -4,12 +4,14 @@
 //! `wire` knows Kafka's bytes; `client` asks any broker, for our own commands, which `cli` reads; `clock`, `config` and `metrics` are leaves. ARCHITECTURE.md is the map.
 
 pub mod api;
+pub mod auth;
 pub mod backup;
 pub mod cli;
 pub mod client;
 pub mod clock;
 pub mod config;
 pub mod demo;
+pub mod dev_certs;
 pub mod doctor;
 pub mod engine;
 pub mod http;

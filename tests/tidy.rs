@@ -58,23 +58,28 @@ const LAYERS: &[Layer] = &[
         may_not_hold: &["std::fs", "rusqlite"],
     },
     Layer {
+        part: "auth",
+        may_use: &["auth", "engine", "config", "metrics", "clock"],
+        may_not_hold: &["kafka_protocol", "rusqlite"],
+    },
+    Layer {
         part: "net",
-        may_use: &["net", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
+        may_use: &["net", "auth", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
     Layer {
         part: "http",
-        may_use: &["http", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
+        may_use: &["http", "auth", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
     Layer {
         part: "client",
-        may_use: &["client", "wire", "engine", "config", "clock"],
+        may_use: &["client", "auth", "wire", "engine", "config", "clock"],
         may_not_hold: &["std::fs", "rusqlite"],
     },
     Layer {
         part: "cli",
-        may_use: &["cli", "client", "http", "clock", "config"],
+        may_use: &["cli", "auth", "engine", "client", "http", "clock", "config"],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
     Layer {
@@ -91,8 +96,9 @@ const LAYERS: &[Layer] = &[
         may_use: &["verify", "backup", "cli", "store", "engine", "clock"],
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
     },
+    Layer { part: "dev_certs", may_use: &["auth", "clock", "config"], may_not_hold: &["rusqlite", "tokio"] },
     Layer { part: "clock", may_use: &["engine"], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
-    Layer { part: "config", may_use: &["config"], may_not_hold: &["kafka_protocol", "rusqlite", "tokio"] },
+    Layer { part: "config", may_use: &["config", "engine"], may_not_hold: &["kafka_protocol", "rusqlite", "tokio"] },
     Layer {
         part: "metrics",
         may_use: &["metrics", "config", "engine"],
@@ -304,6 +310,8 @@ fn no_word_stands_that_may_not() {
         let Ok(text) = read_to_string(&path) else { continue };
         let is_style = path.extension().is_some_and(|end| end == "css");
         for (n, line) in text.lines().enumerate() {
+            // This route of the console only looks like a home directory.
+            let line = &line.replace("/v1/users/", "");
             for (word, why) in WORDS.iter().filter(|(word, _)| holds(line, word)) {
                 wrong.push(format!("{}:{}: `{word}`: {why}", path.display(), n + 1));
             }
@@ -432,7 +440,7 @@ fn the_word_check_sees_what_it_should() {
 /// Tests of other people's suites that do not pass: a list that may only get shorter.
 #[test]
 fn what_does_not_pass_elsewhere_gets_no_more() {
-    const LISTED: usize = 17;
+    const LISTED: usize = 10;
     let text = read_to_string("conformance/clients/kgo-suite/not-passed.txt").unwrap();
     let listed = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
     assert_eq!(listed, LISTED, "one that passes by now is taken off here as well; none is added");

@@ -1,4 +1,4 @@
-//! SaslHandshake (17) and SaslAuthenticate (36): no listener asks who a client is.
+//! SaslHandshake (17) and SaslAuthenticate (36) on a listener without SASL. On the others, `net` answers them.
 //!
 //! A client that is set up to log in is told so; if the connection were closed, it would try for ever.
 

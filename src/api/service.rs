@@ -1,6 +1,7 @@
 //! What the edge asks of the broker: one request in, one reply out.
 
 use crate::config::ListenerName;
+use crate::engine::access::Principal;
 use crate::wire::Api;
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -26,7 +27,7 @@ pub struct Incoming {
 }
 
 /// Who is at the other end of a connection.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Peer {
     /// The client's address.
     pub address: SocketAddr,
@@ -36,6 +37,16 @@ pub struct Peer {
     pub connection: u64,
     /// The port it came in by.
     pub local_port: u16,
+    /// Who it has proved to be. Re-authentication cannot change it (S-816).
+    pub principal: Principal,
+}
+
+impl Peer {
+    /// Whose permissions its requests have; `User:ANONYMOUS` without SASL or a client certificate (S-801).
+    #[must_use]
+    pub const fn principal(&self) -> &Principal {
+        &self.principal
+    }
 }
 
 /// What becomes of a request.

@@ -30,6 +30,60 @@ macro_rules! labels {
 }
 
 labels! {
+    /// How a client proves who it is.
+    Credential {
+        /// SASL/PLAIN.
+        Plain = "plain",
+        /// SASL/SCRAM-SHA-256.
+        ScramSha256 = "scram_sha_256",
+        /// SASL/SCRAM-SHA-512.
+        ScramSha512 = "scram_sha_512",
+        /// SASL/OAUTHBEARER.
+        OAuthBearer = "oauthbearer",
+        /// A client certificate.
+        Certificate = "certificate",
+    }
+
+    /// How an authentication ended.
+    AuthenticationResult {
+        /// A new connection was let in.
+        Succeeded = "succeeded",
+        /// An open connection renewed its session.
+        Reauthenticated = "reauthenticated",
+        /// The credential was refused.
+        Failed = "failed",
+    }
+
+    /// Why a connection was refused.
+    ConnectionRefusal {
+        /// The TLS handshake failed.
+        Tls = "tls",
+        /// The client did not follow the listener's SASL protocol.
+        Protocol = "protocol",
+        /// Its credential was refused.
+        Credentials = "credentials",
+        /// It did not authenticate in time.
+        Timeout = "timeout",
+        /// It had not authenticated, and a newer connection needed its place.
+        Displaced = "displaced",
+        /// Its session expired.
+        Expired = "expired",
+        /// Its address has too many connections.
+        AddressLimit = "address_limit",
+    }
+
+    /// The type of resource on which a request lacked a right.
+    DeniedResource {
+        /// A topic.
+        Topic = "topic",
+        /// A group.
+        Group = "group",
+        /// The cluster.
+        Cluster = "cluster",
+        /// A transactional id.
+        TransactionalId = "transactional_id",
+    }
+
     /// Why somebody was fenced.
     FencingReason {
         /// A new owner called `InitProducerId` while the old one had a transaction open.

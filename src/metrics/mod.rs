@@ -6,6 +6,7 @@
 mod groups;
 mod labels;
 mod requests;
+mod security;
 mod series;
 mod storage;
 mod topics;
@@ -23,9 +24,11 @@ use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEnco
 
 pub use groups::{GroupLag, GroupShown};
 pub use labels::{
-    EndReason, FaultKind, FencingReason, GroupState, Invariant, LagTo, MarkerError, MarkerResult, OperatorAction,
-    Phase, PreviousClient, SequenceError, SyncedFile, TransactionState, Verified,
+    AuthenticationResult, ConnectionRefusal, Credential, DeniedResource, EndReason, FaultKind, FencingReason,
+    GroupState, Invariant, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, SequenceError,
+    SyncedFile, TransactionState, Verified,
 };
+pub use security::CertificateExpiry;
 pub use storage::{DiskRoom, LogSizes};
 pub use topics::StableLag;
 pub use traffic::TopicTraffic;
@@ -35,6 +38,7 @@ use crate::config::{Config, Durability, ListenerName, MarkerSync};
 use crate::engine::{GroupId, Refusal, TopicName};
 use groups::Groups;
 use requests::Requests;
+use security::Security;
 use series::{Counters, Gauges, Table};
 use storage::Storage;
 use topics::ByTopic;
@@ -71,6 +75,7 @@ pub struct Metrics {
     transactions: Transactions,
     producers: Producers,
     requests: Requests,
+    security: Security,
     connections: Gauges<ListenerName>,
     wrong_doors: Counters<ListenerName>,
     topics: IntGauge,
@@ -113,6 +118,7 @@ impl Metrics {
             transactions: Transactions::new(&table, config.transactions.max_timeout_ms)?,
             producers: Producers::new(&table)?,
             requests: Requests::new(&table, apis)?,
+            security: Security::new(&table)?,
             connections: table.gauges_named(("connections", "Open client connections", "listener"), &listeners)?,
             wrong_doors: table.counters_named(("wrong_door_connections_total", WRONG_DOORS, "listener"), &listeners)?,
             topics: table.int_gauge("topics", "Number of topics")?,
@@ -218,6 +224,11 @@ impl Metrics {
     /// A request of that API key was answered, `took` after it was read.
     pub fn request_answered(&self, api_key: i16, took: Duration) {
         self.requests.answered(api_key, took);
+    }
+
+    /// A request was denied, as a whole or in part.
+    pub fn request_denied(&self, resource: DeniedResource) {
+        self.requests.denials.inc(resource);
     }
 
     /// An answer of that API key carried an error.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 
-use super::BUCKETS;
-use super::series::Table;
+use super::series::{Counters, Table};
+use super::{BUCKETS, DeniedResource};
 use crate::engine::Refusal;
 
 /// The API of a request that is not in the table; it cannot take a served one's name.
@@ -27,6 +27,7 @@ pub(super) struct Requests {
     unknown: Api,
     errors: IntCounterVec,
     queue: Histogram,
+    pub(super) denials: Counters<DeniedResource>,
 }
 
 impl Requests {
@@ -48,7 +49,9 @@ impl Requests {
         let known = apis.iter().map(|(key, name)| Ok((*key, api(name)?))).collect::<Result<_, Error>>()?;
         let queue = "Time that requests waited for memory before they were read (net.request_memory_bytes)";
         let queue = table.histogram("request_queue_seconds", queue, BUCKETS)?;
-        Ok(Self { apis: known, unknown: api(UNKNOWN)?, errors, queue })
+        let denials = "Requests that ACLs denied as a whole or in part, by the type of the first resource denied";
+        let denials = table.counters("authorization_denials_total", denials, "resource_type")?;
+        Ok(Self { apis: known, unknown: api(UNKNOWN)?, errors, queue, denials })
     }
 
     pub(super) fn answered(&self, key: i16, took: Duration) {

@@ -57,9 +57,8 @@ fn start(ready: Ready, peer: &Arc<Peer>, edge: &Edge) -> (Place, State) {
             };
             (api, version, correlation_id, State::Running(reply), Some(decoded))
         }
-        Work::NameVersions { correlation_id } => {
-            let reply = Reply::Answer(vec![header::unsupported_api_versions()]);
-            (Api::ApiVersions, 0, correlation_id, State::Done(reply), None)
+        Work::Answer { api, version, correlation_id, body } => {
+            (api, version, correlation_id, State::Done(Reply::Answer(vec![body])), None)
         }
     };
     edge.observer.started(api, ready.frame_bytes);

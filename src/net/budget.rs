@@ -8,12 +8,18 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Frames up to this length have a lane of their own, so that few long frames cannot hold up every heartbeat.
 const SHORT_FRAME_BYTES: usize = 64 << 10;
 
+/// Before authentication, a frame up to this length waits for nobody: there are only so many such connections.
+const SHORT_LOGIN_BYTES: usize = 16 << 10;
+/// What the longer ones share.
+const LONG_LOGINS_BYTES: usize = 2 << 20;
+
 /// Counts request bytes in flight. Whoever finds it full waits, and while it waits does not read its socket.
 #[derive(Debug)]
 pub struct Budget {
     short: Lane,
     long: Lane,
     decoded: Lane,
+    logins: Lane,
 }
 
 /// Bytes that are waited for by themselves.
@@ -33,7 +39,17 @@ impl Budget {
     pub fn new(limits: &Limits) -> Self {
         let short = (limits.in_flight_bytes / 4).max(SHORT_FRAME_BYTES);
         let long = limits.in_flight_bytes.saturating_sub(short).max(SHORT_FRAME_BYTES);
-        Self { short: Lane::of(short), long: Lane::of(long), decoded: Lane::of(limits.decoded_bytes) }
+        Self {
+            short: Lane::of(short),
+            long: Lane::of(long),
+            decoded: Lane::of(limits.decoded_bytes),
+            logins: Lane::of(LONG_LOGINS_BYTES),
+        }
+    }
+
+    /// Waits for room for a frame of a connection that has not authenticated.
+    pub(super) async fn unauthenticated(&self, bytes: usize) -> Share {
+        if bytes <= SHORT_LOGIN_BYTES { Share(None) } else { self.logins.take(bytes).await }
     }
 
     /// Waits for room for a frame.

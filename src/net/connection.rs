@@ -4,6 +4,7 @@ use super::answers;
 use super::end::End;
 use super::frames::{self, Frames};
 use super::listener::Edge;
+use super::session::Session;
 use crate::api::service::Peer;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,14 +43,20 @@ impl Activity {
 }
 
 /// Serves a connection to its end.
-pub(super) async fn run<R, W>(read: R, write: W, peer: &Arc<Peer>, edge: &Edge, shutdown: watch::Receiver<bool>) -> End
+pub(super) async fn run<R, W>(
+    (read, write): (R, W),
+    session: Option<&mut Session<'_>>,
+    peer: &Arc<Peer>,
+    edge: &Edge,
+    shutdown: watch::Receiver<bool>,
+) -> End
 where
     R: AsyncRead + Unpin + Send,
     W: AsyncWrite + Unpin + Send,
 {
     let activity = Activity::new();
     let (ready, requests) = mpsc::channel(usize::try_from(edge.limits.max_ahead).unwrap_or(1).max(1));
-    let reading = frames::read(Frames::new(read, &activity, edge.limits.linger), edge, ready, shutdown);
+    let reading = frames::read(Frames::new(read, &activity, edge.limits.linger), session, edge, ready, shutdown);
     let answering = answers::write(write, requests, peer, edge, &activity);
     tokio::pin!(reading, answering);
     let end = tokio::select! {
@@ -60,7 +67,8 @@ where
     };
     let patience = match end {
         End::Left => edge.limits.linger,
-        End::Stopping => edge.limits.drain,
+        // What was asked while the session lasted is answered, and so is a re-authentication that failed.
+        End::Stopping | End::Denied(_) => edge.limits.drain,
         // A broken or hostile connection: what is in flight is lost with it (V-104).
         End::Broken(_)
         | End::Idle(_)

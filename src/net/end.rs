@@ -1,5 +1,6 @@
 //! Why connections end, and how often that is worth a line in the log.
 
+use super::denial::Denial;
 use crate::api::service::Peer;
 use crate::wire::frame::Foreign;
 use crate::wire::{Api, Malformed};
@@ -53,9 +54,17 @@ pub enum End {
     /// An answer is longer than a frame can say.
     #[error("an answer to {0} is longer than a frame can be")]
     LongAnswer(Api),
+    /// The listener does not let the client in, or not any longer.
+    #[error("{0}")]
+    Denied(#[from] Denial),
 }
 
 impl End {
+    /// A read failed. Many clients close TLS without announcing it; frames have lengths, so nothing is cut short unseen.
+    pub(super) fn of_read(error: io::Error) -> Self {
+        if error.kind() == io::ErrorKind::UnexpectedEof { Self::Left } else { Self::Broken(error) }
+    }
+
     /// A word for it, from a fixed list: a label of metrics and logs.
     #[must_use]
     pub const fn cause(&self) -> &'static str {
@@ -75,6 +84,7 @@ impl End {
             Self::Malformed { .. } => "malformed",
             Self::Refused(_) => "refused",
             Self::LongAnswer(_) => "long_answer",
+            Self::Denied(denial) => denial.labels().0,
         }
     }
 
@@ -87,6 +97,7 @@ impl End {
             | Self::Foreign(_)
             | Self::Malformed { .. }
             | Self::Refused(_)
+            | Self::Denied(_)
             | Self::LongAnswer(_) => false,
         }
     }

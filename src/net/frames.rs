@@ -4,6 +4,7 @@ use super::budget::Share;
 use super::connection::Activity;
 use super::end::End;
 use super::listener::{Edge, stopped};
+use super::session::Session;
 use crate::api::service::Incoming;
 use crate::wire::frame::{self, LENGTH_BYTES, Opening};
 use crate::wire::skim::{KEPT_BYTES, Skim};
@@ -41,11 +42,8 @@ pub(super) enum Work {
         /// Whether it was too long, and its records are left out: it is refused.
         is_long: bool,
     },
-    /// Say which versions of ApiVersions there are (V-120).
-    NameVersions {
-        /// The number the client gave its request.
-        correlation_id: i32,
-    },
+    /// Send an answer that the edge made itself: a step of re-authentication, or the versions of ApiVersions (V-120).
+    Answer { api: Api, version: i16, correlation_id: i32, body: Bytes },
 }
 
 /// Reads requests until the connection ends, and hands on each when its turn has come.
@@ -55,6 +53,7 @@ pub(super) enum Work {
 /// whatever is behind it (V-131). A frame whose turn has not come stays in the socket.
 pub(super) async fn read<R: AsyncRead + Unpin>(
     mut frames: Frames<'_, R>,
+    mut session: Option<&mut Session<'_>>,
     edge: &Edge,
     ready: mpsc::Sender<Ready>,
     mut shutdown: watch::Receiver<bool>,
@@ -66,15 +65,25 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
             () = stopped(&mut shutdown) => return End::Stopping,
             next = next_turn(&mut frames, edge, &turns) => next,
         };
-        let handed = match next {
-            Ok((length, opening, turn)) => match request(&mut frames, edge, length, opening).await {
-                Ok(work) => ready.send(Ready { work, frame_bytes: length, turn }).await,
-                Err(end) => return end,
-            },
-            Err(end) => return end,
+        let served = async {
+            let (length, opening, turn) = next?;
+            if let Some(session) = &session {
+                session.admit(opening.api(), length)?;
+            }
+            let (work, denial) = match (request(&mut frames, edge, length, opening).await?, &mut session) {
+                // It holds all turns: earlier requests are answered, and later ones stay unread until it is decided.
+                (Work::Ask { request, .. }, Some(session)) if Session::answers(request.api) => {
+                    let Incoming { api, version, correlation_id, .. } = request;
+                    let (body, denial) = Box::pin(session.answer(request)).await?;
+                    (Work::Answer { api, version, correlation_id, body }, denial)
+                }
+                (work, _) => (work, None),
+            };
+            ready.send(Ready { work, frame_bytes: length, turn }).await.map_err(|_| End::Left)?;
+            denial.map_or(Ok(()), |denial| Err(End::Denied(denial)))
         };
-        if handed.is_err() {
-            return End::Left;
+        if let Err(end) = served.await {
+            return end;
         }
     }
 }
@@ -89,12 +98,7 @@ async fn next_turn<R: AsyncRead + Unpin>(
     let length = frame::length(frames.peek(0)?, &edge.limits.frame)?;
     frames.fill_to(OPENING_BYTES).await?;
     let opening = frame::opening(frames.peek(LENGTH_BYTES)?, length, &edge.limits.frame)?;
-    let order = match opening {
-        Opening::Request(api, _) => api.versions().order,
-        Opening::LongProduce(_) => Api::Produce.versions().order,
-        Opening::UnknownApiVersions => Order::Alone,
-    };
-    let count = match order {
+    let count = match opening.api().versions().order {
         Order::Ahead => 1,
         Order::Alone => edge.limits.max_ahead.max(1),
     };
@@ -127,26 +131,36 @@ async fn request<R: AsyncRead + Unpin>(
         Ok(read) => read?,
         Err(_late) => return Err(End::SlowFrame(time)),
     };
-    let mut body = share.bind(bytes);
+    let frame = share.bind(bytes);
     let (api, version) = match opening {
         Opening::Request(api, version) => (api, version),
         Opening::LongProduce(version) => (Api::Produce, version),
-        Opening::UnknownApiVersions => return name_versions(&body),
+        Opening::UnknownApiVersions => {
+            let (correlation_id, body) = (correlation_id(&frame)?, header::unsupported_api_versions());
+            return Ok(Work::Answer { api: Api::ApiVersions, version: 0, correlation_id, body });
+        }
     };
+    let (request, decoded_bytes) = checked(api, version, frame, edge)?;
+    let decoded = frames.while_connected(edge.budget.decoded(decoded_bytes)).await?;
+    Ok(Work::Ask { request, decoded, is_long })
+}
+
+/// The request in a frame, and how many bytes decoding it may allocate.
+pub(super) fn checked(api: Api, version: i16, mut body: Bytes, edge: &Edge) -> Result<(Incoming, usize), End> {
     let malformed = |client: Option<&str>, why| End::Malformed { api, version, client: shorten(client), why };
     let head = header::take_request(api, version, &mut body).map_err(|why| malformed(None, why))?;
     let passed = guard::check(api, version, &body).map_err(|why| malformed(head.client_id.as_deref(), why))?;
     if passed.decoded_bytes > edge.limits.decoded_bytes {
         return Err(malformed(head.client_id.as_deref(), Malformed::TooManyElements));
     }
-    let decoded = frames.while_connected(edge.budget.decoded(passed.decoded_bytes)).await?;
     let request = Incoming { api, version, correlation_id: head.correlation_id, client_id: head.client_id, body };
-    Ok(Work::Ask { request, decoded, is_long })
+    Ok((request, passed.decoded_bytes))
 }
 
-fn name_versions(frame: &Bytes) -> Result<Work, End> {
+/// The correlation id of an ApiVersions in an unknown version.
+pub(super) fn correlation_id(frame: &Bytes) -> Result<i32, End> {
     let unreadable = |why: Malformed| End::Malformed { api: Api::ApiVersions, version: -1, client: String::new(), why };
-    header::correlation_id(frame).map(|correlation_id| Work::NameVersions { correlation_id }).map_err(unreadable)
+    header::correlation_id(frame).map_err(unreadable)
 }
 
 /// A client's name for itself, as much as fits in a line of the log.
@@ -176,7 +190,7 @@ impl<'a, R: AsyncRead + Unpin> Frames<'a, R> {
         match read {
             Ok(0) => Err(End::Left),
             Ok(_) => Ok(()),
-            Err(error) => Err(End::Broken(error)),
+            Err(error) => Err(End::of_read(error)),
         }
     }
 
@@ -249,7 +263,7 @@ impl<'a, R: AsyncRead + Unpin> Frames<'a, R> {
             match read {
                 Ok(0) => return Err(End::Left),
                 Ok(_) => {}
-                Err(error) => return Err(End::Broken(error)),
+                Err(error) => return Err(End::of_read(error)),
             }
         }
         Ok(frame)

@@ -8,8 +8,14 @@ use std::time::Duration;
 pub struct Limits {
     /// Length of a request.
     pub frame: FrameLimits,
-    /// Connections of one listener; more wait in the kernel's backlog (V-142).
+    /// Connections of all listeners, not counting those that have yet to authenticate; more wait (V-142).
     pub max_connections: usize,
+    /// Connections of one address; more are closed. 0 means no limit.
+    pub max_connections_per_ip: usize,
+    /// Length of a frame before authentication.
+    pub unauthenticated_bytes: usize,
+    /// Time for the TLS handshake and the SASL exchange together (V-147).
+    pub authentication_timeout: Duration,
     /// Requests of one connection that are started and not yet answered.
     pub max_ahead: u32,
     /// Bytes of request frames in flight over all listeners. A full budget stops reading sockets.
@@ -36,6 +42,9 @@ impl Default for Limits {
         Self {
             frame: FrameLimits::default(),
             max_connections: 10_000,
+            max_connections_per_ip: 0,
+            unauthenticated_bytes: 512 << 10,
+            authentication_timeout: Duration::from_secs(10),
             max_ahead: 16,
             in_flight_bytes: 256 << 20,
             decoded_bytes: 128 << 20,
@@ -49,6 +58,11 @@ impl Default for Limits {
 }
 
 impl Limits {
+    /// How many connections may be authenticating at one time.
+    pub(super) fn max_unauthenticated(&self) -> usize {
+        (self.max_connections / 16).clamp(64, 1024)
+    }
+
     /// How long a frame of this length may take to arrive.
     pub(super) fn frame_time(&self, length: usize) -> Duration {
         self.frame_timeout + Duration::from_secs(u64::try_from(length >> 20).unwrap_or(u64::MAX))

@@ -1,20 +1,26 @@
 //! Accepts connections, as many as it may, and sees them off when the broker stops.
 
+use super::admission::{Addresses, Counted, Lobby, Seat};
 use super::budget::Budget;
 use super::connection;
-use super::end::Complaints;
+use super::denial::Denial;
+use super::end::{Complaints, End};
 use super::limits::Limits;
 use super::observer::Observer;
+use super::secured::{Candidate, Security};
 use crate::api::service::{Peer, Service};
 use crate::config::ListenerName;
+use crate::engine::access::Principal;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::io::DuplexStream;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 /// What all listeners share.
 pub struct Edge {
@@ -24,6 +30,9 @@ pub struct Edge {
     pub(super) budget: Budget,
     pub(super) complaints: Complaints,
     connections: AtomicU64,
+    places: Arc<Semaphore>,
+    addresses: Arc<Addresses>,
+    lobby: Arc<Lobby>,
 }
 
 impl Edge {
@@ -34,6 +43,9 @@ impl Edge {
             service,
             observer,
             budget: Budget::new(&limits),
+            places: Arc::new(Semaphore::new(limits.max_connections.min(Semaphore::MAX_PERMITS))),
+            addresses: Arc::default(),
+            lobby: Lobby::new(limits.max_unauthenticated()),
             limits,
             complaints: Complaints::default(),
             connections: AtomicU64::new(0),
@@ -43,7 +55,42 @@ impl Edge {
     fn peer(&self, stream: &TcpStream, address: SocketAddr, listener: &ListenerName) -> Arc<Peer> {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let local_port = stream.local_addr().map_or(0, |local| local.port());
-        Arc::new(Peer { address, listener: listener.clone(), connection, local_port })
+        Arc::new(Peer {
+            address,
+            listener: listener.clone(),
+            connection,
+            local_port,
+            principal: Principal::anonymous(),
+        })
+    }
+
+    /// Waits for one of `net.max_connections`. The semaphore is never closed.
+    pub(super) async fn place(&self, listener: &ListenerName) -> Option<OwnedSemaphorePermit> {
+        if self.places.available_permits() == 0 {
+            self.complaints.full(listener.as_str(), self.limits.max_connections);
+        }
+        Arc::clone(&self.places).acquire_owned().await.ok()
+    }
+
+    fn closed(&self, peer: &Peer, end: &End) {
+        self.complaints.connection_ended(peer, end);
+        self.observer.closed(peer, end);
+    }
+
+    /// Serves a connection from within this process, whose user the caller has authenticated, until its other half is
+    /// dropped. It does not count as a connection.
+    pub async fn serve_local(
+        &self,
+        stream: DuplexStream,
+        address: SocketAddr,
+        listener: ListenerName,
+        principal: Principal,
+    ) {
+        let connection = self.connections.fetch_add(1, Ordering::Relaxed);
+        let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal });
+        let (_never, shutdown) = watch::channel(false);
+        let end = connection::run(tokio::io::split(stream), None, &peer, self, shutdown).await;
+        self.complaints.connection_ended(&peer, &end);
     }
 
     /// The memory that requests in flight may take.
@@ -55,30 +102,31 @@ impl Edge {
 
 /// Serves one listener until `shutdown` says true (or its sender is gone): then accepts no more, lets requests in
 /// flight finish within [`Limits::drain`], and returns when every connection is closed.
-pub async fn serve(listener: TcpListener, name: ListenerName, edge: Arc<Edge>, mut shutdown: watch::Receiver<bool>) {
-    let places = Arc::new(Semaphore::new(edge.limits.max_connections.min(Semaphore::MAX_PERMITS)));
+pub async fn serve(
+    listener: TcpListener,
+    name: ListenerName,
+    security: Security,
+    edge: Arc<Edge>,
+    mut shutdown: watch::Receiver<bool>,
+) {
+    let security = Arc::new(security);
     let mut connections = JoinSet::new();
     let mut pause = SHORTEST_PAUSE;
-    let stopping = shutdown.clone();
     loop {
-        if places.available_permits() == 0 {
-            edge.complaints.full(name.as_str(), edge.limits.max_connections);
-        }
+        let reap = async {
+            while connections.join_next().await.is_some() {}
+            std::future::pending().await
+        };
         let accepted = tokio::select! {
             biased;
             () = stopped(&mut shutdown) => break,
-            Some(_ended) = connections.join_next(), if !connections.is_empty() => continue,
-            accepted = accept(&listener, &places) => accepted,
+            never = reap => never,
+            accepted = accept(&listener, &name, &security, &edge) => accepted,
         };
         match accepted {
-            Ok((place, stream, address)) => {
+            Ok(accepted) => {
                 pause = SHORTEST_PAUSE;
-                let peer = edge.peer(&stream, address, &name);
-                let (edge, stopping) = (Arc::clone(&edge), stopping.clone());
-                connections.spawn(async move {
-                    attend(stream, &peer, &edge, stopping).await;
-                    drop(place);
-                });
+                connections.spawn(attend(accepted, Arc::clone(&security), Arc::clone(&edge), shutdown.clone()));
             }
             Err(error) => {
                 edge.complaints.accept_failed(name.as_str(), &error);
@@ -106,23 +154,52 @@ pub(super) async fn stopped(shutdown: &mut watch::Receiver<bool>) {
     drop(shutdown.wait_for(|stop| *stop).await);
 }
 
-async fn accept(
-    listener: &TcpListener,
-    places: &Arc<Semaphore>,
-) -> io::Result<(OwnedSemaphorePermit, TcpStream, SocketAddr)> {
-    let place = Arc::clone(places).acquire_owned().await.map_err(io::Error::other)?;
-    let (stream, address) = listener.accept().await?;
-    Ok((place, stream, address))
+struct Accepted {
+    stream: TcpStream,
+    peer: Arc<Peer>,
+    room: Room,
+    _counted: Counted,
+}
+
+enum Room {
+    /// One of `net.max_connections`, on a listener that asks nothing of its clients.
+    Place(Option<OwnedSemaphorePermit>),
+    Lobby(Seat),
+}
+
+/// The next connection that there is room for. While it waits for room, later ones wait in the kernel's backlog.
+async fn accept(listener: &TcpListener, name: &ListenerName, security: &Security, edge: &Edge) -> io::Result<Accepted> {
+    loop {
+        let (stream, address) = listener.accept().await?;
+        let (peer, limit) = (edge.peer(&stream, address, name), edge.limits.max_connections_per_ip);
+        let Some(counted) = edge.addresses.count(address.ip(), limit) else {
+            edge.observer.opened(&peer);
+            edge.closed(&peer, &Denial::AddressLimit(limit).into());
+            continue;
+        };
+        let room = match security {
+            Security { tls: None, sasl: None } => Room::Place(edge.place(name).await),
+            Security { .. } => Room::Lobby(edge.lobby.enter(&peer).await),
+        };
+        return Ok(Accepted { stream, peer, room, _counted: counted });
+    }
 }
 
 /// Serves one connection and says how it ended.
-async fn attend(stream: TcpStream, peer: &Arc<Peer>, edge: &Edge, shutdown: watch::Receiver<bool>) {
+async fn attend(accepted: Accepted, security: Arc<Security>, edge: Arc<Edge>, shutdown: watch::Receiver<bool>) {
+    let (stream, peer, edge) = (accepted.stream, &accepted.peer, &*edge);
     edge.observer.opened(peer);
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(address = %peer.address, "answers may be delayed: {error}");
     }
-    let (read, write) = stream.into_split();
-    let end = connection::run(read, write, peer, edge, shutdown).await;
-    edge.complaints.connection_ended(peer, &end);
-    edge.observer.closed(peer, &end);
+    match accepted.room {
+        Room::Place(_place) => {
+            edge.closed(peer, &connection::run(stream.into_split(), None, peer, edge, shutdown).await)
+        }
+        Room::Lobby(seat) => {
+            let candidate = Candidate { peer, edge, security: &security, seat, since: Instant::now(), shutdown };
+            let (Ok(end) | Err(end)) = Box::pin(candidate.run(stream)).await;
+            edge.closed(peer, &end);
+        }
+    }
 }

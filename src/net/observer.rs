@@ -2,6 +2,7 @@
 
 use super::end::End;
 use crate::api::service::Peer;
+use crate::metrics::{AuthenticationResult, Credential};
 use crate::wire::Api;
 use std::time::Duration;
 
@@ -12,6 +13,8 @@ pub trait Observer: Send + Sync + 'static {
     fn opened(&self, _peer: &Peer) {}
     /// A connection is over; [`End::cause`] is a label.
     fn closed(&self, _peer: &Peer, _end: &End) {}
+    /// A client's credential was checked.
+    fn authenticated(&self, _credential: Credential, _result: AuthenticationResult) {}
     /// A connection could not be accepted.
     fn accept_failed(&self, _listener: &str) {}
     /// A frame waited for so long until there was room for it in memory.

@@ -1,6 +1,7 @@
-use super::{Edge, End, Limits, Observer, Unobserved, serve};
+use super::{Edge, End, Limits, Observer, Security, Unobserved, serve};
 use crate::api::service::{Incoming, Peer, Pending, Reply, Service};
 use crate::config::ListenerName;
+use crate::engine::access::Principal;
 use crate::wire::Api;
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
@@ -86,7 +87,8 @@ impl Broker {
         let address = listener.local_addr().unwrap();
         let (stop, stopping) = watch::channel(false);
         #[expect(clippy::disallowed_methods, reason = "the listener runs beside the test")]
-        let serving = tokio::spawn(serve(listener, ListenerName::External, edge.clone(), stopping));
+        let serving =
+            tokio::spawn(serve(listener, ListenerName::External, Security::default(), edge.clone(), stopping));
         Self { address, script, events, edge, stop, serving }
     }
 
@@ -471,7 +473,13 @@ mod in_paused_time {
     ) -> (&'static str, Duration) {
         let edge = Edge::new(service, Arc::new(Unobserved), Limits::default());
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
-        let peer = Arc::new(Peer { address, listener: ListenerName::External, connection: 0, local_port: 0 });
+        let peer = Arc::new(Peer {
+            address,
+            listener: ListenerName::External,
+            connection: 0,
+            local_port: 0,
+            principal: Principal::anonymous(),
+        });
         let (mut client, (read, write)) = pipe();
         let (_stop, stopping) = watch::channel(false);
         let started = Instant::now();
@@ -484,7 +492,7 @@ mod in_paused_time {
             std::future::pending::<()>().await;
         };
         let end = tokio::select! {
-            end = connection::run(read, write, &peer, &edge, stopping) => end,
+            end = connection::run((read, write), None, &peer, &edge, stopping) => end,
             () = writing => unreachable!("the client stays"),
         };
         (end.cause(), started.elapsed())

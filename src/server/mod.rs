@@ -4,8 +4,10 @@ mod absent;
 mod assemble;
 mod console_port;
 mod declared;
+mod declared_access;
 mod kafka_volume;
 mod known;
+mod listener_security;
 mod listening;
 mod ops;
 mod restart;
@@ -39,7 +41,7 @@ use crate::store::disk::Disk;
 use crate::store::meta::LedgerStore;
 use crate::telemetry::{self, Traces};
 use assemble::Engines;
-use console_port::ConsolePort;
+use console_port::{ConsolePort, HttpTls};
 use wrong_door::WrongDoor;
 
 pub use restart::hear_signals;
@@ -168,13 +170,16 @@ pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> 
     kafka_volume::refuse(&root)?;
     refuse_unfinished(&root).map_err(StartError)?;
     let lock = lock(&root)?;
+    declared_access::certificates(&config)?;
+    let http_tls = HttpTls::open(&config)?;
+    let keys = listener_security::Keys::open(&config, parts.clock.clone()).await?;
     let traces = parts.traces.clone();
     let (engines, mut broker) = assemble::engines(&config, parts, history.clone())?;
     let (bound, told) = doors.addresses(&config)?;
     broker.state("listeners", bound);
     broker.state("advertised.listeners", told);
     let broker = Arc::new(broker);
-    if let Err(wrong) = declared::declare(&broker, &config.create_topics).await {
+    if let Err(wrong) = declared::declare(&broker, &config).await {
         end(engines).await?;
         return Err(wrong);
     }
@@ -197,20 +202,16 @@ pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> 
     let requests = traces.clone().map(|traces| traces as Arc<dyn api::traces::Traces>);
     let handlers = Handlers::new(Arc::new(ctx)).traced(requests);
     let edge = Edge::new(Arc::new(handlers), observer, limits(&config));
-    for (name, listener) in listeners {
+    for ((name, listener), security) in listeners.into_iter().zip(keys.into_security(&config, &broker)) {
         let (edge, stopping) = (Arc::clone(&edge), stopping.clone());
-        edges.spawn(crate::net::serve(listener, name, edge, stopping));
+        edges.spawn(crate::net::serve(listener, name, security, edge, stopping));
     }
     let admin_at = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
     let operations =
         Arc::new(ops::Ops::new(Arc::clone(&broker), Arc::clone(&config), (bound, traces)).with_history(history));
     edges.spawn(ops::watch_late(Arc::clone(&operations), stopping.clone()));
     edges.spawn(ops::open_wanted(Arc::clone(&operations), stopping.clone()));
-    if let Some(listener) = console {
-        let backend = Arc::new(ops::Console::new(Arc::clone(&operations)));
-        edges.spawn(crate::http::console::serve(listener, backend, Arc::clone(&config), stopping.clone()));
-    }
-    edges.spawn(crate::http::serve(admin, operations, stopping));
+    http_tls.serve((admin, console), (operations, edge), &mut edges, stopping);
     broker.metrics().started(broker.clock().exact(), broker.clock().now().wall_ms);
     Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, edges, engines, _lock: lock })
 }
@@ -360,6 +361,9 @@ fn limits(config: &Config) -> Limits {
     let net = &config.net;
     let mut limits = Limits {
         max_connections: net.max_connections,
+        max_connections_per_ip: net.max_connections_per_ip,
+        unauthenticated_bytes: net.max_unauthenticated_bytes,
+        authentication_timeout: Duration::from_millis(net.authentication_timeout_ms.unsigned_abs()),
         in_flight_bytes: net.request_memory_bytes,
         decoded_bytes: config.memory.decoding_bytes,
         idle_timeout: Duration::from_millis(u64::try_from(net.idle_timeout_ms).unwrap_or(u64::MAX)),

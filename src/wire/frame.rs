@@ -28,6 +28,18 @@ pub enum Opening {
     LongProduce(i16),
 }
 
+impl Opening {
+    /// What is asked.
+    #[must_use]
+    pub const fn api(self) -> Api {
+        match self {
+            Self::Request(api, _) => api,
+            Self::UnknownApiVersions => Api::ApiVersions,
+            Self::LongProduce(_) => Api::Produce,
+        }
+    }
+}
+
 /// Why a frame is not a request to us; the connection is closed without an answer (V-101, V-104).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Foreign {

@@ -11,6 +11,7 @@ pub mod fetch_response;
 pub mod frame;
 pub mod guard;
 pub mod header;
+pub mod sasl;
 pub mod skim;
 
 pub use apis::{Api, Order};

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::api::service::Peer;
+use crate::metrics::{AuthenticationResult, Credential};
 use crate::net::{End, Observer};
 use crate::runtime::broker::Broker;
 use crate::server::wrong_door::WrongDoor;
@@ -29,9 +30,16 @@ impl Observer for Watcher {
         self.wrong_door.judge(&peer.listener, peer.address.ip(), metrics);
     }
 
-    fn closed(&self, peer: &Peer, _end: &End) {
+    fn closed(&self, peer: &Peer, end: &End) {
+        if let End::Denied(denial) = end {
+            self.broker.metrics().connection_refused(denial.labels().1);
+        }
         self.broker.metrics().connection_closed(&peer.listener);
         self.broker.connected().closed(peer.address);
+    }
+
+    fn authenticated(&self, credential: Credential, result: AuthenticationResult) {
+        self.broker.metrics().authenticated(credential, result);
     }
 
     fn queued(&self, waited: Duration) {

@@ -5,6 +5,7 @@ pub(crate) mod batch;
 pub(crate) mod data;
 pub(crate) mod groups;
 pub(crate) mod http;
+mod secure;
 pub(crate) mod txn;
 
 use std::io::{self, ErrorKind, Read, Write};
@@ -20,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 /// One connection.
 pub(crate) struct Client {
-    stream: TcpStream,
+    stream: secure::Stream,
     next_id: i32,
     client_id: Option<StrBytes>,
 }
@@ -50,12 +51,13 @@ impl Client {
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(PATIENCE))?;
         stream.set_write_timeout(Some(PATIENCE))?;
+        let stream = secure::Stream { socket: stream, tls: None };
         Ok(Self { stream, next_id: 1, client_id: Some(StrBytes::from_static_str("raw")) })
     }
 
     /// The address that the broker sees.
     pub(crate) fn own_address(&self) -> SocketAddr {
-        self.stream.local_addr().unwrap()
+        self.stream.socket.local_addr().unwrap()
     }
 
     /// The same connection under another client id.
@@ -134,7 +136,7 @@ impl Client {
 
     /// Sends nothing more; reads go on.
     pub(crate) fn shut(&mut self) {
-        if let Err(error) = self.stream.shutdown(Shutdown::Write) {
+        if let Err(error) = self.stream.socket.shutdown(Shutdown::Write) {
             assert_eq!(error.kind(), ErrorKind::NotConnected, "{error}");
         }
     }

@@ -1,0 +1,42 @@
+//! What a TLS error means to the user of one of our commands, and which flag helps.
+
+use std::io;
+
+use rustls::{AlertDescription, CertificateError, Error};
+
+/// Explains an error if TLS caused it. With TLS 1.3 the refusal of a client certificate shows only at the first read.
+#[must_use]
+pub fn on_error(error: &io::Error) -> Option<String> {
+    use AlertDescription::{BadCertificate, CertificateExpired, CertificateRequired, DecryptError, UnknownCA};
+    use CertificateError::{BadSignature, NotValidForName, NotValidForNameContext, UnknownIssuer};
+    let error = error.get_ref()?.downcast_ref::<Error>()?;
+    Some(if matches!(error, Error::InvalidCertificate(UnknownIssuer | BadSignature)) {
+        "the broker's certificate is not signed by a trusted CA: name its CA with --ca-file".to_owned()
+    } else if let Error::InvalidCertificate(why @ (NotValidForName | NotValidForNameContext { .. })) = error {
+        format!("{why}: add the name to the broker's certificate (tls.dev_hosts), or use a name that it has")
+    } else if matches!(error, Error::AlertReceived(CertificateRequired)) {
+        "the broker requires a client certificate: give one with --cert-file and --key-file".to_owned()
+    } else if let Error::AlertReceived(alert @ (BadCertificate | CertificateExpired | DecryptError | UnknownCA)) = error
+    {
+        format!(
+            "the broker refuses the client certificate ({alert:?}): --cert-file must be signed by its tls.client_ca_file"
+        )
+    } else if matches!(error, Error::InvalidMessage(_)) {
+        "the port does not speak TLS: leave out --tls and --ca-file".to_owned()
+    } else {
+        error.to_string()
+    })
+}
+
+/// Explains why a handshake failed.
+#[must_use]
+pub fn on_handshake(error: &io::Error) -> String {
+    if error.kind() == io::ErrorKind::InvalidInput {
+        return format!("no certificate can name this host: {error}");
+    }
+    on_error(error).unwrap_or_else(|| {
+        format!(
+            "the handshake was not answered ({error}): leave out --tls and --ca-file if the port does not speak TLS"
+        )
+    })
+}

@@ -1,0 +1,122 @@
+//! The server's side of one SASL exchange, for every mechanism.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::passwords::credential_or_decoy;
+use super::{Failure, Passwords, Tokens, oauth, plain, scram};
+use crate::config::Mechanism;
+use crate::engine::access::{Access, Principal, ScramMechanism};
+
+const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
+
+/// What credentials are checked against.
+pub struct Authenticator {
+    /// Gives the users as they are now.
+    pub access: Box<dyn Fn() -> Arc<Access> + Send + Sync>,
+    /// Present if OAUTHBEARER is configured.
+    pub tokens: Option<Tokens>,
+}
+
+/// An exchange that waits for the client's next message.
+pub struct Exchange(State);
+
+enum State {
+    First(Mechanism),
+    Proof(Box<scram::Server>),
+}
+
+/// Who a client has proved to be.
+pub struct Identity {
+    /// The user.
+    pub principal: Principal,
+    /// How much longer its credential is valid, if it expires.
+    pub lifetime: Option<Duration>,
+}
+
+/// What follows a client's message, with the bytes to send to it.
+pub enum Step {
+    /// The client must send another message.
+    Challenge(Exchange, Vec<u8>),
+    /// The client is authenticated.
+    Done(Identity, Vec<u8>),
+    /// The token is refused; the client acknowledges these bytes before it gets the error (S-842).
+    Rejected(Failure, Vec<u8>),
+}
+
+impl Exchange {
+    /// An exchange before its first message.
+    #[must_use]
+    pub const fn new(mechanism: Mechanism) -> Self {
+        Self(State::First(mechanism))
+    }
+}
+
+impl Failure {
+    /// What the client is told, in the words that it knows from Kafka. It never shows whether a user exists (S-806).
+    #[must_use]
+    pub fn for_client(&self, mechanism: Mechanism) -> String {
+        match self {
+            Self::AuthorizationId => {
+                "Authentication failed: Client requested an authorization id that is different from username".to_owned()
+            }
+            Self::Token(_) | Self::UnknownKey => INVALID_TOKEN.to_owned(),
+            Self::Malformed(_) | Self::Unsupported(_) => format!("Authentication failed: {self}"),
+            Self::Credentials(_) if mechanism == Mechanism::Plain => {
+                "Authentication failed: Invalid username or password".to_owned()
+            }
+            Self::Credentials(_) | Self::Nonce | Self::ServerSignature => format!(
+                "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
+                mechanism.as_str()
+            ),
+        }
+    }
+}
+
+impl Authenticator {
+    /// Takes the client's next message.
+    ///
+    /// # Errors
+    /// Why the client is refused. The exchange is over then.
+    pub async fn step(&self, exchange: Exchange, message: &[u8], from: IpAddr) -> Result<Step, Failure> {
+        let access = (self.access)();
+        let done = |user: &str, last| Step::Done(Identity { principal: Principal::user(user), lifetime: None }, last);
+        match exchange.0 {
+            State::First(Mechanism::Plain) => {
+                let (user, password) = plain::parse(message)?;
+                let is_right = Passwords::new().check(&access, from, user, password).await;
+                if is_right { Ok(done(user, Vec::new())) } else { Err(Failure::credentials(user)) }
+            }
+            State::First(Mechanism::ScramSha256) => challenge(&access, ScramMechanism::Sha256, message),
+            State::First(Mechanism::ScramSha512) => challenge(&access, ScramMechanism::Sha512, message),
+            State::First(Mechanism::OAuthBearer) => self.bearer(message, from).await,
+            State::Proof(server) => {
+                // Looked up again, so that a user who was deleted since the challenge stays out.
+                let stored = credential_or_decoy(&access, &server.user, server.mechanism);
+                Ok(done(&server.user, server.verify(message, &stored)?))
+            }
+        }
+    }
+
+    async fn bearer(&self, message: &[u8], from: IpAddr) -> Result<Step, Failure> {
+        let bearer = oauth::parse(message)?;
+        let tokens = self.tokens.as_ref().ok_or(Failure::Unsupported("OAUTHBEARER without sasl.oauth.jwks"))?;
+        let claims = match tokens.verify(bearer.token, from).await {
+            Ok(claims) => claims,
+            Err(failure) => return Ok(Step::Rejected(failure, INVALID_TOKEN.into())),
+        };
+        if !bearer.acts_as.is_empty() && bearer.acts_as != claims.subject {
+            return Err(Failure::AuthorizationId);
+        }
+        let lifetime = Some(Duration::from_millis(claims.lifetime_ms.unsigned_abs()));
+        Ok(Step::Done(Identity { principal: Principal::user(&claims.subject), lifetime }, Vec::new()))
+    }
+}
+
+fn challenge(access: &Access, mechanism: ScramMechanism, message: &[u8]) -> Result<Step, Failure> {
+    let first = scram::parse_client_first(message)?;
+    let stored = credential_or_decoy(access, &first.user, mechanism);
+    let (server, challenge) = scram::Server::new(mechanism, first, &stored);
+    Ok(Step::Challenge(Exchange(State::Proof(Box::new(server))), challenge))
+}

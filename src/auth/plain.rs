@@ -1,0 +1,28 @@
+//! SASL/PLAIN (RFC 4616).
+
+use super::Failure;
+
+/// The user and the password of a client's message (S-821, S-823).
+///
+/// # Errors
+/// If it does not have three parts, if the user or the password is empty, or if it asks to act as another user.
+pub fn parse(message: &[u8]) -> Result<(&str, &str), Failure> {
+    const MALFORMED: Failure = Failure::Malformed("PLAIN message");
+    let mut parts = std::str::from_utf8(message).map_err(|_| MALFORMED)?.split('\0');
+    let [Some(acts_as), Some(user), Some(password), None] = std::array::from_fn(|_| parts.next()) else {
+        return Err(MALFORMED);
+    };
+    if user.is_empty() || password.is_empty() {
+        return Err(MALFORMED);
+    }
+    if !acts_as.is_empty() && acts_as != user {
+        return Err(Failure::AuthorizationId);
+    }
+    Ok((user, password))
+}
+
+/// What a client sends.
+#[must_use]
+pub fn message(user: &str, password: &str) -> Vec<u8> {
+    format!("\0{user}\0{password}").into_bytes()
+}

@@ -1,0 +1,306 @@
+//! SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677), both sides. As in Kafka, there is no SASLprep and no channel
+//! binding.
+
+use std::num::NonZeroU32;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ring::{digest, hmac, pbkdf2};
+
+use super::{Failure, random, same_secret};
+use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential, ScramMechanism};
+
+/// Kafka's default number of PBKDF2 iterations.
+pub const DEFAULT_ITERATIONS: u32 = 4096;
+/// The length of a new salt.
+pub const SALT_BYTES: usize = 26;
+/// The longest message. The first two are kept until the proof arrives.
+const MESSAGE_BYTES: usize = 4096;
+
+fn algorithms(mechanism: ScramMechanism) -> (hmac::Algorithm, pbkdf2::Algorithm) {
+    match mechanism {
+        ScramMechanism::Sha256 => (hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256),
+        ScramMechanism::Sha512 => (hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512),
+    }
+}
+
+pub(super) fn sign(mechanism: ScramMechanism, key: &[u8], text: &str) -> Vec<u8> {
+    hmac::sign(&hmac::Key::new(algorithms(mechanism).0, key), text.as_bytes()).as_ref().to_vec()
+}
+
+fn hash(mechanism: ScramMechanism, bytes: &[u8]) -> Vec<u8> {
+    digest::digest(algorithms(mechanism).0.digest_algorithm(), bytes).as_ref().to_vec()
+}
+
+fn xor(a: &[u8], b: &[u8]) -> Vec<u8> {
+    a.iter().zip(b).map(|(a, b)| a ^ b).collect()
+}
+
+/// One base-36 digit for each byte: what salts and nonces of Kafka's Java code look like.
+pub(super) fn base36(bytes: &[u8]) -> String {
+    bytes.iter().filter_map(|byte| char::from_digit(u32::from(byte % 36), 36)).collect()
+}
+
+fn new_nonce() -> String {
+    base36(&random::<SALT_BYTES>())
+}
+
+/// A random salt.
+#[must_use]
+pub fn new_salt() -> Vec<u8> {
+    new_nonce().into_bytes()
+}
+
+/// `SaltedPassword`, which AlterUserScramCredentials carries. Takes milliseconds.
+#[must_use]
+pub fn salted_password(mechanism: ScramMechanism, password: &[u8], salt: &[u8], iterations: u32) -> Vec<u8> {
+    let mut salted = vec![0; mechanism.key_bytes()];
+    let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
+    pbkdf2::derive(algorithms(mechanism).1, iterations, salt, password, &mut salted);
+    salted
+}
+
+/// What is stored of a salted password.
+#[must_use]
+pub fn credential_from_salted(
+    mechanism: ScramMechanism,
+    salted: &[u8],
+    salt: &[u8],
+    iterations: u32,
+) -> ScramCredential {
+    let stored_key = hash(mechanism, &sign(mechanism, salted, "Client Key"));
+    ScramCredential { iterations, salt: salt.to_vec(), stored_key, server_key: sign(mechanism, salted, "Server Key") }
+}
+
+/// What is stored of a password, with a new salt. Takes milliseconds.
+#[must_use]
+pub fn credential(mechanism: ScramMechanism, password: &[u8], iterations: u32) -> ScramCredential {
+    let salt = new_salt();
+    credential_from_salted(mechanism, &salted_password(mechanism, password, &salt, iterations), &salt, iterations)
+}
+
+/// Whether the credential was made from this password. Takes milliseconds.
+#[must_use]
+pub fn matches(mechanism: ScramMechanism, stored: &ScramCredential, password: &[u8]) -> bool {
+    let salted = salted_password(mechanism, password, &stored.salt, stored.iterations);
+    same_secret(&hash(mechanism, &sign(mechanism, &salted, "Client Key")), &stored.stored_key)
+}
+
+fn text(message: &[u8]) -> Option<&str> {
+    std::str::from_utf8(message).ok().filter(|text| text.len() <= MESSAGE_BYTES && !text.contains('\0'))
+}
+
+/// The value of the next attribute, which must have this name.
+fn attribute<'a>(attributes: &mut impl Iterator<Item = &'a str>, name: char) -> Option<&'a str> {
+    attributes.next()?.strip_prefix(name)?.strip_prefix('=').filter(|value| !value.is_empty())
+}
+
+/// Decodes a `saslname`.
+fn unescape(name: &str) -> Option<String> {
+    let mut pieces = name.split('=');
+    let mut plain = pieces.next()?.to_owned();
+    for piece in pieces {
+        let (code, rest) = piece.split_at_checked(2)?;
+        plain.push(match code {
+            "2C" => ',',
+            "3D" => '=',
+            _ => return None,
+        });
+        plain.push_str(rest);
+    }
+    Some(plain)
+}
+
+/// Takes off a GS2 header without channel binding: the authorization id, which may be empty, and the rest.
+pub(super) fn split_gs2(message: &str) -> Option<(String, &str)> {
+    let (acts_as, rest) = message.strip_prefix("n,")?.split_once(',')?;
+    Some((if acts_as.is_empty() { String::new() } else { unescape(acts_as.strip_prefix("a=")?)? }, rest))
+}
+
+/// A client's first message.
+#[derive(Debug)]
+pub struct ClientFirst<'a> {
+    /// The user name, decoded.
+    pub user: String,
+    /// The client's part of the nonce.
+    pub nonce: &'a str,
+    header: &'a str,
+    bare: &'a str,
+}
+
+/// Reads a client's first message (S-831).
+///
+/// # Errors
+/// If it is malformed, or asks for channel binding, a delegation token or another user's identity.
+pub fn parse_client_first(message: &[u8]) -> Result<ClientFirst<'_>, Failure> {
+    const MALFORMED: Failure = Failure::Malformed("first SCRAM message");
+    let message = text(message).ok_or(MALFORMED)?;
+    if message.starts_with("y,") || message.starts_with("p=") {
+        return Err(Failure::Unsupported("channel binding"));
+    }
+    let (acts_as, bare) = split_gs2(message).ok_or(MALFORMED)?;
+    let mut attributes = bare.split(',');
+    let user = attribute(&mut attributes, 'n').and_then(unescape).ok_or(MALFORMED)?;
+    let nonce = attribute(&mut attributes, 'r').filter(|nonce| nonce.bytes().all(|byte| byte.is_ascii_graphic()));
+    if attributes.any(|extension| extension.eq_ignore_ascii_case("tokenauth=true")) {
+        return Err(Failure::Unsupported("a delegation token"));
+    }
+    if !acts_as.is_empty() && acts_as != user {
+        return Err(Failure::AuthorizationId);
+    }
+    Ok(ClientFirst { user, nonce: nonce.ok_or(MALFORMED)?, header: message.strip_suffix(bare).ok_or(MALFORMED)?, bare })
+}
+
+/// A client's final message.
+pub struct ClientFinal<'a> {
+    /// The whole nonce.
+    pub nonce: &'a str,
+    header: Vec<u8>,
+    without_proof: &'a str,
+    proof: Vec<u8>,
+}
+
+/// Reads a client's final message (S-834).
+///
+/// # Errors
+/// If it is malformed.
+pub fn parse_client_final(message: &[u8]) -> Result<ClientFinal<'_>, Failure> {
+    let parse = || {
+        let (without_proof, proof) = text(message)?.rsplit_once(",p=")?;
+        let mut attributes = without_proof.split(',');
+        let header = STANDARD.decode(attribute(&mut attributes, 'c')?).ok()?;
+        let nonce = attribute(&mut attributes, 'r')?;
+        Some(ClientFinal { nonce, header, without_proof, proof: STANDARD.decode(proof).ok()? })
+    };
+    parse().ok_or(Failure::Malformed("final SCRAM message"))
+}
+
+/// A server's challenge.
+#[derive(Debug)]
+pub struct ServerFirst<'a> {
+    /// The whole nonce.
+    pub nonce: &'a str,
+    /// The user's salt.
+    pub salt: Vec<u8>,
+    /// The number of PBKDF2 iterations.
+    pub iterations: u32,
+    whole: &'a str,
+}
+
+/// Reads a server's challenge (S-833).
+///
+/// # Errors
+/// If it is malformed.
+pub fn parse_server_first(message: &[u8]) -> Result<ServerFirst<'_>, Failure> {
+    let parse = || {
+        let whole = text(message)?;
+        let mut attributes = whole.split(',');
+        let nonce = attribute(&mut attributes, 'r')?;
+        let salt = STANDARD.decode(attribute(&mut attributes, 's')?).ok()?;
+        Some(ServerFirst { nonce, salt, iterations: attribute(&mut attributes, 'i')?.parse().ok()?, whole })
+    };
+    parse().ok_or(Failure::Malformed("SCRAM challenge"))
+}
+
+/// A server that has sent its challenge.
+pub struct Server {
+    pub(super) mechanism: ScramMechanism,
+    pub(super) user: String,
+    header: String,
+    client_nonce: String,
+    nonce: String,
+    transcript: String,
+}
+
+impl Server {
+    /// Also gives the challenge.
+    #[must_use]
+    pub fn new(mechanism: ScramMechanism, first: ClientFirst<'_>, stored: &ScramCredential) -> (Self, Vec<u8>) {
+        let nonce = format!("{}{}", first.nonce, new_nonce());
+        let challenge = format!("r={nonce},s={},i={}", STANDARD.encode(&stored.salt), stored.iterations);
+        let transcript = format!("{},{challenge}", first.bare);
+        let (header, client_nonce) = (first.header.to_owned(), first.nonce.to_owned());
+        (Self { mechanism, user: first.user, header, client_nonce, nonce, transcript }, challenge.into_bytes())
+    }
+
+    /// Checks the proof and gives the server's final message (S-835).
+    ///
+    /// # Errors
+    /// If the message is malformed, belongs to another exchange, or has a wrong proof.
+    pub fn verify(&self, message: &[u8], stored: &ScramCredential) -> Result<Vec<u8>, Failure> {
+        let last = parse_client_final(message)?;
+        // librdkafka before 2.6.1 puts its own nonce in front once more. That one form is as safe as the right one: it
+        // holds this exchange's whole nonce, and the proof covers it.
+        if last.nonce != self.nonce && last.nonce.strip_prefix(&self.client_nonce) != Some(&self.nonce) {
+            return Err(Failure::Nonce);
+        }
+        if last.header != self.header.as_bytes() || last.proof.len() != self.mechanism.key_bytes() {
+            return Err(Failure::Malformed("final SCRAM message"));
+        }
+        let signed = format!("{},{}", self.transcript, last.without_proof);
+        let client_key = xor(&last.proof, &sign(self.mechanism, &stored.stored_key, &signed));
+        if !same_secret(&hash(self.mechanism, &client_key), &stored.stored_key) {
+            return Err(Failure::credentials(&self.user));
+        }
+        Ok(format!("v={}", STANDARD.encode(sign(self.mechanism, &stored.server_key, &signed))).into_bytes())
+    }
+}
+
+/// The client's side of one exchange.
+pub struct Client {
+    mechanism: ScramMechanism,
+    password: String,
+    nonce: String,
+    bare: String,
+    server_signature: Option<Vec<u8>>,
+}
+
+impl Client {
+    /// An exchange with a new nonce.
+    #[must_use]
+    pub fn new(mechanism: ScramMechanism, user: &str, password: &str) -> Self {
+        Self::with_nonce(mechanism, user, password, new_nonce())
+    }
+
+    pub(super) fn with_nonce(mechanism: ScramMechanism, user: &str, password: &str, nonce: String) -> Self {
+        let bare = format!("n={},r={nonce}", user.replace('=', "=3D").replace(',', "=2C"));
+        Self { mechanism, password: password.to_owned(), nonce, bare, server_signature: None }
+    }
+
+    /// The first message.
+    #[must_use]
+    pub fn first(&self) -> Vec<u8> {
+        format!("n,,{}", self.bare).into_bytes()
+    }
+
+    /// The final message.
+    ///
+    /// # Errors
+    /// If the challenge is malformed, belongs to another exchange, or has iterations that Kafka does not allow.
+    pub fn prove(&mut self, server_first: &[u8]) -> Result<Vec<u8>, Failure> {
+        let (mechanism, challenge) = (self.mechanism, parse_server_first(server_first)?);
+        if challenge.nonce.strip_prefix(&self.nonce).is_none_or(str::is_empty) {
+            return Err(Failure::Nonce);
+        }
+        if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&challenge.iterations) {
+            return Err(Failure::Unsupported("the server's number of SCRAM iterations"));
+        }
+        let salted = salted_password(mechanism, self.password.as_bytes(), &challenge.salt, challenge.iterations);
+        let keys = credential_from_salted(mechanism, &salted, &challenge.salt, challenge.iterations);
+        let without_proof = format!("c=biws,r={}", challenge.nonce);
+        let signed = format!("{},{},{without_proof}", self.bare, challenge.whole);
+        let proof = xor(&sign(mechanism, &salted, "Client Key"), &sign(mechanism, &keys.stored_key, &signed));
+        self.server_signature = Some(sign(mechanism, &keys.server_key, &signed));
+        Ok(format!("{without_proof},p={}", STANDARD.encode(proof)).into_bytes())
+    }
+
+    /// Checks the server's final message.
+    ///
+    /// # Errors
+    /// If it does not prove that the server has the user's credential.
+    pub fn verify(&self, server_final: &[u8]) -> Result<(), Failure> {
+        let given = text(server_final).and_then(|text| STANDARD.decode(attribute(&mut text.split(','), 'v')?).ok());
+        let both = given.zip(self.server_signature.as_ref());
+        both.is_some_and(|(given, right)| same_secret(&given, right)).then_some(()).ok_or(Failure::ServerSignature)
+    }
+}

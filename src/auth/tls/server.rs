@@ -1,0 +1,184 @@
+//! The server's side. Changed files apply to new connections; open ones are not touched.
+
+use std::io;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rustls::ServerConfig;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_rustls::TlsAcceptor;
+
+use super::{Metered, certificates, explain, key, provider, roots, unusable_pair};
+use crate::auth::rules::Rules;
+use crate::auth::{certificate, read, sha256, workers};
+use crate::config::{ClientAuth, Tls};
+use crate::engine::access::Principal;
+use crate::metrics::{CertificateExpiry, Metrics};
+
+/// How often the files are read. Comparing contents sees every kind of change, also the symlink swaps of Kubernetes.
+const POLL: Duration = Duration::from_millis(500);
+
+/// The settings of one port.
+pub type ServerFiles = Tls;
+/// A connection after its handshake. Writes must be flushed.
+pub type ServerStream<S> = tokio_rustls::server::TlsStream<Metered<S>>;
+
+/// Accepts the TLS connections of one port.
+pub struct Acceptor {
+    name: String,
+    files: ServerFiles,
+    rules: Rules,
+    current: Mutex<Loaded>,
+}
+
+struct Loaded {
+    config: Arc<ServerConfig>,
+    not_after_s: i64,
+    gauge: CertificateExpiry,
+}
+
+/// The digest of each file that can be read.
+type Fingerprint = [Option<[u8; 32]>; 3];
+
+impl std::fmt::Debug for Acceptor {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Acceptor").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+impl Acceptor {
+    /// Reads the files, and follows them until it is dropped. `name` stands for the port in the log and in metrics.
+    ///
+    /// # Errors
+    /// A sentence that names the file or the rule that cannot be used.
+    pub fn open(name: &str, files: ServerFiles) -> Result<Arc<Self>, String> {
+        let failed = |why| format!("TLS cannot be set up for {name}: {why}");
+        let rules =
+            Rules::parse(&files.principal_rules).map_err(|why| failed(format!("tls.principal_rules: {why}")))?;
+        let seen = fingerprint(&files);
+        let (config, not_after_s) = load(&files).map_err(failed)?;
+        let current = Mutex::new(Loaded { config, not_after_s, gauge: CertificateExpiry::default() });
+        let acceptor = Arc::new(Self { name: name.to_owned(), files, rules, current });
+        let followed = Arc::downgrade(&acceptor);
+        let thread = std::thread::Builder::new().name("tls-reload".to_owned());
+        thread.spawn(move || follow(&followed, seen)).map_err(|error| failed(error.to_string()))?;
+        Ok(acceptor)
+    }
+
+    /// Exports the expiry of the certificate that is in use, from now on.
+    pub fn report_to(&self, metrics: &Metrics) {
+        let mut current = self.current.lock();
+        current.gauge = metrics.certificate_expiry(&self.name);
+        current.gauge.set(current.not_after_s);
+    }
+
+    /// [`Self::handshake`], then [`Self::principal`].
+    ///
+    /// # Errors
+    /// Those of either.
+    pub async fn accept<S>(&self, socket: S, from: IpAddr) -> io::Result<(ServerStream<S>, Option<Principal>)>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let accepted = self.handshake(socket).await.and_then(|stream| self.principal(&stream).map(|who| (stream, who)));
+        accepted.inspect_err(|error| tracing::debug!(listener = self.name, %from, "the TLS handshake failed: {error}"))
+    }
+
+    /// Carries out the handshake. The caller limits its time.
+    ///
+    /// # Errors
+    /// `InvalidData` with a sentence if either side refuses; otherwise the socket's.
+    pub async fn handshake<S>(&self, socket: S) -> io::Result<ServerStream<S>>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let acceptor = TlsAcceptor::from(Arc::clone(&self.current.lock().config));
+        let explained = |error: io::Error| error.downcast().map_or_else(|other| other, |tls| refusal(explain(&tls)));
+        let mut stream = workers::drive(Box::pin(acceptor.accept(Metered::new(socket)))).await.map_err(explained)?;
+        stream.get_mut().0.lift();
+        Ok(stream)
+    }
+
+    /// The user that the client's certificate names; `None` without a certificate.
+    ///
+    /// # Errors
+    /// `InvalidData` if no rule gives it a name.
+    pub fn principal<S>(&self, stream: &ServerStream<S>) -> io::Result<Option<Principal>> {
+        let Some([own, ..]) = stream.get_ref().1.peer_certificates() else { return Ok(None) };
+        let subject = certificate::parse(own).map_err(|failure| refusal(failure.to_string()))?.subject;
+        let unnamed = || refusal(format!("tls.principal_rules give no user name for the subject {subject:?}"));
+        Ok(Some(Principal::user(&self.rules.apply(&subject).ok_or_else(unnamed)?)))
+    }
+}
+
+fn refusal(why: String) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why)
+}
+
+fn fingerprint(files: &ServerFiles) -> Fingerprint {
+    let digest = |path: Option<&PathBuf>| Some(sha256(&read(path?).ok()?));
+    [Some(&files.cert_file), Some(&files.key_file), files.client_ca_file.as_ref()].map(digest)
+}
+
+fn follow(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
+    let (mut previous, mut refused) = (in_use, None);
+    loop {
+        std::thread::sleep(POLL);
+        let Some(acceptor) = acceptor.upgrade() else { return };
+        let seen = fingerprint(&acceptor.files);
+        // Files must rest for one period: a chain that is half written can look valid.
+        if std::mem::replace(&mut previous, seen) != seen || seen == in_use {
+            continue;
+        }
+        match load(&acceptor.files) {
+            Ok((config, not_after_s)) if fingerprint(&acceptor.files) == seen => {
+                let mut current = acceptor.current.lock();
+                (current.config, current.not_after_s) = (config, not_after_s);
+                current.gauge.set(not_after_s);
+                drop(current);
+                (in_use, refused) = (seen, None);
+                tracing::info!(listener = acceptor.name, "TLS files reloaded");
+            }
+            Err(why) if refused != Some(seen) => {
+                refused = Some(seen);
+                tracing::warn!(listener = acceptor.name, "TLS files changed, but the previous ones stay in use: {why}");
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+}
+
+/// The configuration, and when its certificate expires.
+fn load(files: &ServerFiles) -> Result<(Arc<ServerConfig>, i64), String> {
+    let chain = certificates(&files.cert_file)?;
+    let own = chain.first().and_then(|own| certificate::parse(own).ok());
+    let own = own.ok_or_else(|| format!("the certificate in {} is malformed", files.cert_file.display()))?;
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
+        .with_client_cert_verifier(verifier(files)?)
+        .with_single_cert(chain, key(&files.key_file)?)
+        .map_err(|error| unusable_pair(&files.cert_file, &files.key_file, &error))?;
+    // A resumed session would skip the check of the client's certificate, which may have expired since.
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Ok((Arc::new(config), own.not_after_s))
+}
+
+fn verifier(files: &ServerFiles) -> Result<Arc<dyn ClientCertVerifier>, String> {
+    let required = || {
+        let path = files.client_ca_file.as_ref().ok_or("client certificates need tls.client_ca_file")?;
+        Ok::<_, String>(WebPkiClientVerifier::builder_with_provider(Arc::new(roots(path)?), provider()))
+    };
+    let builder = match files.client_auth {
+        ClientAuth::None => return Ok(WebPkiClientVerifier::no_client_auth()),
+        ClientAuth::Requested => required()?.allow_unauthenticated(),
+        ClientAuth::Required => required()?,
+    };
+    builder.build().map_err(|error| error.to_string())
+}

@@ -1,0 +1,99 @@
+//! A connection of a listener with TLS or SASL: the handshake, the login, and only then a place among the others.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::admission::Seat;
+use super::denial::Denial;
+use super::end::End;
+use super::listener::{Edge, stopped};
+use super::session::{Sasl, Session};
+use super::{connection, login};
+use crate::api::service::Peer;
+use crate::auth::tls::Acceptor;
+use crate::config::Protocol;
+use crate::engine::access::Principal;
+use crate::metrics::{AuthenticationResult, Credential};
+
+/// What a listener asks of its clients. The default is nothing: PLAINTEXT.
+#[derive(Default)]
+pub struct Security {
+    /// Present on SSL and SASL_SSL.
+    pub tls: Option<Arc<Acceptor>>,
+    /// Present on SASL_PLAINTEXT and SASL_SSL.
+    pub sasl: Option<Sasl>,
+}
+
+/// A connection that has not authenticated yet.
+pub(super) struct Candidate<'a> {
+    pub(super) peer: &'a Arc<Peer>,
+    pub(super) edge: &'a Edge,
+    pub(super) security: &'a Security,
+    pub(super) seat: Seat,
+    pub(super) since: Instant,
+    pub(super) shutdown: watch::Receiver<bool>,
+}
+
+impl Candidate<'_> {
+    /// Serves the connection to its end. An error is an end before it was admitted.
+    pub(super) async fn run(mut self, socket: TcpStream) -> Result<End, End> {
+        let Security { tls, sasl } = self.security;
+        let Some(acceptor) = tls else { return self.serve(socket, Principal::anonymous()).await };
+        let protocol = sasl.as_ref().map_or(Protocol::Ssl, |sasl| sasl.protocol);
+        let failed = |error: io::Error| {
+            let is_refusal = error.kind() == io::ErrorKind::InvalidData;
+            if is_refusal { Denial::Tls { why: error.to_string(), protocol }.into() } else { End::of_read(error) }
+        };
+        let stream = Box::new(self.in_time(Box::pin(acceptor.handshake(socket))).await?.map_err(failed)?);
+        // With SASL the certificate's name is not used (S-801).
+        let named = if sasl.is_some() { None } else { acceptor.principal(&stream).transpose() };
+        if let Some(named) = &named {
+            let result = if named.is_ok() { AuthenticationResult::Succeeded } else { AuthenticationResult::Failed };
+            self.edge.observer.authenticated(Credential::Certificate, result);
+        }
+        self.serve(stream, named.transpose().map_err(failed)?.unwrap_or_else(Principal::anonymous)).await
+    }
+
+    async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send>(
+        self,
+        mut stream: S,
+        principal: Principal,
+    ) -> Result<End, End> {
+        let end = self.admit(&mut stream, principal).await;
+        // TLS announces its end if the socket takes that at once. The connection is closed either way.
+        drop(timeout(Duration::ZERO, stream.shutdown()).await);
+        end
+    }
+
+    async fn admit<S>(mut self, stream: &mut S, mut principal: Principal) -> Result<End, End>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send,
+    {
+        let (peer, edge) = (self.peer, self.edge);
+        let mut session = self.security.sasl.as_ref().map(|sasl| Session::new(sasl, edge, peer.address));
+        if let Some(session) = &mut session {
+            principal = self.in_time(Box::pin(login::run(stream, session, peer, edge))).await??;
+        }
+        let _place = self.in_time(edge.place(&peer.listener)).await?;
+        drop(self.seat);
+        let peer = Arc::new(Peer { principal, ..Peer::clone(peer) });
+        Ok(Box::pin(connection::run(tokio::io::split(stream), session.as_mut(), &peer, edge, self.shutdown)).await)
+    }
+
+    async fn in_time<T>(&mut self, step: impl Future<Output = T>) -> Result<T, End> {
+        let limit = self.edge.limits.authentication_timeout;
+        tokio::select! {
+            biased;
+            done = step => Ok(done),
+            () = stopped(&mut self.shutdown) => Err(End::Stopping),
+            _dropped = &mut self.seat.displaced => Err(Denial::Displaced.into()),
+            () = sleep(limit.saturating_sub(self.since.elapsed())) => Err(Denial::Timeout(limit).into()),
+        }
+    }
+}
