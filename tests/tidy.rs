@@ -54,7 +54,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "api",
-        may_use: &["api", "runtime", "wire", "engine", "clock", "metrics", "config"],
+        may_use: &["api", "auth", "runtime", "wire", "engine", "clock", "metrics", "config"],
         may_not_hold: &["std::fs", "rusqlite"],
     },
     Layer {

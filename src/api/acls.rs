@@ -1,38 +1,196 @@
-//! DescribeAcls (29), CreateAcls (30), DeleteAcls (31): nothing decides here who may do what (S-868).
+//! DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), by S-868 to S-875. `rights` has checked the caller.
 
+use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_acls_response::AclCreationResult;
-use kafka_protocol::messages::delete_acls_response::DeleteAclsFilterResult;
+use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use kafka_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
+use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::{
     CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest,
     DescribeAclsResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::refuse;
+use super::codes::Codes;
 use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
+use crate::engine::access::{ANY, Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
+
+/// The most changes in one request, which is Kafka's bound too. Transactions wait while they are stored.
+const MAX_CHANGES: usize = 10_000;
+
+/// A refusal and its message.
+pub(super) type Refused = (Refusal, StrBytes);
 
 pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
-    refuse(ctx, call, Refusal::SecurityDisabled, |_: DescribeAclsRequest, code| {
-        DescribeAclsResponse::default().with_error_code(code).with_error_message(message())
+    let request: DescribeAclsRequest = match call.decode() {
+        Ok(request) => request,
+        Err(close) => return close,
+    };
+    let asked = DeleteAclsFilter::default()
+        .with_resource_type_filter(request.resource_type_filter)
+        .with_pattern_type_filter(request.pattern_type_filter)
+        .with_resource_name_filter(request.resource_name_filter)
+        .with_principal_filter(request.principal_filter)
+        .with_host_filter(request.host_filter)
+        .with_operation(request.operation)
+        .with_permission_type(request.permission_type);
+    let found = check_enabled(ctx).and_then(|()| filter(&asked)).map(|filter| {
+        let access = ctx.broker.access();
+        let acls: Vec<&Acl> = access.matching(&filter).collect();
+        acls.chunk_by(|one, next| one.resource() == next.resource()).filter_map(described).collect()
+    });
+    let (resources, code, message) = split(found, &mut Codes::new(ctx, call));
+    call.encode(
+        &DescribeAclsResponse::default().with_error_code(code).with_error_message(message).with_resources(resources),
+    )
+}
+
+pub(super) async fn create(ctx: &Ctx, call: &Call) -> Reply {
+    let request: CreateAclsRequest = match call.decode() {
+        Ok(request) => request,
+        Err(close) => return close,
+    };
+    let admitted = check_enabled(ctx).and_then(|()| check_size(request.creations.len()));
+    let mut acls = Vec::new();
+    let read = |creation| admitted.clone().and_then(|()| acl(creation)).map(|acl| acls.push(acl));
+    let mut results: Vec<Result<(), Refused>> = request.creations.iter().map(read).collect();
+    if !acls.is_empty() {
+        let valid = results.iter_mut().filter(|result| result.is_ok());
+        match ctx.broker.create_acls(call.peer.principal(), acls).await {
+            Ok(created) => valid.zip(created).for_each(|(result, created)| *result = created.map_err(explained)),
+            Err(refusal) => valid.for_each(|result| *result = Err(not_stored(refusal))),
+        }
+    }
+    let mut codes = Codes::new(ctx, call);
+    let results = results.into_iter().map(|result| {
+        let ((), code, message) = split(result, &mut codes);
+        AclCreationResult::default().with_error_code(code).with_error_message(message)
+    });
+    call.encode(&CreateAclsResponse::default().with_results(results.collect()))
+}
+
+pub(super) async fn delete(ctx: &Ctx, call: &Call) -> Reply {
+    let request: DeleteAclsRequest = match call.decode() {
+        Ok(request) => request,
+        Err(close) => return close,
+    };
+    let admitted = check_enabled(ctx).and_then(|()| check_size(request.filters.len()));
+    let mut filters = Vec::new();
+    let read = |asked| {
+        filters.push(admitted.clone().and_then(|()| filter(asked))?);
+        Ok(Vec::new())
+    };
+    let mut results: Vec<Result<Vec<Acl>, Refused>> = request.filters.iter().map(read).collect();
+    if !filters.is_empty() {
+        let valid = results.iter_mut().filter(|result| result.is_ok());
+        match ctx.broker.delete_acls(call.peer.principal(), filters).await {
+            Ok(matched) => valid.zip(matched).for_each(|(result, acls)| *result = Ok(acls)),
+            Err(refusal) => valid.for_each(|result| *result = Err(not_stored(refusal))),
+        }
+    }
+    let mut codes = Codes::new(ctx, call);
+    let results = results.into_iter().map(|result| {
+        let (acls, code, message) = split(result, &mut codes);
+        let acls = acls.into_iter().map(deleted).collect();
+        DeleteAclsFilterResult::default().with_error_code(code).with_error_message(message).with_matching_acls(acls)
+    });
+    call.encode(&DeleteAclsResponse::default().with_filter_results(results.collect()))
+}
+
+fn check_enabled(ctx: &Ctx) -> Result<(), Refused> {
+    let off = || (Refusal::SecurityDisabled, "No Authorizer is configured on the broker".into());
+    if ctx.broker.authorizes() { Ok(()) } else { Err(off()) }
+}
+
+pub(super) fn check_size(changes: usize) -> Result<(), Refused> {
+    let too_many = || (Refusal::PolicyViolation, format!("A request may hold at most {MAX_CHANGES} changes.").into());
+    if changes <= MAX_CHANGES { Ok(()) } else { Err(too_many()) }
+}
+
+/// Explains why the ledger refused a whole request.
+pub(super) fn not_stored(refusal: Refusal) -> Refused {
+    let why = if refusal == Refusal::KafkaStorageError {
+        "The disk is full, so nothing was changed."
+    } else if refusal == Refusal::PolicyViolation {
+        "The request has too many broad filters, so nothing was deleted. Send fewer at a time."
+    } else {
+        "The broker is stopping. Send the request again."
+    };
+    (refusal, why.into())
+}
+
+pub(super) fn explained((refusal, why): (Refusal, String)) -> Refused {
+    (refusal, why.into())
+}
+
+/// The content, the error code and the error message of a result.
+pub(super) fn split<T: Default>(result: Result<T, Refused>, codes: &mut Codes<'_>) -> (T, i16, Option<StrBytes>) {
+    match result {
+        Ok(content) => (content, codes.of(None), None),
+        Err((refusal, why)) => (T::default(), codes.of(Some(refusal)), Some(why)),
+    }
+}
+
+fn known<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<T, Refused> {
+    from_code(code).ok_or_else(|| (Refusal::InvalidRequest, format!("The {field} {code} is not valid here.").into()))
+}
+
+/// An unknown code is refused, because reading it as ANY would delete more than was asked for (S-873, C-102).
+fn known_or_any<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<Option<T>, Refused> {
+    (code != ANY).then(|| known(field, code, from_code)).transpose()
+}
+
+fn acl(creation: &AclCreation) -> Result<Acl, Refused> {
+    Ok(Acl {
+        resource_type: known("resource type", creation.resource_type, ResourceType::from_code)?,
+        pattern: known("pattern type", creation.resource_pattern_type, PatternType::from_code)?,
+        name: creation.resource_name.to_string(),
+        principal: creation.principal.to_string(),
+        host: creation.host.to_string(),
+        operation: known("operation", creation.operation, Operation::from_code)?,
+        permission: known("permission type", creation.permission_type, Permission::from_code)?,
     })
 }
 
-pub(super) fn create(ctx: &Ctx, call: &Call) -> Reply {
-    refuse(ctx, call, Refusal::SecurityDisabled, |request: CreateAclsRequest, code| {
-        let result = AclCreationResult::default().with_error_code(code).with_error_message(message());
-        CreateAclsResponse::default().with_results(vec![result; request.creations.len()])
+fn filter(asked: &DeleteAclsFilter) -> Result<AclFilter, Refused> {
+    Ok(AclFilter {
+        resource_type: known_or_any("resource type", asked.resource_type_filter, ResourceType::from_code)?,
+        pattern: known("pattern type", asked.pattern_type_filter, PatternFilter::from_code)?,
+        name: asked.resource_name_filter.as_deref().map(str::to_owned),
+        principal: asked.principal_filter.as_deref().map(str::to_owned),
+        host: asked.host_filter.as_deref().map(str::to_owned),
+        operation: known_or_any("operation", asked.operation, Operation::from_code)?,
+        permission: known_or_any("permission type", asked.permission_type, Permission::from_code)?,
     })
 }
 
-pub(super) fn delete(ctx: &Ctx, call: &Call) -> Reply {
-    refuse(ctx, call, Refusal::SecurityDisabled, |request: DeleteAclsRequest, code| {
-        let result = DeleteAclsFilterResult::default().with_error_code(code).with_error_message(message());
-        DeleteAclsResponse::default().with_filter_results(vec![result; request.filters.len()])
-    })
+/// The ACLs of one resource.
+fn described(acls: &[&Acl]) -> Option<DescribeAclsResource> {
+    let (resource_type, pattern, name) = acls.first()?.resource();
+    let entry = |acl: &&Acl| {
+        AclDescription::default()
+            .with_principal(acl.principal.clone().into())
+            .with_host(acl.host.clone().into())
+            .with_operation(acl.operation.code())
+            .with_permission_type(acl.permission.code())
+    };
+    let resource = DescribeAclsResource::default()
+        .with_resource_type(resource_type.code())
+        .with_pattern_type(pattern.code())
+        .with_resource_name(name.to_owned().into());
+    Some(resource.with_acls(acls.iter().map(entry).collect()))
 }
 
-fn message() -> Option<StrBytes> {
-    Some(StrBytes::from_static_str("No Authorizer is configured on the broker"))
+fn deleted(acl: Acl) -> DeleteAclsMatchingAcl {
+    DeleteAclsMatchingAcl::default()
+        .with_error_message(None)
+        .with_resource_type(acl.resource_type.code())
+        .with_pattern_type(acl.pattern.code())
+        .with_resource_name(acl.name.into())
+        .with_principal(acl.principal.into())
+        .with_host(acl.host.into())
+        .with_operation(acl.operation.code())
+        .with_permission_type(acl.permission.code())
 }

@@ -1,82 +1,150 @@
-//! DescribeUserScramCredentials (50) and AlterUserScramCredentials (51): nobody logs in, so there are no credentials.
+//! DescribeUserScramCredentials (50) and AlterUserScramCredentials (51). `rights` has checked the caller.
+//!
+//! A broker without security settings neither shows nor changes credentials, even if an earlier start stored some.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
-use kafka_protocol::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult;
+use kafka_protocol::messages::describe_user_scram_credentials_response::{
+    CredentialInfo, DescribeUserScramCredentialsResult,
+};
 use kafka_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, DescribeUserScramCredentialsRequest,
     DescribeUserScramCredentialsResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 
+use super::acls::{Refused, check_size, explained, not_stored, split};
 use super::codes::Codes;
 use super::service::Reply;
 use super::{Call, Ctx};
+use crate::auth::scram::credential_from_salted;
 use crate::engine::Refusal;
+use crate::engine::access::{Access, CredentialChange, ScramCredential, ScramMechanism};
 
-type Refused = (Refusal, &'static str);
+type Reason = (Refusal, &'static str);
 
-const NONE: Refused = (Refusal::ResourceNotFound, "The user has no such credential.");
-const OFF: Refused = (Refusal::SecurityDisabled, "No listener uses SASL, so the credential would protect nothing.");
-const NAMELESS: Refused = (Refusal::UnacceptableCredential, "A credential is for a user.");
-const UNKNOWN: Refused = (Refusal::UnsupportedSaslMechanism, "There are SCRAM-SHA-256 and SCRAM-SHA-512.");
-const TWICE: Refused = (Refusal::DuplicateResource, "The user is named more than once.");
+const NONE: Reason = (Refusal::ResourceNotFound, "The user has no such credential.");
+const OFF: Reason = (Refusal::SecurityDisabled, "No listener uses SASL, so the credential would protect nothing.");
+const NAMELESS: Reason = (Refusal::UnacceptableCredential, "A credential is for a user.");
+const UNKNOWN: Reason = (Refusal::UnsupportedSaslMechanism, "There are SCRAM-SHA-256 and SCRAM-SHA-512.");
+const TWICE: Reason = (Refusal::DuplicateResource, "The user is named more than once.");
+const LENGTH: Reason =
+    (Refusal::UnacceptableCredential, "The salted password must be as long as the mechanism's hash.");
 
-const SCRAM_SHA_256: i8 = 1;
-const SCRAM_SHA_512: i8 = 2;
-
-///
+/// A request that names no user asks for all.
 pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeUserScramCredentialsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
+    let access = if ctx.config.is_secured() { ctx.broker.access() } else { Arc::default() };
+    let mut users: Vec<StrBytes> = request.users.into_iter().flatten().map(|user| user.name).collect();
+    if users.is_empty() {
+        users.extend(access.users().map(|user| StrBytes::from(user.to_owned())));
+    }
+    let mut results = BTreeMap::new();
+    for user in users {
+        let result = if results.contains_key(&user) { refuse(TWICE) } else { described(&access, &user) };
+        results.insert(user, result);
+    }
     let mut codes = Codes::new(ctx, call);
-    let users = request.users.unwrap_or_default().into_iter().map(|user| (user.name, 0, NONE));
-    let results = judge(users).into_iter().map(|(user, (refusal, message))| {
+    let results = results.into_iter().map(|(user, result)| {
+        let (credentials, code, message) = split(result, &mut codes);
         DescribeUserScramCredentialsResult::default()
             .with_user(user)
-            .with_error_code(codes.of(Some(refusal)))
-            .with_error_message(Some(StrBytes::from_static_str(message)))
+            .with_error_code(code)
+            .with_error_message(message)
+            .with_credential_infos(credentials)
     });
-    let results = results.collect();
-    call.encode(&DescribeUserScramCredentialsResponse::default().with_results(results))
+    call.encode(&DescribeUserScramCredentialsResponse::default().with_results(results.collect()))
 }
 
-/// A credential that was accepted would be believed in, so it is refused.
-pub(super) fn alter(ctx: &Ctx, call: &Call) -> Reply {
+/// Follows A-372, except that one request may change both mechanisms of a user. A password can then be replaced
+/// without a moment in which both the old and the new one work.
+pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
     let request: AlterUserScramCredentialsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let mut codes = Codes::new(ctx, call);
-    let deleted = request.deletions.into_iter().map(|deletion| (deletion.name, deletion.mechanism, NONE));
-    let set = request.upsertions.into_iter().map(|upsertion| (upsertion.name, upsertion.mechanism, OFF));
-    let changes = deleted.chain(set).map(|(user, mechanism, refused)| match mechanism {
-        _ if user.is_empty() => (user, mechanism, NAMELESS),
-        SCRAM_SHA_256 | SCRAM_SHA_512 => (user, mechanism, refused),
-        _ => (user, mechanism, UNKNOWN),
-    });
-    let results = judge(changes).into_iter().map(|(user, (refusal, message))| {
-        AlterUserScramCredentialsResult::default()
-            .with_user(user)
-            .with_error_code(codes.of(Some(refusal)))
-            .with_error_message(Some(StrBytes::from_static_str(message)))
-    });
-    let results = results.collect();
-    call.encode(&AlterUserScramCredentialsResponse::default().with_results(results))
-}
-
-/// Each user once. A user may have a credential of each mechanism, and one change of each.
-fn judge(changes: impl Iterator<Item = (StrBytes, i8, Refused)>) -> BTreeMap<StrBytes, Refused> {
-    let (mut seen, mut judged) = (BTreeSet::new(), BTreeMap::new());
-    for (user, mechanism, refused) in changes {
-        if seen.insert((user.clone(), mechanism)) {
-            judged.entry(user).or_insert(refused);
-        } else {
-            judged.insert(user, TWICE);
+    let (mut changes, mut results) = (Vec::new(), BTreeMap::new());
+    for (user, own) in changes_by_user(ctx, &request) {
+        results.insert(user.clone(), own.map(|own| changes.extend(own)));
+    }
+    if !changes.is_empty() {
+        match ctx.broker.alter_credentials(call.peer.principal(), changes).await {
+            Ok(altered) => {
+                results.extend(altered.into_iter().map(|(user, result)| (user.into(), result.map_err(explained))))
+            }
+            Err(refusal) => results
+                .values_mut()
+                .filter(|result| result.is_ok())
+                .for_each(|result| *result = Err(not_stored(refusal))),
         }
     }
-    judged
+    let mut codes = Codes::new(ctx, call);
+    let results = results.into_iter().map(|(user, result)| {
+        let ((), code, message) = split(result, &mut codes);
+        AlterUserScramCredentialsResult::default().with_user(user).with_error_code(code).with_error_message(message)
+    });
+    call.encode(&AlterUserScramCredentialsResponse::default().with_results(results.collect()))
+}
+
+fn refuse<T>((refusal, why): Reason) -> Result<T, Refused> {
+    Err((refusal, why.into()))
+}
+
+fn described(access: &Access, user: &str) -> Result<Vec<CredentialInfo>, Refused> {
+    let shown = access.credentials(user).map(|(mechanism, credential)| {
+        CredentialInfo::default().with_mechanism(mechanism.code()).with_iterations(credential.iterations.cast_signed())
+    });
+    let shown: Vec<_> = shown.collect();
+    if shown.is_empty() { refuse(NONE) } else { Ok(shown) }
+}
+
+/// One change that cannot be read refuses all changes of its user.
+fn changes_by_user<'a>(
+    ctx: &Ctx,
+    request: &'a AlterUserScramCredentialsRequest,
+) -> BTreeMap<&'a StrBytes, Result<Vec<CredentialChange>, Refused>> {
+    let is_secured = ctx.config.is_secured();
+    let size = check_size(request.deletions.len().saturating_add(request.upsertions.len()));
+    let read = |user: &str, mechanism, upsertion: Option<&ScramCredentialUpsertion>| {
+        if user.is_empty() {
+            return refuse(NAMELESS);
+        }
+        let Some(mechanism) = ScramMechanism::from_code(mechanism) else { return refuse(UNKNOWN) };
+        if !is_secured {
+            return refuse(if upsertion.is_some() { OFF } else { NONE });
+        }
+        size.clone()?;
+        let credential = upsertion.map(|upsertion| derive(mechanism, upsertion)).transpose()?;
+        Ok(CredentialChange { user: user.to_owned(), mechanism, credential })
+    };
+    let deletions = request.deletions.iter().map(|deletion| (&deletion.name, deletion.mechanism, None));
+    let upsertions = request.upsertions.iter().map(|upsertion| (&upsertion.name, upsertion.mechanism, Some(upsertion)));
+    let (mut seen, mut by_user) = (BTreeSet::new(), BTreeMap::new());
+    for (user, mechanism, upsertion) in deletions.chain(upsertions) {
+        let own = by_user.entry(user).or_insert_with(|| Ok(Vec::new()));
+        if !seen.insert((user, mechanism)) {
+            *own = refuse(TWICE);
+        } else if let Ok(changes) = own {
+            match read(user, mechanism, upsertion) {
+                Ok(change) => changes.push(change),
+                Err(refused) => *own = Err(refused),
+            }
+        }
+    }
+    by_user
+}
+
+/// No password gives a salted password of another length, and a short one could be guessed.
+fn derive(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -> Result<ScramCredential, Refused> {
+    if upsertion.salted_password.len() != mechanism.key_bytes() {
+        return refuse(LENGTH);
+    }
+    let iterations = u32::try_from(upsertion.iterations).unwrap_or(0);
+    Ok(credential_from_salted(mechanism, &upsertion.salted_password, &upsertion.salt, iterations))
 }

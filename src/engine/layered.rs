@@ -77,6 +77,16 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         self.base.len()
     }
 
+    /// Whether the turn under way sees `count` rows or more.
+    #[must_use]
+    pub fn has_at_least(&self, count: usize) -> bool {
+        if self.base.len().saturating_add(self.over.len()) < count {
+            return false;
+        }
+        let covered = self.over.keys().filter(|key| self.base.contains_key(key)).count();
+        self.base.len().saturating_sub(covered).saturating_add(self.over.values().flatten().count()) >= count
+    }
+
     /// Whether no row is committed.
     #[must_use]
     pub fn is_empty(&self) -> bool {

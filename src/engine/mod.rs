@@ -6,6 +6,7 @@
 
 #![deny(clippy::arithmetic_side_effects)]
 
+pub mod access;
 pub mod batch;
 pub mod catalog;
 pub mod fetch;
@@ -16,6 +17,7 @@ pub mod ledger;
 pub mod log;
 pub mod partition;
 pub mod refusal;
+mod shared_map;
 pub mod txn;
 
 pub use ids::{

@@ -7,6 +7,7 @@ use tokio::sync::watch;
 
 use crate::clock::Clock;
 use crate::config::Memory;
+use crate::engine::access::Policy;
 use crate::engine::batch::Header;
 use crate::engine::batch::check::Times;
 use crate::engine::catalog::{Catalog, CreateTopic, Defaults, LogSettings, Topic};
@@ -16,6 +17,7 @@ use crate::engine::ledger::show::Described;
 use crate::engine::partition::ProducerState;
 use crate::engine::{Claim, GroupId, MemberId, Offset, PartId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId};
 use crate::metrics::{Metrics, Verified};
+use crate::runtime::denials::Denials;
 use crate::runtime::events::sequence_error;
 use crate::runtime::faults::Faults;
 use crate::runtime::fencing::Connected;
@@ -40,10 +42,13 @@ pub struct Broker {
     defaults: Defaults,
     pub(super) reads: Reads,
     pub(super) fetches: FetchSessions,
+    pub(super) denials: Denials,
     connected: Arc<Connected>,
     unpacking: Unpacking,
     settings: InEffect,
     pub(super) faults: Option<Arc<Faults>>,
+    /// Set if ACLs are enforced.
+    pub(super) policy: Option<Policy>,
     stopping: watch::Sender<bool>,
 }
 
@@ -95,10 +100,12 @@ impl Broker {
             defaults,
             reads: Reads::of(memory.answer_bytes),
             fetches: FetchSessions::of(memory.session_bytes),
+            denials: Denials::default(),
             connected: Arc::default(),
             unpacking: Unpacking::of(memory.unpacking_bytes),
             settings: InEffect::default(),
             faults: None,
+            policy: None,
             stopping: watch::Sender::new(false),
         }
     }

@@ -1,9 +1,10 @@
-//! Lines in the log about what storage refuses. Clients ask again and again, and each attempt would be a line.
+//! Lines in the log about what storage or a limit refuses. Clients ask again and again, and each attempt would be a line.
 
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
+use crate::engine::ledger::limits::Limit;
 use crate::engine::{Now, PartId};
 use crate::store::StoreError;
 
@@ -25,6 +26,32 @@ impl Complaints {
     pub fn say(&self, what: &'static str, part: PartId, error: &StoreError, now: Now) {
         if let Some(silenced) = self.admits(what, now) {
             tracing::warn!(part = part.0, silenced, %error, "{what}");
+        }
+    }
+
+    /// Explains why a new group or transactional id was refused.
+    pub fn limit_reached(&self, limit: Limit, name: &str, now: Now) {
+        let what = match limit {
+            Limit::Groups => {
+                "a new group was refused with POLICY_VIOLATION because groups.max_groups is reached; delete unused \
+                 groups or raise the limit"
+            }
+            Limit::TransactionalIds => {
+                "a new transactional id was refused with POLICY_VIOLATION because transactions.max_ids is reached; \
+                 reuse ids, lower transactions.id_expiration_ms or raise the limit"
+            }
+        };
+        if let Some(silenced) = self.admits(what, now) {
+            tracing::warn!(?name, silenced, "{what}");
+        }
+    }
+
+    /// Explains why a partition refused a new producer.
+    pub fn producer_limit_reached(&self, part: PartId, producer_id: i64, now: Now) {
+        let what = "a partition refused a new producer with POLICY_VIOLATION because producers.max_ids is reached; \
+                    reuse producers, lower producers.id_expiration_ms or raise the limit";
+        if let Some(silenced) = self.admits(what, now) {
+            tracing::warn!(part = part.0, producer_id, silenced, "{what}");
         }
     }
 

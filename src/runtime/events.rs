@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::config::Durability;
+use crate::engine::access::Principal;
 use crate::engine::group::{Departure, Why};
 use crate::engine::txn::end::Cause;
 use crate::engine::{GroupId, Now, Outcome, PartId, Producer, Refusal, TransactionalId};
@@ -89,6 +90,13 @@ pub enum Event {
         id: TransactionalId,
         /// Whose offsets.
         group: GroupId,
+    },
+    /// An ACL or a credential was changed.
+    AccessChanged {
+        /// Who asked for it.
+        by: Principal,
+        /// What changed, escaped and without secrets.
+        change: String,
     },
     /// A transactional id was forgotten.
     IdExpired {
@@ -260,6 +268,9 @@ impl Events {
             Event::StaleCoordinator { producer, part, coordinator_epoch } => {
                 self.metrics.fenced(FencingReason::StaleCoordinatorEpoch);
                 stale_coordinator(*producer, *part, *coordinator_epoch);
+            }
+            Event::AccessChanged { by, change } => {
+                tracing::info!(target: "oncelog::audit", by = ?by.as_str(), "{change}")
             }
             Event::MemberLost { group, departure } => member_lost(group, departure),
             Event::UnguardedOffsets { id, group } => {

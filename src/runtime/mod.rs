@@ -3,10 +3,12 @@
 //! Owners are plain values (`ledger::LedgerOwner`, `partition::PartitionOwner`) that take letters and give posts;
 //! threads only carry and wait. Nothing here knows Kafka's messages or SQL.
 
+pub mod access;
 pub mod administration;
 pub mod backup;
 pub mod broker;
 pub mod complaints;
+pub mod denials;
 pub mod ends;
 pub mod events;
 pub mod faults;

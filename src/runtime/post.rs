@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 pub use partition::{Append, Keeping, PartLetter, Trim};
 
+use crate::engine::access::{self, Access, Acl, Principal};
 use crate::engine::catalog::{Catalog, ChangeConfigs, CreateTopic, GrowTopic, Refused};
 use crate::engine::group::{GroupAnswer, GroupDescription, GroupListing, Join, LeavingMember, Sync};
 use crate::engine::ledger::clients::Client;
@@ -19,6 +20,7 @@ use crate::engine::txn::{Addition, Position};
 use crate::engine::{
     Claim, GroupId, Offset, Outcome, PartId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
 };
+use crate::runtime::access::{AccessChange, AlteredUsers};
 use crate::runtime::figures::LedgerGauges;
 
 /// One thing to deliver. What must be on disk first is the sender's business (`store::tickets`).
@@ -32,6 +34,8 @@ pub enum Post {
     Part(PartId, PartLetter),
     /// To everyone: topics and partitions as they are now.
     Catalog(CatalogNews),
+    /// To everyone: ACLs and credentials as they are on disk now.
+    Access(Arc<Access>),
 }
 
 /// The catalog after a change, on disk.
@@ -228,6 +232,8 @@ pub enum Command {
     ResetOffsets(GroupId, Vec<OffsetReset>),
     /// CreateTopics and auto-creation; each with the id it will have.
     CreateTopics(Vec<(CreateTopic, TopicId)>),
+    /// A change of ACLs or credentials, and who asks for it.
+    ChangeAccess(Principal, AccessChange),
     /// DeleteTopics.
     DeleteTopics(Vec<TopicKey>),
     /// CreatePartitions.
@@ -349,6 +355,12 @@ pub enum Answer {
     Grown(Vec<(String, Result<(), Refused>)>),
     /// AlterConfigs, IncrementalAlterConfigs: per resource, in the order of the request.
     Changed(Vec<Result<(), Refused>>),
+    /// CreateAcls: a result for each ACL.
+    AclsCreated(Vec<Result<(), access::Refused>>),
+    /// DeleteAcls: what each filter matched.
+    AclsDeleted(Vec<Vec<Acl>>),
+    /// AlterUserScramCredentials.
+    UsersAltered(AlteredUsers),
     /// What the metrics show.
     Gauges(Box<LedgerGauges>),
     /// Produce.

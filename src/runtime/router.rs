@@ -3,9 +3,10 @@
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
+use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
 use crate::metrics::Metrics;
 use crate::runtime::mailroom::Mailroom;
@@ -27,6 +28,7 @@ pub struct Router {
     /// Partitions.
     pub partitions: Arc<Partitions>,
     catalog: watch::Sender<Arc<Catalog>>,
+    access: RwLock<Arc<Access>>,
     metrics: Arc<Metrics>,
     add_partitions: SourceOf,
     on_broken: OnBroken,
@@ -40,6 +42,8 @@ pub struct Addresses {
     pub ledger: Sender<LedgerLetter>,
     /// Topics, as everyone sees them.
     pub catalog: watch::Sender<Arc<Catalog>>,
+    /// The stored ACLs and credentials.
+    pub access: Arc<Access>,
     /// Figures.
     pub metrics: Arc<Metrics>,
     /// Adds the partitions of new topics.
@@ -52,13 +56,14 @@ impl Router {
     /// A router over these addresses.
     #[must_use]
     pub fn new(partitions: Arc<Partitions>, addresses: Addresses) -> Self {
-        let Addresses { ledger, catalog, metrics, add_partitions, on_broken } = addresses;
+        let Addresses { ledger, catalog, access, metrics, add_partitions, on_broken } = addresses;
         let mailroom = Mailroom::default();
         Self {
             mailroom,
             ledger,
             partitions,
             catalog,
+            access: RwLock::new(access),
             metrics,
             add_partitions,
             on_broken,
@@ -76,6 +81,7 @@ impl Router {
             Post::Answer(to, answer) => self.mailroom.deliver(to, answer),
             Post::Ledger(letter) => self.to_ledger(letter),
             Post::Part(part, letter) => self.partitions.send(part, letter, self),
+            Post::Access(access) => *self.access.write() = access,
             Post::Catalog(news) => {
                 (self.add_partitions)(&news, &self.partitions);
                 self.partitions.remove(&news.deleted);
@@ -93,6 +99,12 @@ impl Router {
     #[must_use]
     pub fn catalog(&self) -> Arc<Catalog> {
         Arc::clone(&self.catalog.borrow())
+    }
+
+    /// ACLs and credentials, as they are on disk.
+    #[must_use]
+    pub fn access(&self) -> Arc<Access> {
+        Arc::clone(&self.access.read())
     }
 
     /// Figures.

@@ -5,6 +5,7 @@ use std::mem;
 use parking_lot::Mutex;
 
 use crate::engine::Refusal;
+use crate::engine::access::Principal;
 use crate::engine::fetch::session::Session;
 use crate::engine::fetch::sessions::{Begun, Limits, Sessions};
 use crate::runtime::broker::Broker;
@@ -24,6 +25,7 @@ impl FetchSessions {
 pub struct FetchSession<'a> {
     broker: &'a Broker,
     begun: Begun,
+    principal: &'a Principal,
 }
 
 impl Broker {
@@ -33,18 +35,27 @@ impl Broker {
         self.fetches.0.lock().figures()
     }
 
-    /// Judges the session id and epoch of a Fetch (F-702).
+    /// Judges the session id and epoch of a Fetch (F-702). The session of another principal counts as unknown.
     ///
     /// # Errors
     /// `FetchSessionIdNotFound`, `InvalidFetchSessionEpoch`.
-    pub fn fetch_session(&self, id: i32, epoch: i32) -> Result<FetchSession<'_>, Refusal> {
+    pub fn fetch_session<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: i32,
+        epoch: i32,
+    ) -> Result<FetchSession<'a>, Refusal> {
         // The two that no session is looked up for: clients without sessions do not meet at the lock.
         let begun = match (id, epoch) {
             (0, -1) => Begun::Alone,
             (0, 0) => Begun::Fresh,
-            _ => self.fetches.0.lock().begin(id, epoch, self.clock().now().mono_ms)?,
+            _ => {
+                let mut sessions = self.fetches.0.lock();
+                let id = if sessions.is_owned_by(id, principal) { id } else { 0 };
+                sessions.begin(id, epoch, self.clock().now().mono_ms)?
+            }
         };
-        Ok(FetchSession { broker: self, begun })
+        Ok(FetchSession { broker: self, begun, principal })
     }
 }
 
@@ -66,6 +77,13 @@ impl FetchSession<'_> {
         }
     }
 
+    /// Makes no new session, even if the request asks for one.
+    pub fn decline(&mut self) {
+        if matches!(self.begun, Begun::Fresh) {
+            self.begun = Begun::Alone;
+        }
+    }
+
     /// Ends the request: the session is kept for the next one. A fresh one is made by `make`, with all its partitions
     /// answered. Gives the id to answer with, 0 for none.
     #[must_use]
@@ -75,7 +93,7 @@ impl FetchSession<'_> {
             Begun::Alone => 0,
             Begun::Fresh => {
                 let session = make();
-                fetches.0.lock().keep(session, now_ms, draw)
+                fetches.0.lock().keep(self.principal.clone(), session, now_ms, draw)
             }
             Begun::Within(loan) => fetches.0.lock().give_back(loan, now_ms),
         }

@@ -17,6 +17,7 @@ use crate::engine::batch::check::Times;
 use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, Replication, TimestampType, Topic};
 use crate::engine::group;
 use crate::engine::ledger::Ledger;
+use crate::engine::ledger::limits::Limits as LedgerLimits;
 use crate::engine::ledger::rows::PartRow;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::segments::spread;
@@ -94,7 +95,7 @@ pub(super) fn engines(
     let connected = events.connected();
     defaults.levels.check().map_err(StartError)?;
     let settings = ledger_settings(config, boot.starts.this(), &defaults);
-    let mut ledger = Ledger::load(meta.load()?, &settings.groups, clock.now());
+    let mut ledger = Ledger::load(meta.load()?, &settings.groups, clock.now()).limited(ledger_limits(config));
     let rows = Arc::new(Lane::new(0));
     let shared = (Arc::clone(&rows), events.clone(), Arc::clone(&space));
     let part_settings = part_settings(config, &boot.starts, shared);
@@ -124,6 +125,7 @@ pub(super) fn engines(
     let addresses = Addresses {
         ledger: letters,
         catalog: watch::Sender::new(catalog),
+        access: Arc::clone(ledger.access()),
         metrics,
         add_partitions: Box::new(move |news, partitions| made.add(news, partitions)),
         on_broken,
@@ -136,7 +138,7 @@ pub(super) fn engines(
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.this());
     let identity = Identity { cluster_id, node_id: NODE_ID, incarnation, auto_create: config.topics.auto_create };
     let broker = Broker::new(router, clock, (identity, defaults), &config.memory);
-    Ok((engines, broker.with_faults(faults).with_connected(connected)))
+    Ok((engines, broker.with_faults(faults).with_connected(connected).with_authorizer(&config.acl)))
 }
 
 /// Faults on demand, where they are switched on.
@@ -159,6 +161,7 @@ fn part_settings(
         durability: config.durability,
         marker_sync: config.marker_sync,
         producer_expiration_ms: config.producers.id_expiration_ms,
+        max_producer_ids: config.producers.max_ids,
         checkpoint_bytes: CHECKPOINT_BYTES,
         debts: Arc::default(),
         rows,
@@ -404,6 +407,15 @@ fn dirs(catalog: &Catalog) -> BTreeMap<String, TopicId> {
         (0..count).map(move |index| (format!("{name}-{index}"), id))
     };
     catalog.iter().flat_map(of).collect()
+}
+
+fn ledger_limits(config: &Config) -> LedgerLimits {
+    LedgerLimits {
+        groups: config.groups.max_groups,
+        transactional_ids: config.transactions.max_ids,
+        acls: config.acl.max_acls,
+        users: config.sasl.max_users,
+    }
 }
 
 fn ledger_settings(config: &Config, incarnation: i32, defaults: &Defaults) -> LedgerSettings {

@@ -99,6 +99,15 @@ pub trait Disk: Send + Sync {
         Ok(None)
     }
 
+    /// Restricts a file that is open to all users to its owner. Its group keeps access if it may write, as on a volume
+    /// that is shared through a group. A file that is already closed to other users keeps the mode that it was given.
+    ///
+    /// # Errors
+    /// The system's.
+    fn make_private(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Whether there is a file or directory at `path`.
     ///
     /// # Errors

@@ -201,6 +201,10 @@ impl Disk for FaultyDisk {
         self.inner.born_ns(path)
     }
 
+    fn make_private(&self, path: &Path) -> io::Result<()> {
+        self.inner.make_private(path)
+    }
+
     fn exists(&self, path: &Path) -> io::Result<bool> {
         self.inner.exists(path)
     }

@@ -155,6 +155,15 @@ impl Disk for OsDisk {
         Ok(is_known.then(|| born.tv_sec.saturating_mul(1_000_000_000).saturating_add(i64::from(born.tv_nsec))))
     }
 
+    fn make_private(&self, path: &Path) -> io::Result<()> {
+        let mode = Mode::from_raw_mode(self.stat(path)?.st_mode);
+        if mode.intersects(Mode::RWXO) {
+            let kept = if mode.contains(Mode::WGRP) { Mode::RWXU | Mode::RWXG } else { Mode::RWXU };
+            rustix::fs::chmodat(&self.root_fd, within(path), mode & kept, AtFlags::empty())?;
+        }
+        Ok(())
+    }
+
     fn exists(&self, path: &Path) -> io::Result<bool> {
         match self.stat(path) {
             Ok(_) => Ok(true),

@@ -324,6 +324,8 @@ pub fn why_low(free: u64, Marks { low, high, .. }: &Marks) -> String {
 fn must_fit(rows: &Rows) -> bool {
     let must = |key: &RowKey| match key {
         RowKey::Txn(_) | RowKey::Owed(_) | RowKey::Part(_) => true,
+        // A Deny or a new password revokes access, which has to work on a full disk too.
+        RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
         RowKey::Marks
         | RowKey::Topic(_)
         | RowKey::Group(_)

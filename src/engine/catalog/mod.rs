@@ -14,7 +14,6 @@ mod keys;
 mod names;
 mod row;
 mod settings;
-mod shared_map;
 mod topic;
 
 #[cfg(test)]
@@ -22,8 +21,8 @@ mod tests;
 
 use std::sync::Arc;
 
+use crate::engine::shared_map::SharedMap;
 use crate::engine::{PartId, Refusal, TopicId, TopicName};
-use shared_map::SharedMap;
 
 pub use alter::{AlterOp, Alteration};
 pub use broker::{BrokerLevels, Defaults, Replication};

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::session::Session;
 use crate::engine::Refusal;
+use crate::engine::access::Principal;
 
 /// How many sessions there may be, and how much they may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +62,8 @@ pub struct Sessions {
 
 #[derive(Debug)]
 struct Kept {
+    /// The only principal that may use or close it.
+    owner: Principal,
     /// The epoch of the next request.
     epoch: i32,
     made_ms: i64,
@@ -83,6 +86,12 @@ impl Sessions {
     #[must_use]
     pub fn new(limits: Limits) -> Self {
         Self { limits, ..Self::default() }
+    }
+
+    /// Whether the session exists and is this principal's.
+    #[must_use]
+    pub fn is_owned_by(&self, id: i32, principal: &Principal) -> bool {
+        self.kept.get(&id).is_some_and(|kept| kept.owner == *principal)
     }
 
     /// Judges a request's session id and epoch (F-702). A session that a whole request names is closed.
@@ -114,7 +123,7 @@ impl Sessions {
     }
 
     /// Keeps a session whose partitions were all answered. Gives its id; 0 if there is no room (F-711).
-    pub fn keep(&mut self, session: Session, now_ms: i64, mut draw: impl FnMut() -> i32) -> i32 {
+    pub fn keep(&mut self, owner: Principal, session: Session, now_ms: i64, mut draw: impl FnMut() -> i32) -> i32 {
         let (partitions, bytes) = (session.len(), session.bytes());
         if !self.make_room((partitions, bytes), 1, now_ms) {
             return 0;
@@ -125,7 +134,7 @@ impl Sessions {
         }
         self.bytes = self.bytes.saturating_add(bytes);
         let place = Place::Here(session);
-        self.kept.insert(id, Kept { epoch: 1, made_ms: now_ms, used_ms: now_ms, partitions, bytes, place });
+        self.kept.insert(id, Kept { owner, epoch: 1, made_ms: now_ms, used_ms: now_ms, partitions, bytes, place });
         id
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Ledger;
+use super::limits::Limit;
 use super::rows::{RowKey, RowValue};
 use crate::engine::group::{
     Departure, Group, GroupAnswer, Join, JoinAnswer, LeaveAnswer, LeavingMember, OffsetAge, Settings, Step,
@@ -71,7 +72,10 @@ impl Ledger {
                 self.take_step(id, step)
             }
             None => match join_unknown(join, reply, limits, now) {
-                Ok(step) => self.take_step(id, step),
+                Ok(step) => match self.check_limit(Limit::Groups, id.as_str()) {
+                    Ok(()) => self.take_step(id, step),
+                    Err(refusal) => Followed::answer(reply, JoinAnswer::refused(refusal, join.member.clone())),
+                },
                 Err(answer) => Followed::answer(reply, answer),
             },
         }
@@ -141,7 +145,7 @@ impl Ledger {
     /// OffsetCommit: the group's check and the positions in one step.
     ///
     /// # Errors
-    /// O-606, O-607; then nothing is committed.
+    /// O-606, O-607, or `PolicyViolation` for a new group at the limit; then nothing is committed.
     pub fn commit_offsets(
         &mut self,
         id: &GroupId,
@@ -157,7 +161,7 @@ impl Ledger {
             }
             None => {
                 let group = commit_to_unknown(claim, false, now)?;
-                self.put_group(id, group);
+                self.create_group(id, group)?;
             }
         }
         let expires = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
@@ -171,7 +175,7 @@ impl Ledger {
     /// come between (T-241 rows 8 to 11).
     ///
     /// # Errors
-    /// T-242, T-244; then nothing is staged.
+    /// T-242, T-244, or `PolicyViolation` for a new group at the limit; then nothing is staged.
     pub fn stage_for_group(
         &mut self,
         claimed: Claimed<'_>,
@@ -184,7 +188,7 @@ impl Ledger {
             Some(group) => group.may_stage(claim)?,
             None => {
                 let group = commit_to_unknown(claim, false, now)?;
-                self.put_group(group_id, group);
+                self.create_group(group_id, group)?;
             }
         }
         self.stage_offsets(claimed, group_id, offsets, now)
@@ -276,8 +280,10 @@ impl Ledger {
         Followed { answers: step.answers, departures }
     }
 
-    fn put_group(&mut self, id: &GroupId, group: Group) {
+    fn create_group(&mut self, id: &GroupId, group: Group) -> Result<(), Refusal> {
+        self.check_limit(Limit::Groups, id.as_str())?;
         self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(group.row().encode())));
         self.groups.put(id.clone(), group);
+        Ok(())
     }
 }

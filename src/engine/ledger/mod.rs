@@ -5,8 +5,10 @@
 //! A turn of the ledger's owner runs steps on the upper layer, stores `rows` in one commit, then calls `commit`; or
 //! `discard` if the store refused. Nothing that a step returns may leave the owner before that.
 
+mod access;
 pub mod clients;
 pub mod groups;
+pub mod limits;
 pub mod offsets;
 pub mod progress;
 pub mod recover;
@@ -20,6 +22,7 @@ pub mod transactions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
 use crate::engine::group::Group;
 use crate::engine::layered::Layered;
@@ -27,6 +30,7 @@ use crate::engine::txn::Txn;
 use crate::engine::txn::work::Owed;
 use crate::engine::{GroupId, PartId, TransactionalId};
 use clients::LastClient;
+use limits::{Limit, Limits};
 use offsets::{Committed, Held, OffsetKey};
 use rows::{Marks, PartRow, RowKey, RowValue, Rows};
 
@@ -52,6 +56,10 @@ pub struct Ledger {
     marks: Layered<(), Marks>,
     catalog: Arc<Catalog>,
     next_catalog: Option<Arc<Catalog>>,
+    access: Arc<Access>,
+    next_access: Option<Arc<Access>>,
+    limits: Limits,
+    reached_limit: Option<(Limit, String)>,
     next_order: u64,
     rows: Rows,
     deadlines: BTreeSet<(i64, Waits)>,
@@ -124,6 +132,9 @@ impl Ledger {
         if let Some(catalog) = self.next_catalog.take() {
             self.catalog = catalog;
         }
+        if let Some(access) = self.next_access.take() {
+            self.access = access;
+        }
     }
 
     /// The store refused the rows: nothing happened. Order numbers drawn meanwhile stay unused.
@@ -141,6 +152,7 @@ impl Ledger {
         self.parts.discard();
         self.marks.discard();
         self.next_catalog = None;
+        self.next_access = None;
     }
 
     /// An end that fences is under way: the timeout has nothing more to say.

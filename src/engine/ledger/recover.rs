@@ -6,6 +6,7 @@ use super::clients::LastClient;
 use super::offsets::{Committed, OffsetKey};
 use super::rows::{Marks, PartRow, RowKey, RowValue};
 use super::{Ledger, Waits};
+use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::group::{Group, GroupRow, Settings};
 use crate::engine::txn::work::{Owed, Stage};
@@ -33,6 +34,12 @@ pub struct Loaded {
     pub pending: Vec<(TransactionalId, OffsetKey, Staged)>,
     /// Debts of decisions.
     pub owed: Vec<(u64, Owed)>,
+    /// ACLs.
+    pub acls: Vec<Acl>,
+    /// Credentials, each with its user.
+    pub credentials: Vec<(String, ScramMechanism, ScramCredential)>,
+    /// The secret that was stored with the first credential.
+    pub salt_secret: Option<SaltSecret>,
 }
 
 /// What a transaction found open in a partition's log is to the ledger (storage rule 4.4).
@@ -54,6 +61,9 @@ impl Ledger {
     #[must_use]
     pub fn load(loaded: Loaded, groups: &Settings, now: Now) -> Self {
         let mut ledger = Self { catalog: Arc::new(Catalog::of(loaded.topics)), ..Self::default() };
+        let mut access = Access::of(loaded.acls, loaded.credentials);
+        access.set_secret(loaded.salt_secret);
+        ledger.access = Arc::new(access);
         let marks = Marks { next_producer_id: loaded.marks.producer_ids_end, ..loaded.marks };
         ledger.marks.put((), marks);
         for (part, row) in loaded.parts {

@@ -30,6 +30,8 @@ impl Ledger {
     /// What is handed out once stays handed out: the marks of producer and partition ids are not touched. An id without an
     /// open transaction keeps its producer, which can begin the next one at once. One with an open transaction is forgotten
     /// as if it had expired: its producer may not go on as if nothing had happened, for half of its records are gone.
+    ///
+    /// Users and ACLs stay, so a reset neither locks clients out nor lifts a Deny.
     pub fn reset(&mut self) -> Emptied {
         let topics: Vec<Arc<Topic>> = self.catalog().iter().map(Arc::clone).collect();
         let parts: Vec<PartId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();

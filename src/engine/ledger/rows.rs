@@ -1,9 +1,11 @@
 //! What a turn changes on disk: rows by key, the last change of a key winning.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::clients::LastClient;
 use super::offsets::Committed;
+use crate::engine::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::txn::work::Owed;
 use crate::engine::txn::{Staged, Txn};
 use crate::engine::{GroupId, Offset, PartId, TopicId, TransactionalId};
@@ -60,6 +62,9 @@ pub enum RowKey {
     Client(TransactionalId),
     Pending(TransactionalId, GroupId, PartId),
     Owed(u64),
+    Acl(Arc<Acl>),
+    Credential(String, ScramMechanism),
+    SaltSecret,
 }
 
 /// A row's content.
@@ -83,6 +88,12 @@ pub enum RowValue {
     Pending(Staged),
     /// A decision's debt.
     Owed(Owed),
+    /// An ACL. All of it is in the key.
+    Acl,
+    /// A user's credential for one mechanism.
+    Credential(ScramCredential),
+    /// The secret behind the salts of unknown users.
+    SaltSecret(SaltSecret),
 }
 
 /// The changes of one turn.

@@ -2,6 +2,7 @@
 
 use super::Ledger;
 use super::clients::LastClient;
+use crate::engine::access::{Operation, Permissions, ResourceType};
 use crate::engine::txn::work::Stage;
 use crate::engine::txn::{State, Txn};
 use crate::engine::{Now, Outcome, PartId, Producer, Refusal, TransactionalId};
@@ -67,7 +68,7 @@ pub struct Described {
 }
 
 /// Which transactions are looked for.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Find {
     /// Those in these states; all if it is empty.
     pub states: Vec<Shown>,
@@ -77,6 +78,8 @@ pub struct Find {
     pub open_longer_than_ms: Option<i64>,
     /// So many of them.
     pub limit: usize,
+    /// Only those that these rights may describe (T-918).
+    pub visible_to: Option<Permissions>,
 }
 
 impl Ledger {
@@ -86,7 +89,10 @@ impl Ledger {
         let mut found: Vec<(i64, &TransactionalId)> = (self.txns.iter())
             .filter(|(id, txn)| {
                 let longer = |ms: i64| txn.ongoing().is_some_and(|open| open.age_ms(now) > ms);
+                let sees =
+                    |own: &Permissions| own.allows(Operation::Describe, ResourceType::TransactionalId, id.as_str());
                 id.as_str().starts_with(&find.prefix)
+                    && find.visible_to.as_ref().is_none_or(sees)
                     && (find.states.is_empty() || find.states.contains(&self.shown(id, txn)))
                     && find.open_longer_than_ms.is_none_or(longer)
             })

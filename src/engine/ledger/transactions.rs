@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::limits::Limit;
 use super::offsets::OffsetKey;
 use super::rows::{Marks, RowKey, RowValue};
 use super::{Ledger, PRODUCER_ID_BLOCK};
@@ -55,7 +56,7 @@ impl Ledger {
     ///
     /// # Errors
     /// `InvalidRequest` for "" (T-106); `ConcurrentTransactions` while a decision of the id is being carried out
-    /// (T-112); as [`init`].
+    /// (T-112); `PolicyViolation` for a new id at the limit; as [`init`].
     pub fn init_producer(&mut self, id: &TransactionalId, request: Init, now: Now) -> Result<Owner, Refusal> {
         if id.is_empty() {
             return Err(Refusal::InvalidRequest);
@@ -64,6 +65,9 @@ impl Ledger {
             return Err(Refusal::ConcurrentTransactions);
         }
         let before = self.txns.get(id).cloned();
+        if before.is_none() {
+            self.check_limit(Limit::TransactionalIds, id.as_str())?;
+        }
         let needs_fresh = before.as_ref().is_none_or(|txn| txn.producer.epoch >= crate::engine::txn::LAST_EPOCH);
         let fresh = if needs_fresh { self.marks().next_producer_id } else { -1 };
         match init(before.as_ref(), request, fresh, now)? {

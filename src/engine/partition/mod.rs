@@ -303,6 +303,26 @@ impl Partition {
         });
     }
 
+    /// Whether `max_ids` producers or more are known. 0 means no limit.
+    #[must_use]
+    pub fn is_at_limit(&self, max_ids: usize) -> bool {
+        max_ids > 0 && self.producers.len() >= max_ids
+    }
+
+    /// Checks that there is room for the batch's producer. No producer is evicted for it, because the retries of that
+    /// one would then be stored twice. Transactional producers always pass: the coordinator limits their number, and
+    /// their markers have to be written in any case.
+    ///
+    /// # Errors
+    /// `PolicyViolation` for a new idempotent producer at the limit.
+    pub fn check_limit(&self, header: &Header, max_ids: usize) -> Result<(), NotAdmitted> {
+        let is_new = |producer: Producer| !self.producers.contains_key(&producer.id);
+        if self.is_at_limit(max_ids) && !header.is_transactional() && header.producer().is_some_and(is_new) {
+            return Err(Refusal::PolicyViolation.into());
+        }
+        Ok(())
+    }
+
     /// How many producers are known.
     #[must_use]
     pub fn producer_count(&self) -> usize {

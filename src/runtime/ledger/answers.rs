@@ -53,6 +53,7 @@ impl LedgerOwner {
             | Command::CreateTopics(_)
             | Command::DeleteTopics(_)
             | Command::GrowTopics { .. }
+            | Command::ChangeAccess(..)
             | Command::ChangeConfigs { .. } => return,
         };
         effects.answer_group(answers);

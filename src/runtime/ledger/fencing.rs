@@ -38,6 +38,7 @@ pub(super) fn client_of(command: &Command) -> Option<&Arc<Client>> {
         | Command::CreateTopics(_)
         | Command::DeleteTopics(_)
         | Command::GrowTopics { .. }
+        | Command::ChangeAccess(..)
         | Command::ChangeConfigs { .. } => None,
     }
 }

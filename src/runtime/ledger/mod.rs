@@ -6,6 +6,7 @@
 //! Produce waits for the flush), unless a partition is in a transaction for the first time ever; seals; and the success
 //! of an EndTxn whose markers are on disk.
 
+mod access;
 mod administration;
 pub(in crate::runtime) mod answers;
 pub mod ending;
@@ -245,7 +246,9 @@ impl LedgerOwner {
         self.due(now, &mut turn, &mut steps);
         let mut decided = BTreeSet::new();
         steps.retain(|step| !matches!(step, Step::Decide(id) if !decided.insert(id.clone())));
+        let access = Arc::clone(self.ledger.access());
         let effects = self.store_steps(&steps, now)?;
+        self.publish_access(&access, &mut turn);
         let mut changes = administration::changes(&effects);
         // Files are made and removed by what these say; a row that a power cut took back would leave files that nobody knows.
         if changes.is_some() || steps.iter().any(|step| matches!(step, Step::MoveLogStart(_))) {
@@ -419,6 +422,7 @@ impl LedgerOwner {
     fn refuse(&mut self, step: &Step, now: Now) -> Effects {
         let mut effects = Effects::default();
         match step {
+            Step::Ask(to, Command::ChangeAccess(..)) => effects.answer_result(*to, Err(Refusal::KafkaStorageError)),
             Step::Ask(to, _) => effects.held.push(Post::Answer(*to, Answer::Refused(Refusal::NotCoordinator))),
             Step::Decide(id) => effects.at_once = self.undo_ending(id, now),
             Step::Forget(seq) => {
@@ -474,7 +478,7 @@ impl LedgerOwner {
 fn with_row(post: Post, row: u64) -> Post {
     match post {
         Post::Part(part, PartLetter::Grant(grant)) => Post::Part(part, PartLetter::Grant(Grant { row, ..grant })),
-        post @ (Post::Answer(..) | Post::Ledger(_) | Post::Part(..) | Post::Catalog(_)) => post,
+        post @ (Post::Answer(..) | Post::Ledger(_) | Post::Part(..) | Post::Catalog(_) | Post::Access(_)) => post,
     }
 }
 

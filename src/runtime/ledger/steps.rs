@@ -51,6 +51,9 @@ impl LedgerOwner {
             }
             Step::Stop => effects.answer_group(self.ledger.stop_groups()),
         }
+        if let Some((limit, name)) = self.ledger.take_reached_limit() {
+            self.events.complaints().limit_reached(limit, &name, now);
+        }
         effects
     }
 
@@ -117,6 +120,7 @@ impl LedgerOwner {
             Command::AbortTxn { id } => self.abort_on_request((to, command), (id, Cause::Admin), now, effects),
             Command::Force(force) => self.force((to, command), force, now, effects),
             Command::Show(show) => effects.answer(to, self.shown(show, now)),
+            Command::ChangeAccess(by, change) => self.change_access(to, by, change, effects),
             Command::CreateTopics(specs) => self.create_topics(to, specs, effects),
             Command::DeleteTopics(keys) => self.delete_topics(to, keys, effects),
             Command::GrowTopics { specs, validate_only } => self.grow_topics(to, specs, *validate_only, effects),

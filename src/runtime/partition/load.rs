@@ -106,7 +106,7 @@ impl PartitionOwner {
             debt,
             tally,
             last_turn: now,
-            next_expiry_mono_ms: now.mono_ms.saturating_add(600_000),
+            next_expiry_mono_ms: now.mono_ms.saturating_add(super::EXPIRY_MS),
         };
         // From here on the files are this process's own: a reload trusts its row no further than a crash would.
         owner.source.clean = false;

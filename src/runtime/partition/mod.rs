@@ -36,6 +36,11 @@ use tally::Tally;
 /// Bytes after a recovery point from which a partition makes another one, sooner where all together owe sixteen times that.
 pub const CHECKPOINT_BYTES: u64 = 64 << 20;
 
+/// How often idle producers are looked for, in milliseconds.
+const EXPIRY_MS: i64 = 600_000;
+/// The same while new producers are refused for lack of room.
+const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
+
 /// What every partition's owner is told once.
 #[derive(Clone)]
 pub struct Settings {
@@ -49,6 +54,8 @@ pub struct Settings {
     pub marker_sync: MarkerSync,
     /// Producers idle for this long, in milliseconds, are forgotten (T-611).
     pub producer_expiration_ms: i64,
+    /// A partition that knows this many producers refuses new idempotent ones. 0 means no limit.
+    pub max_producer_ids: usize,
     /// Bytes after a recovery point from which another one is made: [`CHECKPOINT_BYTES`].
     pub checkpoint_bytes: u64,
     /// What all partitions have written after their recovery points.
@@ -224,8 +231,10 @@ impl PartitionOwner {
 
     /// Producers idle too long are forgotten, once in a while.
     fn expire_producers(&mut self, now: Now) {
-        if now.mono_ms >= self.next_expiry_mono_ms {
-            self.next_expiry_mono_ms = now.mono_ms.saturating_add(600_000);
+        let at_limit = self.engine.is_at_limit(self.settings.max_producer_ids);
+        let early_ms = if at_limit { EXPIRY_MS - EXPIRY_AT_LIMIT_MS } else { 0 };
+        if now.mono_ms.saturating_add(early_ms) >= self.next_expiry_mono_ms {
+            self.next_expiry_mono_ms = now.mono_ms.saturating_add(EXPIRY_MS);
             self.engine.expire(now, self.settings.producer_expiration_ms);
             self.shared.set_producers(self.engine.producer_count());
         }

@@ -152,7 +152,11 @@ impl PartitionOwner {
     }
 
     fn admit(&mut self, append: Append, now: Now, gathered: &mut Gathered) {
-        let admitted = self.engine.admit(&append.header, append.id.as_ref(), now);
+        let room = self.engine.check_limit(&append.header, self.settings.max_producer_ids);
+        if room.is_err() {
+            self.settings.events.complaints().producer_limit_reached(self.part, append.header.producer_id, now);
+        }
+        let admitted = room.and_then(|()| self.engine.admit(&append.header, append.id.as_ref(), now));
         let (answer, durable) = match admitted {
             Ok(Admission::Append { base_offset, .. }) => {
                 gathered.batches.push(self.placed(&append, base_offset, now));

@@ -260,6 +260,7 @@ pub(crate) fn part_settings(how: &How, starts: &Starts, rows: Arc<Lane<Post>>, d
         durability: how.durability,
         marker_sync: how.marker_sync,
         producer_expiration_ms: 86_400_000,
+        max_producer_ids: 0,
         checkpoint_bytes: how.checkpoint_bytes,
         debts: Arc::default(),
         rows,

@@ -9,6 +9,8 @@ pub(crate) mod build;
 pub(crate) mod store;
 
 #[cfg(test)]
+mod access;
+#[cfg(test)]
 mod damaged;
 #[cfg(test)]
 mod debts;
@@ -319,6 +321,8 @@ impl World {
                 None => answer_gone(part, letter).into_iter().for_each(|post| self.deliver(post)),
             },
             Post::Catalog(news) => self.take_news(news),
+            // Nothing here checks permissions, so the trace is all that is kept of it.
+            Post::Access(_) => {}
         }
     }
 
@@ -432,5 +436,6 @@ fn shown(post: &Post) -> String {
         Post::Ledger(LedgerLetter::Marked(part, debts, result)) => format!("marked at {} {debts:?} {result:?}", part.0),
         Post::Ledger(letter) => format!("to ledger {letter:?}"),
         Post::Catalog(_) => "catalog".to_owned(),
+        Post::Access(access) => format!("access: {} ACLs, {} users", access.acl_count(), access.user_count()),
     }
 }

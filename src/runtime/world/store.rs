@@ -117,6 +117,11 @@ fn take_row(loaded: &mut Loaded, key: RowKey, value: RowValue) {
             loaded.pending.push((txn, (group, part), staged));
         }
         (RowKey::Owed(seq), RowValue::Owed(owed)) => loaded.owed.push((seq, Owed { offsets: Vec::new(), ..owed })),
+        (RowKey::Acl(acl), RowValue::Acl) => loaded.acls.push(Arc::unwrap_or_clone(acl)),
+        (RowKey::Credential(user, mechanism), RowValue::Credential(row)) => {
+            loaded.credentials.push((user, mechanism, row))
+        }
+        (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => loaded.salt_secret = Some(secret),
         (key, _) => panic!("{key:?} holds another kind of row"),
     }
 }

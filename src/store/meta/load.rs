@@ -51,10 +51,11 @@ impl Meta {
                 let seq: i64 = row.get(0)?;
                 Ok(body::owed(row.get_ref(1)?.as_blob()?).map(|owed| (seq.cast_unsigned(), owed)))
             })?,
+            ..self.load_access()?
         })
     }
 
-    fn rows<T>(
+    pub(super) fn rows<T>(
         &self,
         table: &str,
         sql: &str,

@@ -6,6 +6,7 @@
 //! difference that the next commit need not wait for the flush of the one before. Opening, migrating, checkpointing and
 //! closing run with `FULL`.
 
+mod access;
 mod body;
 mod boot;
 mod bytes;
@@ -198,6 +199,7 @@ impl Meta {
 
     fn apply(&mut self, rows: &Rows) -> Result<(), rusqlite::Error> {
         let commit = self.db.transaction()?;
+        access::prepare(&commit, &*self.disk, rows)?;
         for id in rows.unstaged() {
             commit.prepare_cached("DELETE FROM pending WHERE txn = ?1")?.execute([id.as_str()])?;
         }
@@ -323,6 +325,13 @@ fn upsert(db: &Connection, key: &RowKey, value: &RowValue) -> Result<(), rusqlit
         (RowKey::Owed(seq), RowValue::Owed(owed)) => db
             .prepare_cached("INSERT OR REPLACE INTO owed VALUES (?1, ?2)")?
             .execute(params![seq.cast_signed(), body::owed_bytes(owed)]),
+        (RowKey::Acl(acl), RowValue::Acl) => access::insert_acl(db, acl),
+        (RowKey::Credential(user, mechanism), RowValue::Credential(credential)) => {
+            access::upsert_credential(db, user, *mechanism, credential)
+        }
+        (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => {
+            db.execute("INSERT OR REPLACE INTO salt_secret VALUES (1, ?1)", [secret.0])
+        }
         (key, _) => return Err(rusqlite::Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
     }
     .map(drop)
@@ -360,6 +369,11 @@ fn remove(db: &Connection, key: &RowKey) -> Result<(), rusqlite::Error> {
             .prepare_cached("DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3")?
             .execute(params![txn.as_str(), group.as_str(), part.0]),
         RowKey::Owed(seq) => db.prepare_cached("DELETE FROM owed WHERE seq = ?1")?.execute([seq.cast_signed()]),
+        RowKey::Acl(acl) => access::delete_acl(db, acl),
+        RowKey::Credential(user, mechanism) => db
+            .prepare_cached("DELETE FROM credential WHERE user = ?1 AND mechanism = ?2")?
+            .execute(params![user, mechanism.code()]),
+        RowKey::SaltSecret => db.execute("DELETE FROM salt_secret", []),
     }
     .map(drop)
 }

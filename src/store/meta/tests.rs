@@ -1,8 +1,11 @@
 //! `meta.db` against a real file.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::PermissionsExt;
 
 use super::*;
+use crate::engine::access::tests::{acl, credential};
+use crate::engine::access::{SaltSecret, ScramMechanism};
 use crate::engine::group::{Group, GroupRow};
 use crate::engine::ledger::clients::{Client, Kept, LastClient, Taken};
 use crate::engine::ledger::offsets::Committed;
@@ -88,7 +91,7 @@ fn every_row() -> BTreeMap<RowKey, RowValue> {
     };
     let ended = |outcome| State::Ended { outcome, started_wall_ms: i64::MIN };
     let long = "x".repeat(40_000);
-    BTreeMap::from([
+    let rows = [
         (
             RowKey::Marks,
             RowValue::Marks(Marks { producer_ids_end: i64::MAX, next_producer_id: i64::MAX, next_part: 3 }),
@@ -115,7 +118,8 @@ fn every_row() -> BTreeMap<RowKey, RowValue> {
         ),
         (RowKey::Owed(0), RowValue::Owed(owed(&[], Outcome::Abort))),
         (RowKey::Owed(5), RowValue::Owed(owed(&[(i64::MIN, i64::MAX), (4, -1)], Outcome::Commit))),
-    ])
+    ];
+    rows.into_iter().chain(access_rows()).collect()
 }
 
 fn settings() -> crate::engine::group::Settings {
@@ -152,6 +156,12 @@ fn rows_of(loaded: Loaded) -> BTreeMap<RowKey, RowValue> {
     rows.extend(pending.map(|(id, (group, part), row)| (RowKey::Pending(id, group, part), RowValue::Pending(row))));
     rows.extend(loaded.clients.into_iter().map(|(id, row)| (RowKey::Client(id), RowValue::Client(row))));
     rows.extend(loaded.owed.into_iter().map(|(seq, row)| (RowKey::Owed(seq), RowValue::Owed(row))));
+    rows.extend(loaded.acls.into_iter().map(|acl| (RowKey::Acl(Arc::new(acl)), RowValue::Acl)));
+    let credentials = loaded.credentials.into_iter();
+    rows.extend(
+        credentials.map(|(user, mechanism, row)| (RowKey::Credential(user, mechanism), RowValue::Credential(row))),
+    );
+    rows.extend(loaded.salt_secret.map(|secret| (RowKey::SaltSecret, RowValue::SaltSecret(secret))));
     rows
 }
 
@@ -441,4 +451,67 @@ fn bodies_cut_short_anywhere_are_refused() {
     assert_eq!(earlier, Some((2, -1)), "as a release wrote it that did not store when it was decided");
     let client = body::client_bytes(&client(None, Some("b")));
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
+}
+
+/// An ACL, a credential and the secret.
+fn access_rows() -> [(RowKey, RowValue); 3] {
+    let mechanism = ScramMechanism::Sha512;
+    [
+        (RowKey::Acl(Arc::new(acl("deny a\0ü TwoPhaseCommit transactional-id 007+ ::1"))), RowValue::Acl),
+        (RowKey::Credential("1e3".into(), mechanism), RowValue::Credential(credential(mechanism, 16_384))),
+        (RowKey::SaltSecret, RowValue::SaltSecret(SaltSecret([7; 32]))),
+    ]
+}
+
+#[test]
+fn credentials_close_the_files_to_other_users() {
+    for (before, after) in [(0o644, 0o600), (0o664, 0o660), (0o640, 0o640)] {
+        let root = tempfile::tempdir().unwrap();
+        let files = ["meta.db", "meta.db-wal"].map(|name| root.path().join(name));
+        let modes = || files.each_ref().map(|file| file.metadata().unwrap().permissions().mode() & 0o777);
+        let widen =
+            || files.iter().for_each(|file| std::fs::set_permissions(file, PermissionsExt::from_mode(before)).unwrap());
+        let (mut meta, _, _) = open(root.path()).unwrap();
+        widen();
+        meta.commit(&put(access_rows().into_iter().take(1))).unwrap();
+        meta.load().unwrap();
+        assert_eq!(modes(), [before; 2], "an ACL is no secret");
+        meta.commit(&put(access_rows())).unwrap();
+        assert_eq!(modes(), [after; 2]);
+        drop(meta);
+        widen();
+        open(root.path()).unwrap().0.load().unwrap();
+        assert_eq!(modes(), [after; 2], "after a start");
+    }
+}
+
+#[test]
+fn access_tables_that_found_no_room_are_created_by_a_later_commit() {
+    let root = tempfile::tempdir().unwrap();
+    let (mut meta, _, _) = open(root.path()).unwrap();
+    let pages: i64 = meta.db.query_row("PRAGMA page_count", [], |row| row.get(0)).unwrap();
+    meta.db.pragma_update(None, "max_page_count", pages + 1).unwrap();
+    assert!(matches!(meta.commit(&put(access_rows())), Err(StoreError::Full(_))));
+    assert_eq!(rows_of(meta.load().unwrap()).len(), 1);
+    meta.db.pragma_update(None, "max_page_count", 1_000).unwrap();
+    meta.commit(&put(access_rows())).unwrap();
+    assert_eq!(rows_of(meta.load().unwrap()).len(), 4);
+    assert_eq!(meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)), Ok(1));
+}
+
+#[test]
+fn an_unreadable_acl_or_credential_is_never_skipped() {
+    for damage in [
+        "UPDATE acl SET operation = 99",
+        "UPDATE acl SET host = '::1/200'",
+        "UPDATE credential SET iterations = 0",
+        "UPDATE credential SET stored_key = x''",
+        "UPDATE salt_secret SET secret = x'00'",
+    ] {
+        let root = tempfile::tempdir().unwrap();
+        let (mut meta, _, _) = open(root.path()).unwrap();
+        meta.commit(&put(access_rows())).unwrap();
+        meta.db.execute_batch(damage).unwrap();
+        assert!(matches!(meta.load(), Err(StoreError::Damaged(_))), "{damage}");
+    }
 }

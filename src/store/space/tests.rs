@@ -196,6 +196,27 @@ fn a_commit_that_finds_no_room_is_tried_once_more_with_what_was_set_aside() {
     assert_eq!((store.written(), space.times_spent()), (1, 1));
 }
 
+#[test]
+fn access_can_be_revoked_on_a_full_disk() {
+    use crate::engine::access::ScramMechanism::Sha256;
+    use crate::engine::access::tests::{acl, credential};
+    for (key, value) in [
+        (RowKey::Acl(Arc::new(acl("deny a Write topic *"))), RowValue::Acl),
+        (RowKey::Credential("a".into(), Sha256), RowValue::Credential(credential(Sha256, 4_096))),
+    ] {
+        let disk = MemDisk::default();
+        disk.set_capacity(1000 * KIB);
+        let space = Arc::new(Space::new(Arc::new(disk.clone()), Limits { reserve_bytes: 2 * KIB, ..Limits::OFF }));
+        space.measure().unwrap();
+        assert!(renewed(&space));
+        write(&disk, "a", 998 * KIB).unwrap();
+        let mut store = Spared::new(Box::new(Writing(disk, 0, KIB)), Arc::clone(&space), Box::new(|| false));
+        let mut rows = Rows::default();
+        rows.put(key, Some(value));
+        assert_eq!((store.commit(&rows).unwrap(), space.times_spent()), (1, 1));
+    }
+}
+
 /// A store whose log holds so many commits on a full disk until it is used again.
 struct Looping {
     written: u64,

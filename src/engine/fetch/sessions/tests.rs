@@ -1,6 +1,7 @@
 #![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
 
 use super::*;
+use crate::engine::access::Principal;
 use crate::engine::fetch::Position;
 use crate::engine::fetch::session::Wanted;
 
@@ -27,7 +28,7 @@ fn limits(slots: usize, partitions: usize) -> Limits {
 
 /// Keeps a session under this id.
 fn keep(sessions: &mut Sessions, partitions: i32, now_ms: i64, id: i32) -> i32 {
-    sessions.keep(session(partitions), now_ms, || id)
+    sessions.keep(Principal::anonymous(), session(partitions), now_ms, || id)
 }
 
 fn loan(sessions: &mut Sessions, id: i32, epoch: i32, now_ms: i64) -> Loan {
@@ -119,7 +120,7 @@ fn drawn_numbers_are_positive_and_not_in_use() {
     let mut sessions = Sessions::new(limits(10, 80));
     keep(&mut sessions, 1, 0, 5);
     let mut drawn = [0, -3, i32::MIN, 5, 9].into_iter();
-    assert_eq!(sessions.keep(session(1), 0, || drawn.next().unwrap()), 9, "F-701");
+    assert_eq!(sessions.keep(Principal::anonymous(), session(1), 0, || drawn.next().unwrap()), 9, "F-701");
 }
 
 /// Who is there (id, partitions, made, used), who comes (partitions, when), who gives way; `None` when there is no room.
@@ -191,6 +192,10 @@ fn nobody_gives_way_for_what_finds_no_room_all_the_same() {
         assert_eq!(sessions.give_back(lent, 200), id);
     }
     sessions.limits.bytes = 75_usize.saturating_mul(unit());
-    assert_eq!(sessions.keep(session(9), 250, || 20), 0, "75 taken of 75, and no more than 5 would give way");
+    assert_eq!(
+        sessions.keep(Principal::anonymous(), session(9), 250, || 20),
+        0,
+        "75 taken of 75, and no more than 5 would give way"
+    );
     assert!((11..=15).all(|id| is_known(&mut sessions, id)));
 }

@@ -266,7 +266,7 @@ fn who_is_looked_for_and_the_longest_open_first() {
         let (total, found) = bench.ledger.find_txns(&find, bench.now());
         (total, found.into_iter().map(|described| described.id.to_string()).collect::<Vec<_>>().join(" "))
     };
-    let all = || Find { states: Vec::new(), prefix: String::new(), open_longer_than_ms: None, limit: 10 };
+    let all = || Find { limit: 10, ..Find::default() };
     for (what, wish, total, found) in [
         ("all", all(), 4, "a1 a2 b1 a3"),
         ("two of them", Find { limit: 2, ..all() }, 4, "a1 a2"),

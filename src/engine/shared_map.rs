@@ -83,6 +83,23 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.shelves.iter().flat_map(|shelf| shelf.iter()).map(|(key, value)| (key, value))
     }
 
+    /// The entries for which `order` gives `Equal`. It must agree with the order of the keys.
+    pub(super) fn equal_range(&self, order: impl Fn(&K) -> Ordering) -> impl Iterator<Item = &(K, V)> {
+        let before = |(key, _): &(K, V)| order(key).is_lt();
+        let index = self.shelves.partition_point(|shelf| shelf.last().is_some_and(before));
+        let mut shelves = self.shelves.iter().skip(index);
+        let first = shelves.next().and_then(|shelf| shelf.get(shelf.partition_point(before)..)).unwrap_or_default();
+        first.iter().chain(shelves.flat_map(|shelf| shelf.iter())).take_while(move |(key, _)| order(key).is_eq())
+    }
+
+    /// The last key for which `holds` is true. It must be true for all smaller keys too.
+    pub(super) fn last_key_while(&self, holds: impl Fn(&K) -> bool) -> Option<&K> {
+        let holds = |(key, _): &(K, V)| holds(key);
+        let index = self.shelves.partition_point(|shelf| shelf.first().is_some_and(holds));
+        let shelf = self.shelves.get(index.checked_sub(1)?)?;
+        shelf.get(shelf.partition_point(holds).checked_sub(1)?).map(|(key, _)| key)
+    }
+
     /// The entries from `key` on, in the order of their keys.
     pub(super) fn iter_from<'a, Q: Ord + ?Sized>(
         &'a self,

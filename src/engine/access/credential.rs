@@ -1,0 +1,86 @@
+//! SCRAM credentials as they are stored (RFC 5802, A-371). The cryptography is in `auth`.
+
+use std::fmt;
+
+use super::{MAX_FIELD_BYTES, Refused, ScramMechanism};
+use crate::engine::Refusal;
+
+/// The fewest PBKDF2 iterations that a credential may have.
+pub const MIN_ITERATIONS: u32 = 4_096;
+/// The most PBKDF2 iterations that a credential may have.
+pub const MAX_ITERATIONS: u32 = 16_384;
+
+/// What is needed to check a password. `==` does not take constant time, so it is not for authentication.
+#[derive(Clone, PartialEq, Eq)]
+pub struct ScramCredential {
+    /// The number of PBKDF2 iterations.
+    pub iterations: u32,
+    /// The salt.
+    pub salt: Vec<u8>,
+    /// The hash of the client key.
+    pub stored_key: Vec<u8>,
+    /// The key with which the broker proves that it has the credential.
+    pub server_key: Vec<u8>,
+}
+
+impl ScramCredential {
+    /// Checks that the credential may be stored.
+    ///
+    /// # Errors
+    /// `UnacceptableCredential`.
+    pub fn check(&self, mechanism: ScramMechanism) -> Result<(), Refused> {
+        let key_bytes = mechanism.key_bytes();
+        let why = if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&self.iterations) {
+            format!("The number of iterations must be between {MIN_ITERATIONS} and {MAX_ITERATIONS}.")
+        } else if !(1..=MAX_FIELD_BYTES).contains(&self.salt.len()) {
+            format!("The salt must have between 1 and {MAX_FIELD_BYTES} bytes.")
+        } else if self.stored_key.len() != key_bytes || self.server_key.len() != key_bytes {
+            format!("The keys of {mechanism} must have {key_bytes} bytes.")
+        } else {
+            return Ok(());
+        };
+        Err((Refusal::UnacceptableCredential, why))
+    }
+}
+
+impl fmt::Debug for ScramCredential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ScramCredential").field("iterations", &self.iterations).finish_non_exhaustive()
+    }
+}
+
+/// Sets or deletes one credential.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CredentialChange {
+    /// The user's name, without `User:`.
+    pub user: String,
+    /// The mechanism.
+    pub mechanism: ScramMechanism,
+    /// The new credential. `None` deletes the stored one.
+    pub credential: Option<ScramCredential>,
+}
+
+impl CredentialChange {
+    /// Checks what can be checked without knowing the stored credentials.
+    ///
+    /// # Errors
+    /// `UnacceptableCredential`.
+    pub fn check(&self) -> Result<(), Refused> {
+        if !(1..=MAX_FIELD_BYTES).contains(&self.user.len()) {
+            let why = format!("A user's name must have between 1 and {MAX_FIELD_BYTES} bytes.");
+            return Err((Refusal::UnacceptableCredential, why));
+        }
+        self.credential.as_ref().map_or(Ok(()), |credential| credential.check(self.mechanism))
+    }
+}
+
+/// Random bytes from which SCRAM derives the salts that it shows for unknown users. They are stored, because a salt
+/// that changed with a restart would reveal that its user does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct SaltSecret(pub [u8; 32]);
+
+impl fmt::Debug for SaltSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SaltSecret").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,169 @@
+//! Who may do what: ACLs, the decision that follows from them, and the SCRAM credentials of users.
+//!
+//! An [`Access`] is a snapshot. The ledger makes the next one, stores the difference and publishes it after the flush.
+//! Snapshots share what did not change.
+
+mod acl;
+mod credential;
+mod host;
+mod kinds;
+mod permissions;
+mod principal;
+
+use std::sync::Arc;
+
+pub use acl::{Acl, AclFilter, PatternFilter};
+pub use credential::{CredentialChange, MAX_ITERATIONS, MIN_ITERATIONS, SaltSecret, ScramCredential};
+pub use kinds::{Operation, PatternType, Permission, ResourceType, ScramMechanism};
+pub use permissions::{Permissions, Policy};
+pub use principal::Principal;
+
+use crate::engine::Refusal;
+use crate::engine::shared_map::SharedMap;
+use host::Host;
+
+/// The only name that the cluster resource has.
+pub const CLUSTER: &str = "kafka-cluster";
+/// The literal resource name, or the host, that matches all.
+pub const WILDCARD: &str = "*";
+/// The code with which a filter asks for any value of a field (S-861).
+pub const ANY: i8 = 1;
+/// The longest name, principal, host or salt that is stored, in bytes.
+const MAX_FIELD_BYTES: usize = 4_096;
+
+/// A refusal and the sentence that explains it.
+pub type Refused = (Refusal, String);
+
+/// The resources that an ACL is about.
+type Resource<'a> = (ResourceType, PatternType, &'a str);
+
+/// All ACLs and credentials at one moment.
+#[derive(Debug, Clone, Default)]
+pub struct Access {
+    /// Sorted by resource, then by principal.
+    acls: SharedMap<Arc<Acl>, Host>,
+    /// The same ACLs, sorted by principal first.
+    by_principal: SharedMap<(Arc<str>, Arc<Acl>), Host>,
+    /// Every user in here has at least one credential.
+    users: SharedMap<Arc<str>, Arc<[(ScramMechanism, ScramCredential)]>>,
+    secret: Option<SaltSecret>,
+}
+
+impl Access {
+    /// A snapshot of these ACLs and credentials, which are not checked.
+    #[must_use]
+    pub fn of(
+        acls: impl IntoIterator<Item = Acl>,
+        credentials: impl IntoIterator<Item = (String, ScramMechanism, ScramCredential)>,
+    ) -> Self {
+        let mut access = Self::default();
+        acls.into_iter().for_each(|acl| access.insert_acl(Arc::new(acl)));
+        for (user, mechanism, credential) in credentials {
+            access.set_credential(&user, mechanism, Some(credential));
+        }
+        access
+    }
+
+    /// All ACLs. Those of one resource follow each other.
+    pub fn acls(&self) -> impl Iterator<Item = &Acl> {
+        self.acls.iter().map(|(acl, _)| &**acl)
+    }
+
+    /// The ACLs that match a filter, in the same order.
+    pub fn matching<'a>(&'a self, filter: &AclFilter) -> impl Iterator<Item = &'a Acl> {
+        self.candidates(filter).filter(|acl| filter.matches(acl))
+    }
+
+    /// Whether exactly this ACL exists.
+    #[must_use]
+    pub fn contains(&self, acl: &Acl) -> bool {
+        self.acls.get(acl).is_some()
+    }
+
+    /// The number of ACLs.
+    #[must_use]
+    pub fn acl_count(&self) -> usize {
+        self.acls.len()
+    }
+
+    /// A user's credential for one mechanism.
+    #[must_use]
+    pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
+        self.credentials(user).find(|(stored, _)| *stored == mechanism).map(|(_, credential)| credential)
+    }
+
+    /// All credentials of a user, by mechanism.
+    pub fn credentials<'a>(
+        &'a self,
+        user: &str,
+    ) -> impl Iterator<Item = (ScramMechanism, &'a ScramCredential)> + use<'a> {
+        self.users
+            .get(user)
+            .into_iter()
+            .flat_map(|all| all.iter())
+            .map(|(mechanism, credential)| (*mechanism, credential))
+    }
+
+    /// The users that have a credential, by name.
+    pub fn users(&self) -> impl Iterator<Item = &str> {
+        self.users.iter().map(|(user, _)| &**user)
+    }
+
+    /// The number of users that have a credential.
+    #[must_use]
+    pub fn user_count(&self) -> usize {
+        self.users.len()
+    }
+
+    /// The bytes of the [`SaltSecret`]. They are empty until the first credential is stored.
+    #[must_use]
+    pub fn secret(&self) -> &[u8] {
+        self.secret.as_ref().map_or(&[], |secret| &secret.0)
+    }
+
+    /// The ACLs that a filter has to be compared with: all of them, unless it names one resource.
+    pub(super) fn candidates<'a>(&'a self, filter: &AclFilter) -> impl Iterator<Item = &'a Acl> {
+        let (resource, principal) = (filter.resource(), filter.principal.as_deref());
+        let order = move |acl: &Acl| {
+            resource.map_or(std::cmp::Ordering::Equal, |resource| {
+                (acl.resource(), principal.map(|_| acl.principal.as_str())).cmp(&(resource, principal))
+            })
+        };
+        self.acls.equal_range(move |acl| order(acl)).map(|(acl, _)| &**acl)
+    }
+
+    pub(super) fn insert_acl(&mut self, acl: Arc<Acl>) {
+        let host = Host::parse(&acl.host).unwrap_or(Host::Name);
+        self.by_principal.insert((acl.principal.as_str().into(), Arc::clone(&acl)), host);
+        self.acls.insert(acl, host);
+    }
+
+    pub(super) fn remove_acl(&mut self, acl: &Arc<Acl>) {
+        self.by_principal.remove(&(Arc::from(acl.principal.as_str()), Arc::clone(acl)));
+        self.acls.remove(acl);
+    }
+
+    pub(super) fn set_credential(
+        &mut self,
+        user: &str,
+        mechanism: ScramMechanism,
+        credential: Option<ScramCredential>,
+    ) {
+        let mut all = self.users.get(user).map(|all| all.to_vec()).unwrap_or_default();
+        all.retain(|(stored, _)| *stored != mechanism);
+        all.extend(credential.map(|credential| (mechanism, credential)));
+        all.sort_by_key(|(mechanism, _)| *mechanism);
+        if all.is_empty() {
+            self.users.remove(user);
+        } else {
+            self.users.insert(user.into(), all.into());
+        }
+    }
+
+    pub(super) fn set_secret(&mut self, secret: Option<SaltSecret>) {
+        self.secret = secret;
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

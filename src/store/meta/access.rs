@@ -1,0 +1,117 @@
+//! The tables of ACLs and credentials.
+//!
+//! The commit that first needs them creates them, so a broker without security settings never has them. They are not a
+//! migration: a release that does not know them still opens the file.
+
+use std::path::Path;
+
+use rusqlite::{Connection, Row, params};
+
+use super::{Meta, sql_error};
+use crate::engine::access::{
+    Acl, Operation, PatternType, Permission, ResourceType, SaltSecret, ScramCredential, ScramMechanism,
+};
+use crate::engine::ledger::recover::Loaded;
+use crate::engine::ledger::rows::{RowKey, Rows};
+use crate::store::StoreError;
+use crate::store::disk::Disk;
+
+const TABLES: &str = "
+    CREATE TABLE IF NOT EXISTS acl (resource_type INTEGER, pattern INTEGER, name TEXT, principal TEXT, host TEXT,
+        operation INTEGER, permission INTEGER,
+        PRIMARY KEY (resource_type, pattern, name, principal, host, operation, permission)) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS credential (user TEXT, mechanism INTEGER, iterations INTEGER NOT NULL, salt BLOB NOT NULL,
+        stored_key BLOB NOT NULL, server_key BLOB NOT NULL, PRIMARY KEY (user, mechanism)) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS salt_secret (one INTEGER PRIMARY KEY CHECK (one = 1), secret BLOB NOT NULL);";
+
+/// Prepares the database for these rows, inside their transaction and before any of them is written.
+pub(super) fn prepare(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<(), rusqlite::Error> {
+    let is_secret = |key: &RowKey| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret);
+    if !rows.changes().any(|(key, _)| is_secret(key) || matches!(key, RowKey::Acl(_))) {
+        return Ok(());
+    }
+    if rows.changes().any(|(key, _)| is_secret(key)) {
+        make_private(disk);
+    }
+    db.execute_batch(TABLES)
+}
+
+/// A stored credential lets its reader guess the password offline. Some volumes have no file modes, or belong to
+/// another user, so a failure is only a warning.
+fn make_private(disk: &dyn Disk) {
+    for file in ["meta.db", "meta.db-wal"] {
+        if let Err(error) = disk.make_private(Path::new(file)) {
+            tracing::warn!(file, %error, "this file holds credentials and its mode cannot be changed; restrict access to data_dir");
+        }
+    }
+}
+
+pub(super) fn insert_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
+    execute_with(db, "INSERT OR REPLACE INTO acl VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)", acl)
+}
+
+pub(super) fn delete_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
+    let sql = "DELETE FROM acl WHERE resource_type = ?1 AND pattern = ?2 AND name = ?3 AND principal = ?4 AND host = ?5
+               AND operation = ?6 AND permission = ?7";
+    execute_with(db, sql, acl)
+}
+
+fn execute_with(db: &Connection, sql: &str, acl: &Acl) -> Result<usize, rusqlite::Error> {
+    let Acl { resource_type, pattern, name, principal, host, operation, permission } = acl;
+    let columns = (resource_type.code(), pattern.code(), name, principal, host, operation.code(), permission.code());
+    db.prepare_cached(sql)?.execute(columns)
+}
+
+pub(super) fn upsert_credential(
+    db: &Connection,
+    user: &str,
+    mechanism: ScramMechanism,
+    credential: &ScramCredential,
+) -> Result<usize, rusqlite::Error> {
+    let ScramCredential { iterations, salt, stored_key, server_key } = credential;
+    let mut upsert = db.prepare_cached("INSERT OR REPLACE INTO credential VALUES (?1, ?2, ?3, ?4, ?5, ?6)")?;
+    upsert.execute(params![user, mechanism.code(), iterations, salt, stored_key, server_key])
+}
+
+impl Meta {
+    /// Reads ACLs and credentials. A row that cannot be read fails the start, because it may be a Deny.
+    pub(super) fn load_access(&self) -> Result<Loaded, StoreError> {
+        let exists = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name IN ('acl', 'credential', 'salt_secret'))";
+        if !self.db.query_row(exists, [], |row| row.get::<_, bool>(0)).map_err(|error| sql_error("acl", &error))? {
+            return Ok(Loaded::default());
+        }
+        let secret = |row: &Row<'_>| Ok(row.get(0).ok().map(SaltSecret));
+        let salt_secret = self.rows("salt_secret", "SELECT secret FROM salt_secret", secret)?.pop();
+        if salt_secret.is_some() {
+            // The files may be copies that were made with a wider mode.
+            make_private(&*self.disk);
+        }
+        Ok(Loaded {
+            acls: self.rows("acl", "SELECT * FROM acl", |row| Ok(acl(row)))?,
+            credentials: self.rows("credential", "SELECT * FROM credential", |row| Ok(credential(row)))?,
+            salt_secret,
+            ..Loaded::default()
+        })
+    }
+}
+
+fn acl(row: &Row<'_>) -> Option<Acl> {
+    let (resource_type, pattern, name, principal, host, operation, permission) = row.try_into().ok()?;
+    let acl = Acl {
+        resource_type: ResourceType::from_code(resource_type)?,
+        pattern: PatternType::from_code(pattern)?,
+        name,
+        principal,
+        host,
+        operation: Operation::from_code(operation)?,
+        permission: Permission::from_code(permission)?,
+    };
+    acl.check().is_ok().then_some(acl)
+}
+
+fn credential(row: &Row<'_>) -> Option<(String, ScramMechanism, ScramCredential)> {
+    let (user, mechanism, iterations, salt, stored_key, server_key) = row.try_into().ok()?;
+    let mechanism = ScramMechanism::from_code(mechanism)?;
+    let credential = ScramCredential { iterations, salt, stored_key, server_key };
+    credential.check(mechanism).is_ok().then_some((user, mechanism, credential))
+}
