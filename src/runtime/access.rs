@@ -36,13 +36,6 @@ impl Broker {
             super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect(),
             allow_everyone_if_no_acl_found: settings.allow_everyone_if_no_acl_found,
         });
-        let acls = self.access().acl_count();
-        if !settings.enabled && acls > 0 {
-            tracing::warn!(
-                acls,
-                "the data directory holds ACLs, but they are not enforced because acl.enabled is false"
-            );
-        }
         self
     }
 
