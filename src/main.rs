@@ -5,12 +5,13 @@ use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use oncelog::cli::{self, Command, fault, txn};
+use oncelog::cli::{self, Command, Credentials, fault, txn};
 use oncelog::config::{Config, ConfigError, Flags, HostPort, Loaded, Surroundings};
+use oncelog::http::ask::AdminPort;
 use oncelog::http::probe;
 use oncelog::server::Parts;
 use oncelog::telemetry;
-use oncelog::{backup, demo, doctor, server, verify};
+use oncelog::{backup, demo, dev_certs, doctor, server, verify};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 #[global_allocator]
@@ -86,28 +87,22 @@ fn act() -> Result<(), Failure> {
             serve(loaded)
         }
         Command::Config => Ok(show(&load(&flags)?)?),
-        Command::Healthcheck => {
-            let said = probe::ready(&load(&flags)?.config.admin.bind).map_err(Failure::Health)?;
+        Command::Healthcheck(credentials) => {
+            let said = credentials
+                .own_port(&load(&flags)?.config)
+                .and_then(|port| probe::ready(&port))
+                .map_err(Failure::Health)?;
             Ok(io::stdout().write_all(said.as_bytes())?)
         }
         Command::Txn(own) => {
-            let (admin, operator) = admin(own.admin.as_ref(), &flags)?;
+            let (admin, operator) = admin(own.admin.as_ref(), &own.credentials, &flags)?;
             tell(txn::run(&own, &admin, &operator))
         }
         Command::Fault(own) => {
-            let (admin, operator) = admin(own.admin.as_ref(), &flags)?;
+            let (admin, operator) = admin(own.admin.as_ref(), &own.credentials, &flags)?;
             tell(fault::run(&own, &admin, &operator))
         }
-        Command::Backup(own) => {
-            // The broker says where its data are; this is where else they may be.
-            let data_dir = match (load(&flags), &own.admin) {
-                (Ok(loaded), _) => Some(loaded.config.data_dir),
-                (Err(_), Some(_)) => None,
-                (Err(error), None) => return Err(error.into()),
-            };
-            let (address, operator) = admin(own.admin.as_ref(), &flags)?;
-            tell(backup::backup(&own.target, &backup::Admin { address, operator }, data_dir.as_deref()))
-        }
+        Command::Backup(own) => back_up(&own, &flags),
         Command::Restore(own) => {
             let data_dir = own.data_dir.map_or_else(|| Ok(load(&flags)?.config.data_dir), Ok::<_, Failure>)?;
             let old = if own.replace { backup::OldData::Goes } else { backup::OldData::Stays };
@@ -115,6 +110,9 @@ fn act() -> Result<(), Failure> {
         }
         Command::Topic(own) => tell(own.run()),
         Command::Group(own) => tell(own.run()),
+        Command::User(own) => tell(own.run()),
+        Command::Acl(own) => tell(own.run()),
+        Command::DevCerts(own) => tell(dev_certs::run(&load(&flags)?.config, &own.hosts)),
         Command::Doctor(own) => Ok(doctor::run(&own, &mut io::stdout())?),
         Command::Demo(own) => Ok(demo::run(&own, &mut io::stdout())?),
         Command::Verify(own) => {
@@ -130,12 +128,24 @@ fn act() -> Result<(), Failure> {
     }
 }
 
-/// The admin port that is named, or the one that this configuration describes, and who asks there.
-fn admin(named: Option<&HostPort>, flags: &Flags) -> Result<(HostPort, String), Failure> {
-    let admin = match named {
-        Some(admin) => admin.clone(),
-        None => load(flags)?.config.admin.bind,
+fn back_up(own: &cli::Backup, flags: &Flags) -> Result<(), Failure> {
+    // The broker says where its data are; this is where else they may be.
+    let data_dir = match (load(flags), &own.admin) {
+        (Ok(loaded), _) => Some(loaded.config.data_dir),
+        (Err(_), Some(_)) => None,
+        (Err(error), None) => return Err(error.into()),
     };
+    let (port, operator) = admin(own.admin.as_ref(), &own.credentials, flags)?;
+    tell(backup::backup(&own.target, &backup::Admin { port, operator }, data_dir.as_deref()))
+}
+
+/// The admin port that is named, or the one that this configuration describes, and who asks there.
+fn admin(named: Option<&HostPort>, credentials: &Credentials, flags: &Flags) -> Result<(AdminPort, String), Failure> {
+    let admin = match named {
+        Some(admin) => credentials.named_admin(admin),
+        None => credentials.own_admin(&load(flags)?.config),
+    };
+    let admin = admin.map_err(Failure::System)?;
     let user = std::env::var("USER").unwrap_or_default();
     let user: String = user.chars().filter(|letter| !letter.is_control()).collect();
     Ok((admin, if user.trim().is_empty() { "oncelog".to_owned() } else { user }))

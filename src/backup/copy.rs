@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use super::manifest::Copied;
@@ -54,6 +55,19 @@ pub(super) fn copy(
         }
     }
     Ok(Copied { path: path.display().to_string(), bytes, crc32c: Some(crc) })
+}
+
+/// Creates the file that `source` is going to be copied to, readable by no more users than `source` is: `meta.db` may hold
+/// credentials.
+///
+/// # Errors
+/// One sentence.
+pub(super) fn create_as_private(source: &Path, copy: &Path) -> Result<(), String> {
+    let failed = |error: io::Error| format!("{} cannot be copied: {error}", source.display());
+    let mode = std::fs::metadata(source).map_err(failed)?.permissions().mode();
+    // The copy must be writable even if a backup was made read-only.
+    let mode = (mode & 0o666) | 0o600;
+    std::fs::File::options().write(true).create(true).truncate(true).mode(mode).open(copy).map(drop).map_err(failed)
 }
 
 /// What is copied is not read again soon, and must not drive out of memory what a broker reads.

@@ -9,8 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::config::HostPort;
-use crate::http::ask::{ANSWER, Answer, Request, ask};
+use crate::http::ask::{ANSWER, AdminPort, Answer, Request, Unanswered, ask};
 use crate::http::backup::{BackupHeld, BackupStep, Begun};
 use crate::http::v1::Problem;
 
@@ -22,10 +21,10 @@ const BEGINNING: Duration = Duration::from_secs(120);
 const ENDING: Duration = Duration::from_secs(60);
 
 /// The broker's admin port, and who asks there.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Admin {
-    /// Where it is.
-    pub address: HostPort,
+    /// How it is reached.
+    pub port: AdminPort,
     /// Who asks.
     pub operator: String,
 }
@@ -117,8 +116,7 @@ impl Drop for Lease {
 
 fn asked<T: DeserializeOwned>(admin: &Admin, step: BackupStep, patience: Duration) -> Result<T, String> {
     let request = Request { method: "POST", path: &step.path(), operator: Some(&admin.operator) };
-    let Answer { status, body } = ask(&admin.address.local(), &request, patience)
-        .map_err(|why| format!("{why}; --admin HOST:PORT says where the broker's admin port is"))?;
+    let Answer { status, body } = ask(&admin.port, &request, patience).map_err(Unanswered::with_advice)?;
     if status != 200 {
         let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
         return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));

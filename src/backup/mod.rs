@@ -102,6 +102,7 @@ fn copy_meta(root: &Path, made: &Target, (begun, lease): (&Begun, &Lease)) -> Re
     let names = [META, META_LOG].map(Path::new);
     for (name, bytes) in names.into_iter().zip([None, Some(begun.meta_log_bytes)]) {
         if bytes != Some(0) {
+            copy::create_as_private(&root.join(name), &made.root().join(name))?;
             copy::copy((&from, &made.disk), (name, name), bytes, &|| lease.goes_on())?;
         }
     }

@@ -7,6 +7,7 @@ use std::path::Path;
 use super::manifest::{self, Manifest};
 use super::restore::{MARK, OldData};
 use super::{META, META_LOG, say};
+use crate::config::CERTS_DIR;
 use crate::engine::log::segments::{is_condemned, parse_file_name};
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, is_partition};
@@ -14,7 +15,7 @@ use crate::store::meta::STOPPED;
 use crate::store::os_disk::OsDisk;
 
 /// What may be in a directory that counts as empty.
-const NOTHING: &[&str] = &["lost+found", ".lock", STOPPED];
+const NOTHING: &[&str] = &["lost+found", ".lock", STOPPED, CERTS_DIR];
 /// Files that a broker has beside its partitions.
 const BESIDE: &[&str] = &[META, META_LOG, "meta.db-shm", "meta.db-journal", "reserve.bin", STOPPED];
 

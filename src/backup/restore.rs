@@ -3,10 +3,10 @@
 use std::io;
 use std::path::Path;
 
-use super::copy::{CHUNK_BYTES, GoesOn, copy, sync};
+use super::copy::{CHUNK_BYTES, GoesOn, copy, create_as_private, sync};
 use super::manifest::{Copied, Manifest, difference, other_length};
 use super::old::{clear, refuse_backup};
-use super::{interruptible, size};
+use super::{META, META_LOG, interruptible, size};
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::store::dir_lock::DirLock;
 use crate::store::disk::{Disk, File};
@@ -71,6 +71,9 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
     // What belongs to the whole comes last: a broker does not begin beside logs without it.
     let (meta, logs): (Vec<_>, Vec<_>) = manifest.files.iter().partition(|file| !file.path.contains('/'));
     for file in logs.into_iter().chain(meta) {
+        if [META, META_LOG].contains(&file.path.as_str()) {
+            create_as_private(&backup.join(&file.path), &data_dir.join(&file.path))?;
+        }
         put((&from, &to), file, owner, &stop)?;
     }
     sync(&to, &manifest.files)?;

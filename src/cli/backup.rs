@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::values;
+use super::{Credentials, values};
 use crate::config::HostPort;
 
 /// Where the copy goes.
@@ -16,6 +16,9 @@ pub struct Backup {
     /// The broker's admin port; admin.bind if it is not given
     #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
+    /// TLS and authentication.
+    #[command(flatten)]
+    pub credentials: Credentials,
 }
 
 /// What is put where.

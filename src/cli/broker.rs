@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{ArgAction, Args};
 use tokio::time::timeout;
 
-use super::values;
+use super::{Credentials, values};
 use crate::client::{Cluster, Failure};
 use crate::config::HostPort;
 
@@ -21,6 +21,9 @@ pub struct Broker {
     #[arg(long = "timeout-s", value_name = "N", global = true, default_value = "10", allow_hyphen_values = true)]
     #[arg(value_parser = values::seconds)]
     pub timeout: Duration,
+    /// TLS and authentication.
+    #[command(flatten)]
+    pub credentials: Credentials,
 }
 
 impl Broker {
@@ -29,14 +32,13 @@ impl Broker {
     /// # Errors
     /// What went wrong, in one sentence.
     pub(super) fn ask<T>(&self, work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>) -> Result<T, String> {
+        let bootstrap = self.credentials.bootstrap(&self.bootstrap)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| format!("no connection can be made: {error}"))?;
         // A little less than all of it, so that it can be said what was waited for.
         let patience = self.timeout.mul_f64(0.9);
         let asked = async {
-            let mut cluster = Cluster::connect(&self.bootstrap, "oncelog", patience).await.map_err(|failure| {
-                format!("no Kafka broker answers (--bootstrap HOST:PORT says where one is): {failure}")
-            })?;
+            let mut cluster = Cluster::connect(&bootstrap, "oncelog", patience).await.map_err(unconnected)?;
             work(&mut cluster).await
         };
         let answered = runtime.block_on(async { timeout(self.timeout, asked).await });
@@ -45,6 +47,13 @@ impl Broker {
         let at = self.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         answered.unwrap_or_else(|_| Err(format!("{at} has not answered within {:?} (--timeout-s)", self.timeout)))
     }
+}
+
+fn unconnected(failure: Failure) -> String {
+    if matches!(failure, Failure::Tls(_) | Failure::Sasl(_)) {
+        return failure.to_string();
+    }
+    format!("no Kafka broker answers (--bootstrap HOST:PORT says where one is): {failure}")
 }
 
 const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args};
 
-use super::values;
+use super::{Credentials, values};
 use crate::config::HostPort;
 
 /// Where the demo puts its load, and for how long.
@@ -24,4 +24,7 @@ pub struct Demo {
     /// Remember what was answered in FILE; the next run checks it too
     #[arg(long, value_name = "FILE", requires = "verify")]
     pub state: Option<PathBuf>,
+    /// TLS and authentication.
+    #[command(flatten)]
+    pub credentials: Credentials,
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args};
 
-use super::values;
+use super::{Credentials, values};
 use crate::config::HostPort;
 
 /// What the doctor looks at.
@@ -21,4 +21,7 @@ pub struct Doctor {
     #[arg(long = "timeout-s", value_name = "N", default_value = "30", allow_hyphen_values = true)]
     #[arg(value_parser = values::seconds)]
     pub timeout: Duration,
+    /// TLS and authentication.
+    #[command(flatten)]
+    pub credentials: Credentials,
 }

@@ -6,9 +6,9 @@ use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::table::{clean, table, time};
-use super::values;
+use super::{Credentials, values};
 use crate::config::HostPort;
-use crate::http::ask::{ANSWER, Answer, Request, ask};
+use crate::http::ask::{ANSWER, AdminPort, Answer, Request, ask};
 use crate::http::faults::{Done, FaultShown};
 use crate::http::v1::{Page, Problem};
 
@@ -24,6 +24,9 @@ pub struct Fault {
     /// Print what the broker answers
     #[arg(long, global = true)]
     pub json: bool,
+    /// TLS and authentication.
+    #[command(flatten)]
+    pub credentials: Credentials,
 }
 
 /// A fault, or what is to become of those there are.
@@ -107,13 +110,13 @@ const PATIENCE: Duration = Duration::from_secs(25);
 ///
 /// # Errors
 /// What went wrong, in one sentence.
-pub fn run(fault: &Fault, admin: &HostPort, operator: &str) -> Result<String, String> {
+pub fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, String> {
     let path = fault.wish.as_ref().and_then(FaultWish::path);
     let (request, patience) = match &path {
         Some(path) => (Request { method: "POST", path, operator: Some(operator) }, PATIENCE),
         None => (Request { method: "GET", path: "/v1/faults", operator: None }, ANSWER),
     };
-    let Answer { status, body } = ask(&admin.local(), &request, patience)?;
+    let Answer { status, body } = ask(admin, &request, patience).map_err(|why| why.to_string())?;
     if status != 200 {
         let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
         return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));

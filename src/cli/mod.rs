@@ -3,10 +3,13 @@
 //! Each group of commands has a file, which holds its flags as `clap` reads them; what they say in `///` is their help.
 //! [`settings`] has the flags that change the broker's settings.
 
+mod acl;
 mod backup;
 mod broker;
 mod completions;
+mod credentials;
 mod demo;
+mod dev_certs;
 mod doctor;
 pub mod fault;
 mod group;
@@ -16,6 +19,7 @@ mod settings;
 mod table;
 mod topic;
 pub mod txn;
+mod user;
 pub(crate) mod values;
 mod verify;
 
@@ -26,15 +30,19 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::config::{ConfigError, Flags};
 
+pub use acl::{AclWish, Acls, Rule};
 pub use backup::{Backup, Restore};
 pub use completions::Completions;
+pub use credentials::Credentials;
 pub use demo::Demo;
+pub use dev_certs::DevCerts;
 pub use doctor::Doctor;
 pub use fault::{Fault, FaultWish};
 pub use group::{Group, GroupWish};
 pub use reset::{Choice, Reset, Target};
 pub use topic::{Topic, TopicWish};
 pub use txn::{Txn, Wish};
+pub use user::{NewPassword, User, UserWish};
 pub use verify::Verify;
 
 const AFTER_HELP: &str = "\
@@ -57,11 +65,17 @@ pub enum Command {
     /// Print every setting, its value and where it came from
     Config,
     /// Ask the broker at admin.bind whether it is ready; exit 0 if it is
-    Healthcheck,
+    Healthcheck(Credentials),
     /// List, show, make, change and delete topics
     Topic(Topic),
     /// List and show groups with their lag; reset their offsets, delete them
     Group(Group),
+    /// List users, set their passwords, delete them
+    User(User),
+    /// List, add and remove ACLs
+    Acl(Acls),
+    /// Make a CA, a server certificate and a client certificate for tests, in the data directory
+    DevCerts(DevCerts),
     /// See a broker's transactions and who holds readers back; abort and fence
     Txn(Txn),
     /// Copy the data of a running broker, all as of one moment, to a new directory
@@ -87,7 +101,7 @@ pub enum Command {
 }
 
 /// Commands that ask a broker from outside, as any client does, and read no settings.
-const OUTSIDE: &[&str] = &["doctor", "demo", "topic", "group"];
+const OUTSIDE: &[&str] = &["doctor", "demo", "topic", "group", "user", "acl"];
 
 /// Reads the command line, the program's own name left out.
 ///

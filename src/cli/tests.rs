@@ -22,7 +22,10 @@ fn read(words: &[&str]) -> Result<String, String> {
     let mut text = match command {
         Command::Serve => "serve".to_owned(),
         Command::Config => "config".to_owned(),
-        Command::Healthcheck => "healthcheck".to_owned(),
+        Command::User(own) => format!("user {:?}", own.wish),
+        Command::Acl(own) => format!("acl {:?}", own.wish),
+        Command::DevCerts(own) => format!("dev-certs {:?}", own.hosts),
+        Command::Healthcheck(_) => "healthcheck".to_owned(),
         Command::Version => "version".to_owned(),
         Command::Completions(own) => format!("completions {}", own.shell),
         Command::Help(text) => {
@@ -217,8 +220,8 @@ const MISTAKES: &[(&[&str], &str)] = &[
     (&["doctor", "--bootstrap", "a"], "names no port; write HOST:PORT"),
     (&["doctor", "--bootstrap", "a:0"], "port 0"),
     (&["doctor", "--bootstrap", "a:1,"], "write HOST:PORT"),
-    (&["doctor", "--bootstrap", "SSL://a:1"], "SSL:// means TLS, which oncelog does not speak"),
-    (&["topic", "--bootstrap", "a:1,SASL_SSL://a:1"], "SASL_SSL:// means TLS and SASL, which oncelog does not speak"),
+    (&["doctor", "--bootstrap", "SSL://a:1"], "SSL:// means TLS; write HOST:PORT with --"),
+    (&["topic", "--bootstrap", "a:1,SASL_SSL://a:1"], "SASL_SSL:// means TLS and SASL; write HOST:PORT with --"),
     (&["demo", "--bootstrap", "http://a:1"], "write HOST:PORT or PLAINTEXT://HOST:PORT"),
     (&["doctor", "--bootstrap", "a:1", "--timeout-s", "0"], "a number of seconds, 1 or more"),
     (&["doctor", "--bootstrap", "a:1", "--timeout-s", "-1"], "a number of seconds"),
@@ -252,7 +255,7 @@ const MISTAKES: &[(&[&str], &str)] = &[
     (&["txn", "show", "x", "y"], "y"),
     (&["txn", "--bootstrap", "h:1"], "--bootstrap"),
     (&["txn", "--admin", "h"], "names no port"),
-    (&["txn", "--admin", "https://h:1"], "https:// means TLS, which oncelog does not speak"),
+    (&["txn", "--admin", "https://h:1"], "https:// means TLS; write HOST:PORT with --"),
     (&["fault", "--admin", "PLAINTEXT://h:1"], "write HOST:PORT or http://HOST:PORT"),
     (&["txn", "--json=x"], "--json"),
 ];

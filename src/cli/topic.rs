@@ -8,6 +8,8 @@ use super::table::{clean, done, headed, json, or_dash, size};
 use super::values;
 use crate::client::{self, Cluster, Failure, Isolation, Part, Partition, Position, Setting, Source};
 
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
+
 /// What is asked of topics.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Topic {
@@ -112,7 +114,10 @@ impl Topic {
         };
         let head = ["PARTITION", "LEADER", "START", "LAST STABLE", "END"];
         let mut text = headed(&head, shown.partitions.iter().map(partition));
-        if shown.settings.is_empty() {
+        let Some(settings) = &shown.settings else {
+            return Ok(text + "\nits settings are not shown: that needs DescribeConfigs on the topic\n");
+        };
+        if settings.is_empty() {
             return Ok(text + "\nall its settings have their defaults\n");
         }
         let setting = |own: &SettingRow| {
@@ -120,7 +125,7 @@ impl Topic {
             vec![clean(&own.name), value, own.set_for.to_owned()]
         };
         text.push('\n');
-        Ok(text + &headed(&["SETTING", "VALUE", "SET FOR"], shown.settings.iter().map(setting)))
+        Ok(text + &headed(&["SETTING", "VALUE", "SET FOR"], settings.iter().map(setting)))
     }
 
     async fn create(
@@ -195,7 +200,10 @@ async fn shown(cluster: &mut Cluster, name: &str) -> Result<Shown, Failure> {
         end: ends.get(part).copied(),
     };
     let partitions = topic.partitions.iter().zip(&parts).map(partition).collect();
-    let settings = cluster.settings(name).await?.into_iter().filter_map(SettingRow::of).collect();
+    let settings = match cluster.settings(name).await {
+        Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => None,
+        settings => Some(settings?.into_iter().filter_map(SettingRow::of).collect()),
+    };
     Ok(Shown { topic: topic.name, partitions, settings })
 }
 
@@ -238,7 +246,8 @@ impl<'a> Row<'a> {
 struct Shown {
     topic: String,
     partitions: Vec<PartitionRow>,
-    settings: Vec<SettingRow>,
+    /// `None` for a user without DescribeConfigs on the topic.
+    settings: Option<Vec<SettingRow>>,
 }
 
 #[derive(Serialize)]

@@ -8,9 +8,9 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
 use super::table::{clean, table, time};
-use super::{settings, values};
+use super::{Credentials, settings, values};
 use crate::config::HostPort;
-use crate::http::ask::{ANSWER, Answer, Request, ask};
+use crate::http::ask::{ANSWER, AdminPort, Answer, Request, Unanswered, ask};
 use crate::http::v1::{Acted, Action, Blocked, Client, Page, Problem, TopicPartition, Transaction};
 
 /// What is asked of a broker's transactions.
@@ -35,6 +35,9 @@ pub struct Txn {
     #[arg(long = "longer-than-s", value_name = "N", global = true, allow_hyphen_values = true)]
     #[arg(value_parser = values::seconds)]
     pub longer_than: Option<Duration>,
+    /// TLS and authentication.
+    #[command(flatten)]
+    pub credentials: Credentials,
 }
 
 /// What is wanted of transactions.
@@ -66,7 +69,7 @@ const STATE: &str = "state";
 pub(super) fn grammar(command: clap::Command) -> clap::Command {
     let help = "list: those in this state, such as Ongoing; may be repeated";
     let state = Arg::new(STATE).long(STATE).value_name("STATE").action(ArgAction::Append).help(help);
-    let state = state.allow_hyphen_values(true);
+    let state = state.allow_hyphen_values(true).help_heading(None);
     command.arg(state.clone()).mut_subcommands(|below| below.arg(state.clone()))
 }
 
@@ -89,7 +92,7 @@ const PATIENCE: Duration = Duration::from_secs(25);
 ///
 /// # Errors
 /// What went wrong, in one sentence.
-pub fn run(txn: &Txn, admin: &HostPort, operator: &str) -> Result<String, String> {
+pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, String> {
     let id = |own: &Id| utf8_percent_encode(&own.id, NON_ALPHANUMERIC).to_string();
     let wish = txn.wish.as_ref().unwrap_or(&Wish::List);
     let (path, action) = match wish {
@@ -123,9 +126,8 @@ pub fn run(txn: &Txn, admin: &HostPort, operator: &str) -> Result<String, String
     }
 }
 
-fn answered(admin: &HostPort, request: &Request<'_>, patience: Duration) -> Result<String, String> {
-    let Answer { status, body } = ask(&admin.local(), request, patience)
-        .map_err(|why| format!("{why}; --admin HOST:PORT says where a broker's admin port is"))?;
+fn answered(admin: &AdminPort, request: &Request<'_>, patience: Duration) -> Result<String, String> {
+    let Answer { status, body } = ask(admin, request, patience).map_err(Unanswered::with_advice)?;
     if matches!(status, 200 | 202) {
         return Ok(body);
     }
@@ -183,7 +185,10 @@ fn blocked(page: &Page<Blocked>) -> String {
         let mut row = vec![place(&part.place), part.held_records.to_string(), time(Some(part.held_ms))];
         match &part.holder {
             Some(holder) => row.extend([
-                holder.transactional_id.as_deref().map_or_else(|| "(unknown: it hangs)".to_owned(), clean),
+                holder.transactional_id.as_deref().map_or_else(
+                    || if holder.hidden { "(not shown)" } else { "(unknown: it hangs)" }.to_owned(),
+                    clean,
+                ),
                 holder.state.clone().unwrap_or_else(|| "-".to_owned()),
                 producer(holder.producer_id, holder.producer_epoch),
                 time(holder.time_left_ms),

@@ -30,12 +30,12 @@ fn address(text: &str, spoken: &str) -> Result<HostPort, String> {
         Some((scheme, rest)) if scheme.eq_ignore_ascii_case(spoken) => rest.strip_suffix('/').unwrap_or(rest),
         Some((scheme, _)) => {
             let needs = match scheme.to_ascii_uppercase().as_str() {
-                "SSL" | "HTTPS" => "TLS, which oncelog does not speak",
-                "SASL_SSL" => "TLS and SASL, which oncelog does not speak",
-                "SASL_PLAINTEXT" => "SASL, which oncelog does not speak",
-                _ => "something else than is spoken here",
+                "SSL" | "HTTPS" => "TLS; write HOST:PORT with --tls or --ca-file".to_owned(),
+                "SASL_SSL" => "TLS and SASL; write HOST:PORT with --user, and with --tls or --ca-file".to_owned(),
+                "SASL_PLAINTEXT" => "SASL; write HOST:PORT with --user".to_owned(),
+                _ => format!("something else than is spoken here; write HOST:PORT or {spoken}://HOST:PORT"),
             };
-            return Err(format!("{scheme}:// means {needs}; write HOST:PORT or {spoken}://HOST:PORT"));
+            return Err(format!("{scheme}:// means {needs}"));
         }
     };
     match address.parse::<HostPort>() {

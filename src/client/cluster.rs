@@ -10,8 +10,8 @@ use kafka_protocol::messages::{FindCoordinatorRequest, MetadataRequest, Metadata
 use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::time::{Instant, sleep};
 
-use super::connection::{Connection, named};
-use super::{Failure, dial};
+use super::connection::{Connection, Stream, named};
+use super::{Failure, Security, dial};
 use crate::config::HostPort;
 
 /// How long it is waited before something is asked again that may pass by itself.
@@ -52,9 +52,18 @@ pub enum Whom {
     Transactions(String),
 }
 
+/// Where a client connects first, and how it secures all its connections.
+#[derive(Clone, Default)]
+pub struct Bootstrap {
+    /// They are tried in this order.
+    pub addresses: Vec<HostPort>,
+    /// TLS and SASL.
+    pub security: Security,
+}
+
 /// A client's view of a cluster, with at most one connection to each of its brokers.
 pub struct Cluster {
-    bootstrap: Vec<HostPort>,
+    bootstrap: Bootstrap,
     client_id: String,
     patience: Duration,
     nodes: BTreeMap<i32, HostPort>,
@@ -72,25 +81,24 @@ impl Cluster {
     ///
     /// # Errors
     /// Why none of them answers.
-    pub async fn connect(bootstrap: &[HostPort], client_id: &str, patience: Duration) -> Result<Self, Failure> {
-        let mut own = Self {
-            bootstrap: bootstrap.to_vec(),
-            client_id: client_id.to_owned(),
-            patience,
-            nodes: BTreeMap::new(),
-            found: BTreeMap::new(),
-            open: BTreeMap::new(),
-            is_pinned: false,
-        };
+    pub async fn connect(bootstrap: &Bootstrap, client_id: &str, patience: Duration) -> Result<Self, Failure> {
+        let mut own = Self::new(bootstrap.clone(), client_id, patience);
         own.connection(ANYONE).await?;
         Ok(own)
     }
 
-    /// Sends every request over the bootstrap connection. For a single broker whose advertised address may not be reachable
-    /// from here.
-    #[must_use]
-    pub fn pinned(self) -> Self {
-        Self { is_pinned: true, ..self }
+    /// Sends every request over a stream to a single broker, and never connects by itself.
+    ///
+    /// # Errors
+    /// No broker answers on it.
+    pub async fn over(stream: impl Stream + 'static, client_id: &str, patience: Duration) -> Result<Self, Failure> {
+        let open = BTreeMap::from([(ANYONE, Connection::begin(Box::new(stream), client_id, patience).await?)]);
+        Ok(Self { open, is_pinned: true, ..Self::new(Bootstrap::default(), client_id, patience) })
+    }
+
+    fn new(bootstrap: Bootstrap, client_id: &str, patience: Duration) -> Self {
+        let (nodes, found, open) = Default::default();
+        Self { bootstrap, client_id: client_id.to_owned(), patience, nodes, found, open, is_pinned: false }
     }
 
     /// Asks whoever has to be asked. An error code in the answer is for the caller to see.
@@ -243,9 +251,9 @@ impl Cluster {
     }
 
     async fn dial(&self, node: i32) -> Result<Connection, Failure> {
-        let known = self.nodes.get(&node).map(std::slice::from_ref);
+        let known = self.nodes.get(&node).filter(|_| !self.is_pinned).map(std::slice::from_ref);
         let mut last = Failure::Unreachable(format!("the cluster does not say where node {node} is"));
-        for at in known.unwrap_or(if node == ANYONE { &self.bootstrap } else { &[] }) {
+        for at in known.unwrap_or(if node == ANYONE { &self.bootstrap.addresses } else { &[] }) {
             match self.dial_at(at).await {
                 Ok(connection) => return Ok(connection),
                 Err(failure) => last = failure,
@@ -255,8 +263,14 @@ impl Cluster {
     }
 
     async fn dial_at(&self, at: &HostPort) -> Result<Connection, Failure> {
-        let (address, stream) = dial::connect_to(at, DIAL.min(self.patience)).await?;
-        Connection::begin(stream, address, &self.client_id, self.patience).await
+        let (_, socket) = dial::connect_to(at, DIAL.min(self.patience)).await?;
+        let security = &self.bootstrap.security;
+        let stream = security.encrypt(&at.host, socket, self.patience).await?;
+        let mut connection = Connection::begin(stream, &self.client_id, self.patience).await?;
+        if let Some(login) = &security.login {
+            connection.log_in(login.clone()).await?;
+        }
+        Ok(connection)
     }
 }
 

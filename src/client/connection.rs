@@ -2,33 +2,45 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::time::{Instant, timeout};
 
-use super::Failure;
+use super::{Failure, Login};
+use crate::auth::advice;
 use crate::wire::Api;
 
 /// The longest answer that is taken.
 const MAX_ANSWER_BYTES: usize = 32 << 20;
 
+/// The bytes to and from a broker, with or without TLS.
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync> Stream for S {}
+
+/// How far a connection is known to be accepted.
+enum Standing {
+    /// Only ApiVersions was answered, which needs no authentication.
+    Untried,
+    Accepted,
+    /// It must authenticate again from this time on (KIP-368).
+    Until(Instant, Login),
+}
+
 /// A connection to a broker that has said which versions it serves.
 pub struct Connection {
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     client_id: StrBytes,
     next_id: i32,
     patience: Duration,
     /// The lowest and the highest version, by API key.
     served: BTreeMap<i16, (i16, i16)>,
-    /// Where the other end is.
-    pub address: SocketAddr,
+    standing: Standing,
 }
 
 impl Connection {
@@ -36,14 +48,10 @@ impl Connection {
     ///
     /// # Errors
     /// No answer, or none of a Kafka broker.
-    pub async fn begin(
-        stream: TcpStream,
-        address: SocketAddr,
-        client_id: &str,
-        patience: Duration,
-    ) -> Result<Self, Failure> {
+    pub async fn begin(stream: Box<dyn Stream>, client_id: &str, patience: Duration) -> Result<Self, Failure> {
         let client_id = StrBytes::from_string(client_id.to_owned());
-        let mut own = Self { stream, client_id, next_id: 1, patience, served: BTreeMap::new(), address };
+        let mut own =
+            Self { stream, client_id, next_id: 1, patience, served: BTreeMap::new(), standing: Standing::Untried };
         // Version 0 is the one that every broker answers.
         let answer = own.exchange(0, &ApiVersionsRequest::default()).await?;
         if answer.error_code != 0 {
@@ -52,6 +60,17 @@ impl Connection {
         let rows = answer.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
         own.served = rows.collect();
         Ok(own)
+    }
+
+    /// Authenticates with SASL, now and again before each session ends.
+    ///
+    /// # Errors
+    /// Why the broker does not accept the credential.
+    pub async fn log_in(&mut self, login: Login) -> Result<(), Failure> {
+        let began = Instant::now();
+        let renewal = login.present(self).await?.and_then(|lifetime| began.checked_add(lifetime / 2));
+        self.standing = renewal.map_or(Standing::Accepted, |at| Standing::Until(at, login));
+        Ok(())
     }
 
     /// Whether the broker serves such requests in any version.
@@ -65,6 +84,23 @@ impl Connection {
     /// No answer, or one that is none; after either the connection is of no use any more. That the answer holds an
     /// error code is not looked at here.
     pub async fn call<R: Request>(
+        &mut self,
+        versions: RangeInclusive<i16>,
+        request: &R,
+    ) -> Result<R::Response, Failure> {
+        match &self.standing {
+            Standing::Until(at, login) if *at <= Instant::now() => self.log_in(login.clone()).await?,
+            Standing::Until(..) | Standing::Accepted => {}
+            Standing::Untried => {
+                self.standing = Standing::Accepted;
+                return self.ask(versions, request).await.map_err(perhaps_unauthenticated);
+            }
+        }
+        self.ask(versions, request).await
+    }
+
+    /// As [`Self::call`], whether or not the connection is authenticated.
+    pub(super) async fn ask<R: Request>(
         &mut self,
         versions: RangeInclusive<i16>,
         request: &R,
@@ -94,15 +130,18 @@ impl Connection {
         let frame = frame.map_err(|why| Failure::foreign(what, why))?;
         let patience = self.patience;
         let answered = timeout(patience, async {
-            self.stream.write_all(&frame).await?;
-            read_frame(&mut self.stream).await
+            let sent = async {
+                self.stream.write_all(&frame).await?;
+                self.stream.flush().await
+            };
+            let sent = sent.await;
+            // After a failed write, a TLS alert may still be there to say why.
+            let answer = read_frame(&mut self.stream).await?;
+            sent.map(|()| answer)
         });
         let mut answer = match answered.await {
             Err(_) => return Err(Failure::Silent { what, after: patience }),
-            Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
-                return Err(Failure::foreign(what, error.to_string()));
-            }
-            Ok(Err(error)) => return Err(Failure::Broken { what, error }),
+            Ok(Err(error)) => return Err(unanswered(what, error)),
             Ok(Ok(answer)) => answer,
         };
         let unreadable = |why: String| Failure::foreign(what, format!("the answer cannot be read: {why}"));
@@ -113,6 +152,25 @@ impl Connection {
         }
         R::Response::decode(&mut answer, version).map_err(|error| unreadable(error.to_string()))
     }
+}
+
+fn unanswered(what: &'static str, error: io::Error) -> Failure {
+    if let Some(why) = advice::on_error(&error) {
+        return Failure::Tls(why);
+    }
+    match error.downcast::<Failure>() {
+        Ok(failure) => failure,
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Failure::foreign(what, error.to_string()),
+        Err(error) => Failure::Broken { what, error },
+    }
+}
+
+/// A SASL listener closes the connection at the first request that needs authentication, and gives no reason.
+fn perhaps_unauthenticated(failure: Failure) -> Failure {
+    let Failure::Broken { what, .. } = failure else { return failure };
+    Failure::Sasl(format!(
+        "the connection broke at {what}, as it does where clients must authenticate: give --user or --token-file"
+    ))
 }
 
 /// Kafka's name for a request.
@@ -136,7 +194,7 @@ fn framed(
     Ok(frame)
 }
 
-async fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
+async fn read_frame(stream: &mut impl Stream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).await?;
     let foreign = |why: &str| Err(io::Error::new(io::ErrorKind::InvalidData, why));
@@ -144,7 +202,7 @@ async fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
         return foreign("what answers there speaks HTTP, not Kafka's protocol: is it the admin port?");
     }
     if length.starts_with(&[0x15, 3]) {
-        return foreign("what answers there wants TLS, which this command does not speak");
+        return Err(io::Error::other(Failure::Tls("the listener wants TLS: give --tls or --ca-file".to_owned())));
     }
     let length = usize::try_from((&length[..]).get_i32()).unwrap_or(usize::MAX);
     if length > MAX_ANSWER_BYTES {

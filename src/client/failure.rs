@@ -12,6 +12,12 @@ pub enum Failure {
     /// Nobody can be connected to.
     #[error("{0}")]
     Unreachable(String),
+    /// TLS failed, or the broker wants it.
+    #[error("TLS: {0}")]
+    Tls(String),
+    /// Authentication failed, or the broker wants it.
+    #[error("SASL: {0}")]
+    Sasl(String),
     /// The connection broke.
     #[error("{what}: the connection broke: {error}")]
     Broken {
@@ -80,7 +86,12 @@ impl Failure {
     pub fn code(&self) -> Option<i16> {
         match self {
             Self::Refused { code, .. } | Self::Explained { code, .. } => Some(*code),
-            Self::Unreachable(_) | Self::Broken { .. } | Self::Silent { .. } | Self::Foreign { .. } => None,
+            Self::Unreachable(_)
+            | Self::Tls(_)
+            | Self::Sasl(_)
+            | Self::Broken { .. }
+            | Self::Silent { .. }
+            | Self::Foreign { .. } => None,
         }
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! [`connection`] is one socket, [`cluster`] finds who has to be asked, and the others say what is asked.
 
+mod access;
 mod admin;
 pub mod cluster;
 pub mod connection;
@@ -14,10 +15,11 @@ mod partitioner;
 mod producer;
 mod reader;
 mod records;
+mod security;
 mod sizes;
 mod topics;
 
-pub use cluster::{Cluster, Part, Whom};
+pub use cluster::{Bootstrap, Cluster, Part, Whom};
 pub use failure::Failure;
 pub use group::{Member, is_over};
 pub use groups::{Group, Joined, Listed};
@@ -25,6 +27,7 @@ pub use partitioner::partition_for;
 pub use producer::Producer;
 pub use reader::{Isolation, Position, Read, Session};
 pub use records::Record;
+pub use security::{Login, Security};
 pub use topics::{Partition, Setting, Source, Topic};
 
 /// What DescribeConfigs and its kind call a topic.

@@ -10,7 +10,9 @@ use super::declared::Declared;
 use super::flags::Flags;
 use super::settings::{Accepts, SETTINGS, Setting, Settings, find};
 use super::sources::{Entry, Origin, Surroundings, gather};
-use super::{Config, ConfigError, Endpoint, HostPort, Loaded, Ratio, Shown, console, limits, listeners, shares};
+use super::{
+    Config, ConfigError, Endpoint, HostPort, Loaded, Ratio, Shown, console, limits, listeners, securing, shares,
+};
 
 /// See [`Config::load`].
 pub(super) fn load(flags: &Flags, around: &Surroundings) -> Result<Loaded, ConfigError> {
@@ -41,15 +43,19 @@ pub(super) fn load(flags: &Flags, around: &Surroundings) -> Result<Loaded, Confi
     let listeners = listeners::resolve(&settings, &winners, around)?;
     let set = |key: &&str| winners.get(*key).is_some_and(|entry| entry.origin != Origin::Default);
     let given = SETTINGS.iter().map(|setting| setting.key).filter(set).collect();
-    let mut config = Config { given, ..settings.with_listeners(listeners) };
+    let mut config = Config { given, ..settings.clone().with_listeners(listeners) };
     config.console.bind = config.console.bind.set_by(winners.get("console.bind").map(|entry| &entry.origin));
     listeners::apart(&config)?;
+    securing::secure(&mut config, &settings, &around.dir).map_err(ConfigError)?;
+    notes.extend(securing::warnings(&config, &settings));
     Ok(Loaded { values: shown(&figment, &winners, &derived), config, notes })
 }
 
 /// Whether one value can be.
 fn check(setting: &Setting, entry: &Entry) -> Result<(), ConfigError> {
     let value = &entry.value;
+    let wrong =
+        |why| ConfigError(format!("{} ({}): {why}: write {}", entry.key, entry.origin, wanted(setting.accepts)));
     let good = match setting.accepts {
         Accepts::Switch => value.to_bool().is_some(),
         Accepts::Number { min, max, .. } => {
@@ -70,12 +76,8 @@ fn check(setting: &Setting, entry: &Entry) -> Result<(), ConfigError> {
         Accepts::Endpoint => value.as_str().is_some_and(|text| Endpoint::read(text).is_some()),
         Accepts::Ratio => Ratio::read(value).is_some(),
         Accepts::Words(words) => value.as_str().is_some_and(|list| are_words(list, words)),
-        Accepts::Topics => {
-            let wrong = |why| {
-                ConfigError(format!("{} ({}): {why}: write {}", entry.key, entry.origin, wanted(setting.accepts)))
-            };
-            return Declared::read(value).map(drop).map_err(wrong);
-        }
+        Accepts::Topics => return Declared::read(value).map(drop).map_err(wrong),
+        Accepts::Parsed(syntax) => return syntax.show(value).map(drop).map_err(wrong),
     };
     if good { Ok(()) } else { Err(refuse(entry, &wanted(setting.accepts))) }
 }
@@ -114,6 +116,7 @@ pub(super) fn wanted(accepts: Accepts) -> String {
         Accepts::AddressOrOff => "an address with a port, such as 127.0.0.1:9645, or off".to_owned(),
         Accepts::Hosts => "host names without scheme or port, such as oncelog,console.example.com".to_owned(),
         Accepts::Advertised => "a name clients can reach, such as broker.example.com:9092 or {hostname}".to_owned(),
+        Accepts::Parsed(syntax) => syntax.wanted().to_owned(),
         Accepts::Directory => "a directory".to_owned(),
         Accepts::Level => "error, warn, info, debug or trace, or directives like info,oncelog::net=debug".to_owned(),
         Accepts::Endpoint => "where to post traces, such as http://localhost:4318; https is not spoken".to_owned(),
@@ -154,6 +157,7 @@ fn readable(setting: &Setting, value: &Value) -> String {
     match setting.accepts {
         Accepts::Topics => Declared::read(value).map(|topics| topics.to_string()).unwrap_or_default(),
         Accepts::Hosts => console::hosts(value).unwrap_or_default().join(","),
+        Accepts::Parsed(syntax) => syntax.show(value).unwrap_or_default(),
         Accepts::Switch
         | Accepts::AddressOrOff
         | Accepts::Number { .. }

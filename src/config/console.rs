@@ -3,7 +3,7 @@
 use figment::value::Value;
 use serde::{Deserialize, Serialize};
 
-use super::{HostPort, Origin};
+use super::{HostPort, Origin, Tls};
 
 /// The value of `console.bind` that switches the console off.
 pub(super) const OFF: &str = "off";
@@ -17,6 +17,8 @@ pub struct Console {
     pub read_only: bool,
     /// Names by which it may be reached, beside `localhost` and IP addresses.
     pub hosts: Vec<String>,
+    /// Set if it speaks HTTPS.
+    pub tls: Option<Tls>,
 }
 
 /// Where the console listens, and what a taken port means.
@@ -48,11 +50,12 @@ pub(super) struct WrittenConsole {
     bind: String,
     read_only: Option<bool>,
     hosts: Value,
+    pub(super) tls: bool,
 }
 
 impl Default for WrittenConsole {
     fn default() -> Self {
-        Self { bind: "127.0.0.1:9645".to_owned(), read_only: None, hosts: Value::from("") }
+        Self { bind: "127.0.0.1:9645".to_owned(), read_only: None, hosts: Value::from(""), tls: false }
     }
 }
 
@@ -63,6 +66,7 @@ impl WrittenConsole {
             read_only: self.read_only.unwrap_or_else(|| !bind.as_ref().is_ok_and(HostPort::is_loopback)),
             bind: bind.map_or(ConsoleBind::Off, ConsoleBind::IfFree),
             hosts: hosts(&self.hosts).unwrap_or_default(),
+            tls: None,
         }
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn give_way(said: &mut Said, around: &Surroundings) {
     let by_user = Names::of(said.entries.iter().filter(|entry| !is_default(entry)));
     let gone = |entry: &&Entry| is_default(entry) && listener(entry).is_some_and(|name| !by_user.leave(name, entry));
     let gone = said.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect::<BTreeSet<_>>();
-    let published = published(&said.entries, &by_user.ports);
+    let published = if by_user.is_secure { Vec::new() } else { published(&said.entries, &by_user.ports) };
     said.entries.retain(|entry| !is_default(entry) || listener(entry).is_none_or(|name| !gone.contains(name)));
     said.entries.extend(published);
 }
@@ -65,6 +65,8 @@ struct Names {
     listed: BTreeSet<String>,
     /// The ports they are bound to.
     ports: BTreeSet<u16>,
+    /// Whether one of them has TLS or SASL. A plaintext listener that the user never mentioned would be a way around it.
+    is_secure: bool,
 }
 
 impl Names {
@@ -73,6 +75,7 @@ impl Names {
         for entry in entries {
             let Some((name, field)) = listeners::parts(&entry.key) else { continue };
             names.mentioned.insert(name.to_owned());
+            names.is_secure |= listeners::secure_protocol(entry).is_some();
             if field == "bind" {
                 names.ports.extend(port(entry));
                 names.listed.extend(is_list(&entry.origin).then(|| name.to_owned()));
@@ -85,7 +88,8 @@ impl Names {
     /// it is open by default wherever the broker runs.
     fn leave(&self, name: &str, entry: &Entry) -> bool {
         let wanted = self.listed.is_empty() || (name == "external" && self.listed.iter().eq(["internal"]));
-        self.mentioned.contains(name) || (wanted && port(entry).is_none_or(|port| !self.ports.contains(&port)))
+        self.mentioned.contains(name)
+            || (wanted && !self.is_secure && port(entry).is_none_or(|port| !self.ports.contains(&port)))
     }
 }
 

@@ -1,12 +1,21 @@
 //! What the command line says of the configuration.
 
+use std::fmt;
 use std::path::PathBuf;
 
 /// What the command line says of the configuration.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Flags {
     /// The file to read instead of `oncelog.toml`; it must exist.
     pub config: Option<PathBuf>,
     /// Key, value, and how it was written, in the order given.
     pub set: Vec<(String, String, String)>,
+}
+
+/// Leaves the values out, because some are secrets.
+impl fmt::Debug for Flags {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let keys: Vec<_> = self.set.iter().map(|(key, ..)| key).collect();
+        f.debug_struct("Flags").field("config", &self.config).field("set", &keys).finish()
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::kafka_names::{ALSO, SAME, Unit, is_usual};
+use super::kafka_security::{self, Asked};
 use super::settings::{Accepts, find};
 use super::sources::{Origin, Said, entry, unquoted};
 use super::{ConfigError, kafka_listeners};
@@ -20,13 +21,13 @@ const KEEPING: &[&str] = &[
 ];
 
 /// A variable under the property that it sets.
-struct Variable<'a> {
-    name: &'a str,
-    value: &'a str,
+pub(super) struct Variable<'a> {
+    pub(super) name: &'a str,
+    pub(super) value: &'a str,
 }
 
 /// Adds what the variables say; those without a meaning here are named in one note.
-pub(super) fn add(vars: &Vars, said: &mut Said) -> Result<(), ConfigError> {
+pub(super) fn add(vars: &Vars, asked: Option<&Asked>, said: &mut Said) -> Result<(), ConfigError> {
     let topics = topics(vars);
     let mut given = by_property(vars);
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
@@ -47,6 +48,9 @@ pub(super) fn add(vars: &Vars, said: &mut Said) -> Result<(), ConfigError> {
         }
     }
     said.entries.extend(kafka_listeners::doors(vars)?);
+    if let Some(asked) = asked {
+        kafka_security::add(&mut given, asked, &kafka_listeners::renamed(vars)?, said)?;
+    }
     remark(&given, said);
     Ok(())
 }
@@ -164,7 +168,9 @@ fn remark(given: &BTreeMap<String, Variable<'_>>, said: &mut Said) {
         said.notes.push(format!("these variables have no meaning here and are ignored: {}", ignored.join(", ")));
     }
     if let Some(Variable { name, .. }) = given.get("authorizer.class.name") {
-        said.notes.push(format!("{name} asks for access control, which there is none of: clients may do everything"));
+        said.notes.push(format!(
+            "{name} needs ONCELOG_ACL__ENABLED=true with plaintext listeners: clients may do everything"
+        ));
     }
 }
 

@@ -6,7 +6,8 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use super::listeners::sounds_secure;
 use super::sources::{Entry, Origin, entry, unquoted};
-use super::{ConfigError, HostPort};
+use super::syntax::Syntax;
+use super::{ConfigError, HostPort, Protocol};
 
 const LISTENERS: &str = "LISTENERS";
 const ADVERTISED: &str = "ADVERTISED_LISTENERS";
@@ -96,6 +97,11 @@ pub(super) fn doors(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
         };
         let bind = HostPort::new(host, own.port).to_string();
         entries.push(entry(&format!("listeners.{ours}.bind"), &bind, Origin::Env(list.variable.clone()))?);
+        let protocol = protocols.of(&list.variable, own.name)?;
+        if protocol != Protocol::Plaintext {
+            let origin = Origin::Env(list.variable.clone());
+            entries.push(entry(&format!("listeners.{ours}.protocol"), protocol.as_str(), origin)?);
+        }
         if let Some(advertised) = told.endpoints.iter().find(|told| told.is(own.name)) {
             let host = if advertised.host.is_empty() { "{hostname}" } else { advertised.host };
             let address = HostPort::new(host, advertised.port).to_string();
@@ -104,6 +110,14 @@ pub(super) fn doors(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
         }
     }
     Ok(entries)
+}
+
+/// Kafka's name of each listener for clients, and ours.
+pub(super) fn renamed(vars: &Vars) -> Result<Vec<(String, String)>, ConfigError> {
+    let protocols = Protocols::read(vars)?;
+    let open = read(vars, LISTENERS, &protocols)?;
+    let list = if open.endpoints.is_empty() { read(vars, ADVERTISED, &protocols)? } else { open };
+    Ok(list.endpoints.iter().map(|own| own.name.to_owned()).zip(names(vars, &list.endpoints)).collect())
 }
 
 /// What the clients of the listener `ours` are told by the two variables of older images, or by one of them. Kafka 2 reads
@@ -185,7 +199,7 @@ fn read<'a>(vars: &'a Vars, property: &str, protocols: &Protocols<'_>) -> Result
             return Err(ConfigError(format!("{variable} holds {item:?}: write NAME://host:port")));
         };
         if !items(controllers).any(|name| endpoint.is(name)) {
-            protocols.check(&variable, endpoint.name)?;
+            protocols.of(&variable, endpoint.name)?;
             endpoints.push(endpoint);
         }
     }
@@ -224,35 +238,30 @@ impl<'a> Protocols<'a> {
         Ok(Self { variable, map: Some(map) })
     }
 
-    /// Refuses a listener that was meant to be encrypted or to ask for a password, rather than open it bare.
-    fn check(&self, variable: &str, name: &str) -> Result<(), ConfigError> {
-        let map = self.map.as_deref().unwrap_or_default();
-        let mapped = map.iter().filter(|(mapped, _)| mapped.eq_ignore_ascii_case(name)).collect::<Vec<_>>();
-        if let Some((_, protocol)) = mapped.iter().find(|(_, protocol)| !protocol.eq_ignore_ascii_case("PLAINTEXT")) {
-            return Err(refuse(variable, protocol, name));
+    /// The protocol of a listener. One that is in doubt is refused rather than opened as plaintext.
+    fn of(&self, variable: &str, name: &str) -> Result<Protocol, ConfigError> {
+        let mut mapped = self.map.iter().flatten().filter(|(mapped, _)| mapped.eq_ignore_ascii_case(name));
+        if let Some((_, protocol)) = mapped.next() {
+            let asks = format!("{} asks for {protocol} on {name}", self.variable);
+            if let Some((_, other)) = mapped.find(|(_, other)| !other.eq_ignore_ascii_case(protocol)) {
+                return Err(ConfigError(format!("{asks}, and for {other} too: keep one of them")));
+            }
+            return Protocol::read(protocol)
+                .ok_or_else(|| ConfigError(format!("{asks}: write {}", Syntax::Protocol.wanted())));
         }
-        if mapped.is_empty() && KNOWN.iter().any(|protocol| name.eq_ignore_ascii_case(protocol)) {
-            return Err(refuse(variable, name, name));
+        if let Some(protocol) = Protocol::read(name) {
+            return Ok(protocol);
         }
-        // The name PLAINTEXT says it by itself. Any other name needs its protocol once there is a map, as in Kafka.
-        let unmapped = self.map.is_some() && !name.eq_ignore_ascii_case("PLAINTEXT");
-        if mapped.is_empty() && (unmapped || sounds_secure(name)) {
+        // Any other name needs its protocol once there is a map, as in Kafka.
+        if self.map.is_some() || sounds_secure(name) {
             let map = &self.variable;
             return Err(ConfigError(format!(
                 "{variable} names {name}, and {map} does not say its protocol: write {name}:PLAINTEXT there if it needs \
                  neither encryption nor passwords"
             )));
         }
-        Ok(())
+        Ok(Protocol::Plaintext)
     }
-}
-
-/// Kafka's protocols that are not spoken here.
-const KNOWN: [&str; 3] = ["SSL", "SASL_SSL", "SASL_PLAINTEXT"];
-
-fn refuse(variable: &str, protocol: &str, name: &str) -> ConfigError {
-    let instead = "only PLAINTEXT listeners can be set with KAFKA_ variables";
-    ConfigError(format!("{variable} asks for {protocol} on {name}: {instead}"))
 }
 
 /// One `NAME:PROTOCOL` of the map. With any other sign in it, such as `;` between two of them, it is not known what was

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::address::{Advertised, HostPort};
 use super::settings::Settings;
 use super::sources::{Entry, Origin, Surroundings};
-use super::{Config, ConfigError, ConsoleBind, nearest};
+use super::{Config, ConfigError, ConsoleBind, Mechanism, Protocol, Tls, nearest};
 
 /// The listeners that are open, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -19,6 +19,23 @@ pub struct Listener {
     pub bind: HostPort,
     /// Where clients that came through it are told to connect.
     pub advertised: Advertised,
+    /// Set if connections are encrypted.
+    pub tls: Option<Tls>,
+    /// The SASL mechanisms that it offers; empty if it does not use SASL.
+    pub mechanisms: Vec<Mechanism>,
+}
+
+impl Listener {
+    /// The `security.protocol` that its clients need.
+    #[must_use]
+    pub fn protocol(&self) -> Protocol {
+        match (&self.tls, self.mechanisms.as_slice()) {
+            (None, []) => Protocol::Plaintext,
+            (Some(_), []) => Protocol::Ssl,
+            (None, _) => Protocol::SaslPlaintext,
+            (Some(_), _) => Protocol::SaslSsl,
+        }
+    }
 }
 
 /// Which listener a connection came through. Cheap to clone.
@@ -79,33 +96,40 @@ impl Listeners {
         self.0.entry(name).or_insert_with(|| Listener {
             bind: HostPort::new("127.0.0.1", 0),
             advertised: Advertised { host: "localhost".to_owned(), port: None },
+            tls: None,
+            mechanisms: Vec::new(),
         })
     }
 }
 
 /// Name and field of `listeners.NAME.FIELD`.
 pub(super) fn parts(key: &str) -> Option<(&str, &str)> {
-    key.strip_prefix("listeners.")?.rsplit_once('.')
+    key.strip_prefix("listeners.")?.split_once('.')
 }
 
-/// Whether a name such as `SSL_HOST` speaks of a protocol that is not spoken here. Kafka refuses it without its map.
+/// The protocol that an entry gives a listener, unless that is PLAINTEXT.
+pub(super) fn secure_protocol(entry: &Entry) -> Option<Protocol> {
+    parts(&entry.key).filter(|(_, field)| *field == "protocol")?;
+    Protocol::read(entry.value.as_str()?).filter(|protocol| *protocol != Protocol::Plaintext)
+}
+
+/// Whether a name such as `SSL_HOST` suggests TLS or SASL. Kafka refuses it without its map.
 pub(super) fn sounds_secure(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     ["ssl", "sasl", "tls"].iter().any(|word| name.contains(word))
 }
 
-/// Refuses a listener of ours whose name asks for encryption or passwords, rather than open it bare. Where Kafka's
-/// variables open it, their map has said that it needs neither.
+/// Refuses a listener whose name suggests TLS or SASL and whose protocol is set neither by us nor by Kafka's map.
 pub(super) fn bare(entries: &[Entry]) -> Result<(), ConfigError> {
     let binds =
         || entries.iter().filter_map(|entry| Some((parts(&entry.key).filter(|(_, field)| *field == "bind")?.0, entry)));
     let kafkas = |entry: &Entry| matches!(&entry.origin, Origin::Env(name) if name.starts_with("KAFKA_"));
     let mapped = |name: &str| binds().any(|(own, entry)| own == name && kafkas(entry));
-    match binds().find(|(name, _)| sounds_secure(name) && !mapped(name)) {
+    let has_protocol = |name: &str| entries.iter().any(|entry| parts(&entry.key) == Some((name, "protocol")));
+    match binds().find(|(name, _)| sounds_secure(name) && !mapped(name) && !has_protocol(name)) {
         None => Ok(()),
         Some((name, Entry { key, origin, .. })) => Err(ConfigError(format!(
-            "{key} ({origin}) would open as plaintext, for neither encryption nor passwords are possible here: write \
-             another name than {name} if it needs neither"
+            "{key} ({origin}) would open as plaintext: set listeners.{name}.protocol, to PLAINTEXT if that is meant"
         ))),
     }
 }
@@ -125,8 +149,8 @@ pub(super) fn resolve(
         };
         let key = format!("listeners.{written}.advertised");
         let Some(bind) = &own.bind else {
-            if own.advertised.is_some() {
-                return Err(without_bind(&name, &key));
+            if let Some((_, field)) = winners.keys().filter_map(|key| parts(key)).find(|(own, _)| own == written) {
+                return Err(without_bind(&name, field));
             }
             continue;
         };
@@ -139,7 +163,7 @@ pub(super) fn resolve(
             })?,
             None => automatic,
         };
-        open.0.insert(name, Listener { bind: bind.clone(), advertised });
+        open.0.insert(name, Listener { bind: bind.clone(), advertised, tls: None, mechanisms: Vec::new() });
     }
     Ok(open)
 }
@@ -152,14 +176,14 @@ fn fallback<'a>(name: &ListenerName, around: &'a Surroundings) -> &'a str {
     }
 }
 
-fn without_bind(name: &ListenerName, key: &str) -> ConfigError {
+fn without_bind(name: &ListenerName, field: &str) -> ConfigError {
     let name = name.as_str();
     let why = format!("has no effect while the {name} listener is off");
     let instead = match nearest::listener(name) {
-        Some(meant) => format!("did you mean listeners.{meant}.advertised?"),
+        Some(meant) => format!("did you mean listeners.{meant}.{field}?"),
         None => format!("write listeners.{name}.bind as well, such as 0.0.0.0:29092"),
     };
-    ConfigError(format!("{key} {why}: {instead}"))
+    ConfigError(format!("listeners.{name}.{field} {why}: {instead}"))
 }
 
 /// No two listeners may share an address, or the second could not open.

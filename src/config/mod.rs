@@ -3,6 +3,7 @@
 //! A key that does not exist, and a value that cannot be, stop the start with one sentence that says what to write
 //! instead. [`Config`] is what is left when all of that has passed: whoever holds one need not check it again.
 
+mod acls;
 mod address;
 mod check;
 mod console;
@@ -12,15 +13,21 @@ mod flags;
 mod kafka_env;
 mod kafka_listeners;
 mod kafka_names;
+mod kafka_security;
 mod limits;
 mod listeners;
 mod memory;
 mod nearest;
 mod otel_env;
+mod secret;
+mod securing;
+mod security;
 mod settings;
 mod shares;
 mod sources;
+mod syntax;
 mod traces;
+mod users;
 mod volumes;
 
 use std::collections::BTreeSet;
@@ -28,6 +35,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+pub use acls::DeclaredAcl;
 pub use address::{Advertised, HostPort};
 pub use console::{Console, ConsoleBind};
 pub use declared::DeclaredTopic;
@@ -35,8 +43,12 @@ pub use flags::Flags;
 pub use kafka_names::Property;
 pub use listeners::{Listener, ListenerName, Listeners};
 pub use memory::{Available, SaidBy};
+pub use secret::Secret;
+pub use security::{Admin, AdminAuth, Authorizer, CERTS_DIR, ClientAuth, Jwks, Mechanism, OAuth, Protocol, Sasl, Tls};
 pub use sources::{Origin, Surroundings};
+pub use syntax::certificate_host;
 pub use traces::{Endpoint, Ratio, Tracing};
+pub use users::DeclaredUser;
 
 /// Why the configuration cannot be used, in one sentence that says what to write instead.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -54,6 +66,18 @@ pub struct Config {
     pub admin: Admin,
     /// The web console.
     pub console: Console,
+    /// Set if development certificates are made at the start, to the further hosts that they name.
+    pub dev_certs: Option<Vec<String>>,
+    /// What all SASL listeners share.
+    pub sasl: Sasl,
+    /// How requests are authorized.
+    pub acl: Authorizer,
+    /// Users that exist as soon as clients are served.
+    pub users: Vec<DeclaredUser>,
+    /// ACLs that are in force as soon as clients are served.
+    pub acls: Vec<DeclaredAcl>,
+    /// Whether a start deletes all other users and ACLs.
+    pub remove_undeclared: bool,
     /// What an acknowledgement promises.
     pub durability: Durability,
     /// When `EndTxn` is answered.
@@ -108,14 +132,6 @@ pub struct Shown {
     pub origin: Origin,
     /// What it is for, in one line.
     pub meaning: &'static str,
-}
-
-/// The HTTP port for metrics, health and operators.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Admin {
-    /// Where it listens; port 0 takes any free port.
-    pub bind: HostPort,
 }
 
 /// What an acknowledgement promises (promise P1).
@@ -209,6 +225,8 @@ pub struct Topics {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Transactions {
+    /// Most transactional ids.
+    pub max_ids: usize,
     /// Longest `transaction.timeout.ms` a producer may ask for.
     pub max_timeout_ms: i64,
     /// A `transactional.id` unused for this many milliseconds is forgotten (T-612).
@@ -219,6 +237,8 @@ pub struct Transactions {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Groups {
+    /// Most groups.
+    pub max_groups: usize,
     /// Shortest session timeout a member may ask for, in milliseconds.
     pub min_session_timeout_ms: i64,
     /// Longest session timeout a member may ask for, in milliseconds.
@@ -239,6 +259,8 @@ pub struct Groups {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Producers {
+    /// Most producer ids that one partition remembers.
+    pub max_ids: usize,
     /// A partition forgets an idle producer's sequences after this many milliseconds (T-611).
     pub id_expiration_ms: i64,
 }
@@ -249,6 +271,12 @@ pub struct Producers {
 pub struct Net {
     /// Most connections at one time, all listeners together (V-142).
     pub max_connections: usize,
+    /// Most connections from one IP address.
+    pub max_connections_per_ip: usize,
+    /// Largest request frame before authentication, in bytes.
+    pub max_unauthenticated_bytes: usize,
+    /// A connection that has not finished TLS and SASL is closed after this many milliseconds.
+    pub authentication_timeout_ms: i64,
     /// Largest request frame, in bytes (V-101).
     pub max_request_bytes: usize,
     /// Bytes of requests held in memory at one time, all connections together; beyond it sockets are not read.
@@ -294,6 +322,8 @@ pub struct Log {
     pub format: LogFormat,
     /// What is written: a level, or directives such as `info,oncelog::net=debug`.
     pub level: String,
+    /// Lines beyond this many in a second are dropped; 0 for no limit.
+    pub max_lines_per_second: u32,
 }
 
 /// The shape of a log line.
@@ -340,7 +370,9 @@ impl Config {
             let listener = self.listener(name)?;
             let told = listener.advertised.at(*port);
             let at = HostPort::new(&listener.bind.host, *port);
-            Some(format!("who connects to {at} ({}) is told {told}", name.as_str()))
+            let secure = Some(listener.protocol()).filter(|protocol| *protocol != Protocol::Plaintext);
+            let needs = secure.map(|protocol| format!(" and needs {}", protocol.as_str())).unwrap_or_default();
+            Some(format!("who connects to {at} ({}) is told {told}{needs}", name.as_str()))
         };
         bound.iter().filter_map(line).collect()
     }
@@ -352,5 +384,7 @@ impl Config {
     }
 }
 
+#[cfg(test)]
+mod security_tests;
 #[cfg(test)]
 mod tests;

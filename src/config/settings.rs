@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use figment::value::Value;
 use serde::{Deserialize, Serialize};
 
 use super::address::HostPort;
 use super::console::WrittenConsole;
 use super::declared::Declared;
+use super::securing::{ListenerSasl, WrittenAcl, WrittenAdmin, WrittenSasl, WrittenTls};
+use super::syntax::Syntax;
 use super::{
-    Admin, Config, Durability, Faults, Groups, ListenerName, Listeners, Log, LogFormat, MarkerSync, Memory, Net,
+    Config, Durability, Faults, Groups, ListenerName, Listeners, Log, LogFormat, MarkerSync, Memory, Net,
     OnSyncFailure, Producers, Storage, Topics, Tracing, Transactions, listeners,
 };
 
@@ -46,6 +49,8 @@ pub(super) enum Accepts {
     Words(&'static [&'static str]),
     /// Topics, as a list of tables or in one line.
     Topics,
+    /// A value with a syntax of its own.
+    Parsed(Syntax),
 }
 
 const fn row(key: &'static str, accepts: Accepts, meaning: &'static str) -> Setting {
@@ -70,19 +75,62 @@ const INT: i64 = i32::MAX as i64;
 const YEARS: i64 = 10 * 365 * 24 * 3_600_000;
 const MIB: i64 = 1 << 20;
 
-use Accepts::{Address, Advertised, Age, Choice, Directory, Endpoint, Level, Ratio, Switch, Words};
+use Accepts::{Address, Advertised, Age, Choice, Directory, Endpoint, Level, Parsed, Ratio, Switch, Words};
+
+const FILE: Accepts = Parsed(Syntax::File);
+const PROTOCOL: Accepts = Parsed(Syntax::Protocol);
+const CLIENT_AUTH: Accepts = Choice(&["none", "requested", "required"]);
 
 /// Every setting, in the order it is shown.
 pub(super) const SETTINGS: &[Setting] = &[
     row("data_dir", Directory, "where everything is kept"),
     row("listeners.external.bind", Address, "where clients from outside connect"),
     row("listeners.external.advertised", Advertised, "where they are told to connect; localhost unless set"),
+    row("listeners.external.protocol", PROTOCOL, "their security.protocol; PLAINTEXT unless set"),
     row("listeners.internal.bind", Address, "where clients of the same container network connect; off unless set"),
     row("listeners.internal.advertised", Advertised, "where they are told to connect; this host's name unless set"),
+    row("listeners.internal.protocol", PROTOCOL, "their security.protocol; PLAINTEXT unless set"),
     row("admin.bind", Address, "HTTP for metrics, health and operators"),
+    row(
+        "admin.auth",
+        Choice(&["auto", "required", "always", "off"]),
+        "required: a credential is needed beyond loopback; auto: so if secured; always: on loopback too",
+    ),
+    row("admin.token", Parsed(Syntax::Token), "bearer token that allows everything on the admin port"),
+    row("admin.token_file", FILE, "file that holds that token"),
+    row("admin.open_metrics", Switch, "/metrics needs no credential"),
+    row("admin.read_only", Switch, "the admin port changes nothing and makes no backups"),
+    row("admin.hosts", Accepts::Hosts, "names a browser may reach it by, beside localhost and IP addresses"),
+    row("admin.tls", Switch, "the admin port speaks HTTPS, with the certificate of tls"),
+    row("admin.client_auth", CLIENT_AUTH, "whether the admin port asks for client certificates"),
     row("console.bind", Accepts::AddressOrOff, "where the web console listens"),
-    row("console.read_only", Switch, "the console changes nothing; unless set, true where it listens beyond loopback"),
+    row("console.read_only", Switch, "the console changes nothing; unless set, true beyond loopback without sign-in"),
     row("console.hosts", Accepts::Hosts, "names the console may be reached by, beside localhost and IP addresses"),
+    row("console.tls", Switch, "the console speaks HTTPS, with the certificate of tls"),
+    row("tls.cert_file", FILE, "PEM certificate chain of the broker; read again when it changes"),
+    row("tls.key_file", FILE, "PEM private key of that certificate, not encrypted"),
+    row("tls.client_ca_file", FILE, "PEM certificates of the CAs that sign client certificates"),
+    row("tls.client_auth", CLIENT_AUTH, "whether SSL listeners ask for client certificates"),
+    row("tls.principal_rules", Parsed(Syntax::Text("Kafka's mapping rules")), "how a certificate names its user"),
+    row("tls.dev_certs", Switch, "make and use a CA and certificates for tests, in certs of the data directory"),
+    row("tls.dev_hosts", Parsed(Syntax::CertificateHosts), "names they hold beside localhost and advertised hosts"),
+    row("sasl.mechanisms", Parsed(Syntax::Mechanisms), "what is offered; unless set all, OAUTHBEARER only with a JWKS"),
+    row("sasl.max_reauth_ms", ms(0, YEARS), "time after which a client must authenticate again; 0 never"),
+    row("sasl.failure_delay_ms", ms(0, INT), "delay before a failed authentication is answered"),
+    row("sasl.max_users", count("users", 1, INT), "most users with a stored password"),
+    row("sasl.oauth.jwks", Parsed(Syntax::Jwks), "the keys that sign OAUTHBEARER tokens"),
+    row("sasl.oauth.ca_file", FILE, "PEM certificates of the CAs of that URL; the system's unless set"),
+    row("sasl.oauth.issuer", Parsed(Syntax::Text("an issuer's name")), "what a token's iss must be; any unless set"),
+    row("sasl.oauth.audience", Parsed(Syntax::Audience), "a token's aud must name one of these; needed with a JWKS"),
+    row("sasl.oauth.subject_claim", Parsed(Syntax::Text("a claim's name")), "the claim that names the user"),
+    row("acl.enabled", Switch, "clients may do only what ACLs allow"),
+    row("acl.super_users", Parsed(Syntax::Principals), "principals that may do everything"),
+    row("acl.allow_everyone_if_no_acl_found", Switch, "a resource without any ACL is open to every client"),
+    row("acl.max_acls", count("ACLs", 1, INT), "most stored ACLs"),
+    row("users", Parsed(Syntax::Users), "users that get these passwords at each start"),
+    row("users_file", FILE, "more of them: NAME:PASSWORD lines, or a directory with a file for each user"),
+    row("acls", Parsed(Syntax::Acls), "ACLs that are added at each start"),
+    row("remove_undeclared", Switch, "each start deletes the users and ACLs that are not declared"),
     row("durability", Choice(&["strict", "relaxed"]), "strict: acknowledged survives a power cut; relaxed: page cache"),
     row("marker_sync", Choice(&["answer", "redo"]), "answer: EndTxn waits until its markers are on disk"),
     row("on_sync_failure", Choice(&["restart", "exit"]), "what the process does when the disk fails to sync"),
@@ -115,6 +163,8 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("create_topics", Accepts::Topics, "topics that are made at the start, and kept as they are declared"),
     row("transactions.max_timeout_ms", ms(1, INT), "longest transaction.timeout.ms a producer may ask for"),
     row("transactions.id_expiration_ms", ms(1, YEARS), "unused time after which a transactional.id is forgotten"),
+    row("transactions.max_ids", count("ids", 1, INT), "most transactional ids"),
+    row("groups.max_groups", count("groups", 1, INT), "most groups"),
     row("groups.min_session_timeout_ms", ms(1, INT), "shortest session timeout a member may ask for"),
     row("groups.max_session_timeout_ms", ms(1, INT), "longest session timeout a member may ask for"),
     row("groups.initial_rebalance_delay_ms", ms(0, INT), "how long a new group waits for more members"),
@@ -131,7 +181,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     ),
     row("groups.offset_metadata_max_bytes", bytes(0, INT), "longest text that a consumer may store with an offset"),
     row("producers.id_expiration_ms", ms(1, YEARS), "idle time after which a producer's sequences are forgotten"),
+    row("producers.max_ids", count("ids", 1, INT), "most producer ids that one partition remembers"),
     row("net.max_connections", count("connections", 1, 1_000_000), "most connections at one time"),
+    row("net.max_connections_per_ip", count("connections", 1, INT), "most connections from one IP address"),
+    row("net.max_unauthenticated_bytes", bytes(1_024, INT), "largest request before authentication"),
+    row("net.authentication_timeout_ms", ms(1, INT), "time that a new connection has for TLS and SASL"),
     row("net.max_request_bytes", bytes(16_384, INT), "largest request"),
     row("net.request_memory_bytes", bytes(MIB, 1 << 42), "requests held in memory at one time, all together"),
     row("net.idle_timeout_ms", ms(1_000, INT), "time without traffic after which a connection is closed"),
@@ -142,15 +196,27 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("memory.session_bytes", bytes(MIB, 1 << 42), "what is remembered of consumers between their requests"),
     row("log.format", Choice(&["text", "json"]), "shape of a log line"),
     row("log.level", Level, "what is logged, such as info or info,oncelog::net=debug"),
+    row("log.max_lines_per_second", count("lines", 0, INT), "more are dropped, but never audit lines; 0 no limit"),
     row("tracing.endpoint", Endpoint, "OpenTelemetry collector that takes traces over HTTP; off unless set"),
     row("tracing.sample_ratio", Ratio, "share of requests and transactions traced, 0 to 1; all unless set"),
     row("faults.enabled", Switch, "faults on demand, to test applications with; never where records matter"),
 ];
 
 /// The fields of a listener that the user named.
-static NAMED_LISTENER: [(&str, Setting); 2] = [
+static NAMED_LISTENER: [(&str, Setting); 3] = [
     ("bind", row("listeners.NAME.bind", Address, "where clients of this listener connect")),
     ("advertised", row("listeners.NAME.advertised", Advertised, "where they are told to connect")),
+    ("protocol", row("listeners.NAME.protocol", PROTOCOL, "their security.protocol")),
+];
+
+/// The settings that a listener may override as `listeners.NAME.KEY`.
+const OVERRIDDEN: &[&str] = &[
+    "tls.cert_file",
+    "tls.key_file",
+    "tls.client_ca_file",
+    "tls.client_auth",
+    "tls.principal_rules",
+    "sasl.mechanisms",
 ];
 
 /// The setting of that name.
@@ -158,6 +224,9 @@ pub(super) fn find(key: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.key == key).or_else(|| {
         let (name, field) = listeners::parts(key)?;
         ListenerName::read(name)?;
+        if OVERRIDDEN.contains(&field) {
+            return find(field);
+        }
         NAMED_LISTENER.iter().find(|(own, _)| *own == field).map(|(_, setting)| setting)
     })
 }
@@ -168,13 +237,20 @@ pub(super) fn variable(key: &str) -> String {
 }
 
 /// The settings as they are written, before anything is resolved. Its `Default` is the built-in defaults.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Settings {
     pub(super) data_dir: PathBuf,
     pub(super) listeners: BTreeMap<String, WrittenListener>,
-    admin: Admin,
-    console: WrittenConsole,
+    pub(super) admin: WrittenAdmin,
+    pub(super) console: WrittenConsole,
+    pub(super) tls: WrittenTls,
+    pub(super) sasl: WrittenSasl,
+    pub(super) users: Value,
+    pub(super) users_file: Option<PathBuf>,
+    pub(super) acls: Value,
+    acl: WrittenAcl,
+    remove_undeclared: bool,
     durability: Durability,
     marker_sync: MarkerSync,
     on_sync_failure: OnSyncFailure,
@@ -192,13 +268,19 @@ pub(super) struct Settings {
 }
 
 /// A listener as it is written; off without `bind`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct WrittenListener {
     #[serde(default)]
     pub(super) bind: Option<HostPort>,
     #[serde(default)]
     pub(super) advertised: Option<String>,
+    #[serde(default)]
+    pub(super) protocol: Option<String>,
+    #[serde(default, skip_serializing)]
+    pub(super) tls: Option<WrittenTls>,
+    #[serde(default, skip_serializing)]
+    pub(super) sasl: Option<ListenerSasl>,
 }
 
 impl Settings {
@@ -207,7 +289,13 @@ impl Settings {
         Config {
             data_dir: self.data_dir,
             listeners,
-            admin: self.admin,
+            admin: self.admin.resolve(),
+            dev_certs: None,
+            sasl: self.sasl.resolve(),
+            acl: self.acl.resolve(),
+            users: Vec::new(),
+            acls: Vec::new(),
+            remove_undeclared: self.remove_undeclared,
             console: self.console.resolve(),
             durability: self.durability,
             marker_sync: self.marker_sync,
@@ -234,36 +322,24 @@ impl Default for Settings {
             data_dir: PathBuf::from("./data"),
             // Where the external one listens by default is an entry of its own, for it can give way (`defaults`).
             listeners: ["external", "internal"].map(|name| (name.to_owned(), WrittenListener::default())).into(),
-            admin: Admin { bind: HostPort::new("127.0.0.1", 9644) },
+            admin: WrittenAdmin::builtin(),
+            tls: WrittenTls::builtin(),
+            sasl: WrittenSasl::builtin(),
+            acl: WrittenAcl::builtin(),
+            users: "".into(),
+            users_file: None,
+            acls: "".into(),
+            remove_undeclared: false,
             console: WrittenConsole::default(),
             durability: Durability::Strict,
             marker_sync: MarkerSync::Answer,
             on_sync_failure: OnSyncFailure::Restart,
             storage: Storage { reserve_bytes: 64 << 20, low_free_bytes: -1, high_free_bytes: -1 },
-            topics: Topics {
-                auto_create: true,
-                allow_delete: true,
-                default_partitions: 1,
-                cleanup_policy: "delete".to_owned(),
-                compression_type: "producer".to_owned(),
-                compression_gzip_level: -1,
-                compression_zstd_level: 3,
-                segment_bytes: 1 << 30,
-                segment_ms: 604_800_000,
-                segment_jitter_ms: 0,
-                segment_index_bytes: 10 << 20,
-                index_interval_bytes: 4_096,
-                max_message_bytes: 1_048_588,
-                message_timestamp_type: "CreateTime".to_owned(),
-                message_timestamp_before_max_ms: i64::MAX,
-                message_timestamp_after_max_ms: 3_600_000,
-                retention_ms: 604_800_000,
-                retention_bytes: -1,
-                retention_check_interval_ms: 300_000,
-            },
+            topics: builtin_topics(),
             create_topics: Declared::default(),
-            transactions: Transactions { max_timeout_ms: 900_000, id_expiration_ms: 604_800_000 },
+            transactions: Transactions { max_ids: 1_000_000, max_timeout_ms: 900_000, id_expiration_ms: 604_800_000 },
             groups: Groups {
+                max_groups: 1_000_000,
                 min_session_timeout_ms: 6_000,
                 max_session_timeout_ms: 1_800_000,
                 initial_rebalance_delay_ms: 0,
@@ -272,17 +348,44 @@ impl Default for Settings {
                 offsets_retention_check_interval_ms: 60_000,
                 offset_metadata_max_bytes: 4_096,
             },
-            producers: Producers { id_expiration_ms: 86_400_000 },
+            producers: Producers { max_ids: 1_000_000, id_expiration_ms: 86_400_000 },
             net: Net {
                 max_connections: 10_000,
+                max_connections_per_ip: 1_000_000,
+                max_unauthenticated_bytes: 65_536,
+                authentication_timeout_ms: 10_000,
                 max_request_bytes: 104_857_600,
                 request_memory_bytes: 268_435_456,
                 idle_timeout_ms: 600_000,
             },
             memory: Memory::default(),
-            log: Log { format: LogFormat::Text, level: "info".to_owned() },
+            log: Log { format: LogFormat::Text, level: "info".to_owned(), max_lines_per_second: 1_000 },
             tracing: Tracing { endpoint: None, sample_ratio: None },
             faults: Faults { enabled: false },
         }
+    }
+}
+
+fn builtin_topics() -> Topics {
+    Topics {
+        auto_create: true,
+        allow_delete: true,
+        default_partitions: 1,
+        cleanup_policy: "delete".to_owned(),
+        compression_type: "producer".to_owned(),
+        compression_gzip_level: -1,
+        compression_zstd_level: 3,
+        segment_bytes: 1 << 30,
+        segment_ms: 604_800_000,
+        segment_jitter_ms: 0,
+        segment_index_bytes: 10 << 20,
+        index_interval_bytes: 4_096,
+        max_message_bytes: 1_048_588,
+        message_timestamp_type: "CreateTime".to_owned(),
+        message_timestamp_before_max_ms: i64::MAX,
+        message_timestamp_after_max_ms: 3_600_000,
+        retention_ms: 604_800_000,
+        retention_bytes: -1,
+        retention_check_interval_ms: 300_000,
     }
 }

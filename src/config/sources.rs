@@ -9,12 +9,13 @@ use figment::providers::{Format, Toml};
 use figment::value::{Dict, Value};
 
 use super::flags::Flags;
+use super::kafka_security::Asked;
 use super::memory::{Available, SaidBy, available};
 use super::settings::{Accepts, find, variable};
 use super::{ConfigError, defaults, kafka_env, listeners, nearest, otel_env};
 
 /// What the process finds around it, given by argument so that a test can bring its own.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub struct Surroundings {
     /// The environment.
     pub vars: BTreeMap<String, String>,
@@ -76,7 +77,7 @@ impl fmt::Display for Origin {
 }
 
 /// One setting as one source has it.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(super) struct Entry {
     pub(super) key: String,
     pub(super) value: Value,
@@ -84,7 +85,7 @@ pub(super) struct Entry {
 }
 
 /// Everything that was said, weakest first, and what should be remarked about it.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct Said {
     pub(super) entries: Vec<Entry>,
     pub(super) notes: Vec<String>,
@@ -94,11 +95,24 @@ pub(super) struct Said {
 
 /// Asks every source.
 pub(super) fn gather(flags: &Flags, around: &Surroundings) -> Result<Said, ConfigError> {
-    let mut said = Said { entries: defaults::gather(around)?, ..Said::default() };
+    let mut files = defaults::gather(around)?;
     if let Some((path, text)) = file(flags, &around.dir)? {
-        said.entries.extend(from_toml(&path, &text, &Origin::File(path.clone()))?);
+        files.extend(from_toml(&path, &text, &Origin::File(path.clone()))?);
     }
-    kafka_env::add(&around.vars, &mut said)?;
+    let said = above(files.clone(), flags, around, None)?;
+    // Whether Kafka's security variables count depends on sources that rank above them.
+    Asked::of(&said.entries).map_or(Ok(said), |asked| above(files, flags, around, Some(&asked)))
+}
+
+/// Puts the environment and the flags above what the files say.
+fn above(
+    entries: Vec<Entry>,
+    flags: &Flags,
+    around: &Surroundings,
+    asked: Option<&Asked>,
+) -> Result<Said, ConfigError> {
+    let mut said = Said { entries, ..Said::default() };
+    kafka_env::add(&around.vars, asked, &mut said)?;
     otel_env::add(&around.vars, &mut said)?;
     from_env(&around.vars, &mut said)?;
     for (key, value, written) in &flags.set {
@@ -122,7 +136,11 @@ fn file(flags: &Flags, dir: &Path) -> Result<Option<(PathBuf, String)>, ConfigEr
 /// The settings of a file.
 pub(super) fn from_toml(path: &Path, text: &str, origin: &Origin) -> Result<Vec<Entry>, ConfigError> {
     let wrong = |error: figment::Error| {
-        let why = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+        // The parser quotes the line, which may hold a password.
+        let is_quote = |line: &str| line.trim_start_matches(|c: char| c.is_ascii_digit() || c == ' ').starts_with('|');
+        let said = error.to_string();
+        let why =
+            said.lines().filter(|line| !is_quote(line)).flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ");
         ConfigError(format!("{} is not valid TOML: {why}", path.display()))
     };
     let profiles = Toml::string(text).data().map_err(wrong)?;
@@ -165,7 +183,7 @@ fn from_env(vars: &BTreeMap<String, String>, said: &mut Said) -> Result<(), Conf
             said.entries.retain(|entry| !goes(entry));
             continue;
         }
-        if rest == "TOOLS" || name == defaults::VARIABLE {
+        if rest == "TOOLS" || rest.starts_with("CLIENT_") || name == defaults::VARIABLE {
             continue;
         }
         if of_kubernetes(rest) {
@@ -182,8 +200,7 @@ fn from_env(vars: &BTreeMap<String, String>, said: &mut Said) -> Result<(), Conf
 /// Whether Kubernetes makes such a variable for a Service of our name; `rest` is what follows `ONCELOG_`. No setting
 /// takes one of these shapes, but for a listener that the user named so.
 pub(super) fn of_kubernetes(rest: &str) -> bool {
-    let field = rest.strip_prefix("LISTENERS__").and_then(|rest| rest.rsplit_once("__")).map(|(_, field)| field);
-    if matches!(field, Some("BIND" | "ADVERTISED")) {
+    if rest.starts_with("LISTENERS__") && find(&rest.to_lowercase().replace("__", ".")).is_some() {
         return false;
     }
     rest.starts_with("PORT") || rest.starts_with("SERVICE_") || rest.contains("_PORT") || rest.contains("_SERVICE_")
@@ -203,6 +220,7 @@ pub(super) fn entry(key: &str, text: &str, origin: Origin) -> Result<Entry, Conf
         Some(
             Accepts::Choice(_)
             | Accepts::Topics
+            | Accepts::Parsed(_)
             | Accepts::Address
             | Accepts::AddressOrOff
             | Accepts::Hosts

@@ -237,7 +237,7 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         &["KAFKA_LISTENERS=SASL_SSL://:9092"],
         "",
         &[],
-        "KAFKA_LISTENERS asks for SASL_SSL on SASL_SSL: only PLAINTEXT listeners can be set with KAFKA_ variables",
+        "listeners.external uses TLS and has no certificate: set tls.cert_file and tls.key_file, or tls.dev_certs = true for tests",
     ),
     (&["KAFKA_LISTENERS=9092"], "", &[], "KAFKA_LISTENERS holds \"9092\": write NAME://host:port"),
 ];
@@ -656,7 +656,11 @@ fn reference() -> String {
     let mut table = format!("{heads}\n|---|---|---|---|---|---|\n");
     for (setting, shown) in SETTINGS.iter().zip(defaults) {
         let also = kafka_names::ALSO.iter().rev().map(|(property, key, _)| (property, key));
-        let names = kafka_names::SAME.iter().map(|(property, key)| (property, key)).chain(also);
+        let names = kafka_names::SAME
+            .iter()
+            .chain(kafka_security::PROPERTIES)
+            .map(|(property, key)| (property, key))
+            .chain(also);
         let names = names.filter(|(_, key)| **key == setting.key).map(|(property, _)| match *property {
             // No property, only a variable.
             "create.topics" => code("KAFKA_CREATE_TOPICS"),

@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep};
 
 use crate::cli::Demo;
-use crate::client::Failure;
+use crate::client::{Bootstrap, Failure};
 use stage::Stage;
 
 /// How often a line is written.
@@ -40,6 +40,9 @@ pub enum Stopped {
     /// What was answered is not what can be read, or the two could not be compared.
     #[error("{0}")]
     Unverified(String),
+    /// The flags for TLS or SASL cannot be used.
+    #[error("{0}")]
+    Credentials(String),
     /// The system does not give what is needed.
     #[error("the demo cannot run: {0}")]
     System(#[from] io::Error),
@@ -50,17 +53,19 @@ pub enum Stopped {
 /// # Errors
 /// Nothing came about in the time that was given, an answered transaction is not there, or a line could not be written.
 pub fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
+    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(Stopped::Credentials)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let ended =
-        runtime.block_on(async { if flags.verify { verify::run(flags, out).await } else { play(flags, out).await } });
+    let ended = runtime.block_on(async {
+        if flags.verify { verify::run(flags, bootstrap, out).await } else { play(flags, bootstrap, out).await }
+    });
     // A name that is still being looked up would be waited for otherwise.
     runtime.shutdown_background();
     ended
 }
 
-async fn play(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
+async fn play(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let stage = Arc::new(Stage::new(&flags.bootstrap));
+    let stage = Arc::new(Stage::new(bootstrap));
     let mut actors = JoinSet::new();
     shop::enter(&stage, &mut actors);
     trouble::enter(&stage, &mut actors);

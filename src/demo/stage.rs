@@ -6,8 +6,7 @@ use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::tally::Tally;
-use crate::client::{Cluster, Failure, Part};
-use crate::config::HostPort;
+use crate::client::{Bootstrap, Cluster, Failure, Part};
 
 /// How long one answer may take; a member that joins waits for the others.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -21,7 +20,7 @@ const AUDIT: (&str, i32) = ("demo-audit", 1);
 
 /// What all actors share.
 pub(super) struct Stage {
-    bootstrap: Vec<HostPort>,
+    bootstrap: Bootstrap,
     /// Whether the topics are there, as far as is known.
     made: AtomicBool,
     pub(super) tally: Tally,
@@ -31,10 +30,10 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    pub(super) fn new(bootstrap: &[HostPort]) -> Self {
+    pub(super) fn new(bootstrap: Bootstrap) -> Self {
         let parts = |(name, count): (&str, i32)| (0..count).map(|index| Part::new(name, index)).collect();
         Self {
-            bootstrap: bootstrap.to_vec(),
+            bootstrap,
             made: AtomicBool::new(false),
             tally: Tally::default(),
             orders: parts(ORDERS),

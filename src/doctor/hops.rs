@@ -1,4 +1,4 @@
-//! Hop by hop: name, address, connection, first answers, and the same again where clients are sent.
+//! Hop by hop: name, address, connection, TLS, SASL, first answers, and the same again where clients are sent.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,9 +9,8 @@ use kafka_protocol::messages::MetadataRequest;
 use tokio::time::Instant;
 
 use super::report::Report;
-use crate::cli::Doctor;
 use crate::client::connection::Connection;
-use crate::client::dial;
+use crate::client::{Bootstrap, Failure, Security, dial};
 use crate::config::HostPort;
 
 /// How long one address may take to be connected to, or to answer.
@@ -36,6 +35,8 @@ enum Lost {
     Socket(String),
     /// Whoever answers is no broker.
     Stranger(String),
+    /// TLS or SASL fails.
+    Refused(String),
 }
 
 /// A node as a bootstrap address tells of it.
@@ -45,18 +46,18 @@ struct Told {
 }
 
 /// Asks each bootstrap address, and then each address it sends clients to.
-pub(super) async fn look(flags: &Doctor, report: &mut Report<'_>) {
+pub(super) async fn look(bootstrap: &Bootstrap, report: &mut Report<'_>) {
     let mut told: BTreeMap<(i32, HostPort), Told> = BTreeMap::new();
-    for at in &flags.bootstrap {
+    for at in &bootstrap.addresses {
         report.heading(format!("bootstrap {at}"));
-        match walk(at, report).await {
+        match walk(at, &bootstrap.security, report).await {
             Ok(heard) => listed(at, heard, &mut told, report),
             Err(lost) => report.wrong(short(&lost), bootstrap_lost(at, &lost)),
         }
     }
     for ((node, at), told) in &told {
         report.heading(format!("node {node}, advertised as {at}"));
-        match walk(at, report).await {
+        match walk(at, &bootstrap.security, report).await {
             Ok(heard) => compare((*node, at), &heard, told, report),
             Err(lost) => report.wrong(short(&lost), advertised_lost(at, told, &lost)),
         }
@@ -98,7 +99,7 @@ fn compare((node, at): (i32, &HostPort), heard: &Heard, told: &Told, report: &mu
 }
 
 /// Goes the whole way to an address; of a name with several, one that answers is enough.
-async fn walk(at: &HostPort, report: &mut Report<'_>) -> Result<Heard, Lost> {
+async fn walk(at: &HostPort, security: &Security, report: &mut Report<'_>) -> Result<Heard, Lost> {
     let addresses = dial::resolve(at, STEP).await.map_err(|_| Lost::Name)?;
     if at.host.parse::<IpAddr>().is_err() {
         let list: Vec<String> = addresses.iter().map(|address| address.ip().to_string()).collect();
@@ -107,7 +108,7 @@ async fn walk(at: &HostPort, report: &mut Report<'_>) -> Result<Heard, Lost> {
     let (mut first, mut lost) = (None, Vec::new());
     for address in addresses {
         let began = Instant::now();
-        match hear(address).await {
+        match hear(&at.host, address, security, report).await {
             Ok(heard) => {
                 report.ok(format!("{address} answers ({} ms)", began.elapsed().as_millis()));
                 first.get_or_insert(heard);
@@ -116,6 +117,8 @@ async fn walk(at: &HostPort, report: &mut Report<'_>) -> Result<Heard, Lost> {
         }
     }
     let Some(heard) = first else {
+        // An address at which TLS or SASL failed says more than one at which nobody listens.
+        lost.sort_by_key(|(_, why)| matches!(why, Lost::Refused(_)));
         return Err(lost.pop().map_or(Lost::Name, |(_, why)| why));
     };
     for (address, why) in lost {
@@ -124,17 +127,29 @@ async fn walk(at: &HostPort, report: &mut Report<'_>) -> Result<Heard, Lost> {
     Ok(heard)
 }
 
-async fn hear(address: SocketAddr) -> Result<Heard, Lost> {
+async fn hear(host: &str, address: SocketAddr, security: &Security, report: &mut Report<'_>) -> Result<Heard, Lost> {
     let stream = dial::connect(address, STEP).await.map_err(|error| Lost::Socket(unconnected(&error)))?;
-    let stranger = |failure: crate::client::Failure| Lost::Stranger(failure.to_string());
-    let mut connection = Connection::begin(stream, address, "oncelog-doctor", STEP).await.map_err(stranger)?;
+    let stream = security.encrypt(host, stream, STEP).await.map_err(failed)?;
+    if security.tls.is_some() {
+        report.ok(format!("TLS: the certificate is trusted and valid for {host}"));
+    }
+    let mut connection = Connection::begin(stream, "oncelog-doctor", STEP).await.map_err(failed)?;
+    if let Some(login) = &security.login {
+        connection.log_in(login.clone()).await.map_err(failed)?;
+        report.ok(format!("SASL: authenticated with {}", login.mechanism.as_str()));
+    }
     let request = MetadataRequest::default().with_topics(Some(Vec::new())).with_allow_auto_topic_creation(false);
-    let answer = connection.call(4..=9, &request).await.map_err(stranger)?;
+    let answer = connection.call(4..=9, &request).await.map_err(failed)?;
     let node = |host: &str, port: i32| HostPort::new(host, u16::try_from(port).unwrap_or(0));
     Ok(Heard {
         cluster: answer.cluster_id.map_or_else(|| "without an id".to_owned(), |id| id.to_string()),
         nodes: answer.brokers.iter().map(|own| (own.node_id.0, node(&own.host, own.port))).collect(),
     })
+}
+
+fn failed(failure: Failure) -> Lost {
+    let why = failure.to_string();
+    if matches!(failure, Failure::Tls(_) | Failure::Sasl(_)) { Lost::Refused(why) } else { Lost::Stranger(why) }
 }
 
 fn unconnected(error: &io::Error) -> String {
@@ -145,7 +160,7 @@ fn unconnected(error: &io::Error) -> String {
 fn short(lost: &Lost) -> String {
     match lost {
         Lost::Name => "the name cannot be resolved here".to_owned(),
-        Lost::Socket(why) | Lost::Stranger(why) => why.clone(),
+        Lost::Socket(why) | Lost::Refused(why) | Lost::Stranger(why) => why.clone(),
     }
 }
 
@@ -158,6 +173,7 @@ fn bootstrap_lost(at: &HostPort, lost: &Lost) -> String {
             "{at}: {why}: is the broker started, and does it listen there (ONCELOG_LISTENERS__EXTERNAL__BIND, or \
              another listener's name in place of EXTERNAL)? 127.0.0.1 can be reached from the same machine or container only"
         ),
+        Lost::Refused(why) => format!("{at} is reached, but fails at {why}"),
         Lost::Stranger(why) => format!("{at} is no Kafka listener: {why}"),
     }
 }
@@ -169,6 +185,7 @@ fn advertised_lost(at: &HostPort, told: &Told, lost: &Lost) -> String {
     match lost {
         Lost::Name => format!("{lead}, whose name cannot be resolved here: {SETTING}"),
         Lost::Socket(why) => format!("{lead}, {own}where {}: {SETTING}", why.trim_end_matches(" there")),
+        Lost::Refused(why) => format!("{lead}, which fails at {why}"),
         Lost::Stranger(why) => format!("{lead}, {own}where no broker answers ({why}): {SETTING}"),
     }
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 use crate::cli::Doctor;
+use crate::client::Bootstrap;
 use report::Report;
 
 /// Kept back for removing what the transaction has made.
@@ -32,21 +33,22 @@ pub enum Unwell {
 /// # Errors
 /// The first thing that is wrong.
 pub fn run(flags: &Doctor, out: &mut (dyn Write + Send)) -> Result<(), Unwell> {
+    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(Unwell::Found)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut report = Report::new(out);
-    runtime.block_on(look(flags, &mut report));
+    runtime.block_on(look(flags, bootstrap, &mut report));
     // A name that is still being looked up would be waited for otherwise.
     runtime.shutdown_background();
     report.verdict()
 }
 
-async fn look(flags: &Doctor, report: &mut Report<'_>) {
+async fn look(flags: &Doctor, bootstrap: Bootstrap, report: &mut Report<'_>) {
     let deadline = Instant::now() + flags.timeout;
-    if timeout_at(deadline, hops::look(flags, report)).await.is_err() {
+    if timeout_at(deadline, hops::look(&bootstrap, report)).await.is_err() {
         report.late(flags.timeout);
     }
     if flags.transaction && !report.is_wrong() {
-        let trial = transaction::Trial::new(flags);
+        let trial = transaction::Trial::new(bootstrap);
         let until = deadline.checked_sub(CLEANING.min(flags.timeout / 4)).unwrap_or(deadline);
         if timeout_at(until, trial.run(report)).await.is_err() {
             report.late(flags.timeout);

@@ -6,9 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::report::Report;
-use crate::cli::Doctor;
-use crate::client::{Cluster, Failure, Isolation, Part, Position, Producer};
-use crate::config::HostPort;
+use crate::client::{Bootstrap, Cluster, Failure, Isolation, Part, Position, Producer};
 
 /// How long one answer may take, and how long what passes by itself is asked again.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -17,7 +15,7 @@ const TIMEOUT_MS: i32 = 30_000;
 
 /// Names that nobody else uses, and where to ask.
 pub(super) struct Trial {
-    bootstrap: Vec<HostPort>,
+    bootstrap: Bootstrap,
     /// Topic, group and transactional id alike.
     name: String,
     parts: [Part; 2],
@@ -27,10 +25,10 @@ pub(super) struct Trial {
 type Values = Vec<String>;
 
 impl Trial {
-    pub(super) fn new(flags: &Doctor) -> Self {
+    pub(super) fn new(bootstrap: Bootstrap) -> Self {
         let name = format!("oncelog-doctor-{:08x}", uuid::Uuid::new_v4().as_fields().0);
         let parts = [Part::new(&name, 0), Part::new(&name, 1)];
-        Self { bootstrap: flags.bootstrap.clone(), name, parts }
+        Self { bootstrap, name, parts }
     }
 
     /// Runs it, and reports what does not come out as it must.

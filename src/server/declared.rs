@@ -1,16 +1,22 @@
 //! Topics that the configuration declares are made, and set as declared, before clients are served.
 
-use super::StartError;
-use crate::config::DeclaredTopic;
+use super::{StartError, declared_access};
+use crate::config::{Config, DeclaredTopic};
 use crate::engine::Refusal;
 use crate::engine::catalog::{Catalog, CreateTopic, Declared, Difference, Planned, Refused};
 use crate::runtime::broker::Broker;
+
+/// Puts the declared topics, users and ACLs in place.
+pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
+    declare_topics(broker, &config.create_topics).await?;
+    declared_access::declare(broker, config).await
+}
 
 /// Asks the ledger for everything that is declared and is not so. All of it is judged before anything is changed.
 ///
 /// # Errors
 /// The first declaration that cannot be.
-pub(super) async fn declare(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(), StartError> {
+async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(), StartError> {
     if topics.is_empty() {
         return Ok(());
     }

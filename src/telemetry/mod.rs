@@ -3,6 +3,7 @@
 mod collector;
 mod export;
 mod request;
+mod throttle;
 mod traceparent;
 mod transactions;
 
@@ -13,6 +14,7 @@ use opentelemetry::trace::TracerProvider;
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
 use tracing::Subscriber;
 use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::fmt::writer::MakeWriterExt;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -21,6 +23,7 @@ use tracing_subscriber::{EnvFilter, fmt};
 use crate::config::{Config, Log, LogFormat};
 use export::Counts;
 pub use request::{Traces, stage};
+use throttle::Throttle;
 
 /// The target of spans that are sent to the collector. Lines of the log do not show them.
 const SENT: &str = "oncelog::sent";
@@ -42,14 +45,16 @@ pub fn init(config: &Config) -> Result<Telemetry, String> {
     let filter = EnvFilter::try_new(&log.level).map_err(|error| format!("log.level {:?}: {error}", log.level))?;
     let counts = Arc::new(Counts::default());
     let cannot = |error| format!("logging cannot start: {error}");
+    let throttle =
+        Throttle::start(log.max_lines_per_second).map_err(|error| format!("logging cannot start: {error}"))?;
     let Some(endpoint) = &config.tracing.endpoint else {
-        let lines = lines(log, false).with_filter(filter);
+        let lines = lines(log, throttle, false).with_filter(filter);
         tracing_subscriber::registry().with(lines).try_init().map_err(cannot)?;
         return Ok(Telemetry { tracing: None, counts });
     };
     let provider = export::provider(endpoint, config.tracing.sample_ratio, &counts)?;
     let tracer = provider.tracer(SCOPE);
-    let lines = lines(log, true).with_filter(filter).with_filter(filter_fn(|shown| shown.target() != SENT));
+    let lines = lines(log, throttle, true).with_filter(filter).with_filter(filter_fn(|shown| shown.target() != SENT));
     tracing_subscriber::registry().with(lines).with(spans(tracer.clone())).try_init().map_err(cannot)?;
     tracing::info!(%endpoint, "traces are sent");
     let traces = Arc::new(Traces::new(tracer, Arc::clone(&counts)));
@@ -57,12 +62,13 @@ pub fn init(config: &Config) -> Result<Telemetry, String> {
 }
 
 /// Lines for people, or JSON; with the spans they were written in, once there are any.
-fn lines<S>(log: &Log, in_spans: bool) -> Box<dyn Layer<S> + Send + Sync>
+fn lines<S>(log: &Log, throttle: Arc<Throttle>, in_spans: bool) -> Box<dyn Layer<S> + Send + Sync>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {
+    let writer = MakeWriterExt::with_filter(io::stderr, move |line| throttle.admits(line));
     // A line that cannot be written is dropped. Reporting it would write to the same closed pipe, and that panics.
-    let lines = fmt::layer().with_writer(io::stderr).log_internal_errors(false);
+    let lines = fmt::layer().with_writer(writer).log_internal_errors(false);
     match log.format {
         LogFormat::Text => Box::new(lines.with_ansi(io::stderr().is_terminal())),
         LogFormat::Json => {

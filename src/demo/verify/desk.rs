@@ -8,8 +8,7 @@ use parking_lot::Mutex;
 
 use super::account::Account;
 use super::judge::{PARTS, Series};
-use crate::client::{Cluster, Failure, Part};
-use crate::config::HostPort;
+use crate::client::{Bootstrap, Cluster, Failure, Part};
 
 /// How long one answer may take.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -19,7 +18,7 @@ const SETTINGS: &[(&str, &str)] =
     &[("segment.bytes", "4194304"), ("retention.bytes", "67108864"), ("retention.ms", "-1")];
 
 pub(super) struct Desk {
-    bootstrap: Vec<HostPort>,
+    bootstrap: Bootstrap,
     /// Whether the topic is there, as far as is known.
     made: AtomicBool,
     closing: AtomicBool,
@@ -30,9 +29,9 @@ pub(super) struct Desk {
 }
 
 impl Desk {
-    pub(super) fn new(bootstrap: &[HostPort], account: Account) -> Self {
+    pub(super) fn new(bootstrap: Bootstrap, account: Account) -> Self {
         Self {
-            bootstrap: bootstrap.to_vec(),
+            bootstrap,
             made: AtomicBool::new(false),
             closing: AtomicBool::new(false),
             account: Mutex::new(account),

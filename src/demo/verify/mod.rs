@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::stage::every;
 use super::{LINE, Stopped};
 use crate::cli::Demo;
+use crate::client::Bootstrap;
 use account::Keeper;
 use desk::Desk;
 use judge::Findings;
@@ -31,7 +32,7 @@ const KEEPING: Duration = Duration::from_secs(1);
 const FAREWELL: Duration = Duration::from_secs(60);
 
 /// Writes and checks until the time is over or a signal comes, and then checks all of it once more.
-pub(super) async fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
+pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
     let mut signals = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let path = match &flags.state {
         Some(path) => path.clone(),
@@ -45,7 +46,7 @@ pub(super) async fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<()
             writeln!(out, "{before} transactions of earlier runs are checked too, which {} remembers", path.display())?
         }
     }
-    let desk = Arc::new(Desk::new(&flags.bootstrap, account));
+    let desk = Arc::new(Desk::new(bootstrap, account));
     let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
         writers.spawn(writer::write(Arc::clone(&desk), writer));

@@ -25,7 +25,7 @@ fn key(id: u8) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(&[id; 32]).unwrap()
 }
 
-fn jwks(id: u8) -> String {
+pub(super) fn jwks(id: u8) -> String {
     let x = BASE64.encode(key(id).public_key());
     json!({"keys": [{"kty": "oct", "k": "AA"}, {"kty": "OKP", "crv": "Ed25519", "kid": id.to_string(), "x": x}]})
         .to_string()
@@ -36,7 +36,7 @@ fn in_seconds(seconds: i64) -> Value {
 }
 
 /// A valid token, except for these fields of its header or claims. Null removes a field.
-fn token(id: u8, changes: &[(&str, Value)]) -> String {
+pub(super) fn token(id: u8, changes: &[(&str, Value)]) -> String {
     let header = json!({"alg": "EdDSA", "kid": id.to_string()});
     let mut parts = [header, json!({"sub": "carol", "iss": "idp", "aud": ["web", "kafka"], "exp": in_seconds(600)})];
     for (name, value) in changes {

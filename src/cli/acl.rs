@@ -1,0 +1,148 @@
+//! `oncelog acl`: ACLs on any Kafka broker, written as in the setting `acls`.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::broker::Broker;
+use super::table::{self, clean};
+use crate::client::{Cluster, Failure};
+use crate::config::DeclaredAcl;
+
+const SECURITY_DISABLED: i16 = 54;
+
+const RULES: &str = "\
+A rule is: allow|deny PRINCIPAL OPERATIONS topic|group|transactional-id NAME [from ADDRESS], or cluster without a name.
+NAME* is a prefix, and * is every name:
+  oncelog acl add allow alice Read,Write topic 'orders-*'
+  oncelog acl add allow alice Write transactional-id shop
+  oncelog acl remove deny bob All cluster from 10.0.0.7";
+
+/// What is asked of ACLs.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[command(after_help = RULES)]
+pub struct Acls {
+    /// Print JSON
+    #[arg(long, global = true)]
+    pub json: bool,
+    /// Who is asked.
+    #[command(flatten)]
+    pub broker: Broker,
+    /// What is wanted; the list if nothing is said.
+    #[command(subcommand)]
+    pub wish: Option<AclWish>,
+}
+
+/// What is wanted of ACLs.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum AclWish {
+    /// List ACLs, one rule in each line (when nothing is said)
+    List {
+        /// Only those that name this principal
+        #[arg(long)]
+        principal: Option<String>,
+    },
+    /// Add the ACLs of a rule
+    Add(Rule),
+    /// Remove exactly the ACLs of a rule
+    Remove(Rule),
+}
+
+/// A rule as the shell passes it.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[command(after_help = RULES)]
+pub struct Rule {
+    /// The words of a rule, or one argument with semicolons between several rules
+    #[arg(value_name = "RULE", required = true)]
+    pub words: Vec<String>,
+}
+
+impl Rule {
+    fn acls(&self) -> Result<Vec<DeclaredAcl>, String> {
+        let acls = DeclaredAcl::read_arguments(&self.words)?;
+        if acls.is_empty() { Err("the rule is empty".to_owned()) } else { Ok(acls) }
+    }
+}
+
+impl Acls {
+    /// Asks the broker, and gives what is to be printed.
+    ///
+    /// # Errors
+    /// What went wrong, in one sentence.
+    pub fn run(&self) -> Result<String, String> {
+        let (action, acls) = match &self.wish {
+            None => return self.list(None),
+            Some(AclWish::List { principal }) => return self.list(principal.as_deref()),
+            Some(AclWish::Add(rule)) => {
+                let acls = rule.acls()?;
+                acls.iter().try_for_each(DeclaredAcl::check)?;
+                self.broker.ask(async |cluster| add(cluster, &acls).await)?;
+                ("added", acls)
+            }
+            Some(AclWish::Remove(rule)) => {
+                let acls = rule.acls()?;
+                self.broker.ask(async |cluster| remove(cluster, &acls).await)?;
+                ("removed", acls)
+            }
+        };
+        if self.json {
+            return table::json(&json!({"action": action, "acls": rows(&acls)}));
+        }
+        Ok(acls.iter().map(|acl| format!("{action}: {}", line(acl))).collect())
+    }
+
+    fn list(&self, principal: Option<&str>) -> Result<String, String> {
+        let principal = principal.map(DeclaredAcl::principal);
+        let mut acls = self.broker.ask(async |cluster| cluster.acls(principal.as_deref()).await.map_err(explained))?;
+        acls.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
+        let acls: Vec<_> = acls.into_iter().map(DeclaredAcl).collect();
+        if self.json {
+            return table::json(&rows(&acls));
+        }
+        Ok(if acls.is_empty() { "there are no ACLs\n".to_owned() } else { acls.iter().map(line).collect() })
+    }
+}
+
+/// Denials go first, so that no more is allowed in between than at the end.
+async fn add(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> {
+    let mut acls = acls.to_vec();
+    acls.sort_by_key(|acl| acl.0.permission);
+    for acl in acls {
+        cluster.create_acl(&acl.0).await.map_err(|why| format!("`{acl}` is not added: {}", explained(why)))?;
+    }
+    Ok(())
+}
+
+/// An ACL that does not exist is an error: the right that was to be taken away may come from another one.
+async fn remove(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> {
+    let mut absent = Vec::new();
+    for acl in acls {
+        if !cluster.delete_acl(&acl.0).await.map_err(|why| format!("`{acl}` is not removed: {}", explained(why)))? {
+            absent.push(format!("`{acl}`"));
+        }
+    }
+    if absent.is_empty() {
+        return Ok(());
+    }
+    let rest = if absent.len() < acls.len() { ", but the rest is removed" } else { "" };
+    Err(format!("there is no ACL {}{rest}: `oncelog acl list` shows what is in force", absent.join(" or ")))
+}
+
+fn explained(failure: Failure) -> String {
+    let hint =
+        if failure.code() == Some(SECURITY_DISABLED) { "; start the broker with acl.enabled = true" } else { "" };
+    format!("{failure}{hint}")
+}
+
+fn line(acl: &DeclaredAcl) -> String {
+    clean(&acl.to_string()) + "\n"
+}
+
+fn rows(acls: &[DeclaredAcl]) -> Vec<Value> {
+    let row = |DeclaredAcl(acl): &DeclaredAcl| {
+        json!({
+            "permission": acl.permission.name(), "principal": acl.principal, "operation": acl.operation.name(),
+            "resource_type": acl.resource_type.name(), "pattern": acl.pattern.name(), "name": acl.name, "host": acl.host,
+        })
+    };
+    acls.iter().map(row).collect()
+}

@@ -1,0 +1,170 @@
+//! The flags and variables with which a command reaches a secured broker. No flag takes a secret, because other users of
+//! the machine can read command lines.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::Args;
+use rustls::ClientConfig;
+
+use crate::auth::tls::{Trust, client_config};
+use crate::client::{Bootstrap, Login, Security};
+use crate::config::{CERTS_DIR, ClientAuth, Config, HostPort, Mechanism, Secret};
+use crate::http::ask::{AdminPort, Authorization};
+
+/// How a command secures its connections.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+#[command(next_help_heading = "Security (each flag is also a variable, such as ONCELOG_CLIENT_CA_FILE)")]
+pub struct Credentials {
+    /// Use TLS and trust the system's CAs
+    #[arg(long, global = true)]
+    pub tls: bool,
+    /// Use TLS and trust the CAs in this PEM file
+    #[arg(long, value_name = "FILE", global = true)]
+    pub ca_file: Option<PathBuf>,
+    /// Present the client certificate in this PEM file
+    #[arg(long, value_name = "FILE", global = true)]
+    pub cert_file: Option<PathBuf>,
+    /// The private key of that certificate
+    #[arg(long, value_name = "FILE", global = true)]
+    pub key_file: Option<PathBuf>,
+    /// Authenticate as this user
+    #[arg(long, value_name = "NAME", global = true)]
+    pub user: Option<String>,
+    /// Read that user's password from FILE, not from ONCELOG_CLIENT_PASSWORD
+    #[arg(long, value_name = "FILE", global = true)]
+    pub password_file: Option<PathBuf>,
+    /// The SASL mechanism for a password: SCRAM-SHA-256 (the default), SCRAM-SHA-512 or PLAIN
+    #[arg(long, value_name = "NAME", global = true, value_parser = mechanism)]
+    pub mechanism: Option<Mechanism>,
+    /// Read an OAUTHBEARER token, or the admin port's, from FILE, not from ONCELOG_CLIENT_TOKEN
+    #[arg(long, value_name = "FILE", global = true, conflicts_with = "user")]
+    pub token_file: Option<PathBuf>,
+}
+
+impl Credentials {
+    /// How to connect to the Kafka brokers at these addresses.
+    ///
+    /// # Errors
+    /// Which flag, variable or file is missing or wrong.
+    pub fn bootstrap(&self, addresses: &[HostPort]) -> Result<Bootstrap, String> {
+        let named = || {
+            variable("MECHANISM").map(|name| mechanism(&name).map_err(|why| format!("ONCELOG_CLIENT_MECHANISM: {why}")))
+        };
+        let login = match (self.authorization()?, self.mechanism.map(Ok).or_else(named).transpose()?) {
+            (None, None) => None,
+            (Some(Authorization::Bearer(secret)), _) => {
+                Some(Login { mechanism: Mechanism::OAuthBearer, user: String::new(), secret })
+            }
+            (_, Some(Mechanism::OAuthBearer)) => return Err("OAUTHBEARER needs --token-file".to_owned()),
+            (None, Some(mechanism)) => return Err(format!("{} needs --user", mechanism.as_str())),
+            (Some(Authorization::Basic(user, secret)), mechanism) => {
+                Some(Login { mechanism: mechanism.unwrap_or(Mechanism::ScramSha256), user, secret })
+            }
+        };
+        Ok(Bootstrap { addresses: addresses.to_vec(), security: Security { tls: self.tls_config()?, login } })
+    }
+
+    /// How to connect to an admin port that the user named. The token in the local settings is never sent there.
+    ///
+    /// # Errors
+    /// Which flag, variable or file is missing or wrong.
+    pub fn named_admin(&self, address: &HostPort) -> Result<AdminPort, String> {
+        Ok(AdminPort { address: address.local(), tls: self.tls_config()?, authorization: self.authorization()? })
+    }
+
+    /// How to connect to the admin port of the broker that has these settings. They win over variables, which may be
+    /// meant for the Kafka listener.
+    ///
+    /// # Errors
+    /// Which flag, variable or file is missing or wrong.
+    pub fn own_admin(&self, config: &Config) -> Result<AdminPort, String> {
+        let authorization = match &config.admin.token {
+            Some(token) if self.user.is_none() && self.token_file.is_none() => {
+                Some(Authorization::Bearer(token.clone()))
+            }
+            Some(_) | None => self.authorization()?,
+        };
+        Ok(AdminPort { authorization, ..self.own_port(config)? })
+    }
+
+    /// The same without a token or password, which a health check does not need.
+    ///
+    /// # Errors
+    /// Which flag, variable or file is missing or wrong.
+    pub fn own_port(&self, config: &Config) -> Result<AdminPort, String> {
+        let port = AdminPort::open(&config.admin.bind);
+        let Some(tls) = &config.admin.tls else {
+            let is_asked = self.tls || self.ca_file.is_some() || self.cert_file.is_some();
+            return Ok(AdminPort { tls: if is_asked { self.tls_config()? } else { None }, ..port });
+        };
+        let certs = config.data_dir.join(CERTS_DIR);
+        let is_dev = config.dev_certs.is_some() && tls.client_auth == ClientAuth::Required;
+        let identity =
+            self.identity()?.or_else(|| is_dev.then(|| (certs.join("client.crt"), certs.join("client.key"))));
+        // The broker's certificate need not name the loopback address.
+        let trust = self.ca_file.as_deref().map_or(Trust::Pinned(&tls.cert_file), Trust::CaFile);
+        Ok(AdminPort { tls: Some(connector(trust, identity.as_ref())?), ..port })
+    }
+
+    fn tls_config(&self) -> Result<Option<Arc<ClientConfig>>, String> {
+        let by_variable = variable("TLS").map_or(Ok(false), |text| text.to_lowercase().parse());
+        let by_variable = by_variable.map_err(|_| "ONCELOG_CLIENT_TLS must be true or false")?;
+        let (ca_file, identity) = (file(self.ca_file.as_deref(), "CA_FILE"), self.identity()?);
+        let is_wanted = self.tls || by_variable || ca_file.is_some() || identity.is_some();
+        is_wanted
+            .then(|| connector(ca_file.as_deref().map_or(Trust::System, Trust::CaFile), identity.as_ref()))
+            .transpose()
+    }
+
+    fn identity(&self) -> Result<Option<(PathBuf, PathBuf)>, String> {
+        match (file(self.cert_file.as_deref(), "CERT_FILE"), file(self.key_file.as_deref(), "KEY_FILE")) {
+            (Some(_), None) | (None, Some(_)) => {
+                Err("a client certificate needs both --cert-file and --key-file".to_owned())
+            }
+            (cert, key) => Ok(cert.zip(key)),
+        }
+    }
+
+    fn authorization(&self) -> Result<Option<Authorization>, String> {
+        if let Some(user) = self.user.clone().or_else(|| variable("USER").filter(|_| self.token_file.is_none())) {
+            let password = secret(self.password_file.as_deref(), "PASSWORD")?
+                .ok_or("--user needs a password: give --password-file, or set ONCELOG_CLIENT_PASSWORD")?;
+            return Ok(Some(Authorization::Basic(user, password)));
+        }
+        if self.password_file.is_some() {
+            return Err("--password-file needs --user".to_owned());
+        }
+        match secret(self.token_file.as_deref(), "TOKEN")? {
+            Some(token) if !token.is_token() => Err("the token must be printable ASCII without blanks".to_owned()),
+            token => Ok(token.map(Authorization::Bearer)),
+        }
+    }
+}
+
+fn connector(trust: Trust<'_>, identity: Option<&(PathBuf, PathBuf)>) -> Result<Arc<ClientConfig>, String> {
+    client_config(trust, identity.map(|(cert, key)| (cert.as_path(), key.as_path())))
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(format!("ONCELOG_CLIENT_{name}")).ok().filter(|value| !value.is_empty())
+}
+
+fn file(flag: Option<&Path>, name: &str) -> Option<PathBuf> {
+    flag.map(Path::to_path_buf).or_else(|| variable(name).map(PathBuf::from))
+}
+
+fn secret(flag: Option<&Path>, name: &str) -> Result<Option<Secret>, String> {
+    match file(flag, &format!("{name}_FILE")) {
+        Some(path) => Secret::from_file(&path).map(Some),
+        None => variable(name)
+            .map(|text| Secret::from_line(&text))
+            .transpose()
+            .map_err(|why| format!("ONCELOG_CLIENT_{name} {why}")),
+    }
+}
+
+fn mechanism(text: &str) -> Result<Mechanism, String> {
+    Mechanism::read(&text.to_uppercase())
+        .ok_or_else(|| "write SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER".to_owned())
+}

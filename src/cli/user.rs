@@ -1,0 +1,141 @@
+//! `oncelog user`: SCRAM credentials, on any Kafka broker.
+
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand, value_parser};
+use serde_json::json;
+
+use super::broker::Broker;
+use super::table::{self, clean, done, headed};
+use crate::client::{Cluster, Failure};
+use crate::config::Secret;
+use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramMechanism};
+
+/// What is asked of users.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct User {
+    /// Print JSON
+    #[arg(long, global = true)]
+    pub json: bool,
+    /// Who is asked.
+    #[command(flatten)]
+    pub broker: Broker,
+    /// What is wanted; the list if nothing is said.
+    #[command(subcommand)]
+    pub wish: Option<UserWish>,
+}
+
+/// What is wanted of users.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum UserWish {
+    /// List the users that have a password (when nothing is said)
+    List,
+    /// Add a user, or change its password
+    Set(NewPassword),
+    /// Delete a user's password; its ACLs stay
+    Delete {
+        /// The user's name
+        #[arg(value_parser = name)]
+        name: String,
+    },
+}
+
+/// Whose password is set, and how.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct NewPassword {
+    /// The user's name
+    #[arg(value_parser = name)]
+    pub name: String,
+    /// Read the new password from FILE, not from standard input
+    #[arg(long, value_name = "FILE")]
+    pub new_password_file: Option<PathBuf>,
+    /// Store it for SCRAM-SHA-256 or SCRAM-SHA-512 alone, and delete the other credential
+    #[arg(long, value_name = "MECHANISM", value_parser = scram)]
+    pub only: Option<ScramMechanism>,
+    /// How often the password is hashed
+    #[arg(long, value_name = "N", default_value = "4096")]
+    #[arg(value_parser = value_parser!(u16).range(i64::from(MIN_ITERATIONS)..=i64::from(MAX_ITERATIONS)))]
+    pub iterations: u16,
+}
+
+impl User {
+    /// Asks the broker, and gives what is to be printed.
+    ///
+    /// # Errors
+    /// What went wrong, in one sentence.
+    pub fn run(&self) -> Result<String, String> {
+        match self.wish.as_ref().unwrap_or(&UserWish::List) {
+            UserWish::List => self.broker.ask(async |cluster| self.list(cluster).await),
+            UserWish::Set(new) => {
+                let password = read_password(new.new_password_file.as_deref())?;
+                self.broker.ask(async |cluster| new.store(cluster, &password).await.map_err(|why| why.to_string()))?;
+                let sentence = format!("the password of {} is set", clean(&new.name));
+                done(self.json, &json!({"user": new.name, "action": "set"}), &sentence)
+            }
+            UserWish::Delete { name } => {
+                self.broker.ask(async |cluster| delete(cluster, name).await)?;
+                let sentence = format!("user {} is deleted; its ACLs stay", clean(name));
+                done(self.json, &json!({"user": name, "action": "deleted"}), &sentence)
+            }
+        }
+    }
+
+    async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
+        let all = cluster.credentials().await.map_err(|failure| failure.to_string())?;
+        if self.json {
+            let rows =
+                all.iter().map(|(user, hash, n)| json!({"user": user, "mechanism": hash.name(), "iterations": n}));
+            return table::json(&rows.collect::<Vec<_>>());
+        }
+        if all.is_empty() {
+            return Ok("there are no users\n".to_owned());
+        }
+        let rows =
+            all.iter().map(|(user, hash, iterations)| vec![clean(user), hash.to_string(), iterations.to_string()]);
+        Ok(headed(&["USER", "MECHANISM", "ITERATIONS"], rows))
+    }
+}
+
+impl NewPassword {
+    /// A credential that is not replaced is deleted, or the old password would still work.
+    async fn store(&self, cluster: &mut Cluster, password: &Secret) -> Result<(), Failure> {
+        let (kept, others): (Vec<ScramMechanism>, Vec<ScramMechanism>) =
+            ScramMechanism::ALL.iter().partition(|hash| self.only.is_none_or(|only| only == **hash));
+        for hash in kept {
+            cluster.set_credential(&self.name, hash, password, self.iterations).await?;
+        }
+        for hash in others {
+            cluster.delete_credential(&self.name, hash).await?;
+        }
+        Ok(())
+    }
+}
+
+async fn delete(cluster: &mut Cluster, name: &str) -> Result<(), String> {
+    let mut existed = false;
+    for hash in ScramMechanism::ALL {
+        existed |= cluster.delete_credential(name, *hash).await.map_err(|failure| failure.to_string())?;
+    }
+    if existed { Ok(()) } else { Err(format!("there is no user {name:?}")) }
+}
+
+fn read_password(file: Option<&Path>) -> Result<Secret, String> {
+    const ADVICE: &str = "pipe the new password in, or give --new-password-file";
+    if let Some(file) = file {
+        return Secret::from_file(file);
+    }
+    if io::stdin().is_terminal() {
+        return Err(format!("a terminal would show what you type: {ADVICE}"));
+    }
+    let text = io::read_to_string(io::stdin()).map_err(|error| format!("standard input cannot be read: {error}"))?;
+    Secret::from_line(&text).map_err(|why| format!("standard input {why}: {ADVICE}"))
+}
+
+fn name(text: &str) -> Result<String, &'static str> {
+    Some(text.strip_prefix("User:").unwrap_or(text).to_owned()).filter(|name| !name.is_empty()).ok_or("write a name")
+}
+
+fn scram(text: &str) -> Result<ScramMechanism, &'static str> {
+    ScramMechanism::parse(text).ok_or("write SCRAM-SHA-256 or SCRAM-SHA-512")
+}

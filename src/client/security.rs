@@ -1,0 +1,118 @@
+//! TLS and SASL on the client's side.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use kafka_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
+use rustls::ClientConfig;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::Failure;
+use super::cluster::text;
+use super::connection::{Connection, Stream};
+use crate::auth::{advice, oauth, plain, scram, tls};
+use crate::config::{Mechanism, Secret};
+use crate::engine::access::ScramMechanism;
+
+const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
+const ILLEGAL_SASL_STATE: i16 = 34;
+
+/// How connections are secured. The default is PLAINTEXT.
+#[derive(Clone, Default)]
+pub struct Security {
+    /// Set for SSL and SASL_SSL.
+    pub tls: Option<Arc<ClientConfig>>,
+    /// Set for SASL_PLAINTEXT and SASL_SSL.
+    pub login: Option<Login>,
+}
+
+/// A SASL credential.
+#[derive(Debug, Clone)]
+pub struct Login {
+    /// The mechanism.
+    pub mechanism: Mechanism,
+    /// The user; empty for OAUTHBEARER, where the token names it.
+    pub user: String,
+    /// The password or the token.
+    pub secret: Secret,
+}
+
+impl Security {
+    /// Does the TLS handshake with `host`, if TLS is wanted.
+    ///
+    /// # Errors
+    /// Why the handshake failed, and which flag helps.
+    pub async fn encrypt(&self, host: &str, socket: TcpStream, within: Duration) -> Result<Box<dyn Stream>, Failure> {
+        let Some(config) = &self.tls else { return Ok(Box::new(socket)) };
+        let done = timeout(within, tls::connect(Arc::clone(config), host, socket)).await;
+        match done.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+            Ok(stream) => Ok(Box::new(stream)),
+            Err(error) => Err(Failure::Tls(advice::on_handshake(&error))),
+        }
+    }
+}
+
+impl Login {
+    /// Authenticates, and gives the lifetime of the session if it has one (KIP-368).
+    pub(super) async fn present(&self, connection: &mut Connection) -> Result<Option<Duration>, Failure> {
+        let name = self.mechanism.as_str();
+        let answer = connection.ask(1..=1, &SaslHandshakeRequest::default().with_mechanism(text(name))).await?;
+        match answer.error_code {
+            0 => {}
+            UNSUPPORTED_SASL_MECHANISM => {
+                let offered = answer.mechanisms.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");
+                return Err(Failure::Sasl(format!(
+                    "the listener does not offer {name}: choose from {offered} with --mechanism"
+                )));
+            }
+            ILLEGAL_SASL_STATE => {
+                return Err(Failure::Sasl(
+                    "the listener does not use SASL: leave out --user and --token-file".to_owned(),
+                ));
+            }
+            code => return Err(Failure::Refused { what: "SaslHandshake", code }),
+        }
+        let last = match self.mechanism {
+            Mechanism::Plain => step(connection, plain::message(&self.user, self.secret.expose())).await?,
+            Mechanism::ScramSha256 => self.scram(connection, ScramMechanism::Sha256).await?,
+            Mechanism::ScramSha512 => self.scram(connection, ScramMechanism::Sha512).await?,
+            Mechanism::OAuthBearer => self.bearer(connection).await?,
+        };
+        Ok(u64::try_from(last.session_lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis))
+    }
+
+    async fn scram(
+        &self,
+        connection: &mut Connection,
+        hash: ScramMechanism,
+    ) -> Result<SaslAuthenticateResponse, Failure> {
+        let unproven = |why| Failure::Sasl(format!("the broker did not prove that it knows the user: {why}"));
+        let mut client = scram::Client::new(hash, &self.user, self.secret.expose());
+        let first = step(connection, client.first()).await?;
+        let proof = client.prove(&first.auth_bytes).map_err(unproven)?;
+        let last = step(connection, proof).await?;
+        client.verify(&last.auth_bytes).map_err(unproven)?;
+        Ok(last)
+    }
+
+    async fn bearer(&self, connection: &mut Connection) -> Result<SaslAuthenticateResponse, Failure> {
+        let answer = step(connection, oauth::message(self.secret.expose())).await?;
+        if answer.auth_bytes.is_empty() {
+            return Ok(answer);
+        }
+        // RFC 7628: a refusal comes as a challenge, and the error code follows once that is acknowledged.
+        step(connection, vec![1]).await?;
+        Err(Failure::Sasl("the token is refused".to_owned()))
+    }
+}
+
+async fn step(connection: &mut Connection, message: Vec<u8>) -> Result<SaslAuthenticateResponse, Failure> {
+    let answer =
+        connection.ask(0..=2, &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(message))).await?;
+    Failure::unless_none("SaslAuthenticate", answer.error_code, answer.error_message.as_ref())
+        .map_err(|refusal| Failure::Sasl(refusal.to_string()))?;
+    Ok(answer)
+}

@@ -1,0 +1,177 @@
+//! ACLs as people write them, in the configuration and on the command line: `allow alice Read,Write topic orders-*`.
+
+use std::fmt;
+use std::mem::take;
+use std::net::IpAddr;
+
+use crate::engine::access::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
+
+/// One ACL. It displays as a rule that reads back as the same ACL.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeclaredAcl(pub Acl);
+
+/// A word of a rule, without its quotes.
+#[derive(Default)]
+struct Word {
+    text: String,
+    /// A star at its end stands for itself then.
+    ends_in_quotes: bool,
+}
+
+impl DeclaredAcl {
+    /// Reads and checks rules that have semicolons or line ends between them. A rule gives one ACL for each operation.
+    ///
+    /// # Errors
+    /// The first rule that is wrong, and why.
+    pub fn read_all(text: &str) -> Result<Vec<Self>, String> {
+        let acls = Self::read_arguments(&[text.to_owned()])?;
+        acls.iter().try_for_each(Self::check)?;
+        Ok(acls)
+    }
+
+    /// Reads one rule that a shell has split into words, or a single argument with whole rules. Only the syntax is
+    /// checked, so that any stored ACL can be named.
+    ///
+    /// # Errors
+    /// The first rule that cannot be read, and why.
+    pub fn read_arguments(arguments: &[String]) -> Result<Vec<Self>, String> {
+        let rules = match arguments {
+            [text] => split(text)?,
+            words => vec![words.iter().map(|text| Word { text: text.clone(), ends_in_quotes: false }).collect()],
+        };
+        let mut acls = Vec::new();
+        for words in rules {
+            let written = || words.iter().map(|word| word.text.as_str()).collect::<Vec<_>>().join(" ");
+            acls.extend(rule(&words).map_err(|why| format!("in {:?}, {why}", written()))?);
+        }
+        Ok(acls)
+    }
+
+    /// Refuses an ACL that can never match: a mistyped `deny` would leave open what it was meant to close.
+    ///
+    /// # Errors
+    /// The rule, and what is wrong with it.
+    pub fn check(&self) -> Result<(), String> {
+        let Acl { resource_type, operation, principal, host, .. } = &self.0;
+        let wrong = |why: String| format!("in {:?}, {why}", self.to_string());
+        check_principal(principal).map_err(wrong)?;
+        if *operation != Operation::All && !resource_type.operations().contains(operation) {
+            return Err(wrong(no_operation(operation.name(), *resource_type)));
+        }
+        if host != WILDCARD && host.split('/').next().is_none_or(|address| address.parse::<IpAddr>().is_err()) {
+            return Err(wrong(format!("{host:?} is not an IP address")));
+        }
+        self.0.check().map_err(|(_, why)| wrong(why))
+    }
+
+    /// The principal that a name stands for: `User:` may be left out.
+    #[must_use]
+    pub fn principal(name: &str) -> String {
+        if name.contains(':') { name.to_owned() } else { format!("User:{name}") }
+    }
+}
+
+pub(super) fn check_principal(principal: &str) -> Result<(), String> {
+    match principal.strip_prefix("User:") {
+        None | Some("") => Err(format!("{principal:?} is not User:NAME")),
+        Some(name) if name.replace(' ', "").contains(",User:") => {
+            Err(format!("{principal:?} is more than one principal"))
+        }
+        Some(_) => Ok(()),
+    }
+}
+
+fn split(text: &str) -> Result<Vec<Vec<Word>>, String> {
+    let (mut rules, mut words, mut word) = (Vec::new(), Vec::new(), None::<Word>);
+    let mut is_quoted = false;
+    let mut chars = text.chars().chain(['\n']).peekable();
+    while let Some(c) = chars.next() {
+        match c {
+            '"' => {
+                is_quoted = !is_quoted;
+                word.get_or_insert_default().ends_in_quotes = true;
+            }
+            '\n' if is_quoted => return Err("a quote is not closed".to_owned()),
+            '\\' if is_quoted => {
+                word.get_or_insert_default().text.push(chars.next_if(|c| matches!(c, '"' | '\\')).unwrap_or(c));
+            }
+            ';' | '\n' if !is_quoted => {
+                words.extend(word.take());
+                rules.push(take(&mut words));
+            }
+            _ if c.is_whitespace() && !is_quoted => words.extend(word.take()),
+            _ => {
+                let word = word.get_or_insert_default();
+                word.text.push(c);
+                word.ends_in_quotes = is_quoted;
+            }
+        }
+    }
+    rules.retain(|words| !words.is_empty());
+    Ok(rules)
+}
+
+fn rule(words: &[Word]) -> Result<Vec<DeclaredAcl>, String> {
+    let [permission, principal, operations, kind, rest @ ..] = words else {
+        return Err("words are missing from allow|deny PRINCIPAL OPERATIONS RESOURCE NAME".to_owned());
+    };
+    let permission = Permission::parse(&permission.text).ok_or("the first word is neither allow nor deny")?;
+    let resource_type = ResourceType::parse(&kind.text)
+        .ok_or_else(|| format!("{:?} is not topic, group, transactional-id or cluster", kind.text))?;
+    let (rest, host) = match rest {
+        [rest @ .., from, host] if from.text.eq_ignore_ascii_case("from") => (rest, host.text.as_str()),
+        _ => (rest, WILDCARD),
+    };
+    let (pattern, name) = match rest {
+        [] if resource_type == ResourceType::Cluster => (PatternType::Literal, CLUSTER),
+        [] => return Err("the name of the resource is missing".to_owned()),
+        [name] => match name.text.strip_suffix('*').filter(|prefix| !prefix.is_empty() && !name.ends_in_quotes) {
+            Some(prefix) => (PatternType::Prefixed, prefix),
+            None => (PatternType::Literal, name.text.as_str()),
+        },
+        _ => return Err("only `from ADDRESS` may follow the name".to_owned()),
+    };
+    let acl = |operation: &str| {
+        let operation = Operation::parse(operation).ok_or_else(|| no_operation(operation, resource_type))?;
+        let (principal, name, host) = (DeclaredAcl::principal(&principal.text), name.to_owned(), host.to_owned());
+        Ok(DeclaredAcl(Acl { resource_type, pattern, name, principal, host, operation, permission }))
+    };
+    operations.text.split(',').map(acl).collect()
+}
+
+fn no_operation(written: &str, resource_type: ResourceType) -> String {
+    let known: Vec<_> = resource_type.operations().iter().map(|operation| operation.name()).collect();
+    format!("{written:?} is not an operation on a {} ({}, All)", kind(resource_type), known.join(", "))
+}
+
+const fn kind(resource_type: ResourceType) -> &'static str {
+    match resource_type {
+        ResourceType::Topic => "topic",
+        ResourceType::Group => "group",
+        ResourceType::Cluster => "cluster",
+        ResourceType::TransactionalId => "transactional-id",
+        ResourceType::DelegationToken => "delegation-token",
+        ResourceType::User => "user",
+    }
+}
+
+fn quoted(text: &str) -> String {
+    let is_special = |c: char| c.is_whitespace() || "\";*".contains(c);
+    if [WILDCARD, "User:*"].contains(&text) || !(text.is_empty() || text.contains(is_special)) {
+        return text.to_owned();
+    }
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+impl fmt::Display for DeclaredAcl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Acl { resource_type, pattern, name, principal, host, operation, permission } = &self.0;
+        write!(f, "{} {} {operation} {}", permission.name().to_lowercase(), quoted(principal), kind(*resource_type))?;
+        match pattern {
+            PatternType::Literal if *resource_type == ResourceType::Cluster && name == CLUSTER => {}
+            PatternType::Literal => write!(f, " {}", quoted(name))?,
+            PatternType::Prefixed => write!(f, " {}*", quoted(name))?,
+        }
+        if host == WILDCARD { Ok(()) } else { write!(f, " from {}", quoted(host)) }
+    }
+}

@@ -1,0 +1,59 @@
+//! Passwords and tokens, in a type that cannot be printed by accident.
+
+use std::fmt;
+use std::path::Path;
+
+/// What is printed in place of a secret.
+pub(super) const HIDDEN: &str = "[hidden]";
+
+/// A password or a token. `==` does not take constant time, so it must not check what a client sent.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Secret(String);
+
+impl Secret {
+    /// Hides a text.
+    #[must_use]
+    pub fn new(text: impl Into<String>) -> Self {
+        Self(text.into())
+    }
+
+    /// Takes one line without its line end. Blanks belong to the secret.
+    ///
+    /// # Errors
+    /// The end of a sentence, if the text is empty or has several lines.
+    pub fn from_line(text: &str) -> Result<Self, &'static str> {
+        match text.trim_end_matches(['\r', '\n']) {
+            "" => Err("is empty"),
+            line if line.contains(['\r', '\n', '\0']) => Err("is not one line of text"),
+            line => Ok(Self::new(line)),
+        }
+    }
+
+    /// Reads a file of one line.
+    ///
+    /// # Errors
+    /// A sentence that names the file and nothing of its content.
+    pub fn from_file(path: &Path) -> Result<Self, String> {
+        let shown = path.display();
+        let text = std::fs::read_to_string(path).map_err(|error| format!("{shown} cannot be read: {error}"))?;
+        Self::from_line(&text).map_err(|why| format!("{shown} {why}"))
+    }
+
+    /// Whether it can be sent as a bearer token.
+    #[must_use]
+    pub fn is_token(&self) -> bool {
+        !self.0.is_empty() && self.0.bytes().all(|byte| byte.is_ascii_graphic())
+    }
+
+    /// The secret itself.
+    #[must_use]
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(HIDDEN)
+    }
+}

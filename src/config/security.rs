@@ -1,0 +1,244 @@
+//! Settings of TLS, SASL, ACLs and the admin port, as the rest of the broker reads them.
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Config, HostPort, Secret};
+
+/// The folder of the data directory that holds the development certificates.
+pub const CERTS_DIR: &str = "certs";
+
+/// Kafka's `security.protocol`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Protocol {
+    /// Neither encryption nor authentication.
+    #[default]
+    Plaintext,
+    /// TLS, where a client certificate may name the client.
+    Ssl,
+    /// SASL without encryption.
+    SaslPlaintext,
+    /// SASL inside TLS.
+    SaslSsl,
+}
+
+impl Protocol {
+    /// Kafka's name.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Plaintext => "PLAINTEXT",
+            Self::Ssl => "SSL",
+            Self::SaslPlaintext => "SASL_PLAINTEXT",
+            Self::SaslSsl => "SASL_SSL",
+        }
+    }
+
+    /// Reads Kafka's name in upper or lower case.
+    #[must_use]
+    pub fn read(text: &str) -> Option<Self> {
+        let all = [Self::Plaintext, Self::Ssl, Self::SaslPlaintext, Self::SaslSsl];
+        all.into_iter().find(|protocol| protocol.as_str().eq_ignore_ascii_case(text))
+    }
+
+    /// Whether connections are encrypted.
+    #[must_use]
+    pub const fn has_tls(self) -> bool {
+        matches!(self, Self::Ssl | Self::SaslSsl)
+    }
+
+    /// Whether clients must authenticate with SASL.
+    #[must_use]
+    pub const fn has_sasl(self) -> bool {
+        matches!(self, Self::SaslPlaintext | Self::SaslSsl)
+    }
+}
+
+/// A SASL mechanism.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Mechanism {
+    /// The client sends its password (RFC 4616).
+    Plain,
+    /// The client proves that it knows its password (RFC 7677).
+    ScramSha256,
+    /// The same with SHA-512.
+    ScramSha512,
+    /// The client sends a signed token (RFC 7628).
+    OAuthBearer,
+}
+
+impl Mechanism {
+    /// Every mechanism, in the order in which they are offered.
+    pub const ALL: [Self; 4] = [Self::Plain, Self::ScramSha256, Self::ScramSha512, Self::OAuthBearer];
+
+    /// The name in a SaslHandshake.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Plain => "PLAIN",
+            Self::ScramSha256 => "SCRAM-SHA-256",
+            Self::ScramSha512 => "SCRAM-SHA-512",
+            Self::OAuthBearer => "OAUTHBEARER",
+        }
+    }
+
+    /// Reads that name, which is in upper case.
+    #[must_use]
+    pub fn read(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|mechanism| mechanism.as_str() == text)
+    }
+}
+
+/// Kafka's `ssl.client.auth`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClientAuth {
+    /// Clients are not asked for a certificate.
+    #[default]
+    None,
+    /// A client without a certificate is anonymous.
+    Requested,
+    /// A client without a certificate is refused.
+    Required,
+}
+
+impl ClientAuth {
+    /// The value of the setting.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::Requested => "requested",
+            Self::Required => "required",
+        }
+    }
+}
+
+/// The TLS settings of one port. The files are PEM, and have not been opened yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tls {
+    /// The certificate, followed by its intermediates.
+    pub cert_file: PathBuf,
+    /// The private key. It may be in the same file.
+    pub key_file: PathBuf,
+    /// The CAs of client certificates. It is set wherever clients are asked for one.
+    pub client_ca_file: Option<PathBuf>,
+    /// Whether clients are asked for a certificate.
+    pub client_auth: ClientAuth,
+    /// Kafka's `ssl.principal.mapping.rules`.
+    pub principal_rules: String,
+}
+
+impl Tls {
+    /// TLS with the development certificates of a data directory.
+    #[must_use]
+    pub fn dev(data_dir: &Path) -> Self {
+        let dir = data_dir.join(CERTS_DIR);
+        Self {
+            cert_file: dir.join("server.crt"),
+            key_file: dir.join("server.key"),
+            client_ca_file: Some(dir.join("ca.crt")),
+            client_auth: ClientAuth::None,
+            principal_rules: "DEFAULT".to_owned(),
+        }
+    }
+}
+
+/// What all SASL listeners share.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sasl {
+    /// A client must authenticate again after this many milliseconds (KIP-368); 0 never.
+    pub max_reauth_ms: i64,
+    /// A failed authentication is answered after this many milliseconds.
+    pub failure_delay_ms: i64,
+    /// Most users with a stored password.
+    pub max_users: usize,
+    /// How OAUTHBEARER tokens are checked.
+    pub oauth: Option<OAuth>,
+}
+
+/// How OAUTHBEARER tokens are checked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OAuth {
+    /// The keys that sign tokens.
+    pub jwks: Jwks,
+    /// The CAs of an https URL, in place of the system's.
+    pub ca_file: Option<PathBuf>,
+    /// What `iss` must be.
+    pub issuer: Option<String>,
+    /// `aud` must name one of these.
+    pub audience: Vec<String>,
+    /// The claim that names the user.
+    pub subject_claim: String,
+}
+
+/// Where a JSON Web Key Set is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Jwks {
+    /// In a file.
+    File(PathBuf),
+    /// At an http or https URL.
+    Url(String),
+}
+
+/// How requests are authorized.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
+pub struct Authorizer {
+    /// Whether ACLs are enforced.
+    pub enabled: bool,
+    /// Principals that may do everything, such as `User:admin`.
+    pub super_users: Vec<String>,
+    /// Whether a resource without any ACL is open to everybody.
+    pub allow_everyone_if_no_acl_found: bool,
+    /// Most stored ACLs.
+    pub max_acls: usize,
+}
+
+/// When the HTTP ports ask for a credential beyond loopback.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AdminAuth {
+    /// If [`Config::is_secured`].
+    Auto,
+    /// Whatever else is set.
+    Required,
+    /// On loopback too.
+    Always,
+    /// Never.
+    Off,
+}
+
+/// The HTTP port for metrics, health and operators.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
+pub struct Admin {
+    /// Where it listens; port 0 takes any free port.
+    pub bind: HostPort,
+    /// The bearer token that allows everything.
+    pub token: Option<Secret>,
+    /// When a credential is needed.
+    pub auth: AdminAuth,
+    /// Whether `/metrics` needs no credential.
+    pub open_metrics: bool,
+    /// Whether every change is refused.
+    pub read_only: bool,
+    /// Names by which a browser may reach it, beside `localhost` and IP addresses.
+    pub hosts: Vec<String>,
+    /// Set if the port speaks HTTPS.
+    pub tls: Option<Tls>,
+}
+
+impl Config {
+    /// Whether the broker tells its clients apart: by SASL, client certificates, ACLs or a credential of the admin port.
+    #[must_use]
+    pub fn is_secured(&self) -> bool {
+        let is_mutual = |tls: &Option<Tls>| tls.as_ref().is_some_and(|tls| tls.client_auth != ClientAuth::None);
+        self.acl.enabled
+            || self.admin.token.is_some()
+            || matches!(self.admin.auth, AdminAuth::Required | AdminAuth::Always)
+            || is_mutual(&self.admin.tls)
+            || self.listeners.iter().any(|(_, own)| own.protocol().has_sasl() || is_mutual(&own.tls))
+    }
+}

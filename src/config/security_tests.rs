@@ -1,0 +1,181 @@
+//! Security settings from every source.
+
+use super::tests::{env, load, shown};
+use super::*;
+
+/// Stands for a secret in these tests.
+const SECRET: &str = "hunter2";
+
+fn protocols(config: &Config) -> String {
+    let all = config.listeners.iter().map(|(name, own)| format!("{}:{}", name.as_str(), own.protocol().as_str()));
+    all.collect::<Vec<_>>().join(" ")
+}
+
+#[expect(clippy::disallowed_methods, reason = "the file a user would have written")]
+fn file(dir: &tempfile::TempDir, name: &str, text: &str) -> String {
+    std::fs::write(dir.path().join(name), text).unwrap();
+    dir.path().join(name).display().to_string()
+}
+
+#[test]
+fn a_listener_overrides_the_general_settings() {
+    let text = "tls = { cert_file = 'c', key_file = 'k', client_ca_file = 'ca', client_auth = 'required' }
+        [listeners]
+        external.protocol = 'sasl_ssl'
+        internal = { bind = '127.0.0.1:1', protocol = 'SSL', tls = { cert_file = 'c2', key_file = 'k2' } }
+        sasl_port = { bind = '127.0.0.1:2', sasl.mechanisms = ['plain'] }";
+    let config = load(&["ONCELOG_LISTENERS__SASL_PORT__PROTOCOL=SASL_PLAINTEXT"], text, &[]).unwrap().config;
+    let summary =
+        |(_, own): (_, &Listener)| (own.tls.clone().map(|tls| (tls.cert_file, tls.client_auth)), own.mechanisms.len());
+    let wanted = [(Some(("c".into(), ClientAuth::None)), 3), (Some(("c2".into(), ClientAuth::Required)), 0), (None, 1)];
+    assert_eq!(config.listeners.iter().map(summary).collect::<Vec<_>>(), wanted);
+}
+
+#[test]
+fn mistakes_are_explained_without_secrets() {
+    for (text, wanted) in [
+        ("listeners.external.protocol = 'TLS'", "\"TLS\" is not a protocol"),
+        ("listeners.extrenal.protocol = 'SSL'", "did you mean listeners.external.protocol?"),
+        ("listeners.external.tls.client_auth = 'required'", "no effect with PLAINTEXT"),
+        ("listeners.external.sasl.mechanisms = 'PLAIN'", "no effect with PLAINTEXT"),
+        ("listeners.external = { protocol = 'SASL_PLAINTEXT', sasl.mechanisms = [] }", "it is empty"),
+        (
+            "listeners.external = { protocol = 'SASL_PLAINTEXT', sasl.mechanisms = 'OAUTHBEARER' }",
+            "set sasl.oauth.jwks",
+        ),
+        ("sasl.mechanisms = 'PLAIN,GSSAPI'", "\"GSSAPI\" is not supported"),
+        ("sasl.oauth.jwks = 'keys.json'", "set sasl.oauth.audience"),
+        ("sasl.oauth.jwks = 'https://a:hunter2@idp/keys'", "password in the URL"),
+        ("tls.cert_file = 'c'", "set tls.key_file"),
+        ("tls.key_file = '-----BEGIN PRIVATE KEY----- hunter2'", "PEM text: write a path"),
+        ("tls = { cert_file = 'c', key_file = 'k', dev_certs = true }", "keep one"),
+        ("tls = { cert_file = 'c', key_file = 'k' }\nadmin = { tls = true, client_auth = 'required' }", "has no CA"),
+        ("tls.dev_hosts = 'a:9092'", "neither a host name"),
+        ("console.tls = true", "console uses TLS and has no certificate"),
+        ("admin.client_auth = 'required'", "set admin.tls"),
+        ("admin.token = 'a hunter2'", "HTTP header"),
+        ("admin.token = hunter2", "not valid TOML"),
+        ("admin = { token = 'hunter2', token_file = 't' }", "keep one"),
+        ("admin.token_file = 'none'", "cannot be read"),
+        ("users = 'a:b,hunter2'", "item 2 has no colon"),
+        ("users = 'User:a:hunter2'", "begins with User:"),
+        ("users = ['a:']", "empty password"),
+        ("users = ['a:hunter2', 'a:b']", "declared twice"),
+        ("users = [{ name = 'a', pasword = 'hunter2' }]", "either password or"),
+        ("acl.super_users = 'User:a, User:b'", "more than one principal"),
+        ("acls = 'deny a Read topic t'", "set acl.enabled"),
+        ("acls = 'deny user:a Read topic t'", "is not User:NAME"),
+        ("acls = 'deny a Read transactional-id t'", "not an operation on a transactional-id"),
+        ("acls = 'deny a Read topic t from laptop'", "not an IP address"),
+        ("acls = 'deny a Read topic from ::1'", "name of the resource is missing"),
+        ("acls = 'deny a Read topic t u'", "may follow the name"),
+        ("acls = 'deny \"a Read topic t'", "quote is not closed"),
+    ] {
+        let said = load(&[], text, &[]).unwrap_err().to_string();
+        assert!(said.contains(wanted) && !said.contains(SECRET) && !said.contains('\n'), "{text}: {said}");
+    }
+}
+
+#[test]
+fn secrets_are_read_whole_and_never_shown() {
+    let dir = tempfile::tempdir().unwrap();
+    let lines = file(&dir, ".lines", "# users\r\n\r\nb:hunter2, x:y\r\n");
+    file(&dir, "b", "hunter2, x:y\n");
+    for path in [lines, dir.path().display().to_string()] {
+        let vars =
+            ["ONCELOG_USERS=a:hunter2", &format!("ONCELOG_USERS_FILE={path}"), "ONCELOG_CLIENT_PASSWORD=hunter2"];
+        let loaded = load(&vars, "", &["--set", "admin.token=hunter2"]).unwrap();
+        let users: Vec<_> = loaded.config.users.iter().map(|user| (&*user.name, user.password.expose())).collect();
+        assert_eq!(users, [("a", SECRET), ("b", "hunter2, x:y")]);
+        assert_eq!(loaded.config.admin.token, Some(Secret::new(SECRET)));
+        assert_eq!(shown(&loaded, "users"), "a:[hidden] (env ONCELOG_USERS)");
+        assert!(!format!("{loaded:?} {:?}", loaded.config.properties()).contains(SECRET));
+    }
+}
+
+#[test]
+fn rules_read_back_as_they_are_printed() {
+    for (written, wanted) in [
+        ("ALLOW a read,write TOPIC o-*;", "User:a Prefixed o- *|User:a Prefixed o- *"),
+        ("deny * All group * from ::1\nallow a Alter cluster", "User:* Literal * ::1|User:a Literal kafka-cluster *"),
+        (r#"allow "CN=a b\,c" Read group "x;\"*""#, r#"User:CN=a b\,c Literal x;"* *"#),
+        (r#"allow a Write transactional-id "x y"*"#, "User:a Prefixed x y *"),
+        ("allow a Read topic from", "User:a Literal from *"),
+    ] {
+        let acls = DeclaredAcl::read_all(written).unwrap();
+        let fields =
+            |DeclaredAcl(acl): &DeclaredAcl| format!("{} {} {} {}", acl.principal, acl.pattern, acl.name, acl.host);
+        assert_eq!(acls.iter().map(fields).collect::<Vec<_>>().join("|"), wanted);
+        let printed: String = acls.iter().map(|acl| format!("{acl}\n")).collect();
+        assert_eq!(DeclaredAcl::read_all(&printed).unwrap(), acls, "{printed}");
+    }
+}
+
+#[test]
+fn an_image_opens_no_plaintext_listener_beside_a_secure_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let image = file(&dir, "image", "[listeners]\nexternal.bind = '0.0.0.0:9092'\ninternal.bind = '0.0.0.0:29092'");
+    let image = format!("ONCELOG_DEFAULTS={image}");
+    for (vars, wanted) in [
+        ("ONCELOG_LISTENERS__EXTERNAL__PROTOCOL=SSL", "external:SSL"),
+        ("ONCELOG_LISTENERS__INTERNAL__PROTOCOL=SSL", "internal:SSL"),
+        ("KAFKA_ADVERTISED_LISTENERS=sasl_plaintext://k:19092", "external:SASL_PLAINTEXT"),
+        ("KAFKA_CFG_LISTENERS=ssl://:1", "external:SSL"),
+        ("KAFKA_LISTENERS=OUT://:1 KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=out:ssl", "external:SSL"),
+        ("KAFKA_LISTENERS=PLAINTEXT://:1,Sasl_Ssl://:2", "external:PLAINTEXT internal:SASL_SSL"),
+    ] {
+        let vars: Vec<_> = vars.split(' ').chain([image.as_str(), "ONCELOG_TLS__DEV_CERTS=true"]).collect();
+        let loaded = env(&vars).unwrap();
+        assert_eq!(protocols(&loaded.config), wanted, "{vars:?}");
+        assert_eq!(loaded.notes.iter().any(|note| note.contains("need no credential")), wanted.contains(":PLAINTEXT"));
+    }
+}
+
+const KAFKA: &[&str] = &[
+    "KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "KAFKA_SUPER_USERS=User:admin;User:CN=a,O=b",
+    "KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512",
+    "KAFKA_CONNECTIONS_MAX_REAUTH_MS=5000",
+    "KAFKA_SSL_KEYSTORE_TYPE=PEM",
+    "KAFKA_SSL_KEYSTORE_LOCATION=both.pem",
+    "KAFKA_SSL_TRUSTSTORE_TYPE=PEM",
+    "KAFKA_SSL_TRUSTSTORE_LOCATION=ca.pem",
+    "KAFKA_LISTENER_NAME_SASL__SSL_SSL_CLIENT_AUTH=REQUIRED",
+];
+const SECURE: &str = "KAFKA_LISTENERS=SASL_SSL://:1";
+
+#[test]
+fn kafkas_variables_count_where_a_listener_is_secure() {
+    assert_eq!(env(KAFKA).unwrap().config, Config::builtin());
+    let Loaded { config, notes, .. } = env(&[KAFKA, &[SECURE]].concat()).unwrap();
+    assert_eq!(notes, [""; 0]);
+    assert_eq!((config.acl.enabled, config.sasl.max_reauth_ms), (true, 5_000));
+    assert_eq!(config.acl.super_users, ["User:admin", "User:CN=a,O=b"]);
+    let listener = config.listener(&ListenerName::External).unwrap().clone();
+    let Tls { key_file, client_ca_file, client_auth, .. } = listener.tls.unwrap();
+    assert_eq!(
+        (key_file, client_ca_file, client_auth),
+        ("both.pem".into(), Some("ca.pem".into()), ClientAuth::Required)
+    );
+    assert_eq!(listener.mechanisms, [Mechanism::ScramSha512]);
+}
+
+#[test]
+fn kafkas_variables_that_cannot_be_honoured_stop_the_start() {
+    let jaas = "KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_SASL_JAAS_CONFIG=Module required user_a=\"hunter2\";";
+    for (variable, wanted, remedy) in [
+        ("KAFKA_SSL_KEYSTORE_TYPE=JKS", "type PEM", Some("ONCELOG_TLS__DEV_CERTS=true")),
+        ("KAFKA_SSL_TRUSTSTORE_TYPE=JKS", "has no CA", Some("ONCELOG_TLS__CLIENT_CA_FILE=ca")),
+        (jaas, "set ONCELOG_USERS", Some("ONCELOG_USERS=a:b")),
+        ("KAFKA_AUTHORIZER_CLASS_NAME=com.example.Own", "cannot run here", None),
+        ("KAFKA_PRINCIPAL_BUILDER_CLASS=com.example.Own", "cannot run here", None),
+        ("KAFKA_SSL_ENABLED_PROTOCOLS=TLSv1.3", "cannot be honoured", None),
+        ("KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_CONNECTIONS_MAX_REAUTH_MS=1", "for one listener", None),
+    ] {
+        let said = env(&[KAFKA, &[SECURE, variable]].concat()).unwrap_err().to_string();
+        assert!(said.contains(wanted) && !said.contains(SECRET), "{variable}: {said}");
+        if let Some(remedy) = remedy {
+            env(&[KAFKA, &[SECURE, variable, remedy]].concat()).unwrap();
+        }
+    }
+}

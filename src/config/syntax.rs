@@ -1,0 +1,143 @@
+//! The values that security settings accept. Errors never repeat a value that may be a secret.
+
+use std::net::IpAddr;
+
+use figment::value::Value;
+
+use super::secret::HIDDEN;
+use super::{DeclaredAcl, Jwks, Mechanism, Protocol, Secret, acls, users};
+
+/// One kind of value.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Syntax {
+    File,
+    /// Any text, with a description of what is expected.
+    Text(&'static str),
+    Token,
+    Protocol,
+    Mechanisms,
+    Jwks,
+    Audience,
+    CertificateHosts,
+    Principals,
+    Users,
+    Acls,
+}
+
+impl Syntax {
+    /// Checks a value and gives it as `oncelog config` prints it.
+    pub(super) fn show(self, value: &Value) -> Result<String, String> {
+        Ok(match self {
+            Self::File if text(value)?.contains("-----BEGIN") => return Err("it is PEM text".to_owned()),
+            Self::File | Self::Text(_) => text(value)?.to_owned(),
+            Self::Token if Secret::new(text(value)?).is_token() => HIDDEN.to_owned(),
+            Self::Token => return Err("it cannot be sent in an HTTP header".to_owned()),
+            Self::Protocol => {
+                let name = text(value)?;
+                Protocol::read(name).ok_or_else(|| format!("{name:?} is not a protocol"))?.as_str().to_owned()
+            }
+            Self::Mechanisms => mechanisms(value)?.into_iter().map(Mechanism::as_str).collect::<Vec<_>>().join(","),
+            Self::Jwks => match jwks(text(value)?)? {
+                Jwks::File(path) => path.display().to_string(),
+                Jwks::Url(url) => url.split_once('?').map_or(url.clone(), |(page, _)| format!("{page}?{HIDDEN}")),
+            },
+            Self::Audience => list(value, ',')?.join(","),
+            Self::CertificateHosts => certificate_hosts(value)?.join(","),
+            Self::Principals => principals(value)?.join(";"),
+            Self::Users => users::show(value)?,
+            Self::Acls => rules(value)?.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+        })
+    }
+
+    /// The end of a sentence that begins with "write".
+    pub(super) const fn wanted(self) -> &'static str {
+        match self {
+            Self::File => "a path",
+            Self::Text(wanted) => wanted,
+            Self::Token => "a long random text of printable ASCII without blanks",
+            Self::Protocol => "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+            Self::Mechanisms => "any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER, with commas between them",
+            Self::Jwks => "a path, or an http or https URL",
+            Self::Audience => "names with commas between them",
+            Self::CertificateHosts => "host names or IP addresses, such as kafka,10.0.0.7",
+            Self::Principals => "principals with semicolons between them, such as User:admin;User:CN=ops",
+            Self::Users => "NAME:PASSWORD for each user, as a list or with commas between them",
+            Self::Acls => {
+                "rules such as allow alice Read,Write topic orders, as a list or with semicolons between them"
+            }
+        }
+    }
+}
+
+fn text(value: &Value) -> Result<&str, String> {
+    match value.as_str() {
+        None => Err("it is not text".to_owned()),
+        Some("") => Err("it is empty".to_owned()),
+        Some(text) => Ok(text),
+    }
+}
+
+/// The items of a TOML list, or of a text that has `separator` or line ends between them.
+pub(super) fn list(value: &Value, separator: char) -> Result<Vec<String>, String> {
+    let items: Option<Vec<&str>> = match value.as_array() {
+        Some(items) => items.iter().map(Value::as_str).collect(),
+        None => value.as_str().map(|text| text.split([separator, '\n']).collect()),
+    };
+    let items = items.ok_or("it is neither text nor a list of texts")?;
+    Ok(items.into_iter().map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect())
+}
+
+/// Never empty, because a listener without mechanisms is one without SASL.
+pub(super) fn mechanisms(value: &Value) -> Result<Vec<Mechanism>, String> {
+    let mut all = Vec::new();
+    for name in list(value, ',')? {
+        let mechanism = Mechanism::read(&name.to_uppercase()).ok_or_else(|| format!("{name:?} is not supported"))?;
+        if !all.contains(&mechanism) {
+            all.push(mechanism);
+        }
+    }
+    if all.is_empty() { Err("it is empty".to_owned()) } else { Ok(all) }
+}
+
+pub(super) fn jwks(text: &str) -> Result<Jwks, String> {
+    if let Some(path) = text.strip_prefix("file://").or_else(|| text.strip_prefix("file:")) {
+        return Ok(Jwks::File(path.into()));
+    }
+    match text.split_once("://").map(|(scheme, rest)| (scheme, rest.split('/').next().unwrap_or_default())) {
+        None => Ok(Jwks::File(text.into())),
+        Some((_, "")) => Err("the URL has no host".to_owned()),
+        Some((_, host)) if host.contains('@') => Err("a user or password in the URL is not supported".to_owned()),
+        Some(("http" | "https", _)) => Ok(Jwks::Url(text.to_owned())),
+        Some((scheme, _)) => Err(format!("{scheme:?} is not supported")),
+    }
+}
+
+/// Checks a name that a server certificate is to be valid for.
+///
+/// # Errors
+/// A sentence, if it is neither an IP address nor a host name, which may begin with `*.`.
+pub fn certificate_host(host: &str) -> Result<String, String> {
+    let is_label =
+        |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    if host.parse::<IpAddr>().is_ok() || host.strip_prefix("*.").unwrap_or(host).split('.').all(is_label) {
+        Ok(host.to_ascii_lowercase())
+    } else {
+        Err(format!("{host:?} is neither a host name nor an IP address"))
+    }
+}
+
+pub(super) fn certificate_hosts(value: &Value) -> Result<Vec<String>, String> {
+    list(value, ',')?.iter().map(|host| certificate_host(host)).collect()
+}
+
+pub(super) fn principals(value: &Value) -> Result<Vec<String>, String> {
+    let checked = |name: &String| {
+        let principal = DeclaredAcl::principal(name);
+        acls::check_principal(&principal).map(|()| principal)
+    };
+    list(value, ';')?.iter().map(checked).collect()
+}
+
+pub(super) fn rules(value: &Value) -> Result<Vec<DeclaredAcl>, String> {
+    DeclaredAcl::read_all(&list(value, '\n')?.join("\n"))
+}

@@ -1,0 +1,111 @@
+//! Development certificates and the declared users and ACLs are put in place before clients are served. A change that
+//! cannot be stored stops the start, because it may have been meant to lock somebody out.
+
+use std::collections::BTreeSet;
+
+use super::StartError;
+use crate::auth::scram;
+use crate::config::{Config, DeclaredAcl};
+use crate::dev_certs;
+use crate::engine::Refusal;
+use crate::engine::access::{AclFilter, CredentialChange, Principal, ScramMechanism};
+use crate::runtime::broker::Broker;
+
+/// How many undeclared users or ACLs the log names.
+const NAMED: usize = 20;
+
+/// Makes the development certificates, if they are wanted.
+pub(super) fn certificates(config: &Config) -> Result<(), StartError> {
+    if config.dev_certs.is_some() {
+        let written = dev_certs::ensure(&config.data_dir, &dev_certs::hosts(config)).map_err(StartError)?;
+        tracing::info!(?written, "development certificates are used: clients must trust certs/ca.crt of data_dir");
+    }
+    Ok(())
+}
+
+/// Stores what differs from the declaration. A start with an unchanged declaration writes nothing.
+pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
+    undeclared(broker, config).await?;
+    let access = broker.access();
+    let mut changes = Vec::new();
+    for user in &config.users {
+        let password = user.password.expose().as_bytes();
+        for &mechanism in ScramMechanism::ALL {
+            if !access
+                .credential(&user.name, mechanism)
+                .is_some_and(|stored| scram::matches(mechanism, stored, password))
+            {
+                let credential = Some(scram::credential(mechanism, password, scram::DEFAULT_ITERATIONS));
+                changes.push(CredentialChange { user: user.name.clone(), mechanism, credential });
+            }
+        }
+    }
+    alter(broker, changes).await?;
+    let missing: Vec<_> = config.acls.iter().filter(|acl| !access.contains(&acl.0)).collect();
+    if !missing.is_empty() {
+        let created = broker
+            .create_acls(&Principal::operator(), missing.iter().map(|acl| acl.0.clone()).collect())
+            .await
+            .map_err(unstored)?;
+        for (acl, result) in missing.iter().zip(created) {
+            result.map_err(|(_, why)| StartError(format!("acls declares `{acl}`, which cannot be stored: {why}")))?;
+        }
+    }
+    if !config.acl.enabled && broker.access().acls().next().is_some() {
+        tracing::warn!("ACLs are stored but not enforced, so clients may do everything: set acl.enabled = true");
+    }
+    Ok(())
+}
+
+/// Deletes what is stored and not declared, or says that it stays.
+async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> {
+    let access = broker.access();
+    let names: BTreeSet<_> = config.users.iter().map(|user| user.name.as_str()).collect();
+    let rules: BTreeSet<_> = config.acls.iter().map(|acl| &acl.0).collect();
+    let users: Vec<_> = access.users().filter(|user| !names.contains(user)).collect();
+    let acls: Vec<_> = access.acls().filter(|acl| !rules.contains(acl)).collect();
+    if !config.remove_undeclared {
+        if !names.is_empty() && !users.is_empty() {
+            let first: Vec<_> = users.iter().take(NAMED).collect();
+            tracing::warn!(
+                count = users.len(),
+                ?first,
+                "users that are not declared stay, unless remove_undeclared is set"
+            );
+        }
+        if !rules.is_empty() && !acls.is_empty() {
+            let first: Vec<_> = acls.iter().take(NAMED).map(|acl| DeclaredAcl((*acl).clone()).to_string()).collect();
+            tracing::warn!(
+                count = acls.len(),
+                ?first,
+                "ACLs that are not declared stay, unless remove_undeclared is set"
+            );
+        }
+        return Ok(());
+    }
+    if !acls.is_empty() {
+        broker
+            .delete_acls(&Principal::operator(), acls.into_iter().map(AclFilter::exactly).collect())
+            .await
+            .map_err(unstored)?;
+    }
+    let mut deletions = Vec::new();
+    for user in users {
+        let deletion = |(mechanism, _)| CredentialChange { user: user.to_owned(), mechanism, credential: None };
+        deletions.extend(access.credentials(user).map(deletion));
+    }
+    alter(broker, deletions).await
+}
+
+async fn alter(broker: &Broker, changes: Vec<CredentialChange>) -> Result<(), StartError> {
+    if !changes.is_empty() {
+        for (user, result) in broker.alter_credentials(&Principal::operator(), changes).await.map_err(unstored)? {
+            result.map_err(|(_, why)| StartError(format!("the user {user:?} cannot be set as declared: {why}")))?;
+        }
+    }
+    Ok(())
+}
+
+fn unstored(refusal: Refusal) -> StartError {
+    StartError(format!("the declared users and ACLs cannot be stored: {refusal:?}"))
+}
