@@ -44,7 +44,7 @@ async function exchange(address, request, silence) {
 /** @template {string} Path @param {Path} path @param {T.Query} [query] @returns {Promise<T.Answer<Path>>} */
 export const ask = (path, query = {}) => exchange(relative(path, query), { signal: AbortSignal.timeout(READ_TIMEOUT_MS) }, 'The broker does not answer.');
 
-/** Changes something; what the page shows is then asked for again. @param {'POST' | 'PATCH' | 'DELETE'} method @param {string} path @param {object} [body] */
+/** Changes something; what the page shows is then asked for again. @param {'POST' | 'PUT' | 'PATCH' | 'DELETE'} method @param {string} path @param {object} [body] */
 export async function change(method, path, body = {}) {
   const headers = { 'Content-Type': 'application/json', 'X-Oncelog-Operator': 'console' };
   // Under the page's own policy, no-referrer, some browsers send "Origin: null", which the broker refuses.
@@ -82,7 +82,9 @@ class Question {
     try {
       this.state = { answer: await ask(this.path, this.query), problem: null, since_ms: Date.now() };
     } catch (problem) {
-      this.state = { ...this.state, problem: /** @type {T.Problem} */ (problem) }; // an old answer stays when a new one fails
+      // An old answer stays when a new one fails, unless the user may not see it any more.
+      const denied = problem instanceof Problem && [401, 403].includes(problem.status);
+      this.state = { ...(denied ? { answer: null, since_ms: null } : this.state), problem: /** @type {T.Problem} */ (problem) };
     }
     this.asking = false;
     this.heard.forEach((_, hear) => hear(this.state));

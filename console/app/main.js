@@ -7,6 +7,7 @@ import { Cluster } from './pages/cluster.js';
 import { Group } from './pages/group.js';
 import { Groups } from './pages/groups.js';
 import { Missing } from './pages/missing.js';
+import { SignIn, SignOut } from './pages/sign-in.js';
 import { Topic } from './pages/topic.js';
 import { Topics } from './pages/topics.js';
 import { Transaction } from './pages/transaction.js';
@@ -28,7 +29,7 @@ function page({ steps: [first = 'topics', second, third], query }) {
   if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} />` : html`<${Groups} query=${query} />`;
   if (first === 'transactions') return second ? html`<${Transaction} key=${second} id=${second} />` : html`<${Transactions} query=${query} />`;
   if (first === 'cluster') return html`<${Cluster} />`;
-  if (first === 'access') return html`<${Access} />`;
+  if (first === 'access') return html`<${Access} query=${query} />`;
   return html`<${Missing} />`;
 }
 
@@ -63,6 +64,7 @@ function Console() {
     return () => removeEventListener('keydown', press);
   }, []);
   useKeys({ 'g t': () => go(['topics']), 'g g': () => go(['groups']), 'g x': () => go(['transactions']), 'g c': () => go(['cluster']), '?': () => setOver('help') });
+  if (problem?.status === 401) return html`<${SignIn} />`;
   const held = broker?.counts.held_partitions ?? 0;
   return html`<a class="skip" href="#main" onClick=${(/** @type {Event} */ event) => { event.preventDefault(); document.querySelector('main')?.focus(); }}>To the content</a>
     <header class="top"><${Link} class="brand" to=${['topics']}>oncelog</${Link}>
@@ -70,7 +72,8 @@ function Console() {
       ${broker?.read_only && html`<span class="dim only-wide">read only</span>`}
       ${problem ? html`<span class="bad-text">no answer</span>` : held > 0 && html`<${Link} class="held" to=${['transactions']}><span class="only-wide">${counted(held, 'partition holds', 'partitions hold')} readers back</span><span class="only-phone">${held} held back</span></${Link}>`}
       <button type="button" class="find" onClick=${() => setOver('palette')}>Go to <kbd>Ctrl K</kbd></button>
-      <button type="button" class="quiet" aria-label="Look: ${look}" title="Light, dark, or as the system is" onClick=${() => { show(THEMES[look]); setLook(THEMES[look]); }}>${look === 'auto' ? 'Auto' : look === 'light' ? 'Light' : 'Dark'}</button></header>
+      <button type="button" class="quiet" aria-label="Look: ${look}" title="Light, dark, or as the system is" onClick=${() => { show(THEMES[look]); setLook(THEMES[look]); }}>${look === 'auto' ? 'Auto' : look === 'light' ? 'Light' : 'Dark'}</button>
+      ${broker?.user && html`<${SignOut} user=${broker.user} />`}</header>
     <main id="main" tabindex="-1">${broker?.reasons.map((reason) => html`<${Notice} key=${reason} kind="bad"><p class="reason">${reason}</p></${Notice}>`)}${page(route)}</main>
     ${over === 'palette' && html`<${Palette} onClose=${() => setOver(null)} />`}${over === 'help' && html`<${Help} onClose=${() => setOver(null)} />`}`;
 }

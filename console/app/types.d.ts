@@ -9,17 +9,21 @@ export type Page<Each> = { total: number, items: Each[] };
 export type Client = { client_id: string | null, address: string };
 export type Place = { topic: string, partition: number };
 
-export type Broker = {
-  version: string, revision: string, rustc: string, cluster_id: string, started_unix_ms: number, reasons: string[], read_only: boolean, security: string, durability: string, marker_sync: string,
-  listeners: Listener[], apis: { name: string, min: number, max: number }[],
-  storage: { data_dir: string, disk_total_bytes: number | null, disk_free_bytes: number | null, low_free_bytes: number, log_bytes: number | null, fsync_p99_ms: number | null, records_refused: boolean },
+/** The operations on it that the signed-in user lacks. */
+export type Guarded = { denied?: string[] };
+
+export type Broker = Guarded & {
+  user: string | null, may_create_topics: boolean,
+  version: string, revision: string, rustc: string, cluster_id: string, started_unix_ms: number, reasons: string[], read_only: boolean, security: string, durability: string | null, marker_sync: string | null,
+  listeners: Listener[] | null, apis: { name: string, min: number, max: number }[],
+  storage: { data_dir: string, disk_total_bytes: number | null, disk_free_bytes: number | null, low_free_bytes: number, log_bytes: number | null, fsync_p99_ms: number | null, records_refused: boolean } | null,
   counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, held_partitions: number },
 };
 export type Listener = { name: string, bind: string, advertised: string, connections: number, wrong_door_connections: number };
 
 export type Setting = { name: string, value: string, source: string };
-export type Topic = {
-  name: string, partitions: number, offsets: number | null, records: number | null, aborted_records: number | null, size_bytes: number, newest_unix_ms: number | null, groups: number,
+export type Topic = Guarded & {
+  name: string, partitions: number, offsets: number | null, records: number | null, aborted_records: number | null, size_bytes: number | null, newest_unix_ms: number | null, groups: number,
   held: { partitions: number, records: number, held_ms: number } | null, settings: Setting[],
 };
 
@@ -42,7 +46,7 @@ export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], tr
 export type Stretch = Log & { dropped: number };
 /** What is at one offset. */
 export type Located = Item & { transaction: Txn | null, bounds: Bounds };
-export type Owner = { transactional_id: string | null, producer_id?: number };
+export type Owner = { hidden?: boolean, transactional_id: string | null, producer_id?: number };
 export type Holder = Owner & { started_unix_ms: number, time_left_ms: number | null };
 export type Sent = { topic: string, partition: number, offset: number, transactional_id: string | null, producer_epoch?: number, state?: string, time_left_ms?: number };
 
@@ -55,7 +59,7 @@ export type Committed = Place & Lag & {
   committed_offset: number | null, owner: string | null, committed_unix_ms: number | null, pending_txn: string | null,
   holder: Holder | null,
 };
-export type GroupDetail = { group_id: string, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
+export type GroupDetail = Guarded & { group_id: string, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
 export type Moved = Place & { offset: number, before: number | null };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };
 
@@ -65,7 +69,7 @@ export type Producer = {
 };
 export type Moment = Place & {
   kind: 'begun' | 'partition' | 'group' | 'records' | 'asked' | 'sealed' | 'decided' | 'marker' | 'marker_retry' | 'over', at_ms: number,
-  records: number, first_offset?: number, last_offset: number, group_id: string, offsets: number, outcome: string, cause: Cause, done: number, of: number, why: string,
+  records: number, first_offset?: number, last_offset: number, group_id: string, offsets: number | null, outcome: string, cause: Cause, done: number, of: number, why: string,
 };
 export type Cause = 'Client' | 'Timeout' | 'Admin' | 'NewOwner';
 export type Phases = { work: number, seal: number, decide: number, markers: number };
@@ -73,15 +77,20 @@ export type Earlier = { began_unix_ms: number, outcome: string, cause: Cause, op
 export type Fencing = {
   at_unix_ms: number, transactional_id: string, reason: string, old_producer: { id: number, epoch: number }, new_producer: { id: number, epoch: number }, operator: string | null, client: Client | null,
 };
-export type ProducerDetail = Producer & { moments: Moment[], holds: (Place & { held_records: number })[], history: Earlier[], history_since_unix_ms: number, fencings: Fencing[] };
+export type ProducerDetail = Producer & { actions: string[], moments: Moment[], holds: (Place & { held_records: number })[], history: Earlier[], history_since_unix_ms: number, fencings: Fencing[] };
 export type Blocked = Place & {
   last_stable_offset: number, held_records: number, held_ms: number,
-  holder: { transactional_id: string | null, producer_id: number, client: Client | null, started_unix_ms: number, age_ms: number, timeout_ms: number | null, time_left_ms: number | null } | null,
+  holder: { hidden?: boolean, transactional_id: string | null, producer_id: number, client: Client | null, started_unix_ms: number, age_ms: number, timeout_ms: number | null, time_left_ms: number | null } | null,
 };
+
+export type User = { name: string, mechanisms: string[], rules: number, declared: boolean };
+export type Rule = { principal: string, allow: boolean, operations: string[], resource: string, pattern: 'literal' | 'prefixed', name: string, host: string };
+export type Access = { users: User[] | null, rules: Rule[] | null, total_users: number, total_rules: number, super_users: string[], allow_everyone_if_no_acl_found: boolean };
 
 /** What a question is answered with, by its path. */
 export type Answer<Path extends string> =
   Path extends '/v1/broker' ? Broker
+  : Path extends '/v1/access' ? Access
   : Path extends '/v1/topics' ? Page<Topic>
   : Path extends `/v1/topics/${string}/records/${string}` ? Located
   : Path extends `/v1/topics/${string}/records` ? Log

@@ -12,15 +12,20 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::auth::tls::Acceptor;
+use crate::engine::access::Principal;
+
 /// Bytes a request's head may have.
 pub(super) const MAX_HEAD_BYTES: usize = 16_384;
 /// How long a head may take to come, which is also how long a kept connection may be idle.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a whole connection may live, so that a reader that does not read cannot keep its place.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long open requests are given at the end.
@@ -28,12 +33,29 @@ const FAREWELL: Duration = Duration::from_secs(2);
 /// Pause after a failed accept: out of descriptors, most likely, which passes.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+pub(super) struct Listening {
+    pub(super) listener: TcpListener,
+    pub(super) name: &'static str,
+    pub(super) tls: Option<Arc<Acceptor>>,
+}
+
+/// The other end of a connection.
+#[derive(Clone)]
+pub(super) struct Remote {
+    pub(super) address: SocketAddr,
+    /// The principal of its client certificate.
+    pub(super) certificate: Option<Principal>,
+}
+
+trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
+
 /// Serves until `stop` says true, then gives open requests a moment to end.
 pub(super) async fn serve<F, B>(
-    listener: TcpListener,
-    name: &'static str,
+    Listening { listener, name, tls }: Listening,
     most_connections: usize,
-    route: impl Fn(Request<Incoming>, SocketAddr) -> F + Clone + Send + 'static,
+    route: impl Fn(Request<Incoming>, Remote) -> F + Clone + Send + 'static,
     mut stop: watch::Receiver<bool>,
 ) where
     F: Future<Output = Response<B>> + Send + 'static,
@@ -52,9 +74,12 @@ pub(super) async fn serve<F, B>(
             (place, accepted) = next => match accepted {
                 Ok((socket, peer)) => {
                     fails = false;
-                    let (route, stop) = (route.clone(), stop.clone());
+                    let (route, stop, tls) = (route.clone(), stop.clone(), tls.clone());
                     connections.spawn(async move {
-                        connection(socket, move |request| route(request, peer), stop).await;
+                        match handshake(socket, peer, tls).await {
+                            Ok((socket, remote)) => connection(socket, move |own| route(own, remote.clone()), stop).await,
+                            Err(error) => tracing::debug!(%error, %peer, "a TLS handshake failed on the {name} port"),
+                        }
                         drop(place);
                     });
                 }
@@ -82,8 +107,22 @@ async fn stopped(stop: &mut watch::Receiver<bool>) {
     }
 }
 
-async fn connection<F, B>(socket: TcpStream, route: impl Fn(Request<Incoming>) -> F, mut stop: watch::Receiver<bool>)
-where
+async fn handshake(
+    socket: TcpStream,
+    address: SocketAddr,
+    tls: Option<Arc<Acceptor>>,
+) -> std::io::Result<(Box<dyn Transport>, Remote)> {
+    let Some(tls) = tls else { return Ok((Box::new(socket), Remote { address, certificate: None })) };
+    socket.set_nodelay(true)?;
+    let (stream, certificate) = timeout(HANDSHAKE_TIMEOUT, tls.accept(socket, address.ip())).await??;
+    Ok((Box::new(stream), Remote { address, certificate }))
+}
+
+async fn connection<F, B>(
+    socket: Box<dyn Transport>,
+    route: impl Fn(Request<Incoming>) -> F,
+    mut stop: watch::Receiver<bool>,
+) where
     F: Future<Output = Response<B>> + Send + 'static,
     B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
 {

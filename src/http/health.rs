@@ -4,7 +4,19 @@ use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::{Response, StatusCode};
 
-use super::{Readiness, text};
+use super::{Caller, Readiness, text};
+use crate::engine::access::Operation;
+
+impl Readiness {
+    /// Reasons name partitions and paths, so they need the right of DescribeLogDirs.
+    pub(crate) fn shown_to(mut self, caller: Option<&Caller>) -> Self {
+        if !self.reasons.is_empty() && !caller.is_some_and(|caller| caller.may_on_cluster(Operation::Describe)) {
+            self.reasons =
+                vec!["the broker needs attention; the reasons need the right Describe on the cluster".to_owned()];
+        }
+        self
+    }
+}
 
 /// Being able to say so is all that is asked. It depends on nothing else: a broker that is not ready must not be
 /// restarted for it.

@@ -3,14 +3,19 @@
 //! Nothing here can hold the broker up: requests have no body worth reading, heads are small and must come in time, and
 //! there are only so many connections.
 
-pub(crate) mod ask;
+pub mod ask;
+mod attempts;
 pub mod backup;
+pub(crate) mod caller;
 mod connections;
 pub(crate) mod console;
 pub mod faults;
+mod gate;
 mod health;
+mod origin;
 pub mod probe;
 mod routes;
+mod sessions;
 pub mod v1;
 
 use std::pin::Pin;
@@ -22,6 +27,9 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+
+pub use caller::Caller;
+pub use gate::Gate;
 
 use crate::metrics::Metrics;
 use backup::{BackupStep, BackupTold};
@@ -43,20 +51,20 @@ pub trait Admin: Send + Sync {
     fn metrics(&self) -> &Metrics;
 
     /// Transactional ids and their transactions, the one open for longest first; else why they are not known.
-    fn transactions(&self, filter: Filter) -> Pending<'_, Result<Page<Transaction>, NotActed>>;
+    fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, NotActed>>;
 
     /// One of them.
     fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, NotActed>>;
 
     /// Partitions whose read_committed readers are held back, and by whom; the one held back for longest first;
     /// else why that is not known.
-    fn blocked(&self) -> Pending<'_, Result<Page<Blocked>, NotActed>>;
+    fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<Blocked>, NotActed>>;
 
     /// The doors, and what clients are told behind them.
     fn listeners(&self) -> Vec<ListenerShown>;
 
-    /// Does what an operator asks for.
-    fn act(&self, action: Action, id: String, who: Who) -> Pending<'_, Result<Acted, NotActed>>;
+    /// Does what an operator asks for, if the caller has the right to it.
+    fn act(&self, action: Action, id: String, who: Who, caller: Caller) -> Pending<'_, Result<Acted, NotActed>>;
 
     /// Takes a step of a backup.
     fn backup(&self, step: BackupStep, who: Who) -> Pending<'_, Result<BackupTold, NotActed>>;
@@ -81,12 +89,14 @@ pub struct Readiness {
 const MAX_CONNECTIONS: usize = 64;
 
 /// Serves until `stop` says true, then gives open requests a moment to end.
-pub async fn serve(listener: TcpListener, admin: Arc<dyn Admin>, stop: watch::Receiver<bool>) {
-    let route = move |request, peer| {
-        let admin = Arc::clone(&admin);
-        async move { routes::route(&admin, &request, peer).await }
+pub async fn serve(listener: TcpListener, admin: Arc<dyn Admin>, gate: Gate, stop: watch::Receiver<bool>) {
+    let listening = connections::Listening { listener, name: "admin", tls: gate.tls.clone() };
+    let gate = Arc::new(gate);
+    let route = move |request, remote| {
+        let (admin, gate) = (Arc::clone(&admin), Arc::clone(&gate));
+        async move { routes::route(&admin, &gate, &request, &remote).await }
     };
-    connections::serve(listener, "admin", MAX_CONNECTIONS, route, stop).await;
+    connections::serve(listening, MAX_CONNECTIONS, route, stop).await;
 }
 
 fn text(status: StatusCode, body: &str) -> Response<Full<Bytes>> {

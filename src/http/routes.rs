@@ -1,23 +1,20 @@
 //! Which address answers what.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use http_body_util::Full;
 use hyper::body::Bytes;
-use hyper::header::{ALLOW, HeaderMap, HeaderValue, ORIGIN};
+use hyper::header::{ALLOW, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Method, Request, Response, StatusCode};
 
 use super::backup::BackupStep;
-use super::faults::{self, Wanted};
+use super::connections::Remote;
+use super::console::ApiError;
+use super::faults::{self, Done, Wanted};
 use super::v1::{Action, Filter, STOPS, Who, acted, decoded, json, not_acted, problem};
-use super::{Admin, answer, health, text};
+use super::{Admin, Caller, Gate, answer, health, text};
+use crate::engine::access::{Operation, ResourceType};
 use crate::metrics;
-
-/// Names whoever acts.
-const OPERATOR: &str = "x-oncelog-operator";
-/// Characters of an operator's name that are kept.
-const OPERATOR_CHARS: usize = 128;
 
 /// The pages there are.
 #[derive(Debug, PartialEq, Eq)]
@@ -63,17 +60,38 @@ impl<'a> Page<'a> {
         }
     }
 
+    /// Metrics name topics and groups, as DescribeLogDirs and ListGroups do for Describe on the cluster. Faults and backups
+    /// have no Kafka request, and need the right that could grant all others.
+    fn authorize(&self, caller: &Caller) -> Result<(), ApiError> {
+        match self {
+            // The broker filters the lists, and checks an action where it writes the audit log.
+            Self::Live | Self::Ready | Self::Transactions | Self::Blocked | Self::Act(..) => Ok(()),
+            Self::Transaction(id) => caller.needs(
+                Operation::Describe,
+                ResourceType::TransactionalId,
+                &decoded(id).map_err(ApiError::invalid)?,
+            ),
+            Self::Metrics => caller.needs_on_cluster(Operation::Describe),
+            Self::Listeners => caller.needs_on_cluster(Operation::DescribeConfigs),
+            Self::Faults | Self::Fault(_) | Self::Backup(_) => caller.needs_on_cluster(Operation::Alter),
+        }
+    }
+
     fn method(&self) -> Method {
         if matches!(self, Self::Act(..) | Self::Fault(_) | Self::Backup(_)) { Method::POST } else { Method::GET }
     }
 }
 
 /// Answers one request. Bodies are not read.
-pub(super) async fn route<B>(shared: &Arc<dyn Admin>, request: &Request<B>, peer: SocketAddr) -> Response<Full<Bytes>>
+pub(super) async fn route<B>(
+    shared: &Arc<dyn Admin>,
+    gate: &Gate,
+    request: &Request<B>,
+    remote: &Remote,
+) -> Response<Full<Bytes>>
 where
     B: Sync,
 {
-    let admin = &**shared;
     let Some(page) = Page::at(request.uri().path()) else {
         return text(StatusCode::NOT_FOUND, NOT_FOUND);
     };
@@ -84,24 +102,72 @@ where
         refused.headers_mut().insert(ALLOW, HeaderValue::from_static(allowed));
         return refused;
     }
+    admit(shared, gate, page, request, remote).await.unwrap_or_else(|ApiError { status, sentence }| {
+        let mut refused = problem(status, sentence);
+        if status == StatusCode::UNAUTHORIZED {
+            for challenge in ["Basic realm=\"oncelog\", charset=\"UTF-8\"", "Bearer realm=\"oncelog\""] {
+                refused.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+            }
+        }
+        refused
+    })
+}
+
+async fn admit<B: Sync>(
+    admin: &Arc<dyn Admin>,
+    gate: &Gate,
+    page: Page<'_>,
+    request: &Request<B>,
+    remote: &Remote,
+) -> Result<Response<Full<Bytes>>, ApiError> {
+    gate.refuse_other_pages(request, remote)?;
+    if page == Page::Live {
+        return Ok(health::live());
+    } else if page == Page::Metrics && gate.settings.open_metrics {
+        return Ok(scrape(&**admin).await);
+    }
+    let caller = match gate.identify(request.headers(), remote).await {
+        Err(_) if page == Page::Ready => return Ok(health::ready(&admin.readiness().shown_to(None))),
+        identified => identified?,
+    };
+    let is_change = page.method() == Method::POST;
+    if is_change && gate.settings.read_only {
+        return Err(ApiError::forbidden("the admin port only reads: admin.read_only is set"));
+    }
+    page.authorize(&caller).inspect_err(|ApiError { sentence: why, .. }| {
+        if let (true, Ok(Who { operator, address })) = (is_change, who(request, &caller)) {
+            let action = format!("{:.128}", request.uri().path());
+            tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "refused to an operator");
+        }
+    })?;
+    Ok(serve(admin, page, request, caller).await)
+}
+
+async fn serve<B: Sync>(
+    shared: &Arc<dyn Admin>,
+    page: Page<'_>,
+    request: &Request<B>,
+    caller: Caller,
+) -> Response<Full<Bytes>> {
+    let admin = &**shared;
     match page {
         Page::Metrics => scrape(admin).await,
         Page::Live => health::live(),
-        Page::Ready => health::ready(&admin.readiness()),
-        Page::Transactions => transactions(admin, request.uri().query().unwrap_or_default()).await,
-        Page::Transaction(id) => transaction(admin, id).await,
-        Page::Blocked => match admin.blocked().await {
+        Page::Ready => health::ready(&admin.readiness().shown_to(Some(&caller))),
+        Page::Transactions => transactions(admin, request.uri().query().unwrap_or_default(), caller).await,
+        Page::Transaction(id) => transaction(admin, id, &caller).await,
+        Page::Blocked => match admin.blocked(caller).await {
             Ok(page) => json(StatusCode::OK, &page),
             Err(why) => not_acted(why),
         },
         Page::Listeners => json(StatusCode::OK, &admin.listeners()),
-        Page::Act(id, action) => act(shared, (id, action), (request, peer)).await,
+        Page::Act(id, action) => act(shared, (id, action), (request, caller)).await,
         Page::Faults => match admin.faults() {
             Some(page) => json(StatusCode::OK, &page),
             None => problem(StatusCode::FORBIDDEN, faults::OFF),
         },
-        Page::Fault(name) => fault(shared, name, (request, peer)).await,
-        Page::Backup(name) => backup(shared, name, (request, peer)).await,
+        Page::Fault(name) => fault(shared, name, (request, caller)).await,
+        Page::Backup(name) => backup(shared, name, (request, caller)).await,
     }
 }
 
@@ -116,24 +182,27 @@ async fn scrape(admin: &dyn Admin) -> Response<Full<Bytes>> {
     }
 }
 
-async fn transactions(admin: &dyn Admin, query: &str) -> Response<Full<Bytes>> {
+async fn transactions(admin: &dyn Admin, query: &str, caller: Caller) -> Response<Full<Bytes>> {
     let filter = match Filter::of(query) {
         Ok(filter) => filter,
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
-    match admin.transactions(filter).await {
+    match admin.transactions(filter, caller).await {
         Ok(page) => json(StatusCode::OK, &page),
         Err(why) => not_acted(why),
     }
 }
 
-async fn transaction(admin: &dyn Admin, id: &str) -> Response<Full<Bytes>> {
+async fn transaction(admin: &dyn Admin, id: &str, caller: &Caller) -> Response<Full<Bytes>> {
     let id = match decoded(id) {
         Ok(id) => id,
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
     match admin.transaction(id).await {
-        Ok(transaction) => json(StatusCode::OK, &transaction),
+        Ok(mut transaction) => {
+            caller.redact(&mut transaction);
+            json(StatusCode::OK, &transaction)
+        }
         Err(why) => not_acted(why),
     }
 }
@@ -142,21 +211,12 @@ async fn transaction(admin: &dyn Admin, id: &str) -> Response<Full<Bytes>> {
 ///
 /// # Errors
 /// Why nothing is done for them.
-fn who<B>(request: &Request<B>, peer: SocketAddr) -> Result<Who, String> {
+fn who<B>(request: &Request<B>, caller: &Caller) -> Result<Who, String> {
     // Pages in a browser send it with every POST, whatever name they were reached by: nothing here is for them.
     if request.headers().contains_key(ORIGIN) {
         return Err("pages in a browser are not served".to_owned());
     }
-    operator(request.headers(), peer)
-}
-
-/// The operator that a request names, or the sentence that asks for one.
-pub(super) fn operator(headers: &HeaderMap, peer: SocketAddr) -> Result<Who, String> {
-    let named = headers.get(OPERATOR).map(|name| String::from_utf8_lossy(name.as_bytes()).trim().to_owned());
-    let Some(operator) = named.filter(|name| !name.is_empty()) else {
-        return Err(format!("say who asks, in the header {OPERATOR}: it goes into the log"));
-    };
-    Ok(Who { operator: operator.chars().take(OPERATOR_CHARS).collect(), address: peer.to_string() })
+    caller.who(request.headers())
 }
 
 /// Runs to its end by itself: whoever asked may hang up, and what the ledger has been asked for is counted and told all the
@@ -170,9 +230,9 @@ pub(super) async fn outliving<T: Send + 'static>(work: impl Future<Output = T> +
 async fn act<B: Sync>(
     admin: &Arc<dyn Admin>,
     (id, action): (&str, Action),
-    (request, peer): (&Request<B>, SocketAddr),
+    (request, caller): (&Request<B>, Caller),
 ) -> Response<Full<Bytes>> {
-    let who = match who(request, peer) {
+    let who = match who(request, &caller) {
         Ok(who) => who,
         Err(why) => return problem(StatusCode::FORBIDDEN, why),
     };
@@ -181,7 +241,7 @@ async fn act<B: Sync>(
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
     let admin = Arc::clone(admin);
-    match outliving(async move { admin.act(action, id, who).await }).await {
+    match outliving(async move { admin.act(action, id, who, caller).await }).await {
         Some(result) => acted(result),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, STOPS),
     }
@@ -190,12 +250,12 @@ async fn act<B: Sync>(
 async fn fault<B: Sync>(
     admin: &Arc<dyn Admin>,
     name: &str,
-    (request, peer): (&Request<B>, SocketAddr),
+    (request, caller): (&Request<B>, Caller),
 ) -> Response<Full<Bytes>> {
     if admin.faults().is_none() {
         return problem(StatusCode::FORBIDDEN, faults::OFF);
     }
-    let who = match who(request, peer) {
+    let who = match who(request, &caller) {
         Ok(who) => who,
         Err(why) => return problem(StatusCode::FORBIDDEN, why),
     };
@@ -205,7 +265,12 @@ async fn fault<B: Sync>(
     };
     let admin = Arc::clone(admin);
     match outliving(async move { admin.fault(wanted, who).await }).await {
-        Some(Ok(done)) => json(StatusCode::OK, &done),
+        Some(Ok(mut done)) => {
+            if let Done::Acted(acted) = &mut done {
+                caller.redact(&mut acted.transaction);
+            }
+            json(StatusCode::OK, &done)
+        }
         Some(Err(why)) => not_acted(why),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, STOPS),
     }
@@ -214,9 +279,9 @@ async fn fault<B: Sync>(
 async fn backup<B: Sync>(
     admin: &Arc<dyn Admin>,
     name: &str,
-    (request, peer): (&Request<B>, SocketAddr),
+    (request, caller): (&Request<B>, Caller),
 ) -> Response<Full<Bytes>> {
-    let who = match who(request, peer) {
+    let who = match who(request, &caller) {
         Ok(who) => who,
         Err(why) => return problem(StatusCode::FORBIDDEN, why),
     };

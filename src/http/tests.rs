@@ -28,7 +28,7 @@ impl Admin for Broker {
         &self.metrics
     }
 
-    fn transactions(&self, filter: Filter) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
+    fn transactions(&self, filter: Filter, _: Caller) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
         Box::pin(async move {
             let wanted = |txn: &Transaction| {
                 let state = filter.states.is_empty() || filter.states.contains(&Shown::Ongoing);
@@ -43,7 +43,7 @@ impl Admin for Broker {
         Box::pin(async move { if id == "a/b" { Ok(transaction(&id)) } else { Err(NotActed::Unknown) } })
     }
 
-    fn blocked(&self) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
+    fn blocked(&self, _: Caller) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
         Box::pin(async { Ok(Page { total: 0, items: Vec::new() }) })
     }
 
@@ -64,7 +64,7 @@ impl Admin for Broker {
         Box::pin(async { Err(NotActed::Unknown) })
     }
 
-    fn act(&self, action: Action, id: String, who: Who) -> Pending<'_, Result<Acted, NotActed>> {
+    fn act(&self, action: Action, id: String, who: Who, _: Caller) -> Pending<'_, Result<Acted, NotActed>> {
         self.acted.lock().push(format!("{} {id} {}", action.name(), who.operator));
         Box::pin(async move {
             match id.as_str() {
@@ -116,7 +116,12 @@ async fn start() -> Running {
     });
     let (stop, stopping) = watch::channel(false);
     #[expect(clippy::disallowed_methods, reason = "the server under test")]
-    let serving = tokio::spawn(serve(listener, Arc::clone(&broker) as Arc<dyn Admin>, stopping));
+    let serving = tokio::spawn(serve(
+        listener,
+        Arc::clone(&broker) as Arc<dyn Admin>,
+        Gate::new(&Config::builtin(), None, None),
+        stopping,
+    ));
     Running { broker, port, stop, serving }
 }
 
@@ -137,7 +142,7 @@ impl Running {
 
     async fn probe(&self) -> Result<String, String> {
         let address = HostPort::new("0.0.0.0", self.port);
-        tokio::task::spawn_blocking(move || probe::ready(&address)).await.unwrap()
+        tokio::task::spawn_blocking(move || probe::ready(&super::ask::AdminPort::open(&address))).await.unwrap()
     }
 }
 
@@ -230,7 +235,8 @@ async fn it_ends_when_told_though_a_connection_is_kept_open() {
     running.stop.send(true).unwrap();
     running.serving.await.unwrap();
     assert!(TcpStream::connect(("127.0.0.1", port)).await.is_err());
-    let probed = tokio::task::spawn_blocking(move || probe::ready(&HostPort::new("127.0.0.1", port))).await.unwrap();
+    let admin = super::ask::AdminPort::open(&HostPort::new("127.0.0.1", port));
+    let probed = tokio::task::spawn_blocking(move || probe::ready(&admin)).await.unwrap();
     let why = probed.unwrap_err();
     assert!(why.starts_with(&format!("nobody answers at 127.0.0.1:{port} (admin.bind): ")), "{why}");
 }

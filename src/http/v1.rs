@@ -108,6 +108,10 @@ pub struct Blocked {
 /// Who holds readers back.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Holder {
+    /// The caller may not describe its transactional id, which is left out with all that the coordinator knows. Without
+    /// Read on the topic, the producer id and epoch are -1.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hidden: bool,
     /// `null` if the coordinator knows of none: the transaction hangs (KIP-664).
     pub transactional_id: Option<String>,
     /// Its state there.
@@ -164,7 +168,7 @@ pub enum Action {
 /// Who wants it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Who {
-    /// As the request says.
+    /// The authenticated principal, or else the name that the request gives.
     pub operator: String,
     /// Where it came from.
     pub address: String,
@@ -189,6 +193,8 @@ pub struct Acted {
 pub enum NotActed {
     /// There is no such id.
     Unknown,
+    /// The caller lacks the right.
+    Forbidden(String),
     /// Not as things stand.
     Conflict(String),
     /// Not now.
@@ -277,6 +283,7 @@ pub(super) fn acted(result: Result<Acted, NotActed>) -> Response<Full<Bytes>> {
 pub(super) fn not_acted(why: NotActed) -> Response<Full<Bytes>> {
     match why {
         NotActed::Unknown => problem(StatusCode::NOT_FOUND, "there is no such transactional id"),
+        NotActed::Forbidden(why) => problem(StatusCode::FORBIDDEN, why),
         NotActed::Conflict(why) => problem(StatusCode::CONFLICT, why),
         NotActed::Unavailable(why) => problem(StatusCode::SERVICE_UNAVAILABLE, why),
     }

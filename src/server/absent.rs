@@ -9,13 +9,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::console_port::http_tls;
 use super::known::{Known, Tree};
 use super::{StartError, bind};
 use crate::config::Config;
 use crate::http::backup::{BackupStep, BackupTold};
 use crate::http::faults::{Done, FaultShown, Wanted};
 use crate::http::v1::{Acted, Action, Blocked, Filter, ListenerShown, NotActed, Page, Transaction, Who};
-use crate::http::{Admin, Pending, Readiness};
+use crate::http::{Admin, Caller, Gate, Pending, Readiness};
 use crate::metrics::Metrics;
 use crate::store::disk::Disk;
 use crate::store::meta::{accept_copy, cluster_in};
@@ -40,6 +41,8 @@ pub(super) async fn wait_for_data(config: &Config, known: Known) -> Result<(), S
     metrics.hide_state();
     let absent = Arc::new(Absent { metrics, why: Mutex::new(why) });
     let failed = |error: io::Error| StartError(format!("admin.bind = {}: {error}", config.admin.bind));
+    // Certificates that lie in the data directory went away with it. The port is never served without its TLS.
+    let gate = http_tls("admin", config.admin.tls.as_ref()).map(|tls| Gate::new(config, tls, None));
     let listener = bind("admin.bind", &config.admin.bind)?.listen(BACKLOG).map_err(failed)?;
     let admin = listener.local_addr().map_err(failed)?;
     tracing::info!(%admin, data_dir = %config.data_dir.display(), "waiting for the data directory");
@@ -53,10 +56,20 @@ pub(super) async fn wait_for_data(config: &Config, known: Known) -> Result<(), S
         }
     };
     let (_serving, ended) = watch::channel(false);
+    let serving = async {
+        match gate {
+            Ok(gate) => crate::http::serve(listener, Arc::clone(&absent) as Arc<dyn Admin>, gate, ended).await,
+            Err(why) => {
+                tracing::warn!("the admin port is closed until the data directory is back: {why}");
+                drop(listener);
+                std::future::pending().await
+            }
+        }
+    };
     // What comes first ends the other, and with it the use of the port.
     tokio::select! {
         () = waiting => {}
-        () = crate::http::serve(listener, Arc::clone(&absent) as Arc<dyn Admin>, ended) => {}
+        () = serving => {}
     }
     tracing::info!("the data directory is back");
     Ok(())
@@ -137,7 +150,7 @@ impl Admin for Absent {
         &self.metrics
     }
 
-    fn transactions(&self, _: Filter) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
+    fn transactions(&self, _: Filter, _: Caller) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
         Box::pin(async { Err(NotActed::Unavailable(self.why.lock().clone())) })
     }
 
@@ -145,7 +158,7 @@ impl Admin for Absent {
         Box::pin(async { Err(NotActed::Unavailable(self.why.lock().clone())) })
     }
 
-    fn blocked(&self) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
+    fn blocked(&self, _: Caller) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
         Box::pin(async { Err(NotActed::Unavailable(self.why.lock().clone())) })
     }
 
@@ -153,7 +166,7 @@ impl Admin for Absent {
         Vec::new()
     }
 
-    fn act(&self, _: Action, _: String, _: Who) -> Pending<'_, Result<Acted, NotActed>> {
+    fn act(&self, _: Action, _: String, _: Who, _: Caller) -> Pending<'_, Result<Acted, NotActed>> {
         Box::pin(async { Err(NotActed::Unavailable(self.why.lock().clone())) })
     }
 

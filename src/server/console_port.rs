@@ -1,11 +1,18 @@
-//! The console's socket. A port that the user did not choose never keeps the broker from starting.
+//! The console's socket, and the TLS of both HTTP ports. A port that the user did not choose never keeps the broker from starting.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use tokio::net::{TcpListener, TcpSocket};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 
-use super::{StartError, bind};
-use crate::config::{Console, ConsoleBind, HostPort};
+use super::{StartError, bind, ops};
+use crate::auth::tls::Acceptor;
+use crate::config::{Config, Console, ConsoleBind, HostPort, Tls};
+use crate::http::console::SignIn;
+use crate::http::{self, Gate};
+use crate::net::Edge;
 
 /// Bound, and not yet listened on.
 pub(super) struct ConsolePort {
@@ -45,8 +52,50 @@ fn or_without<T>(opened: Result<T, StartError>, is_required: bool) -> Result<Opt
     }
 }
 
+/// The certificates of both HTTP ports. They are read before the recovery, so that a wrong path is reported at once.
+pub(super) struct HttpTls {
+    admin: Option<Arc<Acceptor>>,
+    console: Option<Arc<Acceptor>>,
+}
+
+impl HttpTls {
+    pub(super) fn open(config: &Config) -> Result<Self, StartError> {
+        let console = config.console.tls.as_ref().filter(|_| config.console.bind != ConsoleBind::Off);
+        Ok(Self { admin: http_tls("admin", config.admin.tls.as_ref())?, console: http_tls("console", console)? })
+    }
+
+    pub(super) fn serve(
+        self,
+        (admin, console): (TcpListener, Option<TcpListener>),
+        (operations, edge): (Arc<ops::Ops>, Arc<Edge>),
+        tasks: &mut JoinSet<()>,
+        stopping: watch::Receiver<bool>,
+    ) {
+        let (config, broker) = (Arc::clone(&operations.config), Arc::clone(&operations.broker));
+        self.admin.iter().chain(&self.console).for_each(|tls| tls.report_to(broker.metrics()));
+        let gate = Gate::new(&config, self.admin, Some(Arc::clone(&broker)));
+        if let Some(listener) = console {
+            let backend = Arc::new(ops::Console::new(Arc::clone(&operations), edge));
+            tasks.spawn(http::console::serve(
+                listener,
+                backend,
+                SignIn::new(config, broker),
+                self.console,
+                stopping.clone(),
+            ));
+        }
+        tasks.spawn(http::serve(admin, operations, gate, stopping));
+    }
+}
+
+/// Reads the certificate of an HTTP port that has TLS.
+pub(super) fn http_tls(port: &str, settings: Option<&Tls>) -> Result<Option<Arc<Acceptor>>, StartError> {
+    settings.map(|tls| Acceptor::open(port, tls.clone()).map_err(StartError)).transpose()
+}
+
 /// Logs the address to open in a browser.
 pub(super) fn announce(at: SocketAddr, settings: &Console) {
     let address = if at.ip().is_unspecified() { format!("localhost:{}", at.port()) } else { at.to_string() };
-    tracing::info!(read_only = settings.read_only, "the console is at http://{address}");
+    let scheme = if settings.tls.is_some() { "https" } else { "http" };
+    tracing::info!(read_only = settings.read_only, "the console is at {scheme}://{address}");
 }

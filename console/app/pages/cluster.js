@@ -21,11 +21,15 @@ const LISTENERS = [
 /** @type {T.Column<{ name: string, min: number, max: number }>[]} */
 const REQUESTS = [{ head: 'Request', wide: true, cell: (each) => each.name }, { head: 'Versions', number: true, cell: (each) => (each.min === each.max ? each.min : `${each.min} to ${each.max}`) }];
 
-const Storage = (/** @type {T.Broker['storage']} */ storage) => html`<${Facts} items=${[
+const Storage = (/** @type {NonNullable<T.Broker['storage']>} */ storage) => html`<${Facts} items=${[
   ['Free', storage.disk_free_bytes === null || !storage.disk_total_bytes ? 'unknown' : html`<span class="age"><span class=${storage.records_refused ? 'bad-text figure' : 'figure'}>${size(storage.disk_free_bytes)}</span><${Meter} share=${1 - storage.disk_free_bytes / storage.disk_total_bytes} late=${storage.records_refused} label="Disk used" /><span class="dim">of ${size(storage.disk_total_bytes)}</span></span>`, `below ${size(storage.low_free_bytes)} records are refused`],
   ['Records', size(storage.log_bytes) || 'unknown', html`in <code>${storage.data_dir}</code>`],
   storage.fsync_p99_ms !== null && ['A flush takes', `at most ${count(storage.fsync_p99_ms)} ms`, '99 of 100, since the start'],
 ]} />`;
+
+/** @type {Record<string, string>} */
+const SECURITY = { none: 'none', authentication: 'authentication, without ACLs', acls: 'ACLs are enforced' };
+const lacking = (/** @type {string} */ right) => html`<p class="dim">This needs the right ${right} on the cluster.</p>`;
 
 export function Cluster() {
   const { answer: broker, problem, since_ms, again } = useAsk('/v1/broker', {}, { every_ms: 2000 });
@@ -35,15 +39,15 @@ export function Cluster() {
   const running = open.answer?.items ?? [];
   return html`<header class="head"><h1>Cluster</h1>${broker && html`<p class="dim">one node, up for ${lasting(now() - broker.started_unix_ms)}</p>`}</header>
     <${Failed} ...${{ problem, since_ms, again }} />${!broker && !problem && html`<${Waiting} />`}
-    ${broker && html`<h2 class="section">Listeners</h2><${Table} stack caption="Listeners" columns=${LISTENERS} items=${broker.listeners} keyOf="name" />
+    ${broker && html`<h2 class="section">Listeners</h2>${broker.listeners ? html`<${Table} stack caption="Listeners" columns=${LISTENERS} items=${broker.listeners} keyOf="name" />` : lacking('DescribeConfigs')}
       <div class="section-head"><h2 class="section">Transactions</h2><${Link} to=${['transactions']}>All ${counted(broker.counts.transactional_ids, 'id')}</${Link}></div>
       ${running.length ? html`<${Ids} items=${running} /><${Shortened} page=${open.answer} />` : open.answer && html`<p class="dim">None is open.</p>`}
-      <div class="columns"><section><h2 class="section">Storage</h2><${Storage} ...${broker.storage} /></section>
-      <section><h2 class="section">Durability</h2><${Facts} items=${[
+      <div class="columns"><section><h2 class="section">Storage</h2>${broker.storage ? html`<${Storage} ...${broker.storage} />` : lacking('Describe')}</section>
+      <section><h2 class="section">Durability</h2>${broker.durability === null ? lacking('DescribeConfigs') : html`<${Facts} items=${[
         ['Acknowledged means', broker.durability === 'strict' ? 'on disk' : 'in the page cache', broker.durability === 'strict' ? 'it survives a power cut' : 'it survives a crash of the process, not a power cut'],
         ['A commit is answered', broker.marker_sync === 'answer' ? 'when readers can see it' : 'when the decision is on disk'], ['Copies', 'one', 'there is no replication'],
-      ]} /></section>
-      <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision === 'unknown' ? '' : `${broker.revision}, `}Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], ['Security', broker.security === 'none' ? 'none' : 'SASL and ACLs', html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
+      ]} />`}</section>
+      <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision === 'unknown' ? '' : `${broker.revision}, `}Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], ['Security', SECURITY[broker.security], html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
       <h2 class="section">Fenced producers</h2>${fencings.answer && html`<${Fencings} ...${fencings.answer} />`}
       <details><summary>Kafka requests it answers</summary><${Table} caption="Requests" columns=${REQUESTS} items=${broker.apis} keyOf="name" /></details>`}`;
 }

@@ -1,6 +1,7 @@
 // One group: first why it stands where it stands, then offsets, members, and the way to reset them.
 import { now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
+import { needs } from '../rights.js';
 import { Link } from '../router.js';
 import { Failed, Notice, Waiting } from '../ui/bits.js';
 import { WaitedFor } from '../ui/names.js';
@@ -54,7 +55,7 @@ export function Group({ id }) {
   ];
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['groups']}>Groups</${Link}></nav><h1 class="long"><${Raw} text=${id} cut=${200} /></h1>
       ${group && html`<p class="dim facts-line">${GROUP_STATES[group.state]}${group.members.length ? `, ${counted(group.members.length, 'member')}` : ''}, generation ${group.generation}</p>`}<span class="push"></span>
-      <button type="button" disabled=${!group || group.members.length > 0} title=${group?.members.length ? 'Stop its members first: a running group commits over it' : ''} onClick=${() => move(true)}>Reset offsets…</button></header>
+      <button type="button" disabled=${!group || group.members.length > 0} title=${group?.members.length ? 'Stop its members first: a running group commits over it' : ''} ...${needs(group, 'Read')} onClick=${() => move(true)}>Reset offsets…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!group && !problem && html`<${Waiting} />`}
     ${group && html`<${Why} group=${group} />
       <h2 class="section">Offsets</h2><${Table} stack caption="Offsets of ${id}" columns=${offsets} items=${group.offsets} keyOf=${place} />

@@ -62,7 +62,7 @@ export function Sent({ sent, again }) {
   const [state, setState] = useState(sent.state);
   const { problem, attempt } = useAttempt();
   const end = async (/** @type {'commit' | 'abort'} */ outcome) => {
-    if (!await attempt(() => change('POST', `/v1/transactions/${id}/${outcome}`, { producer_epoch: sent.producer_epoch }))) return;
+    if (!await attempt(() => change('POST', `/v1/transactions/${encodeURIComponent(id ?? '')}/${outcome}`, { producer_epoch: sent.producer_epoch }))) return;
     setState(outcome === 'commit' ? 'committed' : 'aborted');
     again();
   };

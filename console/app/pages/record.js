@@ -2,6 +2,7 @@
 import { change, now, useAsk, useAttempt } from '../api.js';
 import { html, useEffect, useRef, useState } from '../html.js';
 import { useKeys } from '../keys.js';
+import { needs } from '../rights.js';
 import { adjust } from '../router.js';
 import { standing } from '../rows.js';
 import { Facts, Failed, Refused, Waiting } from '../ui/bits.js';
@@ -75,7 +76,7 @@ function Actions({ topic, item, onSent, onEdit }) {
     if (await attempt(async () => setSent(await change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/records`, { key, value, headers, partition, transaction: null })))) onSent();
   };
   const cut = item.headers_cut || [key, value, ...headers.map((each) => each.value)].some((bytes) => bytes?.cut);
-  const able = cut ? { disabled: true, title: 'It is too large to be sent from here' } : {};
+  const able = cut ? { disabled: true, title: 'It is too large to be sent from here' } : needs(topic, 'Write');
   return html`<footer><button type="button" ...${able} onClick=${send}>Send again</button><button type="button" ...${able} onClick=${() => onEdit(item)}>Edit a copy</button><span class="push"></span><${Copy} text=${location.href} label="Copy link" /></footer>
     <${Refused} problem=${problem} />${sent && !problem && html`<${Sent} key=${sent} sent=${sent} again=${onSent} />`}`;
 }

@@ -1,6 +1,7 @@
 // A topic's settings in words, with Kafka's name beside them.
 import { change } from '../api.js';
 import { html, useState } from '../html.js';
+import { may, needs } from '../rights.js';
 import { go } from '../router.js';
 import { Confirm } from '../ui/dialog.js';
 import { Table } from '../ui/table.js';
@@ -32,12 +33,12 @@ export function Settings({ topic }) {
     { head: 'Setting', cell: (each) => word(each)[0], wide: true }, { head: 'In force', cell: (each) => html`<strong>${word(each)[1](each.value)}</strong>` },
     { head: 'Set by', cell: (each) => (each.source === 'topic' ? 'this topic' : html`<span class="dim">the broker's default</span>`), rank: 2 },
     { head: 'Kafka name', cell: (each) => html`<code>${each.name}=${each.value}</code>`, rank: 2 },
-    { head: 'Act', act: true, cell: (each) => (word(each)[2] ? html`<button type="button" class="quiet" onClick=${() => setAsked(each)}>Change</button>` : '') },
+    { head: 'Act', act: true, cell: (each) => (word(each)[2] ? html`<button type="button" class="quiet" ...${needs(topic, 'AlterConfigs')} onClick=${() => setAsked(each)}>Change</button>` : '') },
   ];
-  return html`<${Table} stack caption="Settings of ${topic.name}" columns=${columns} items=${topic.settings} keyOf="name" />
+  return html`${may(topic, 'DescribeConfigs') ? html`<${Table} stack caption="Settings of ${topic.name}" columns=${columns} items=${topic.settings} keyOf="name" />` : html`<p class="scan">Its settings need the right DescribeConfigs.</p>`}
     <section class="block"><h2>Remove</h2>
-      <div class="deed"><div><strong>Purge records</strong><p class="dim">All records go. The topic, its settings and its offsets stay: the next record gets the next offset, and groups go on.</p></div><button type="button" onClick=${() => setAsked('purge')}>Purge records…</button></div>
-      <div class="deed"><div><strong>Delete topic</strong><p class="dim">The topic goes with its records, its settings and what groups have committed for it.</p></div><button type="button" class="danger" onClick=${() => setAsked('delete')}>Delete topic…</button></div></section>
+      <div class="deed"><div><strong>Purge records</strong><p class="dim">All records go. The topic, its settings and its offsets stay: the next record gets the next offset, and groups go on.</p></div><button type="button" ...${needs(topic, 'Delete')} onClick=${() => setAsked('purge')}>Purge records…</button></div>
+      <div class="deed"><div><strong>Delete topic</strong><p class="dim">The topic goes with its records, its settings and what groups have committed for it.</p></div><button type="button" class="danger" ...${needs(topic, 'Delete')} onClick=${() => setAsked('delete')}>Delete topic…</button></div></section>
     ${asked === 'purge' && html`<${Confirm} title="Purge ${topic.name}?" action="Purge records" type=${topic.name.length > 40 ? 'purge' : topic.name} onClose=${() => setAsked(null)} onDo=${() => change('POST', `${path}/purge`)}><p>In ${counted(topic.partitions, 'partition')}, ${recordsOf(topic)} will be gone for every consumer. This cannot be taken back.</p></${Confirm}>`}
     ${asked === 'delete' && html`<${Confirm} title="Delete this topic?" action="Delete topic" type=${topic.name.length > 40 ? 'delete' : topic.name} onClose=${() => setAsked(null)} onDo=${async () => { await change('DELETE', path); go(['topics']); }}><p class="wrap">${topic.name}, ${recordsOf(topic)} and what ${counted(topic.groups, 'group')} committed will be gone. This cannot be taken back.</p></${Confirm}>`}
     ${asked && typeof asked === 'object' && html`<${Change} setting=${asked} word=${word(asked)} path=${path} onClose=${() => setAsked(null)} />`}`;

@@ -3,6 +3,7 @@ import { change, MOST_ITEMS, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { useKeys } from '../keys.js';
 import { PAGE } from '../reading.js';
+import { may, needs } from '../rights.js';
 import { Link } from '../router.js';
 import { Empty, Failed, Shortened, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
@@ -29,18 +30,19 @@ export function Topic({ name, tab = '', query }) {
   const { answer: topic, problem, since_ms, again } = useAsk(path, {}, { every_ms: 2000 });
   const [dock, setDock] = useState(/** @type {{ copy: T.Entry | null } | null} */ (null));
   const [round, setRound] = useState(0);
-  useKeys({ m: () => setDock({ copy: null }) });
+  useKeys({ m: () => { if (may(topic, 'Write')) setDock({ copy: null }); } });
   if (problem?.status === 404) return html`<${Missing} what="topic" name=${name} />`;
   if (!TABS.some(([key]) => key === tab)) return html`<${Missing} />`;
   const sent = () => setRound((old) => old + 1);
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['topics']}>Topics</${Link}></nav><h1 class="long" title=${name}><${Raw} text=${name} /></h1>
-      ${topic && html`<p class="dim facts-line">${counted(topic.partitions, 'partition')}, ${recordsOf(topic)}${topic.aborted_records ? ` and ${count(topic.aborted_records)} aborted` : ''}, ${size(topic.size_bytes)}, kept ${kept(topic) < 0 ? 'forever' : `for ${period(kept(topic))}`}</p>`}
-      <span class="push"></span><button type="button" class="main" onClick=${() => setDock({ copy: null })}>Send a record</button></header>
+      ${topic && html`<p class="dim facts-line">${counted(topic.partitions, 'partition')}, ${recordsOf(topic)}${topic.aborted_records ? ` and ${count(topic.aborted_records)} aborted` : ''}${topic.size_bytes !== null && `, ${size(topic.size_bytes)}`}${may(topic, 'DescribeConfigs') && `, kept ${kept(topic) < 0 ? 'forever' : `for ${period(kept(topic))}`}`}</p>`}
+      <span class="push"></span><button type="button" class="main" disabled=${problem?.status === 403} ...${needs(topic, 'Write')} onClick=${() => setDock({ copy: null })}>Send a record</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />
     ${topic?.held && html`<${Held} name=${name} />`}
     <nav class="tabs" aria-label="Parts of the topic">${TABS.map(([key, text]) => html`<${Link} to=${['topics', name, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
     ${!topic && !problem && html`<${Waiting} />`}
-    ${topic && tab === '' && html`<${Messages} round=${round} topic=${topic} query=${query} lost=${problem !== null} onSent=${sent} onEdit=${(/** @type {T.Entry} */ copy) => setDock({ copy })} />`}
+    ${tab === '' && !may(topic, 'Read') && html`<${Empty} title="You may not read this topic"><p>Its records need the right Read.</p></${Empty}>`}
+    ${topic && tab === '' && may(topic, 'Read') && html`<${Messages} round=${round} topic=${topic} query=${query} lost=${problem !== null} onSent=${sent} onEdit=${(/** @type {T.Entry} */ copy) => setDock({ copy })} />`}
     ${topic && tab === 'partitions' && html`<${Partitions} topic=${topic} />`}
     ${topic && tab === 'groups' && html`<${Readers} topic=${topic} />`}
     ${topic && tab === 'settings' && html`<${Settings} topic=${topic} />`}
@@ -74,7 +76,7 @@ function Partitions({ topic }) {
     { head: 'Held back', wide: true, cell: (each) => (each.high_watermark > each.last_stable_offset ? html`<span class="open-text">${counted(each.high_watermark - each.last_stable_offset, 'offset')}</span>` : html`<span class="dim">nothing</span>`) },
   ];
   return html`<${Table} stack caption="Partitions of ${topic.name}" columns=${columns} items=${answer.partitions} keyOf="partition" />
-    <section class="block"><div class="deed"><div><strong>Add partitions</strong><p class="dim">Partitions can be added and never removed. A key's partition depends on their number: records of one key sent before and after are in different partitions, and no longer in order.</p></div><button type="button" onClick=${() => { setMore(String(topic.partitions + 1)); add(true); }}>Add partitions…</button></div></section>
+    <section class="block"><div class="deed"><div><strong>Add partitions</strong><p class="dim">Partitions can be added and never removed. A key's partition depends on their number: records of one key sent before and after are in different partitions, and no longer in order.</p></div><button type="button" ...${needs(topic, 'Alter')} onClick=${() => { setMore(String(topic.partitions + 1)); add(true); }}>Add partitions…</button></div></section>
     ${adding && html`<${Confirm} title="Add partitions" action="Add partitions" danger=${false} onClose=${() => add(false)} onDo=${() => change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/partitions`, { count: Number(more) })}>
       <label class="field"><span>Partitions <small>${topic.partitions} now</small></span><input type="number" required min=${topic.partitions + 1} max="10000" value=${more} onInput=${(/** @type {T.Typed} */ event) => setMore(event.target.value)} /></label></${Confirm}>`}`;
 }

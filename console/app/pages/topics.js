@@ -1,7 +1,8 @@
 // Every topic: what is in it, how new it is, and whether its readers are held back.
-import { change, now, useAttempt, useList } from '../api.js';
+import { change, now, useAsk, useAttempt, useList } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
+import { may } from '../rights.js';
 import { adjust, go, Link } from '../router.js';
 import { Empty, Failed, Filter, Refused, Shortened, Waiting } from '../ui/bits.js';
 import { Dialog } from '../ui/dialog.js';
@@ -10,6 +11,8 @@ import { Table } from '../ui/table.js';
 import { ago, count, counted, kept, lasting, period, size } from '../words.js';
 
 /** @import * as T from '../types.js' */
+
+const HIDDEN = html`<span class="dim" title="You lack the right to see it">not shown</span>`;
 
 /** Offsets are known at once, records only when they have been counted. @param {{ topic: T.Topic }} props */
 const Records = ({ topic }) => (topic.offsets === null ? html`<span class="dim">unknown</span>` : topic.records === null ? html`<span title="Not counted yet: aborted records and markers take offsets, too">≤ ${count(topic.offsets)}</span>` : count(topic.records));
@@ -20,8 +23,8 @@ const COLUMNS = [
   { head: 'Records', number: true, by: (topic) => topic.records ?? topic.offsets, cell: (topic) => html`<${Records} topic=${topic} />`, hint: 'Committed and open records. Aborted ones and transaction markers are not counted.' },
   { head: 'Aborted', number: true, rank: 2, by: (topic) => topic.aborted_records, cell: (topic) => (topic.aborted_records ? count(topic.aborted_records) : html`<span class="dim">${topic.aborted_records ?? 'not counted'}</span>`) },
   { head: 'Partitions', number: true, rank: 2, by: (topic) => topic.partitions, cell: (topic) => count(topic.partitions) },
-  { head: 'Size', number: true, rank: 2, by: (topic) => topic.size_bytes, cell: (topic) => size(topic.size_bytes) },
-  { head: 'Keeps', rank: 3, by: kept, cell: (topic) => period(kept(topic)) },
+  { head: 'Size', number: true, rank: 2, by: (topic) => topic.size_bytes, cell: (topic) => (topic.size_bytes === null ? HIDDEN : size(topic.size_bytes)) },
+  { head: 'Keeps', rank: 3, by: kept, cell: (topic) => (may(topic, 'DescribeConfigs') ? period(kept(topic)) : HIDDEN) },
   { head: 'Groups', number: true, rank: 3, by: (topic) => topic.groups, cell: (topic) => count(topic.groups) },
   { head: 'Newest', number: true, by: (topic) => topic.newest_unix_ms, cell: (topic) => (topic.newest_unix_ms ? ago(now() - topic.newest_unix_ms) : html`<span class="dim">${topic.offsets === 0 ? 'none' : 'unknown'}</span>`) },
   { head: 'Readers held back', rank: 2, by: (topic) => topic.held?.held_ms ?? 0, cell: (topic) => topic.held && html`<span class="open-text">${counted(topic.held.records, 'offset')}, ${lasting(topic.held.held_ms)}</span>` },
@@ -31,13 +34,16 @@ const COLUMNS = [
 export function Topics({ query }) {
   const { answer, items, problem, since_ms, again } = useList('/v1/topics', (/** @type {T.Topic} */ topic) => topic.name, { filter: query.filter, every_ms: 2000 });
   const [making, make] = useState(false);
-  useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter'), c: () => make(true) });
+  const broker = useAsk('/v1/broker').answer;
+  const creates = broker?.may_create_topics ?? true;
+  useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter'), c: () => make(creates) });
   return html`<header class="head"><h1>Topics</h1>${answer && html`<p class="dim">${query.filter ? `${count(items.length)} of ${count(answer.total)}` : count(answer.total)}</p>`}<span class="push"></span>
       <${Filter} what="topics" value=${query.filter} />
-      <button type="button" class="main" onClick=${() => make(true)}>New topic</button></header>
+      <button type="button" class="main" disabled=${!creates} title=${creates ? undefined : 'You need the right Create'} onClick=${() => make(true)}>New topic</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />
     ${!answer && !problem && html`<${Waiting} />`}
-    ${answer && (answer.total === 0 ? html`<${Empty} title="No topics yet"><p>A topic is made when a client first writes to it, or here with <kbd>c</kbd>. To see something at work:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`
+    ${answer && (answer.total === 0 && broker?.denied?.length ? html`<${Empty} title="No topics that you may see"><p>A topic is listed if you have the right Describe on it.</p></${Empty}>`
+      : answer.total === 0 ? html`<${Empty} title="No topics yet"><p>A topic is made when a client first writes to it, or here with <kbd>c</kbd>. To see something at work:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`
       : items.length === 0 ? html`<${Empty} title="No topic is called that"><p><button type="button" onClick=${() => adjust({ filter: undefined })}>Clear the filter</button></p></${Empty}>`
         : html`<${Table} caption="Topics" columns=${COLUMNS} items=${items} keyOf="name" />`)}
     <${Shortened} page=${answer} filtered />

@@ -13,13 +13,11 @@ import { Fencings } from './transactions.js';
 
 /** @import * as T from '../types.js' */
 
-/** The ids under which the console sends records: it is their producer, so it can commit. */
-const OWN_ID = /^console-([1-9]|1[0-6])$/;
 const CAUSES = { Client: 'its producer', Timeout: 'the timeout', Admin: 'an operator', NewOwner: 'a new producer with this id' };
 const where = (/** @type {T.Place & { first_offset?: number }} */ each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition, from: each.first_offset === undefined ? undefined : `offset:${each.first_offset}` }}>${place(each)}</${Link}>`;
 /** What happened, and more about it. @type {Record<T.Moment['kind'], (each: T.Moment) => [string, T.Content]>} */
 const MOMENTS = {
-  begun: () => ['began', ''], partition: (each) => ['added', where(each)], group: (each) => ['offsets', html`of <${GroupLink} id=${each.group_id} />, ${counted(each.offsets, 'partition')}`],
+  begun: () => ['began', ''], partition: (each) => ['added', where(each)], group: (each) => ['offsets', html`of <${GroupLink} id=${each.group_id} />${each.offsets !== null && `, ${counted(each.offsets, 'partition')}`}`],
   records: (each) => ['records', html`${count(each.records)} in ${where(each)}, ${each.first_offset === each.last_offset ? 'offset' : `offsets ${count(each.first_offset)} to`} ${count(each.last_offset)}`],
   asked: (each) => [`${each.outcome} asked`, `by ${CAUSES[each.cause] ?? each.cause}`], sealed: (each) => ['sealed', html`${where(each)}: everything is on disk`],
   decided: (each) => [each.outcome === 'commit' ? 'committed' : 'aborted', html`<strong>the decision is stored</strong>, and cannot be taken back`],
@@ -67,9 +65,10 @@ export function Transaction({ id }) {
   if (problem?.status === 404) return html`<${Missing} what="transaction" name=${id} />`;
   const act = (/** @type {string} */ action) => () => change('POST', `${path}/${action}`, action === 'commit' ? { producer_epoch: txn?.producer_epoch } : {});
   const open = txn?.state === 'Ongoing';
+  const allowed = (/** @type {string} */ action) => (txn && !txn.actions.includes(action) ? { disabled: true, title: 'You lack the right to do this' } : {});
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['transactions']}>Transactions</${Link}></nav><h1 class="long"><${Raw} text=${id} cut=${200} /></h1>${txn && html`<${State} state=${txn.state} />`}<span class="push"></span>
-      ${open && OWN_ID.test(id) && html`<button type="button" onClick=${() => setAsked('commit')}>Commit transaction…</button>`}
-      <button type="button" disabled=${!txn} onClick=${() => setAsked('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} onClick=${() => setAsked('abort')}>Abort transaction…</button></header>
+      ${open && txn.actions.includes('commit') && html`<button type="button" onClick=${() => setAsked('commit')}>Commit transaction…</button>`}
+      <button type="button" disabled=${!txn} ...${allowed('fence')} onClick=${() => setAsked('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} ...${allowed('abort')} onClick=${() => setAsked('abort')}>Abort transaction…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`${txn.holds.length > 0 && html`<${Notice} kind="open"><p><strong>It holds readers back</strong> in ${txn.holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
       <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />` : html`<p class="dim">${txn.state === 'Empty' ? 'None since its producer started.' : `${txn.state.startsWith('Complete') ? 'It is complete: readers see the outcome. ' : ''}Its moments were not kept: the broker remembers the newest 10,000 transactions since its start.`}</p>`}</section>

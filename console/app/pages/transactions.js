@@ -2,6 +2,7 @@
 import { change, now, useAsk, useList, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
+import { may, needs } from '../rights.js';
 import { adjust, Link } from '../router.js';
 import { Age, Choice, Empty, Failed, Filter, Shortened, State, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
@@ -22,17 +23,19 @@ const To = ({ id }) => html`<${Link} data-row class="name" to=${['transactions',
 const BLOCKED = [
   { head: 'Partition', cell: (each) => html`<${Link} class="place" to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}>` },
   { head: 'Waiting', number: true, cell: (each) => count(each.held_records), hint: 'Offsets between the last stable offset and the high watermark' },
-  { head: 'Held by', wide: true, cell: (each) => (!each.holder ? html`<span class="dim">a transaction that is just ending</span>` : each.holder.transactional_id ? html`<${To} id=${each.holder.transactional_id} />` : html`<span class="bad-text">producer ${each.holder.producer_id}: no coordinator knows it</span>`) },
-  { head: 'For', cell: (each) => (each.holder ? html`<${Age} ...${each.holder} />` : lasting(each.held_ms)) },
+  { head: 'Held by', wide: true, cell: (each) => (!each.holder ? html`<span class="dim">a transaction that is just ending</span>` : each.holder.hidden ? html`<span class="dim">a transaction that you may not see</span>` : each.holder.transactional_id ? html`<${To} id=${each.holder.transactional_id} />` : html`<span class="bad-text">producer ${each.holder.producer_id}: no coordinator knows it</span>`) },
+  { head: 'For', cell: (each) => (each.holder && !each.holder.hidden ? html`<${Age} ...${each.holder} />` : lasting(each.held_ms)) },
   { head: 'Client', rank: 3, cell: (each) => each.holder?.client && html`<${Raw} text=${each.holder.client.client_id ?? ''} cut=${40} /> <span class="dim figure">${each.holder.client.address}</span>` },
 ];
 
 /** One that no coordinator knows ends by no timeout: only here. @param {{ items: T.Blocked[] }} props */
 function Blocked({ items }) {
   const [asked, setAsked] = useState(/** @type {(T.Place & { producer_id: number }) | null} */ (null));
+  const broker = useAsk('/v1/broker').answer;
+  const able = may(broker, 'ClusterAction') ? {} : needs(broker, 'Alter');
   const end = (/** @type {T.Place & { producer_id: number }} */ { topic, partition, producer_id }) => change('POST', `/v1/partitions/${encodeURIComponent(topic)}/${partition}/end`, { producer_id });
   /** @type {T.Column<T.Blocked>[]} */
-  const columns = [...BLOCKED, { head: 'Act', act: true, cell: ({ topic, partition, holder }) => holder && !holder.transactional_id && html`<button type="button" class="quiet" onClick=${() => setAsked({ topic, partition, producer_id: holder.producer_id })}>End it…</button>` }];
+  const columns = [...BLOCKED, { head: 'Act', act: true, cell: ({ topic, partition, holder }) => holder && !holder.hidden && !holder.transactional_id && html`<button type="button" class="quiet" ...${able} onClick=${() => setAsked({ topic, partition, producer_id: holder.producer_id })}>End it…</button>` }];
   return html`<${Table} stack caption="Partitions that hold readers back" columns=${columns} items=${items} keyOf=${place} />
     ${asked && html`<${Confirm} title="End what hangs in ${place(asked)}?" action="End it" onClose=${() => setAsked(null)} onDo=${() => end(asked)}>
       <p>Producer ${asked.producer_id} left records there, and no coordinator knows their transaction: it never times out. Ending it aborts them, and readers go on.</p></${Confirm}>`}`;

@@ -10,7 +10,7 @@ import { Raw } from './text.js';
 /** @param {{ id: string }} props */
 export const GroupLink = ({ id, ...rest }) => html`<${Link} to=${['groups', id]} ...${rest}><${Raw} text=${id} cut=${120} /></${Link}>`;
 
-/** Whose a transaction is. Once its id has expired, only the producer's number is left. @param {{ of: T.Owner }} props */
+/** Whose a transaction is. If its id has expired or may not be seen, only the producer's number is left. @param {{ of: T.Owner }} props */
 export const Owner = ({ of: { transactional_id: id, producer_id } }) => (id === null
   ? html`<span>${producer_id === undefined ? 'an unknown producer' : `producer ${producer_id}`}</span>`
   : html`<${Link} to=${['transactions', id]}><${Raw} text=${id} cut=${120} /></${Link}>`);
@@ -18,6 +18,7 @@ export const Owner = ({ of: { transactional_id: id, producer_id } }) => (id === 
 /** Ends the sentence "88 offsets wait for …". @param {{ holder: T.Holder | null }} props */
 export function WaitedFor({ holder }) {
   if (!holder) return 'a transaction that is just ending.';
+  if (holder.hidden) return `a transaction that you may not see, open for ${lasting(now() - holder.started_unix_ms)}.`;
   if (holder.transactional_id === null) return html`a transaction of <${Owner} of=${holder} /> that no coordinator knows. <${Link} to=${['transactions']}>End it by hand.</${Link}>`;
   return html`<${Owner} of=${holder} />, open for ${lasting(now() - holder.started_unix_ms)}. ${holder.time_left_ms === null ? 'It is decided, and its markers are being written.' : `The broker aborts it in ${lasting(holder.time_left_ms)} unless it ends.`}`;
 }

@@ -8,6 +8,7 @@ mod guard;
 mod live;
 pub(crate) mod requests;
 mod routes;
+mod sign_in;
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -25,10 +26,13 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use tokio::time::timeout;
 
 pub(crate) use live::Event;
+pub(crate) use sign_in::SignIn;
 
+use super::connections::{self, Listening, Remote};
 use super::routes::outliving;
 use super::v1::{NotActed, STOPS, Who, problem};
-use super::{Pending, answer, connections};
+use super::{Caller, Pending, answer};
+use crate::auth::tls::Acceptor;
 use crate::config;
 use crate::runtime::reading::Reads;
 use requests::{Change, Query};
@@ -39,6 +43,8 @@ const QUERIES_AT_ONCE: usize = 8;
 /// Changes have places of their own, so that an abort does not wait behind searches.
 const CHANGES_AT_ONCE: usize = 4;
 const MAX_BODY_BYTES: usize = 1 << 20;
+/// Anybody may send this much on each connection.
+const MAX_SIGN_IN_BYTES: usize = 16 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a request waits for its turn, and an answer for memory.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -46,10 +52,10 @@ const COMPRESSED_FROM_BYTES: usize = 4_096;
 
 /// What the console's port needs from the broker.
 pub(crate) trait Backend: Send + Sync {
-    fn query(self: Arc<Self>, query: Query) -> Pending<'static, Result<Reply, ApiError>>;
+    fn query(self: Arc<Self>, query: Query, caller: Caller) -> Pending<'static, Result<Reply, ApiError>>;
 
     /// Carries out a change that has passed the guard, and logs who asked for it.
-    fn change(self: Arc<Self>, change: Change, who: Who) -> Pending<'static, Result<Reply, ApiError>>;
+    fn change(self: Arc<Self>, change: Change, who: Who, caller: Caller) -> Pending<'static, Result<Reply, ApiError>>;
 
     /// In a debug build, one of the packed files as the source tree has it now, so that a reload shows an edit.
     fn source_file(&self, path: &'static str) -> Option<Vec<u8>>;
@@ -77,6 +83,10 @@ impl ApiError {
         Self::new(StatusCode::BAD_REQUEST, sentence)
     }
 
+    pub(crate) fn unauthorized(sentence: impl Into<String>) -> Self {
+        Self::new(StatusCode::UNAUTHORIZED, sentence)
+    }
+
     pub(crate) fn forbidden(sentence: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, sentence)
     }
@@ -102,6 +112,7 @@ impl From<NotActed> for ApiError {
     fn from(why: NotActed) -> Self {
         match why {
             NotActed::Unknown => Self::unknown("There is no such transactional id."),
+            NotActed::Forbidden(why) => Self::forbidden(why),
             NotActed::Conflict(why) => Self::conflict(why),
             NotActed::Unavailable(why) => Self::unavailable(why),
         }
@@ -113,6 +124,7 @@ type Body = Either<Full<Bytes>, live::Stream>;
 struct Port {
     backend: Arc<dyn Backend>,
     settings: config::Console,
+    sign_in: SignIn,
     queries: Semaphore,
     /// Searches wait for one another, and other reads must not wait behind them.
     searches: Semaphore,
@@ -125,10 +137,13 @@ struct Port {
 pub(crate) async fn serve(
     listener: TcpListener,
     backend: Arc<dyn Backend>,
-    config: Arc<config::Config>,
+    sign_in: SignIn,
+    tls: Option<Arc<Acceptor>>,
     stop: watch::Receiver<bool>,
 ) {
+    let config = Arc::clone(&sign_in.config);
     let port = Arc::new(Port {
+        sign_in,
         backend,
         settings: config.console.clone(),
         queries: Semaphore::new(QUERIES_AT_ONCE),
@@ -136,7 +151,7 @@ pub(crate) async fn serve(
         changes: Semaphore::new(CHANGES_AT_ONCE),
         unsent: Reads::of(config.memory.answer_bytes / 2),
     });
-    let route = move |request, peer| {
+    let route = move |request, Remote { address: peer, .. }| {
         let port = Arc::clone(&port);
         async move {
             // A browser that hangs up neither cuts a change short, nor frees a place whose work goes on.
@@ -147,7 +162,7 @@ pub(crate) async fn serve(
             response
         }
     };
-    connections::serve(listener, "console", MAX_CONNECTIONS, route, stop).await;
+    connections::serve(Listening { listener, name: "console", tls }, MAX_CONNECTIONS, route, stop).await;
 }
 
 impl Port {
@@ -155,16 +170,31 @@ impl Port {
         let (head, body) = request.into_parts();
         guard::admit(&head, &self.settings)?;
         let backend = Arc::clone(&self.backend);
-        if head.method != Method::GET && head.method != Method::HEAD {
-            let who = guard::admit_change(&head, &self.settings, peer)?;
+        if head.uri.path() == "/v1/session" && matches!(head.method, Method::POST | Method::DELETE) {
+            guard::admit_change(&head)?;
+            let body = read(body, MAX_SIGN_IN_BYTES, "The user name or the password is too long.").await?;
+            let answer = match head.method {
+                Method::POST => self.sign_in.begin(&head.headers, &body, peer).await,
+                _ => self.sign_in.end(&head.headers, peer),
+            };
+            Ok(answer?.map(Either::Left))
+        } else if head.method != Method::GET && head.method != Method::HEAD {
+            let caller = self.sign_in.identify(&head.headers, peer)?;
+            if self.settings.read_only {
+                return Err(ApiError::forbidden("This console only reads: console.read_only is set."));
+            }
+            guard::admit_change(&head)?;
+            let who = caller.who(&head.headers).map_err(ApiError::forbidden)?;
             let _turn = turn(&self.changes).await?;
-            let change = routes::change(&head, &read(body).await?)?;
-            self.respond(backend.change(change, who).await?, &head.headers).await
+            let too_large = "The request is larger than 1 MiB. Send large records with a Kafka client.";
+            let change = routes::change(&head, &read(body, MAX_BODY_BYTES, too_large).await?)?;
+            self.respond(backend.change(change, who, caller).await?, &head.headers).await
         } else if head.uri.path().starts_with("/v1/") {
+            let caller = self.sign_in.identify(&head.headers, peer)?;
             let query = routes::query(&head)?;
             let is_search = matches!(&query, Query::Records { rows, .. } if !rows.search.is_empty());
             let _turn = turn(if is_search { &self.searches } else { &self.queries }).await?;
-            self.respond(backend.query(query).await?, &head.headers).await
+            self.respond(backend.query(query, caller).await?, &head.headers).await
         } else {
             Ok(files::serve(&head, &*backend)?.map(Either::Left))
         }
@@ -203,13 +233,12 @@ fn busy() -> ApiError {
     ApiError::unavailable("The console has too many requests at once; try again.")
 }
 
-async fn read(body: Incoming) -> Result<Bytes, ApiError> {
-    match timeout(BODY_TIMEOUT, Limited::new(body, MAX_BODY_BYTES).collect()).await {
+async fn read(body: Incoming, max_bytes: usize, too_large: &str) -> Result<Bytes, ApiError> {
+    match timeout(BODY_TIMEOUT, Limited::new(body, max_bytes).collect()).await {
         Ok(Ok(body)) => Ok(body.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(ApiError::new(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            "The request is larger than 1 MiB. Send large records with a Kafka client.",
-        )),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, too_large))
+        }
         Ok(Err(error)) => Err(ApiError::invalid(format!("The body cannot be read: {error}."))),
         Err(_) => Err(ApiError::new(StatusCode::REQUEST_TIMEOUT, "The body did not arrive within 10 seconds.")),
     }

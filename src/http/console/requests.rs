@@ -18,7 +18,7 @@ pub(crate) const MAX_ROWS: usize = 500;
 pub(crate) enum Query {
     Broker,
     Listeners,
-    Access,
+    Access(Listing),
     Topics(Listing),
     Topic(String),
     Records { topic: String, partition: Option<i32>, from: Start, rows: Rows },
@@ -45,9 +45,34 @@ pub(crate) enum Change {
     Act(String, Action, SeenEpoch),
     EndHanging { topic: String, partition: i32, hanging: Hanging },
     Reset(String, Reset),
+    SetPassword(String, NewPassword),
+    RemoveUser(String),
+    AddRule(Rule),
+    RemoveRule(Rule),
 }
 
 impl Change {
+    /// The action and its subject, for the audit log.
+    pub(crate) fn title(&self) -> (&'static str, String) {
+        let (action, subject) = match self {
+            Self::CreateTopic(new) => ("create topic", &new.name),
+            Self::DeleteTopic(name) => ("delete topic", name),
+            Self::Configure(name, _) => ("change settings", name),
+            Self::AddPartitions(name, _) => ("add partitions", name),
+            Self::Purge(name) => ("purge", name),
+            Self::Send(name, _) => ("send", name),
+            Self::Commit(id, _) => ("commit", id),
+            Self::Act(id, action, _) => (action.name(), id),
+            Self::EndHanging { topic, partition, .. } => ("end hanging transaction", &format!("{topic}-{partition}")),
+            Self::Reset(id, _) => ("reset offsets", id),
+            Self::SetPassword(user, _) => ("set password", user),
+            Self::RemoveUser(user) => ("remove user", user),
+            Self::AddRule(rule) => ("add rule", &rule.principal),
+            Self::RemoveRule(rule) => ("remove rule", &rule.principal),
+        };
+        (action, subject.clone())
+    }
+
     /// What is asked for beside the action and its subject, for the audit log. A record's contents stay out of it.
     pub(crate) fn details(&self) -> Option<String> {
         let target = |item: &ResetItem| match item.offset {
@@ -61,7 +86,14 @@ impl Change {
             Self::Reset(_, reset) => reset.items.iter().map(target).collect::<Vec<_>>().join(", "),
             Self::AddPartitions(_, wanted) => format!("{} partitions", wanted.count),
             Self::EndHanging { hanging, .. } => format!("producer {}", hanging.producer_id),
+            Self::AddRule(rule) | Self::RemoveRule(rule) => {
+                let Rule { allow, operations, resource, pattern, name, host, .. } = rule;
+                let permission = if *allow { "allow" } else { "deny" };
+                format!("{permission} {} on {pattern} {resource} {name} from {host}", operations.join(","))
+            }
             Self::CreateTopic(_)
+            | Self::SetPassword(..)
+            | Self::RemoveUser(_)
             | Self::DeleteTopic(_)
             | Self::Purge(_)
             | Self::Send(..)
@@ -152,6 +184,25 @@ pub(crate) struct NewTopic {
     pub(crate) name: String,
     pub(crate) partitions: Option<i32>,
     pub(crate) retention: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewPassword {
+    pub(crate) password: String,
+}
+
+/// ACLs that differ only in their operation.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Rule {
+    pub(crate) principal: String,
+    pub(crate) allow: bool,
+    pub(crate) operations: Vec<String>,
+    pub(crate) resource: String,
+    pub(crate) pattern: String,
+    pub(crate) name: String,
+    pub(crate) host: String,
 }
 
 #[derive(Deserialize)]

@@ -27,7 +27,7 @@ pub(super) fn query(request: &Parts) -> Result<Query, ApiError> {
     let query = match *steps.iter().map(String::as_str).collect::<Vec<_>>() {
         ["broker"] => Query::Broker,
         ["listeners"] => Query::Listeners,
-        ["access"] => Query::Access,
+        ["access"] => Query::Access(given.listing()?),
         ["topics"] => Query::Topics(given.listing()?),
         ["topics", topic] => Query::Topic(topic.into()),
         ["topics", topic, "records"] => {
@@ -84,6 +84,14 @@ pub(super) fn change(request: &Parts, body: &[u8]) -> Result<Change, ApiError> {
             Change::EndHanging { topic: topic.into(), partition, hanging: json(body)? }
         }
         ("POST", &["groups", id, "reset"]) => Change::Reset(id.into(), json(body)?),
+        ("PUT", &["users", user]) => {
+            // The parser's own message could quote the password.
+            let new = json(body).map_err(|_| ApiError::invalid("The body needs the string password."))?;
+            Change::SetPassword(user.into(), new)
+        }
+        ("DELETE", &["users", user]) => json(body).map(|NoFields {}| Change::RemoveUser(user.into()))?,
+        ("POST", &["rules"]) => Change::AddRule(json(body)?),
+        ("DELETE", &["rules"]) => Change::RemoveRule(json(body)?),
         _ => return Err(no_route(request)),
     })
 }

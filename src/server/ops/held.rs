@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
+use crate::engine::access::Permissions;
 use crate::engine::{Offset, PartId};
 use crate::http::v1::Blocked;
 
@@ -29,7 +30,7 @@ impl Ops {
             return 0;
         }
         // While the coordinator cannot be asked, it is not known by whom; the next look tells of them.
-        let Some(blocked) = self.held_back().await else {
+        let Some(blocked) = self.held_back(&Permissions::unrestricted()).await else {
             told.retain(|hold| !news.contains(hold));
             return 0;
         };

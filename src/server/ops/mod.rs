@@ -27,7 +27,7 @@ use crate::engine::{Offset, PartId};
 use crate::http::backup::{BackupStep, BackupTold};
 use crate::http::faults::{Done, FaultShown, Wanted};
 use crate::http::v1::{Acted, Action, Blocked, Filter, ListenerShown, NotActed, Page, Transaction, Who};
-use crate::http::{Admin, Pending, Readiness};
+use crate::http::{Admin, Caller, Pending, Readiness};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
@@ -35,8 +35,8 @@ use crate::telemetry::Traces;
 
 /// The broker as the admin port sees it.
 pub(super) struct Ops {
-    broker: Arc<Broker>,
-    config: Arc<Config>,
+    pub(super) broker: Arc<Broker>,
+    pub(super) config: Arc<Config>,
     /// The port each listener got.
     bound: Vec<(ListenerName, u16)>,
     traces: Option<Arc<Traces>>,
@@ -109,16 +109,16 @@ impl Admin for Ops {
         self.broker.metrics()
     }
 
-    fn transactions(&self, filter: Filter) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
-        Box::pin(async { self.list(filter).await.ok_or_else(|| self.silent()) })
+    fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
+        Box::pin(async move { self.list(filter, &caller).await.ok_or_else(|| self.silent(&caller)) })
     }
 
     fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, NotActed>> {
         Box::pin(self.show(id))
     }
 
-    fn blocked(&self) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
-        Box::pin(async { self.held_back().await.ok_or_else(|| self.silent()) })
+    fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
+        Box::pin(async move { self.held_back(&caller.permissions).await.ok_or_else(|| self.silent(&caller)) })
     }
 
     fn listeners(&self) -> Vec<ListenerShown> {
@@ -133,8 +133,8 @@ impl Admin for Ops {
         self.bound.iter().filter_map(shown).collect()
     }
 
-    fn act(&self, action: Action, id: String, who: Who) -> Pending<'_, Result<Acted, NotActed>> {
-        Box::pin(self.carry_out(action, id, who))
+    fn act(&self, action: Action, id: String, who: Who, caller: Caller) -> Pending<'_, Result<Acted, NotActed>> {
+        Box::pin(async move { self.carry_out(action, id, who, &caller).await })
     }
 
     fn backup(&self, step: BackupStep, who: Who) -> Pending<'_, Result<BackupTold, NotActed>> {

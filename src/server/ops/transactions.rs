@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Ops;
+use super::console::rights;
 use super::gauges::{held_ms, holds_back};
+use crate::engine::access::{Operation, Permissions, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::ledger::clients::LastClient;
 use crate::engine::ledger::show::{Described, Find};
 use crate::engine::{Now, PartId, Producer, Refusal, TransactionalId};
+use crate::http::Caller;
 use crate::http::v1::{
     Acted, Action, Blocked, Client, Filter, Holder, NotActed, Page, STOPS, TakenOver, TopicPartition, Transaction, Who,
 };
@@ -20,17 +23,20 @@ use crate::runtime::partition::published::{OldestOpen, Published};
 const BLOCKED_SHOWN: usize = 1_000;
 
 impl Ops {
-    pub(super) async fn list(&self, filter: Filter) -> Option<Page<Transaction>> {
+    pub(super) async fn list(&self, filter: Filter, caller: &Caller) -> Option<Page<Transaction>> {
         let Filter { states, prefix, open_longer_than_ms, limit } = filter;
-        let (total, found) = self.broker.find_txns(Find { states, prefix, open_longer_than_ms, limit }).await.ok()?;
+        let find = Find { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
+        let (total, found) = self.broker.find_txns(find).await.ok()?;
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
-        let items = found.iter().map(|described| self.transaction_of(described, &catalog, now)).collect();
+        let mut items: Vec<_> = found.iter().map(|described| self.transaction_of(described, &catalog, now)).collect();
+        items.iter_mut().for_each(|transaction| caller.redact(transaction));
         Some(Page { total, items })
     }
 
-    /// Why the ledger gives no answer.
-    pub(super) fn silent(&self) -> NotActed {
-        NotActed::Unavailable(self.broker.router().why_broken().unwrap_or(STOPS).to_owned())
+    /// Why the ledger gives no answer. A storage failure names files, so it needs the same right as the reasons of readiness.
+    pub(super) fn silent(&self, caller: &Caller) -> NotActed {
+        let why = self.broker.router().why_broken().filter(|_| caller.may_on_cluster(Operation::Describe));
+        NotActed::Unavailable(why.unwrap_or(STOPS).to_owned())
     }
 
     pub(super) async fn show(&self, id: String) -> Result<Transaction, NotActed> {
@@ -61,10 +67,11 @@ impl Ops {
 
     /// Every partition whose readers are held back, and by whom: the producer of its earliest open transaction, by the view
     /// that readers go by. `None` while it cannot be said whose producers those are.
-    pub(super) async fn held_back(&self) -> Option<Page<Blocked>> {
+    pub(super) async fn held_back(&self, permissions: &Permissions) -> Option<Page<Blocked>> {
+        let catalog = self.broker.catalog();
         let mut held: Vec<(PartId, Published)> = (self.broker.router().partitions.all().into_iter())
             .map(|(part, slot)| (part, slot.shared.published()))
-            .filter(|(_, view)| holds_back(view))
+            .filter(|(part, view)| holds_back(view) && is_visible(permissions, &catalog, *part))
             .collect();
         let since = |view: &Published| view.oldest_open.map_or(i64::MAX, |open| open.started_wall_ms);
         held.sort_by_key(|(part, view)| (since(view), *part));
@@ -81,7 +88,7 @@ impl Ops {
             let holder = view.oldest_open.map(|open| {
                 // Another transaction of the id, or none, says nothing about this one: it hangs.
                 let described = owners.get(&open.producer.id).filter(|described| described.parts.contains(&part));
-                Self::holder(open, described, now)
+                Self::holder(open, described, now).redacted(permissions, &place.topic)
             });
             Some(Blocked {
                 place,
@@ -101,6 +108,7 @@ impl Ops {
         let started = began.unwrap_or(open.started_wall_ms);
         let deadline = described.and_then(|described| described.deadline_mono_ms);
         Holder {
+            hidden: false,
             transactional_id: described.map(|described| described.id.to_string()),
             state: described.map(|described| described.state.name().to_owned()),
             producer_id: open.producer.id,
@@ -114,13 +122,19 @@ impl Ops {
     }
 
     /// Does it, and says who asked for it, and what came of it. To be run to its end though who asked has gone.
-    pub(super) async fn carry_out(&self, action: Action, id: String, who: Who) -> Result<Acted, NotActed> {
+    pub(super) async fn carry_out(
+        &self,
+        action: Action,
+        id: String,
+        who: Who,
+        caller: &Caller,
+    ) -> Result<Acted, NotActed> {
         let (name, Who { operator, address }) = (action.name(), who);
         tracing::warn!(
             target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address,
             "asked for by an operator"
         );
-        let result = self.act_on(action, &id, &operator).await;
+        let result = self.act_on(action, &id, &operator, caller).await;
         match &result {
             Ok(Acted { fenced, done, transaction, .. }) => {
                 let (producer_id, epoch) = (transaction.producer_id, transaction.producer_epoch);
@@ -137,10 +151,12 @@ impl Ops {
         result
     }
 
-    async fn act_on(&self, action: Action, id: &str, operator: &str) -> Result<Acted, NotActed> {
+    async fn act_on(&self, action: Action, id: &str, operator: &str, caller: &Caller) -> Result<Acted, NotActed> {
+        rights::to_act(caller, action, id).map_err(|why| NotActed::Forbidden(why.sentence))?;
         let before = self.show(id.to_owned()).await?;
+        rights::to_end(caller, &before).map_err(|why| NotActed::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
-        let (acted, counted) = match action {
+        let (mut acted, counted) = match action {
             Action::Abort => {
                 (self.done_to(id, action.name(), self.broker.abort_txn(key)).await?, OperatorAction::Abort)
             }
@@ -157,6 +173,7 @@ impl Ops {
                 (self.broker.clock().now().wall_ms, FencingReason::Admin, Some(operator.to_owned()));
             history.add_fencing(PastFencing { wall_ms, id: id.into(), reason, old, new, client: None, operator });
         }
+        caller.redact(&mut acted.transaction);
         Ok(acted)
     }
 
@@ -220,4 +237,10 @@ fn not_acted(action: &str, refusal: Refusal) -> NotActed {
 pub(super) fn named(catalog: &Catalog, part: PartId) -> Option<TopicPartition> {
     let (topic, partition) = catalog.part(part)?;
     Some(TopicPartition { topic: Arc::clone(topic).name.to_string(), partition })
+}
+
+/// Whether the partition's topic may be described. A deleted topic has no name left for an ACL to match.
+pub(super) fn is_visible(permissions: &Permissions, catalog: &Catalog, part: PartId) -> bool {
+    let describes = |name: &str| permissions.allows(Operation::Describe, ResourceType::Topic, name);
+    permissions.is_unrestricted() || catalog.part(part).is_some_and(|(topic, _)| describes(topic.name.as_str()))
 }

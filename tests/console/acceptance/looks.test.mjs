@@ -1,12 +1,8 @@
 // Every page and dialog in light, in dark and on a phone: no findings by axe, and no horizontal scrolling.
 import assert from 'node:assert/strict';
-import axe from 'axe-core';
+import { inspect, LONG } from '../stage/looks.mjs';
 import { payments } from '../stage/payments.mjs';
 import { Broker, clients, scene } from '../stage/stage.mjs';
-
-const LONG = 'w'.repeat(249);
-const RULES = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
-const LOOKS = /** @type {const} */ ([['light', 390], ['dark', 1440], ['light', 1440]]);
 
 await payments(clients);
 await clients.create(LONG, 2);
@@ -14,21 +10,6 @@ await clients.begin(LONG, LONG, [{ key: LONG, value: '\u202e\u001b', partition: 
 await clients.commit(LONG, LONG, 0);
 await clients.commit('monthly', 'payments', 3);
 await (await clients.join('settlement', 'payments')).next();
-
-/** Notes what is wrong with the page as it is. @param {import('../stage/stage.mjs').Tab} tab @param {string} name */
-async function inspect({ page, wrong }, name) {
-  if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source);
-  for (const [colorScheme, width] of LOOKS) {
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 900 });
-    const found = await page.evaluate(async (runOnly) => {
-      const { violations } = await /** @type {typeof axe} */ (Reflect.get(window, 'axe')).run(document, { runOnly, resultTypes: ['violations'], preload: false });
-      const boxes = [document.documentElement, ...document.querySelectorAll('dialog, .drawer, .dock')];
-      return [...violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`), ...boxes.filter((box) => box.scrollWidth > box.clientWidth).map((box) => `${box.localName} scrolls sideways`)];
-    }, RULES);
-    wrong.push(...found.map((each) => `${name}, ${colorScheme}, ${width} px: ${each}`.replaceAll(LONG, 'LONG')));
-  }
-}
 
 /** An address, the last thing to appear there, and a button to press. @type {Record<string, string[][]>} */
 const PAGES = {

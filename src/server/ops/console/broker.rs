@@ -3,14 +3,25 @@
 use serde_json::{Value, json};
 
 use super::{Answer, ApiError, Console};
-use crate::engine::ledger::show::Shown;
-use crate::http::Admin;
+use crate::engine::access::{CLUSTER, Operation, ResourceType};
+use crate::engine::ledger::show::{Find, Shown};
+use crate::http::{Admin, Caller};
 use crate::server::ops::gauges::holds_back;
+use crate::server::ops::transactions::is_visible;
 use crate::wire::Api;
 
 impl Console {
-    pub(super) async fn show_broker(&self) -> Answer {
-        let (config, identity, readiness) = (&self.ops.config, self.broker.identity(), self.ops.readiness());
+    pub(super) async fn show_broker(&self, caller: &Caller) -> Answer {
+        let (config, identity) = (&self.ops.config, self.broker.identity());
+        let readiness = self.ops.readiness().shown_to(Some(caller));
+        let sees_settings = caller.may_on_cluster(Operation::DescribeConfigs);
+        let storage = if caller.may_on_cluster(Operation::Describe) { Some(self.storage().await?) } else { None };
+        let counts = if caller.is_unrestricted() { self.totals().await? } else { self.visible_totals(caller).await? };
+        let security = match (config.is_secured(), config.acl.enabled) {
+            (false, _) => "none",
+            (true, false) => "authentication",
+            (true, true) => "acls",
+        };
         let listeners = self.ops.listeners().into_iter().zip(&self.ops.bound).map(|(own, (name, _))| {
             let (connections, misdirected) = self.broker.metrics().connections_of(name);
             json!({
@@ -32,16 +43,20 @@ impl Console {
             "ready": readiness.ready,
             "reasons": readiness.reasons,
             "read_only": config.console.read_only,
-            "security": "none",
-            "durability": config.durability,
-            "marker_sync": config.marker_sync,
-            "listeners": listeners,
-            "storage": self.storage().await?,
-            "counts": self.totals().await?,
-            "limits": {
+            "security": security,
+            "user": caller.principal().map(|principal| principal.name()),
+            "denied": caller.denied(ResourceType::Cluster, CLUSTER),
+            "may_create_topics": caller.may_on_cluster(Operation::Create)
+                || caller.permissions.allows_any(Operation::Create, ResourceType::Topic),
+            "durability": sees_settings.then_some(&config.durability),
+            "marker_sync": sees_settings.then_some(&config.marker_sync),
+            "listeners": sees_settings.then_some(listeners),
+            "storage": storage,
+            "counts": counts,
+            "limits": sees_settings.then(|| json!({
                 "max_transaction_timeout_ms": config.transactions.max_timeout_ms,
                 "max_message_bytes": config.topics.max_message_bytes,
-            },
+            })),
             "apis": Api::ALL.iter().map(api).collect::<Value>(),
         }))
     }
@@ -58,6 +73,26 @@ impl Console {
             "log_bytes": sizes.parts.values().sum::<u64>(),
             "fsync_p99_ms": self.broker.metrics().fsync_p99_seconds().map(|seconds| (seconds * 1e6).round() / 1e3),
             "records_refused": self.broker.is_short_of_room(),
+        }))
+    }
+
+    async fn visible_totals(&self, caller: &Caller) -> Result<Value, ApiError> {
+        let find = |states| Find { states, visible_to: Some(caller.permissions.clone()), ..Find::default() };
+        let (ids, _) = self.broker.find_txns(find(Vec::new())).await?;
+        let (open, _) = self.broker.find_txns(find(vec![Shown::Ongoing])).await?;
+        let (groups, catalog) = (self.broker.list_groups().await?, self.broker.catalog());
+        let topics: Vec<_> = catalog.iter().filter(|topic| caller.sees_topic(topic.name.as_str())).collect();
+        let mut held = self.broker.router().partitions.all();
+        held.retain(|(part, slot)| {
+            holds_back(&slot.shared.published()) && is_visible(&caller.permissions, &catalog, *part)
+        });
+        Ok(json!({
+            "topics": topics.len(),
+            "partitions": topics.iter().map(|topic| topic.parts.len()).sum::<usize>(),
+            "groups": groups.iter().filter(|(id, _)| caller.sees_group(id.as_str())).count(),
+            "transactional_ids": ids,
+            "open_transactions": open,
+            "held_partitions": held.len(),
         }))
     }
 

@@ -1,16 +1,18 @@
 //! What the console changes, each with a line in the audit log.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use hyper::StatusCode;
 use serde_json::json;
 
-use super::{Answer, ApiError, Console, Reply};
+use super::{Answer, ApiError, Console, Reply, rights};
 use crate::api::together::together;
 use crate::cli::values::length_ms;
 use crate::engine::catalog::{self, ChangeConfigs, CreateTopic, GrowTopic, Refused, ResourceKind};
 use crate::engine::partition::{AdminMark, Protocol};
 use crate::engine::{Outcome, Producer, Refusal};
+use crate::http::Caller;
 use crate::http::console::requests::{Change, NewTopic, SeenEpoch};
 use crate::http::v1::Who;
 use crate::runtime::post::TopicKey;
@@ -21,36 +23,41 @@ const PURGED_AT_ONCE: usize = 64;
 const AUDITED_CHARS: usize = 1_024;
 
 impl Console {
-    pub(super) async fn carry_out(&self, change: Change, who: Who) -> Answer {
+    pub(super) async fn carry_out(self: &Arc<Self>, change: Change, who: Who, caller: &Caller) -> Answer {
         let short = |text: &str| text.chars().take(AUDITED_CHARS).collect::<String>();
         let details = change.details().as_deref().map(short);
-        let (action, result, subject) = match change {
+        let ((action, subject), allowed) = (change.title(), rights::to_change(caller, &change));
+        let result = match allowed.map(|()| change) {
+            Err(denied) => Err(denied),
             // Aborts and fencings write their own lines, and a dry run changes nothing.
-            Change::Act(id, action, SeenEpoch { producer_epoch: Some(epoch) })
+            Ok(Change::Act(id, _, SeenEpoch { producer_epoch: Some(epoch) }))
                 if epoch != self.ops.show(id.clone()).await?.producer_epoch =>
             {
-                (action.name(), Err(ApiError::conflict("That producer has been fenced already.")), id)
+                Err(ApiError::conflict("That producer has been fenced already."))
             }
-            Change::Act(id, action, _) => {
-                let acted = self.ops.carry_out(action, id, who).await?;
+            Ok(Change::Act(id, action, _)) => {
+                let acted = self.ops.carry_out(action, id, who, caller).await?;
                 return Ok(Reply::Json(
                     if acted.done { StatusCode::OK } else { StatusCode::ACCEPTED },
                     self.json(acted)?,
                 ));
             }
-            Change::Reset(id, reset) if reset.dry_run => return self.reset(&id, reset).await,
-            Change::Reset(id, reset) => ("reset offsets", self.reset(&id, reset).await, id),
-            Change::CreateTopic(new) => ("create topic", self.create_topic(&new).await, new.name),
-            Change::DeleteTopic(name) => ("delete topic", self.delete_topic(&name).await, name),
-            Change::Configure(name, settings) => ("change settings", self.configure(&name, settings).await, name),
-            Change::AddPartitions(name, wanted) => ("add partitions", self.grow(&name, wanted.count).await, name),
-            Change::Purge(name) => ("purge", self.purge(&name).await, name),
-            Change::Send(name, record) => ("send", self.send(&name, record).await, name),
-            Change::Commit(id, own) => ("commit", self.commit(&id, own).await, id),
-            Change::EndHanging { topic, partition, hanging } => {
-                let ended = self.end_hanging(&topic, partition, hanging.producer_id).await;
-                ("end hanging transaction", ended, format!("{topic}-{partition}"))
+            Ok(Change::Reset(id, reset)) if reset.dry_run => return self.reset(&id, reset).await,
+            Ok(Change::Reset(id, reset)) => self.reset(&id, reset).await,
+            Ok(Change::CreateTopic(new)) => self.create_topic(&new).await,
+            Ok(Change::DeleteTopic(name)) => self.delete_topic(&name).await,
+            Ok(Change::Configure(name, settings)) => self.configure(&name, settings).await,
+            Ok(Change::AddPartitions(name, wanted)) => self.grow(&name, wanted.count).await,
+            Ok(Change::Purge(name)) => self.purge(&name).await,
+            Ok(Change::Send(name, record)) => self.send(&name, record, caller).await,
+            Ok(Change::Commit(id, own)) => self.commit(&id, own, caller).await,
+            Ok(Change::EndHanging { topic, partition, hanging }) => {
+                self.end_hanging(&topic, partition, hanging.producer_id, caller).await
             }
+            Ok(Change::SetPassword(user, new)) => self.set_password(&user, new.password, caller).await,
+            Ok(Change::RemoveUser(user)) => self.remove_user(&user, caller).await,
+            Ok(Change::AddRule(rule)) => self.add_rule(&rule, caller).await,
+            Ok(Change::RemoveRule(rule)) => self.remove_rule(&rule, caller).await,
         };
         let (Who { operator, address }, subject) = (who, short(&subject));
         let (why, what) = match &result {
@@ -61,7 +68,7 @@ impl Console {
         result
     }
 
-    fn done(&self) -> Answer {
+    pub(super) fn done(&self) -> Answer {
         self.reply(json!({ "done": true }))
     }
 
@@ -113,7 +120,7 @@ impl Console {
         self.done()
     }
 
-    async fn end_hanging(&self, topic: &str, index: i32, producer_id: i64) -> Answer {
+    async fn end_hanging(&self, topic: &str, index: i32, producer_id: i64, caller: &Caller) -> Answer {
         let part = self.part(topic, index)?;
         let open = async || {
             let mut producers = self.broker.describe_producers(part).await?.into_iter();
@@ -123,7 +130,7 @@ impl Console {
         if let Some(owner) = owner.filter(|owner| owner.parts.contains(&part)) {
             return Err(ApiError::conflict(format!(
                 "The coordinator knows this transaction. Abort {} instead.",
-                owner.id
+                if caller.sees_transaction(owner.id.as_str()) { owner.id.as_str() } else { "it by its id" }
             )));
         }
         // One that ended while the coordinator was asked does not hang, and a marker would hit its successor.

@@ -9,15 +9,17 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{Answer, ApiError, Console};
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::ledger::groups::Assigned;
 use crate::engine::ledger::progress::GroupProgress;
 use crate::engine::{GroupId, Offset, PartId};
-use crate::http::Admin;
 use crate::http::console::requests::Listing;
 use crate::http::v1::{Holder, Page};
+use crate::http::{Admin, Caller};
 use crate::runtime::ends::LogEnds;
 use crate::server::ops::lags::behind;
+use crate::server::ops::transactions::is_visible;
 
 /// Groups that the coordinator describes in one turn.
 const GROUPS_AT_ONCE: usize = 64;
@@ -77,6 +79,8 @@ struct GroupDetail<'a> {
     #[serde(flatten)]
     group: GroupShown<Vec<Value>>,
     offsets: Vec<OffsetShown<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    denied: Vec<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -96,19 +100,25 @@ struct OffsetShown<'a> {
 }
 
 impl Console {
-    pub(super) async fn list_groups(self: &Arc<Self>, Listing { prefix, limit }: &Listing) -> Answer {
+    pub(super) async fn list_groups(self: &Arc<Self>, Listing { prefix, limit }: &Listing, caller: &Caller) -> Answer {
         let mut ids: Vec<GroupId> = self.broker.list_groups().await?.into_iter().map(|(id, _)| id).collect();
-        ids.retain(|id| id.as_str().starts_with(prefix));
+        ids.retain(|id| id.as_str().starts_with(prefix) && caller.sees_group(id.as_str()));
         ids.sort_unstable();
         let (total, mut items) = (ids.len(), Vec::new());
         ids.truncate(*limit);
         let deadline = Instant::now() + READING;
         for some in ids.chunks(GROUPS_AT_ONCE) {
-            let (groups, catalog) = (self.broker.group_progress(some.to_vec()).await?, self.broker.catalog());
-            let ends = self.ends_for(&groups, &catalog).await;
+            let (mut groups, catalog) = (self.broker.group_progress(some.to_vec()).await?, self.broker.catalog());
+            groups.iter_mut().for_each(|group| redact(group, caller, &catalog));
+            let (ends, caller) = (self.ends_for(&groups, &catalog).await, caller.clone());
             let shown = self.blocking(move |own| {
                 let shown = |group: &GroupProgress| {
-                    summary(group, &own.lags(group, &ends, deadline), &catalog, group.description.members.len())
+                    summary(
+                        group,
+                        &own.lags(group, &ends, deadline, &caller),
+                        &catalog,
+                        group.description.members.len(),
+                    )
                 };
                 groups.iter().map(shown).collect::<Vec<_>>()
             });
@@ -122,17 +132,20 @@ impl Console {
         found.ok_or_else(|| ApiError::unknown(format!("There is no group {id}.")))
     }
 
-    pub(super) async fn show_group(self: &Arc<Self>, id: &str) -> Answer {
-        let (group, catalog) = (self.group(id).await?, self.broker.catalog());
+    pub(super) async fn show_group(self: &Arc<Self>, id: &str, caller: &Caller) -> Answer {
+        let (mut group, catalog) = (self.group(id).await?, self.broker.catalog());
+        redact(&mut group, caller, &catalog);
         let ends = self.ends_for(std::slice::from_ref(&group), &catalog).await;
-        let blocked = self.ops.blocked().await?.items;
+        let (blocked, reader) = (self.ops.blocked(caller.clone()).await?.items, caller.clone());
         let (lags, group) =
-            self.blocking(move |own| (own.lags(&group, &ends, Instant::now() + READING), group)).await?;
+            self.blocking(move |own| (own.lags(&group, &ends, Instant::now() + READING, &reader), group)).await?;
         let holders: BTreeMap<_, _> =
             blocked.iter().map(|own| ((&*own.place.topic, own.place.partition), &own.holder)).collect();
         let (mut members, mut owners) = (Vec::new(), BTreeMap::new());
         for member in &group.description.members {
-            let assigned = member.assigned().filter(|_| group.reads.assigned == Assigned::ByGroup).unwrap_or_default();
+            let mut assigned =
+                member.assigned().filter(|_| group.reads.assigned == Assigned::ByGroup).unwrap_or_default();
+            assigned.retain(|(topic, _)| caller.sees_topic(topic));
             for (topic, indexes) in &assigned {
                 let parts = indexes.iter().filter_map(|index| catalog.part_id(topic, *index));
                 owners.extend(parts.map(|part| (part, member.client_id.as_str())));
@@ -163,7 +176,11 @@ impl Console {
         });
         let mut offsets: Vec<_> = offsets.collect();
         offsets.sort_unstable_by_key(|own| (own.topic, own.partition));
-        self.reply(GroupDetail { group: summary(&group, &lags, &catalog, members), offsets })
+        self.reply(GroupDetail {
+            group: summary(&group, &lags, &catalog, members),
+            offsets,
+            denied: caller.denied(ResourceType::Group, id),
+        })
     }
 
     async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> BTreeMap<PartId, LogEnds> {
@@ -172,7 +189,19 @@ impl Console {
     }
 
     /// It blocks.
-    fn lags(&self, group: &GroupProgress, ends: &BTreeMap<PartId, LogEnds>, deadline: Instant) -> Lags {
+    fn lags(
+        &self,
+        group: &GroupProgress,
+        ends: &BTreeMap<PartId, LogEnds>,
+        deadline: Instant,
+        caller: &Caller,
+    ) -> Lags {
+        let catalog = self.broker.catalog();
+        let reads = |part| {
+            catalog
+                .part(part)
+                .is_some_and(|(own, _)| caller.may(Operation::Read, ResourceType::Topic, own.name.as_str()))
+        };
         let lag = |part: PartId| {
             let Some(ends) = ends.get(&part) else { return (None, Lag::default()) };
             let from = group.offsets.get(&part).map_or(0, |own| own.offset).max(ends.log_start);
@@ -184,12 +213,12 @@ impl Console {
             };
             let counted = match offsets.to_stable {
                 0 => Some(Lag { left_records: Some(0), ..lag }),
-                _ if Instant::now() >= deadline => None,
+                _ if Instant::now() >= deadline || !reads(part) => None,
                 _ => self.with_records(lag, part, from..ends.last_stable),
             };
             (Some(*ends), counted.unwrap_or(lag))
         };
-        parts_read(group, &self.broker.catalog()).into_iter().map(|part| (part, lag(part))).collect()
+        parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect()
     }
 
     /// Adds what the headers of the unread batches say. `None` while the partition cannot be read.
@@ -211,6 +240,14 @@ impl Console {
             ..lag
         })
     }
+}
+
+/// Removes what the caller may not describe (T-914), before any sum or diagnosis is made of it.
+fn redact(group: &mut GroupProgress, caller: &Caller, catalog: &Catalog) {
+    let sees = |part: &PartId| is_visible(&caller.permissions, catalog, *part);
+    group.offsets.retain(|part, _| sees(part));
+    group.pending.retain(|part, id| sees(part) && caller.sees_transaction(id.as_str()));
+    group.reads.topics.retain(|topic| caller.sees_topic(topic.as_str()));
 }
 
 /// As in the metrics: members that share a topic read all its partitions, and other consumers those they commit for.

@@ -6,15 +6,15 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::items::outcome_name;
-use super::{Answer, Console};
+use super::{Answer, Console, rights, send};
 use crate::engine::catalog::Catalog;
 use crate::engine::txn::end::Cause;
 use crate::engine::{Offset, Producer};
-use crate::http::Admin;
-use crate::http::v1::{Blocked, TopicPartition, Transaction};
+use crate::http::v1::{Action, Blocked, TopicPartition, Transaction};
+use crate::http::{Admin, Caller};
 use crate::runtime::history::{PastFencing, Timeline};
 use crate::runtime::post::MarkResult;
-use crate::server::ops::transactions::named;
+use crate::server::ops::transactions::{is_visible, named};
 
 /// Earlier transactions, and fencings, that the page of one id shows.
 const EARLIER: usize = 20;
@@ -28,6 +28,8 @@ struct Detail {
     history: Vec<Value>,
     history_since_unix_ms: i64,
     fencings: Vec<Value>,
+    /// What the caller may do to it.
+    actions: Vec<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -45,7 +47,7 @@ enum Kind {
     Begun,
     Partition,
     Records { records: i64, first_offset: Offset, last_offset: Offset },
-    Group { group_id: String, offsets: usize },
+    Group { group_id: String, offsets: Option<usize> },
     Asked { outcome: &'static str, cause: &'static str },
     Sealed,
     Decided { outcome: &'static str, partitions: usize },
@@ -63,14 +65,16 @@ impl Console {
         self.ops.history.as_ref().map(|history| history.fencings(id)).unwrap_or_default()
     }
 
-    pub(super) fn list_fencings(&self, limit: usize) -> Answer {
-        let all = self.fencings(None);
+    pub(super) fn list_fencings(&self, limit: usize, caller: &Caller) -> Answer {
+        let mut all = self.fencings(None);
+        all.retain(|own| caller.sees_transaction(own.id.as_str()));
         let items: Value = all.iter().take(limit).map(fencing).collect();
         self.reply(json!({ "total": all.len(), "items": items, "since_unix_ms": self.ops.started_wall_ms }))
     }
 
-    pub(super) async fn show_transaction(&self, id: String) -> Answer {
-        let transaction = self.ops.transaction(id.clone()).await?;
+    pub(super) async fn show_transaction(&self, id: String, caller: &Caller) -> Answer {
+        let (mut transaction, catalog) = (self.ops.transaction(id.clone()).await?, self.broker.catalog());
+        caller.redact(&mut transaction);
         let (started, is_open) = (transaction.started_unix_ms, transaction.age_ms.is_some());
         // The coordinator answers with what is on disk. The history may be ahead of that, and is cut back to it.
         let mut timelines = self.timelines(EARLIER + 1, |own| {
@@ -78,15 +82,17 @@ impl Console {
                 && started.is_none_or(|started| own.began_wall_ms <= started)
                 && (is_open || own.decided.is_some())
         });
+        timelines.iter_mut().for_each(|timeline| redact(timeline, caller, &catalog));
         let is_kept = timelines.first().is_some_and(|newest| Some(newest.began_wall_ms) == started);
-        let mut moments = if is_kept { moments(&timelines.remove(0), &self.broker.catalog()) } else { Vec::new() };
+        let mut moments = if is_kept { moments(&timelines.remove(0), &catalog, caller) } else { Vec::new() };
         if let Some(decision) = moments.iter().position(|own| is_open && matches!(own.kind, Kind::Decided { .. })) {
             moments.truncate(decision);
         }
-        let mut holds = self.ops.blocked().await?.items;
+        let mut holds = self.ops.blocked(caller.clone()).await?.items;
         holds.retain(|own| own.holder.as_ref().is_some_and(|holder| holder.transactional_id.as_ref() == Some(&id)));
         let forgotten = self.ops.history.as_ref().and_then(|history| history.forgotten_wall_ms());
         self.reply(Detail {
+            actions: actions(&transaction, caller),
             transaction,
             moments,
             holds,
@@ -97,7 +103,30 @@ impl Console {
     }
 }
 
-fn moments(timeline: &Timeline, catalog: &Catalog) -> Vec<Moment> {
+fn actions(txn: &Transaction, caller: &Caller) -> Vec<&'static str> {
+    let id = &txn.transactional_id;
+    let may = |action: &Action| rights::to_act(caller, *action, id).and(rights::to_end(caller, txn)).is_ok();
+    let commits = may(&Action::Fence) && send::is_consoles(txn) && send::is_id_of(caller, id);
+    [Action::Abort, Action::Fence]
+        .into_iter()
+        .filter(may)
+        .map(Action::name)
+        .chain(commits.then_some("commit"))
+        .collect()
+}
+
+/// Removes the partitions and groups that the caller may not describe, also from the totals.
+fn redact(timeline: &mut Timeline, caller: &Caller, catalog: &Catalog) {
+    if caller.is_unrestricted() {
+        return;
+    }
+    timeline.parts.retain(|own| is_visible(&caller.permissions, catalog, own.part));
+    timeline.groups.retain(|own| caller.sees_group(own.group.as_str()));
+    timeline.partitions = timeline.parts.len();
+    timeline.records = timeline.records.map(|_| timeline.parts.iter().map(|own| own.records).sum());
+}
+
+fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Moment> {
     let mut all = vec![(0, Kind::Begun, None)];
     for own in &timeline.parts {
         all.push((own.added_us, Kind::Partition, Some(own.part)));
@@ -106,7 +135,9 @@ fn moments(timeline: &Timeline, catalog: &Catalog) -> Vec<Moment> {
         all.extend((own.records > 0).then_some((own.wrote_us, records, Some(own.part))));
     }
     for own in &timeline.groups {
-        all.push((own.at_us, Kind::Group { group_id: own.group.to_string(), offsets: own.offsets }, None));
+        // The history does not keep which topics these offsets belong to.
+        let offsets = caller.is_unrestricted().then_some(own.offsets);
+        all.push((own.at_us, Kind::Group { group_id: own.group.to_string(), offsets }, None));
     }
     if let Some(end) = timeline.asked {
         all.push((end.at_us, Kind::Asked { outcome: outcome_name(end.outcome), cause: cause_name(end.cause) }, None));

@@ -13,7 +13,9 @@ use super::scan::{Cursor, Direction};
 use super::{Answer, ApiError, Console, Reply};
 use crate::api::together::first;
 use crate::engine::Refusal;
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Topic;
+use crate::http::Caller;
 use crate::http::console::Event;
 use crate::http::console::requests::{MAX_ROWS, Positions, Rows};
 use crate::runtime::broker::Readable;
@@ -28,6 +30,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
 struct Follower {
     console: Arc<Console>,
+    caller: Caller,
     topic: Arc<Topic>,
     partition: Option<i32>,
     cut: usize,
@@ -39,10 +42,10 @@ struct Follower {
 impl Console {
     pub(super) async fn follow(
         self: Arc<Self>,
-        topic: &str,
-        partition: Option<i32>,
+        (topic, partition): (&str, Option<i32>),
         cut: usize,
         resume: Option<Positions>,
+        caller: &Caller,
     ) -> Answer {
         let (topic, parts) = (self.topic(topic)?, self.parts(topic, partition)?);
         let place = Arc::clone(&self.streams).try_acquire_owned();
@@ -56,8 +59,15 @@ impl Console {
             (*index, resume.as_ref().map_or(end, resumed))
         };
         let (positions, (events, stream)) = (Positions(logs.iter().map(start).collect()), mpsc::channel(1));
-        let follower =
-            Follower { console: Arc::clone(&self), topic, partition, cut, positions, events: events.clone() };
+        let follower = Follower {
+            console: Arc::clone(&self),
+            caller: caller.clone(),
+            topic,
+            partition,
+            cut,
+            positions,
+            events: events.clone(),
+        };
         #[expect(clippy::disallowed_methods, reason = "it ends with its connection, or with the broker")]
         tokio::spawn(async move {
             tokio::select! {
@@ -79,6 +89,9 @@ impl Follower {
             let parts = self.console.parts(self.topic.name.as_str(), self.partition)?;
             self.console.broker.catalog().topic_by_id(self.topic.id).ok_or(Refusal::UnknownTopicOrPartition)?;
             let (logs, _) = self.console.open_logs(&parts).await?;
+            // After the views were taken: nothing is sent that was written after a right or the session had ended.
+            self.caller = self.caller.renewed(&self.console.broker)?;
+            self.caller.needs(Operation::Read, ResourceType::Topic, self.topic.name.as_str())?;
             let left_out = parts.len() - logs.len();
             let ends: Vec<Bounds> = logs.iter().map(|(index, log)| Bounds::of(*index, &log.published)).collect();
             self.send("ends", json!({ "partitions": ends, "partitions_left_out": left_out })).await?;
@@ -108,7 +121,7 @@ impl Follower {
             return Ok(0);
         }
         let rows = Rows { limit, search: String::new(), only_committed: false, cut: self.cut };
-        let (mut page, _) = self.console.read_page(cursors, Direction::Backward, rows).await?;
+        let (mut page, _) = self.console.read_page(cursors, Direction::Backward, rows, &self.caller).await?;
         let skipped = deleted + page.unread + page.scan.too_large;
         if skipped > 0 {
             self.send("gap", json!({ "skipped": skipped })).await?;

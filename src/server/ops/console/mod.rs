@@ -1,5 +1,6 @@
 //! What the console shows and does. Everything here runs because somebody asks: there is no timer and no thread.
 
+mod access;
 mod broker;
 mod changes;
 mod counts;
@@ -10,6 +11,7 @@ mod live;
 mod outcomes;
 mod records;
 mod reset;
+pub(super) mod rights;
 mod scan;
 mod send;
 mod topics;
@@ -18,7 +20,6 @@ use std::sync::Arc;
 
 use hyper::StatusCode;
 use serde::Serialize;
-use serde_json::json;
 use tokio::sync::{Mutex, Semaphore};
 
 use super::Ops;
@@ -29,7 +30,8 @@ use crate::engine::{PartId, Refusal};
 use crate::http::console::requests::{Change, Query};
 use crate::http::console::{ApiError, Backend, Reply};
 use crate::http::v1::Who;
-use crate::http::{Admin, Pending};
+use crate::http::{Admin, Caller, Pending};
+use crate::net::Edge;
 use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
 
@@ -41,6 +43,7 @@ type Answer = Result<Reply, ApiError>;
 pub(in crate::server) struct Console {
     ops: Arc<Ops>,
     broker: Arc<Broker>,
+    edge: Arc<Edge>,
     scans: records::Scans,
     streams: Arc<Semaphore>,
     counts: counts::Counts,
@@ -59,7 +62,7 @@ fn memory_bytes(config: &Config) -> usize {
 }
 
 impl Console {
-    pub(in crate::server) fn new(ops: Arc<Ops>) -> Self {
+    pub(in crate::server) fn new(ops: Arc<Ops>, edge: Arc<Edge>) -> Self {
         Self {
             broker: Arc::clone(&ops.broker),
             scans: records::Scans::within(memory_bytes(&ops.config)),
@@ -68,29 +71,35 @@ impl Console {
             sizes: Mutex::default(),
             sending: Mutex::default(),
             ops,
+            edge,
         }
     }
 
-    async fn answer(self: Arc<Self>, query: Query) -> Answer {
+    async fn answer(self: Arc<Self>, query: Query, caller: &Caller) -> Answer {
+        rights::to_query(caller, &query)?;
         match query {
-            Query::Broker => self.show_broker().await,
+            Query::Broker => self.show_broker(caller).await,
             Query::Listeners => {
                 Ok(Reply::Json(StatusCode::OK, serde_json::to_vec(&self.ops.listeners()).map_err(ApiError::internal)?))
             }
-            Query::Access => self.reply(json!({ "users": null, "rules": null })),
-            Query::Topics(listing) => self.list_topics(&listing).await,
-            Query::Topic(name) => self.show_topic(&name).await,
-            Query::Records { topic, partition, from, rows } => self.list_records(&topic, partition, from, rows).await,
-            Query::Record(at) => self.show_record(&at).await,
+            Query::Access(listing) => self.blocking(move |own| own.show_access(&listing)).await?,
+            Query::Topics(listing) => self.list_topics(&listing, caller).await,
+            Query::Topic(name) => self.show_topic(&name, caller).await,
+            Query::Records { topic, partition, from, rows } => {
+                self.list_records((&topic, partition), from, rows, caller).await
+            }
+            Query::Record(at) => self.show_record(&at, caller).await,
             Query::Download(at, field) => self.download(at, field).await,
-            Query::Live { topic, partition, cut, resume } => self.follow(&topic, partition, cut, resume).await,
-            Query::Readers { topic, partition } => self.list_readers(&topic, partition).await,
-            Query::Groups(listing) => self.list_groups(&listing).await,
-            Query::Group(id) => self.show_group(&id).await,
-            Query::Transactions(filter) => self.reply(self.ops.transactions(filter).await?),
-            Query::Transaction(id) => self.show_transaction(id).await,
-            Query::Blocked => self.reply(self.ops.blocked().await?),
-            Query::Fencings { limit } => self.list_fencings(limit),
+            Query::Live { topic, partition, cut, resume } => {
+                self.follow((&topic, partition), cut, resume, caller).await
+            }
+            Query::Readers { topic, partition } => self.list_readers(&topic, partition, caller).await,
+            Query::Groups(listing) => self.list_groups(&listing, caller).await,
+            Query::Group(id) => self.show_group(&id, caller).await,
+            Query::Transactions(filter) => self.reply(self.ops.transactions(filter, caller.clone()).await?),
+            Query::Transaction(id) => self.show_transaction(id, caller).await,
+            Query::Blocked => self.reply(self.ops.blocked(caller.clone()).await?),
+            Query::Fencings { limit } => self.list_fencings(limit, caller),
         }
     }
 
@@ -144,12 +153,13 @@ impl Console {
 }
 
 impl Backend for Console {
-    fn query(self: Arc<Self>, query: Query) -> Pending<'static, Answer> {
-        Box::pin(self.answer(query))
+    fn query(self: Arc<Self>, query: Query, caller: Caller) -> Pending<'static, Answer> {
+        Box::pin(async move { self.answer(query, &caller).await })
     }
 
-    fn change(self: Arc<Self>, change: Change, who: Who) -> Pending<'static, Answer> {
-        Box::pin(async move { self.carry_out(change, who).await })
+    fn change(self: Arc<Self>, change: Change, who: Who, caller: Caller) -> Pending<'static, Answer> {
+        // A body that is sent slowly must not keep rights alive that were taken away meanwhile.
+        Box::pin(async move { self.carry_out(change, who, &caller.renewed(&self.broker)?).await })
     }
 
     fn source_file(&self, path: &'static str) -> Option<Vec<u8>> {

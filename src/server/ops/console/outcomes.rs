@@ -15,6 +15,7 @@ use super::scan::Cursor;
 use crate::engine::log::outline::{TxnExtent, extents};
 use crate::engine::partition::Aborted;
 use crate::engine::{Offset, Outcome, PartId, Producer, Refusal};
+use crate::http::Caller;
 use crate::runtime::broker::{Broker, Readable};
 use crate::runtime::history::{InPartition, Timeline};
 use crate::runtime::partition::published::Availability;
@@ -213,19 +214,26 @@ impl Txn {
 
 impl Console {
     /// Adds what the coordinator and the history know, and gives each item the `ref` of its transaction.
-    pub(super) async fn name_transactions(&self, txns: &mut [Txn], items: &mut [Item]) -> Result<(), Refusal> {
+    pub(super) async fn name_transactions(
+        &self,
+        txns: &mut [Txn],
+        items: &mut [Item],
+        caller: &Caller,
+    ) -> Result<(), Refusal> {
         if txns.is_empty() {
             return Ok(());
         }
         let producers: BTreeSet<i64> = txns.iter().map(|txn| txn.producer_id).collect();
-        let owners = self.broker.describe_owners(producers.into_iter().collect()).await?;
+        let mut owners = self.broker.describe_owners(producers.into_iter().collect()).await?;
+        owners.retain(|owner| caller.sees_transaction(owner.id.as_str()));
         let starts: BTreeMap<_, _> =
             txns.iter().enumerate().map(|(at, txn)| ((txn.producer_id, txn.part, txn.first_offset), at)).collect();
         let position = |timeline: &Timeline, here: &InPartition| {
             let key = |offset| (timeline.producer.id, here.part, offset);
             starts.range(key(here.offsets.start)..key(here.offsets.end)).next().map(|(_, at)| *at)
         };
-        for timeline in self.timelines(txns.len(), |own| own.parts.iter().any(|here| position(own, here).is_some())) {
+        let timelines = self.timelines(txns.len(), |own| own.parts.iter().any(|here| position(own, here).is_some()));
+        for timeline in timelines.into_iter().filter(|own| caller.sees_transaction(own.id.as_str())) {
             for here in &timeline.parts {
                 if let Some(txn) = position(&timeline, here).and_then(|at| txns.get_mut(at)) {
                     txn.recall(&timeline, here);

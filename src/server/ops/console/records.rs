@@ -16,6 +16,7 @@ use crate::api::together::together;
 use crate::engine::batch::Broken;
 use crate::engine::batch::contents::Contents;
 use crate::engine::{Offset, PartId, Refusal};
+use crate::http::Caller;
 use crate::http::console::requests::{Field, MAX_PARTITIONS, Positions, RecordAt, Rows, Start};
 use crate::runtime::broker::Readable;
 use crate::runtime::partition::published::{Availability, Published};
@@ -98,10 +99,10 @@ pub(super) struct RecordPage {
 impl Console {
     pub(super) async fn list_records(
         self: &Arc<Self>,
-        topic: &str,
-        partition: Option<i32>,
+        (topic, partition): (&str, Option<i32>),
         from: Start,
         rows: Rows,
+        caller: &Caller,
     ) -> Answer {
         let parts = self.parts(topic, partition)?;
         if rows.limit == 0 {
@@ -119,7 +120,7 @@ impl Console {
             let left = if direction == Direction::Forward { at..end } else { view.log_start..at.min(end) };
             cursors.push(Cursor::new(index, log, left));
         }
-        let (mut page, took) = self.read_page(cursors, direction, rows).await?;
+        let (mut page, took) = self.read_page(cursors, direction, rows, caller).await?;
         if let Some(mut next) = turn {
             *next = Instant::now() + (took * SEARCH_PAUSE_FACTOR).min(MAX_SEARCH_PAUSE);
         }
@@ -181,6 +182,7 @@ impl Console {
         mut cursors: Vec<Cursor>,
         direction: Direction,
         rows: Rows,
+        caller: &Caller,
     ) -> Result<(RecordPage, Duration), ApiError> {
         let open = together(cursors.iter().map(|own| outcomes::open_in(&self.broker, &own.log)).collect()).await;
         let open = open.into_iter().collect::<Result<Vec<_>, _>>()?;
@@ -200,11 +202,11 @@ impl Console {
             Ok::<_, Refusal>((page, began.elapsed()))
         });
         let (mut page, took) = reading.await??;
-        self.name_transactions(&mut page.transactions, &mut page.items).await?;
+        self.name_transactions(&mut page.transactions, &mut page.items, caller).await?;
         Ok((page, took))
     }
 
-    pub(super) async fn show_record(self: &Arc<Self>, at: &RecordAt) -> Answer {
+    pub(super) async fn show_record(self: &Arc<Self>, at: &RecordAt, caller: &Caller) -> Answer {
         #[derive(Serialize)]
         struct Single<'a> {
             #[serde(flatten)]
@@ -214,7 +216,7 @@ impl Console {
         }
         let cursor = Cursor::new(at.partition, self.log_holding(at).await?, at.offset..at.offset + 1);
         let rows = Rows { limit: 1, search: String::new(), only_committed: false, cut: RECORD_CUT_BYTES };
-        let (page, _) = self.read_page(vec![cursor], Direction::Forward, rows).await?;
+        let (page, _) = self.read_page(vec![cursor], Direction::Forward, rows, caller).await?;
         let item = match page.items.first() {
             Some(item) => item,
             None if page.scan.too_large > 0 => return Err(too_large()),

@@ -1,38 +1,50 @@
-//! Sends a record over the Kafka port, so that the form gets the same results as any client, refusals included.
+//! Sends a record with Kafka's own requests, so that the form gets the same results as any client, refusals included. The
+//! connection is within the process and has the caller's principal, whatever TLS or SASL the listeners need.
 //!
 //! Nothing is kept between requests. The coordinator knows which of the console's transactions are open, also after a restart.
 
 use std::time::Duration;
 
 use serde_json::json;
+use tokio::io::DuplexStream;
 
-use super::{Answer, ApiError, Console};
+use super::{Answer, ApiError, Console, rights};
 use crate::client::{Cluster, Failure, Part, Producer, Record, partition_for};
-use crate::config::HostPort;
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::ledger::show::{Described, Shown};
 use crate::engine::{Outcome, TransactionalId};
+use crate::http::Caller;
 use crate::http::console::requests::{Ending, NewRecord, Payload, SeenEpoch};
+use crate::http::v1::Transaction;
 
 const CLIENT_ID: &str = "oncelog-console";
 const TRANSACTIONAL_IDS: u8 = 16;
 const TIMEOUT_MS: i32 = 60_000;
+const PIPE_BYTES: usize = 64 << 10;
 const PATIENCE: Duration = Duration::from_secs(4);
 
 impl Console {
-    pub(super) async fn send(&self, topic: &str, new: NewRecord) -> Answer {
+    pub(super) async fn send(&self, topic: &str, new: NewRecord, caller: &Caller) -> Answer {
+        let (listener, _) = self.ops.bound.first().ok_or_else(|| ApiError::conflict("The broker has no listener."))?;
+        let (client, server) = tokio::io::duplex(PIPE_BYTES);
+        let serving = self.edge.serve_local(server, caller.address, listener.clone(), caller.acting_as());
+        tokio::join!(Box::pin(self.produce(client, topic, new, caller)), Box::pin(serving)).0
+    }
+
+    async fn produce(&self, stream: DuplexStream, topic: &str, new: NewRecord, caller: &Caller) -> Answer {
         let bytes = |payload: Option<Payload>| payload.map(|payload| payload.0);
         let headers = new.headers.into_iter().map(|header| (header.name, bytes(header.value))).collect();
         let record = Record { key: bytes(new.key), value: bytes(new.value), headers };
         let (partitions, any) = (self.topic(topic)?.partition_count(), self.now_ms().to_be_bytes());
         let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
         self.part(topic, index)?;
-        let (part, cluster) = (Part::new(topic, index), self.connect().await?);
+        let (part, cluster) = (Part::new(topic, index), Cluster::over(stream, CLIENT_ID, PATIENCE).await?);
         let Some(ending) = new.transaction else {
             let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
             return self.reply(json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }));
         };
         let _sending = self.sending.lock().await;
-        let (id, timeout_ms) = (self.free_id().await?, TIMEOUT_MS.min(self.ops.max_timeout_ms()));
+        let (id, timeout_ms) = (self.free_id(caller).await?, TIMEOUT_MS.min(self.ops.max_timeout_ms()));
         let mut producer = Producer::transactional(cluster, id.as_str(), timeout_ms).await?;
         let sent = producer.send(&part, vec![record]).await;
         let state = match ending {
@@ -50,9 +62,12 @@ impl Console {
 
     /// Commits a transaction that the form left open. An application's transaction may be incomplete, so only the
     /// application can commit it.
-    pub(super) async fn commit(&self, id: &str, SeenEpoch { producer_epoch }: SeenEpoch) -> Answer {
-        let mut own = self.broker.describe_txns(own_ids()).await?.into_iter().flatten();
+    pub(super) async fn commit(&self, id: &str, SeenEpoch { producer_epoch }: SeenEpoch, caller: &Caller) -> Answer {
+        let mut own = self.broker.describe_txns(ids_of(caller)).await?.into_iter().flatten();
         let Some(txn) = own.find(|txn| txn.id.as_str() == id && is_own(txn)) else {
+            if let Ok(other) = self.ops.show(id.to_owned()).await {
+                rights::to_end(caller, &other)?;
+            }
             return Err(ApiError::conflict("Only a transaction that the console left open can be committed here."));
         };
         if txn.state != Shown::Ongoing || producer_epoch.is_some_and(|epoch| epoch != txn.producer.epoch) {
@@ -67,28 +82,39 @@ impl Console {
         }
     }
 
-    async fn connect(&self) -> Result<Cluster, Failure> {
-        let listeners =
-            self.ops.bound.iter().filter_map(|(name, port)| {
-                Some(HostPort::new(&self.ops.config.listener(name)?.bind.host, *port).local())
-            });
-        let listeners: Vec<HostPort> = listeners.collect();
-        Ok(Cluster::connect(&listeners, CLIENT_ID, PATIENCE).await?.pinned())
-    }
-
-    async fn free_id(&self) -> Result<TransactionalId, ApiError> {
+    async fn free_id(&self, caller: &Caller) -> Result<TransactionalId, ApiError> {
+        let mut ids = ids_of(caller);
+        ids.retain(|id| caller.may(Operation::Write, ResourceType::TransactionalId, id.as_str()));
+        if ids.is_empty() {
+            let prefix = id_prefix(caller);
+            return Err(ApiError::forbidden(format!("You need the right Write on the transactional ids {prefix}*.")));
+        }
+        let all_open = format!("All {} transactions of the console are open. End one of them first.", ids.len());
         let is_idle =
             |txn: &Described| matches!(txn.state, Shown::Empty | Shown::CompleteCommit | Shown::CompleteAbort);
-        let free = self.broker.describe_txns(own_ids()).await?.into_iter().find_map(|described| match described {
+        let free = self.broker.describe_txns(ids).await?.into_iter().find_map(|described| match described {
             Ok(txn) => (is_own(&txn) && is_idle(&txn)).then_some(txn.id),
             Err((unused, _)) => Some(unused),
         });
-        free.ok_or_else(|| ApiError::conflict("All 16 transactions of the console are open. End one of them first."))
+        free.ok_or_else(|| ApiError::conflict(all_open))
     }
 }
 
-fn own_ids() -> Vec<TransactionalId> {
-    (1..=TRANSACTIONAL_IDS).map(|number| format!("console-{number}").into()).collect()
+/// Each user has separate ids, so the owner of a transaction is known after a restart too.
+fn id_prefix(caller: &Caller) -> String {
+    caller.principal().map_or_else(|| "console-".to_owned(), |principal| format!("console-{}-", principal.name()))
+}
+
+fn ids_of(caller: &Caller) -> Vec<TransactionalId> {
+    (1..=TRANSACTIONAL_IDS).map(|number| format!("{}{number}", id_prefix(caller)).into()).collect()
+}
+
+pub(super) fn is_id_of(caller: &Caller, id: &str) -> bool {
+    ids_of(caller).iter().any(|own| own.as_str() == id)
+}
+
+pub(super) fn is_consoles(txn: &Transaction) -> bool {
+    txn.client.as_ref().is_some_and(|client| client.client_id.as_deref() == Some(CLIENT_ID))
 }
 
 /// An application may have chosen the same id, and must be neither fenced nor committed for.

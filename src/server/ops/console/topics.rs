@@ -10,10 +10,12 @@ use tokio::time::Instant;
 
 use super::counts::SLICE;
 use super::{Answer, ApiError, Console};
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigSource, ConfigValue, Topic};
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::outline::RecordCount;
 use crate::engine::{PartId, TopicName};
+use crate::http::Caller;
 use crate::http::console::requests::Listing;
 use crate::http::v1::{LIMIT_MOST, Page};
 use crate::runtime::broker::Readable;
@@ -58,12 +60,28 @@ struct TopicShown {
     records: Option<i64>,
     aborted_records: Option<i64>,
     markers: Option<i64>,
-    size_bytes: u64,
+    size_bytes: Option<u64>,
     newest_unix_ms: Option<i64>,
     groups: usize,
     held: Option<Held>,
     damaged: usize,
     settings: Vec<Setting>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    denied: Vec<&'static str>,
+}
+
+impl TopicShown {
+    /// Describe shows offsets. Counts need Fetch's right, the size that or DescribeLogDirs', and settings DescribeConfigs'.
+    fn redacted(mut self, caller: &Caller) -> Self {
+        if !caller.may(Operation::Read, ResourceType::Topic, &self.name) {
+            (self.records, self.aborted_records, self.markers) = (None, None, None);
+            self.size_bytes = self.size_bytes.filter(|_| caller.may_on_cluster(Operation::Describe));
+        }
+        if !caller.may(Operation::DescribeConfigs, ResourceType::Topic, &self.name) {
+            self.settings.clear();
+        }
+        Self { denied: caller.denied(ResourceType::Topic, &self.name), ..self }
+    }
 }
 
 #[derive(Default, Serialize)]
@@ -91,29 +109,32 @@ struct Survey {
 }
 
 impl Console {
-    pub(super) async fn list_topics(self: &Arc<Self>, Listing { prefix, limit }: &Listing) -> Answer {
+    pub(super) async fn list_topics(self: &Arc<Self>, Listing { prefix, limit }: &Listing, caller: &Caller) -> Answer {
         let catalog = self.broker.catalog();
         let mut topics: Vec<_> = catalog.iter().filter(|own| own.name.as_str().starts_with(prefix)).cloned().collect();
+        topics.retain(|topic| caller.sees_topic(topic.name.as_str()));
         let total = topics.len();
         topics.truncate(*limit);
-        let items = self.describe_topics(topics, COUNTED_FOR_LIST).await?;
+        let items = self.describe_topics(topics, COUNTED_FOR_LIST, caller).await?;
         self.blocking(move |own| own.reply(Page { total, items })).await?
     }
 
-    pub(super) async fn show_topic(self: &Arc<Self>, name: &str) -> Answer {
+    pub(super) async fn show_topic(self: &Arc<Self>, name: &str, caller: &Caller) -> Answer {
         let topic = self.topic(name)?;
-        let shown = self.describe_topics(vec![Arc::clone(&topic)], i64::MAX).await?.pop();
-        if shown.as_ref().is_some_and(|shown| shown.records.is_none()) {
+        let shown = self.describe_topics(vec![Arc::clone(&topic)], i64::MAX, caller).await?.pop();
+        if shown.as_ref().is_some_and(|shown| shown.records.is_none())
+            && caller.may(Operation::Read, ResourceType::Topic, name)
+        {
             self.count_in_background(topic);
         }
         self.reply(shown)
     }
 
-    pub(super) async fn list_readers(&self, topic: &str, partition: Option<i32>) -> Answer {
+    pub(super) async fn list_readers(&self, topic: &str, partition: Option<i32>, caller: &Caller) -> Answer {
         let indexes: BTreeMap<PartId, i32> =
             self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect();
         let mut offsets = self.broker.seen_offsets().await?;
-        offsets.retain(|(_, part), _| indexes.contains_key(part));
+        offsets.retain(|(group, part), _| indexes.contains_key(part) && caller.sees_group(group.as_str()));
         let items = offsets.iter().take(LIMIT_MOST).map(|((group, part), seen)| {
             let offset = (seen.offset >= 0).then_some(seen.offset);
             json!({ "group_id": group.as_str(), "partition": indexes.get(part), "committed_offset": offset })
@@ -136,6 +157,7 @@ impl Console {
         self: &Arc<Self>,
         topics: Vec<Arc<Topic>>,
         most_counted: i64,
+        caller: &Caller,
     ) -> Result<Vec<TopicShown>, ApiError> {
         let parts = topics.iter().flat_map(|topic| &topic.parts).copied().collect();
         let ends = self.ops.ends_of(parts).await;
@@ -143,22 +165,24 @@ impl Console {
             let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.watermark).map(|(part, _)| *part);
             self.ops.open_soon(filled.filter(|part| self.broker.readable_now(*part).is_none()));
         }
-        let (sizes, groups) = (self.sizes().await?, self.groups_by_topic().await?);
+        let (sizes, groups) = (self.sizes().await?, self.groups_by_topic(caller).await?);
         let mut survey = Survey { ends, sizes, groups, most_counted, counting: SLICE };
+        let caller = caller.clone();
         self.blocking(move |own| {
             own.forget_counts_of_deleted();
-            topics.iter().map(|topic| own.describe_topic(topic, &mut survey)).collect()
+            topics.iter().map(|topic| own.describe_topic(topic, &mut survey).redacted(&caller)).collect()
         })
         .await
     }
 
-    async fn groups_by_topic(&self) -> Result<BTreeMap<TopicName, usize>, ApiError> {
+    async fn groups_by_topic(&self, caller: &Caller) -> Result<BTreeMap<TopicName, usize>, ApiError> {
         let (offsets, reads) = (self.broker.seen_offsets().await?, self.broker.group_reads().await?);
         let catalog = self.broker.catalog();
         let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
         let subscribed = reads.iter().flat_map(|(group, own)| own.topics.iter().map(move |topic| (topic, group)));
         let mut groups = BTreeMap::new();
-        for (topic, _) in committed.chain(subscribed).collect::<BTreeSet<_>>() {
+        let readers: BTreeSet<_> = committed.chain(subscribed).collect();
+        for (topic, _) in readers.into_iter().filter(|(_, group)| caller.sees_group(group.as_str())) {
             *groups.entry(topic.clone()).or_default() += 1;
         }
         Ok(groups)
@@ -204,12 +228,13 @@ impl Console {
             records: sum(|count| count.records),
             aborted_records: sum(|count| count.aborted),
             markers: sum(|count| count.markers),
-            size_bytes,
+            size_bytes: Some(size_bytes),
             newest_unix_ms,
             groups: survey.groups.get(&topic.name).copied().unwrap_or(0),
             held,
             damaged,
             settings: self.settings(topic),
+            denied: Vec::new(),
         }
     }
 

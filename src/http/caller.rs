@@ -1,0 +1,171 @@
+//! The sender of an HTTP request, and what it may see and do. The rights are those of the corresponding Kafka requests.
+
+use std::net::SocketAddr;
+use std::sync::Weak;
+
+use hyper::header::HeaderMap;
+
+use super::console::ApiError;
+use super::sessions::Session;
+use super::v1::{Holder, Transaction, Who};
+use crate::engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
+use crate::runtime::broker::Broker;
+
+const OPERATOR_HEADER: &str = "x-oncelog-operator";
+/// Characters of an operator's name that are kept.
+const OPERATOR_CHARS: usize = 128;
+
+/// An admitted sender, with its rights at the time of the request.
+#[derive(Clone)]
+pub struct Caller {
+    pub(super) identity: Identity,
+    pub(crate) address: SocketAddr,
+    pub(crate) permissions: Permissions,
+}
+
+/// Why a request was admitted.
+#[derive(Clone)]
+pub(super) enum Identity {
+    /// The port asks nobody for a credential.
+    Unchecked,
+    Loopback,
+    Token,
+    /// A password or a client certificate.
+    User(Principal),
+    SignedIn(Principal, Weak<Session>),
+}
+
+impl Caller {
+    /// `None` if no ACLs apply to the caller.
+    pub(crate) fn principal(&self) -> Option<&Principal> {
+        match &self.identity {
+            Identity::Unchecked | Identity::Loopback | Identity::Token => None,
+            Identity::User(principal) | Identity::SignedIn(principal, _) => Some(principal),
+        }
+    }
+
+    /// The principal in whose name the broker acts for the caller.
+    pub(crate) fn acting_as(&self) -> Principal {
+        self.principal().cloned().unwrap_or_else(Principal::operator)
+    }
+
+    /// The same caller with the rights that it has now, unless its session has ended.
+    pub(crate) fn renewed(&self, broker: &Broker) -> Result<Self, ApiError> {
+        if let Identity::SignedIn(_, session) = &self.identity {
+            let is_valid = session.upgrade().is_some_and(|session| session.is_valid(broker));
+            is_valid.then_some(()).ok_or_else(|| ApiError::unauthorized("The session has ended. Sign in again."))?;
+        }
+        let permissions = self.principal().map(|principal| broker.permissions(principal, self.address.ip()));
+        Ok(Self { permissions: permissions.unwrap_or_else(Permissions::unrestricted), ..self.clone() })
+    }
+
+    /// The name for the audit log. The header is only a claim, so a known principal replaces it.
+    pub(super) fn who(&self, headers: &HeaderMap) -> Result<Who, String> {
+        let claimed = claimed_operator(headers)?;
+        let operator = match &self.identity {
+            Identity::Unchecked => claimed,
+            Identity::Loopback => format!("loopback:{claimed}"),
+            Identity::Token => format!("token:{claimed}"),
+            Identity::User(principal) | Identity::SignedIn(principal, _) => principal.to_string(),
+        };
+        Ok(Who { operator, address: self.address.to_string() })
+    }
+
+    pub(crate) fn is_unrestricted(&self) -> bool {
+        self.permissions.is_unrestricted()
+    }
+
+    pub(crate) fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
+        self.permissions.allows(operation, kind, name)
+    }
+
+    pub(crate) fn may_on_cluster(&self, operation: Operation) -> bool {
+        self.may(operation, ResourceType::Cluster, CLUSTER)
+    }
+
+    /// The right of WriteTxnMarkers (T-909), with which any transaction can be aborted.
+    pub(crate) fn may_write_markers(&self) -> bool {
+        self.may_on_cluster(Operation::Alter) || self.may_on_cluster(Operation::ClusterAction)
+    }
+
+    pub(crate) fn sees_topic(&self, name: &str) -> bool {
+        self.may(Operation::Describe, ResourceType::Topic, name)
+    }
+
+    pub(crate) fn sees_group(&self, id: &str) -> bool {
+        self.may(Operation::Describe, ResourceType::Group, id)
+    }
+
+    pub(crate) fn sees_transaction(&self, id: &str) -> bool {
+        self.may(Operation::Describe, ResourceType::TransactionalId, id)
+    }
+
+    /// The refusal is the same whether or not the resource exists.
+    pub(crate) fn needs(&self, operation: Operation, kind: ResourceType, name: &str) -> Result<(), ApiError> {
+        if self.may(operation, kind, name) {
+            return Ok(());
+        }
+        let name = if kind == ResourceType::Cluster { String::new() } else { format!(" {name}") };
+        Err(ApiError::forbidden(format!("You need the right {operation} on the {}{name}.", resource_words(kind))))
+    }
+
+    pub(crate) fn needs_on_cluster(&self, operation: Operation) -> Result<(), ApiError> {
+        self.needs(operation, ResourceType::Cluster, CLUSTER)
+    }
+
+    /// The operations on a resource that the caller lacks, so that a page need not offer them.
+    pub(crate) fn denied(&self, kind: ResourceType, name: &str) -> Vec<&'static str> {
+        kind.operations().iter().filter(|own| !self.may(**own, kind, name)).map(|own| own.name()).collect()
+    }
+
+    /// Removes the partitions and groups that the caller may not describe (T-917).
+    pub(crate) fn redact(&self, transaction: &mut Transaction) {
+        transaction.partitions.retain(|own| self.sees_topic(&own.topic));
+        transaction.groups.retain(|group| self.sees_group(group));
+    }
+}
+
+impl Holder {
+    /// What DescribeTransactions (T-917) or else DescribeProducers (T-916) would tell of a holder in this topic.
+    pub(crate) fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
+        let reads = permissions.allows(Operation::Read, ResourceType::Topic, topic);
+        let describes = |id| permissions.allows(Operation::Describe, ResourceType::TransactionalId, id);
+        if self.transactional_id.as_deref().map_or(reads, describes) {
+            return self;
+        }
+        let (producer_id, producer_epoch) = if reads { (self.producer_id, self.producer_epoch) } else { (-1, -1) };
+        Self {
+            hidden: true,
+            transactional_id: None,
+            state: None,
+            producer_id,
+            producer_epoch,
+            client: None,
+            started_unix_ms: self.started_unix_ms,
+            age_ms: self.age_ms,
+            timeout_ms: None,
+            time_left_ms: None,
+        }
+    }
+}
+
+/// A resource type as it stands in a sentence.
+pub(crate) fn resource_words(kind: ResourceType) -> &'static str {
+    match kind {
+        ResourceType::Topic => "topic",
+        ResourceType::Group => "group",
+        ResourceType::Cluster => "cluster",
+        ResourceType::TransactionalId => "transactional id",
+        ResourceType::DelegationToken => "delegation token",
+        ResourceType::User => "user",
+    }
+}
+
+/// The operator that a request names, or the sentence that asks for one.
+pub(super) fn claimed_operator(headers: &HeaderMap) -> Result<String, String> {
+    let named = headers.get(OPERATOR_HEADER).map(|name| String::from_utf8_lossy(name.as_bytes())).unwrap_or_default();
+    match named.trim() {
+        "" => Err(format!("say who asks, in the header {OPERATOR_HEADER}: it goes into the log")),
+        name => Ok(name.chars().take(OPERATOR_CHARS).collect()),
+    }
+}

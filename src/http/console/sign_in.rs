@@ -1,0 +1,114 @@
+//! Signing in to the console and out of it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::header::{COOKIE, HeaderMap, SET_COOKIE};
+use hyper::{Response, StatusCode};
+use serde::Deserialize;
+
+use super::ApiError;
+use crate::auth::{Passwords, sha256};
+use crate::config::{AdminAuth, Config};
+use crate::engine::access::{Permissions, Principal};
+use crate::http::attempts::Attempts;
+use crate::http::caller::{Caller, Identity};
+use crate::http::origin::{header, is_loopback};
+use crate::http::sessions::Sessions;
+use crate::http::v1::json;
+use crate::runtime::broker::Broker;
+
+type Answer = Result<Response<Full<Bytes>>, ApiError>;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Credentials {
+    user: String,
+    password: String,
+}
+
+/// Decides who is served on the console's port.
+pub(crate) struct SignIn {
+    pub(super) config: Arc<Config>,
+    broker: Arc<Broker>,
+    /// Browsers share cookies between the ports of a host, so each cluster has a name of its own.
+    cookie_name: String,
+    sessions: Sessions,
+    attempts: Attempts,
+}
+
+impl SignIn {
+    pub(crate) fn new(config: Arc<Config>, broker: Arc<Broker>) -> Self {
+        let cluster = BASE64_URL_SAFE_NO_PAD.encode(sha256(broker.identity().cluster_id.as_bytes()));
+        let (cookie_name, attempts) = (format!("oncelog-{cluster:.8}"), Attempts::new("console", &config));
+        Self { config, broker, cookie_name, sessions: Sessions::default(), attempts }
+    }
+
+    pub(super) fn identify(&self, headers: &HeaderMap, address: SocketAddr) -> Result<Caller, ApiError> {
+        let identity = if !self.config.is_secured() {
+            Identity::Unchecked
+        } else if let Some(session) = self.secrets(headers).find_map(|own| self.sessions.resume(&self.broker, own)) {
+            Identity::SignedIn(Principal::user(&session.user), Arc::downgrade(&session))
+        } else if self.config.admin.auth != AdminAuth::Always && is_loopback(headers, address, None) {
+            Identity::Loopback
+        } else {
+            return Err(ApiError::unauthorized("Sign in first."));
+        };
+        Caller { identity, address, permissions: Permissions::unrestricted() }.renewed(&self.broker)
+    }
+
+    pub(super) async fn begin(&self, headers: &HeaderMap, body: &[u8], address: SocketAddr) -> Answer {
+        if !self.config.is_secured() {
+            return Err(ApiError::conflict("This broker asks for no password."));
+        }
+        // The parser's own message could quote the password.
+        let Credentials { user, password } = serde_json::from_slice(body)
+            .map_err(|_| ApiError::invalid("The body needs the two strings user and password."))?;
+        let check = async {
+            let access = self.broker.access();
+            Passwords::new().check(&access, address.ip(), &user, &password).await.then_some(access)
+        };
+        let checked = self.attempts.make(address, check).await?;
+        let checked = checked.ok_or_else(|| ApiError::unauthorized("The user name or the password is wrong."))?;
+        self.end_sessions(headers, address);
+        let secret = self.sessions.begin(&self.broker, &user, &checked);
+        audit(&user, address, "signed in to the console");
+        self.set_cookie(&secret, headers)
+    }
+
+    pub(super) fn end(&self, headers: &HeaderMap, address: SocketAddr) -> Answer {
+        self.end_sessions(headers, address);
+        self.set_cookie("; Max-Age=0", headers)
+    }
+
+    fn end_sessions(&self, headers: &HeaderMap, address: SocketAddr) {
+        for session in self.secrets(headers).filter_map(|secret| self.sessions.end(secret)) {
+            audit(&session.user, address, "signed out of the console");
+        }
+    }
+
+    /// Cookies of other programs on the same host may hold any bytes.
+    fn secrets<'a>(&self, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
+        let cookies = headers.get_all(COOKIE).into_iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        cookies
+            .filter_map(|own| std::str::from_utf8(own).ok()?.trim().strip_prefix(&self.cookie_name)?.strip_prefix('='))
+    }
+
+    /// Without a `Path` the cookie belongs to `/v1` under whichever prefix a proxy serves the console.
+    fn set_cookie(&self, value: &str, asked: &HeaderMap) -> Answer {
+        let proxy_has_tls = header(asked, "origin").is_some_and(|origin| origin.starts_with("https://"));
+        let secure = if self.config.console.tls.is_some() || proxy_has_tls { "; Secure" } else { "" };
+        let cookie = format!("{}={value}; HttpOnly; SameSite=Strict{secure}", self.cookie_name);
+        let mut response = json(StatusCode::OK, &serde_json::json!({ "done": true }));
+        response.headers_mut().insert(SET_COOKIE, cookie.parse().map_err(ApiError::internal)?);
+        Ok(response)
+    }
+}
+
+fn audit(user: &str, address: SocketAddr, what: &str) {
+    tracing::info!(target: "oncelog::audit", operator = ?Principal::user(user).as_str(), %address, "{what}");
+}

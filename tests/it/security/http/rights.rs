@@ -1,0 +1,207 @@
+//! What each route needs, and what it leaves out.
+
+use oncelog::config::{ListenerName, Mechanism, Tls};
+use serde_json::json;
+
+use super::{REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
+use crate::broker::TestBroker;
+use crate::raw::batch::Batch;
+use crate::raw::txn::Member;
+
+const RESET: &str = r#"{"dry_run": false, "items": [{"topic": "mine", "partition": 0, "offset": 0}]}"#;
+const RULE: &str = r#"{"principal": "User:x", "allow": true, "operations": ["Read"], "resource": "topic", "pattern": "literal",
+    "name": "x", "host": "*"}"#;
+
+/// A request, its body, the rights that it needs, and its status with exactly those.
+type Route = (&'static str, &'static str, &'static str, u16);
+
+const CONSOLE: &[Route] = &[
+    ("GET /v1/broker", "", "", 200),
+    ("GET /v1/listeners", "", "DescribeConfigs cluster", 200),
+    ("GET /v1/access", "", "Describe cluster", 200),
+    ("GET /v1/topics", "", "", 200),
+    ("GET /v1/topics/mine", "", "Describe topic mine", 200),
+    ("GET /v1/topics/mine/readers", "", "Describe topic mine", 200),
+    ("GET /v1/topics/mine/records?limit=0", "", "Describe topic mine", 200),
+    ("GET /v1/topics/mine/records", "", "Read topic mine", 200),
+    ("GET /v1/topics/mine/live", "", "Read topic mine", 200),
+    ("GET /v1/topics/mine/partitions/0/records/0", "", "Read topic mine", 200),
+    ("GET /v1/topics/mine/partitions/0/records/0/value", "", "Read topic mine", 200),
+    ("GET /v1/topics/mine/partitions/0/records/0/key", "", "Read topic mine", 404),
+    ("GET /v1/groups", "", "", 200),
+    ("GET /v1/groups/mine", "", "Describe group mine", 200),
+    ("GET /v1/transactions", "", "", 200),
+    ("GET /v1/transactions/mine", "", "Describe txn mine", 200),
+    ("GET /v1/partitions/blocked", "", "", 200),
+    ("GET /v1/fencings", "", "", 200),
+    ("POST /v1/topics", r#"{"name": "new"}"#, "Create topic new", 200),
+    ("PATCH /v1/topics/mine/settings", r#"{"retention.ms": "forever"}"#, "AlterConfigs topic mine", 200),
+    ("POST /v1/topics/mine/partitions", r#"{"count": 2}"#, "Alter topic mine", 200),
+    ("POST /v1/topics/mine/records", "", "Write topic mine", 200),
+    ("POST /v1/topics/mine/records", r#"{"transaction": "open"}"#, "Write topic mine, Write txn *", 200),
+    ("POST /v1/transactions/console-alice-1/commit", "", "Write txn console-alice-1", 200),
+    ("POST /v1/transactions/mine/abort", r#"{"producer_epoch": 9}"#, "Write txn mine", 409),
+    ("POST /v1/transactions/mine/abort", "", "Write txn mine", 200),
+    ("POST /v1/transactions/mine/fence", "", "Write txn mine", 200),
+    ("POST /v1/partitions/mine/0/end", r#"{"producer_id": 0}"#, "Alter cluster", 409),
+    ("POST /v1/groups/mine/reset", RESET, "Read group mine, Read topic mine", 200),
+    ("POST /v1/topics/mine/purge", "", "Delete topic mine", 200),
+    ("DELETE /v1/topics/mine", "", "Delete topic mine", 200),
+    ("PUT /v1/users/mine", r#"{"password": "x"}"#, "Alter cluster", 200),
+    ("DELETE /v1/users/mine", "", "Alter cluster", 200),
+    ("POST /v1/rules", RULE, "Alter cluster", 200),
+    ("DELETE /v1/rules", RULE, "Alter cluster", 404),
+];
+
+const ADMIN: &[Route] = &[
+    ("GET /metrics", "", "Describe cluster", 200),
+    ("GET /v1/listeners", "", "DescribeConfigs cluster", 200),
+    ("GET /v1/transactions", "", "", 200),
+    ("GET /v1/transactions/mine", "", "Describe txn mine", 200),
+    ("GET /v1/partitions/blocked", "", "", 200),
+    ("POST /v1/transactions/mine/abort", "", "Write txn mine", 200),
+    ("POST /v1/transactions/mine/fence", "", "Write txn mine", 200),
+    ("GET /v1/faults", "", "Alter cluster", 200),
+    ("POST /v1/faults/reset", "", "Alter cluster", 200),
+    ("POST /v1/backup/begin", "", "Alter cluster", 200),
+];
+
+/// Topics, groups and transactional ids named `mine` and `secret`. Each is involved with all the others, and the transaction
+/// `secret` is the older one.
+fn entangled() -> TestBroker {
+    let broker = TestBroker::with(|config| {
+        secure(config);
+        config.admin.open_metrics = false;
+    });
+    let (names, outsider) = (["secret", "mine"], Member { generation: -1, id: String::new(), instance: None });
+    assert_eq!(names.map(|name| broker.connect().create_topic(name, 1)), [0, 0]);
+    for id in names {
+        let mut client = broker.connect().named(Some(id));
+        client.owner(id);
+        ok(admin(&broker, &[], &format!("POST /v1/transactions/{id}/fence")));
+        let (_, owner) = client.init_producer(Some(id), 600_000);
+        for name in names {
+            assert_eq!(client.add_partitions(id, owner, &[(name, 0)]), [0]);
+            assert_eq!(client.produce(name, 0, Some(id), &Batch::transactional(owner, 0, 1)).code, 0);
+            assert_eq!(client.offset_commit(id, &outsider, (name, 0, 0)), 0);
+            assert_eq!(client.add_offsets(id, owner, name), 0);
+            assert_eq!(client.txn_offset_commit((id, owner), (name, &outsider), ("mine", 0, 0)), 0);
+        }
+    }
+    broker
+}
+
+#[test]
+fn every_route_needs_exactly_its_rights() {
+    for routes in [CONSOLE, ADMIN] {
+        let broker = entangled();
+        let credential = if routes == ADMIN { basic("alice:p:w") } else { sign_in(&broker, "alice") };
+        let ask = |credential: &str, line: &str, body: &str| {
+            let headers = [REMOTE, credential];
+            if routes == ADMIN { admin(&broker, &headers, line) } else { console(&broker, &headers, line, body) }
+        };
+        for &(line, body, rights, status) in routes {
+            assert_eq!(ask(REMOTE, line, body).status, 401, "{line}");
+            for right in rights.split_terminator(", ") {
+                // Rights on the cluster stand in for some others.
+                let cluster = if right.ends_with("cluster") { "All cluster, !ClusterAction" } else { "Describe" };
+                set_rules(&broker, &format!("All topic *, All group *, All txn *, {cluster} cluster, !{right}"));
+                assert_eq!(ask(&credential, line, body).status, 403, "{line} with all but {right}");
+            }
+            if line.contains("mine") {
+                set_rules(&broker, "");
+                let absent = text(ask(&credential, &line.replace("mine", "absent"), body));
+                assert_eq!(absent.replace("absent", "mine"), text(ask(&credential, line, body)));
+            }
+            set_rules(&broker, rights);
+            let answer = ask(&credential, line, body);
+            assert_eq!(answer.status, status, "{line} with {rights}");
+            if line.starts_with("POST /v1/transactions") || line.ends_with("/end") {
+                assert!(!text(answer).contains("secret"), "{line}");
+            }
+        }
+    }
+}
+
+#[test]
+fn no_answer_names_or_counts_what_the_user_may_not_describe() {
+    let broker = entangled();
+    let (cookie, password) = (sign_in(&broker, "alice"), basic("alice:p:w"));
+    set_rules(&broker, "All topic mine, All group mine, All txn mine");
+    let mut telling = 0;
+    for (line, ..) in CONSOLE.iter().filter(|(line, ..)| line.starts_with("GET") && !line.ends_with("live")) {
+        telling += usize::from(text(console(&broker, &[], line, "")).contains("secret"));
+        for answer in [console(&broker, &[&cookie], line, ""), admin(&broker, &[&password], line)].map(text) {
+            assert!(!answer.contains("secret"), "{line}: {answer}");
+        }
+    }
+    assert_eq!(telling, 10, "so many routes name it to an operator");
+    let get = |path: &str| ok(console(&broker, &[&cookie], &format!("GET /v1/{path}"), ""));
+    for path in
+        ["topics?limit=1", "groups?limit=1", "transactions?limit=1", "partitions/blocked", "topics/mine/readers"]
+    {
+        assert_eq!((&get(path)["total"], get(path)["items"].to_string().contains("mine")), (&json!(1), true), "{path}");
+    }
+    let own = get("broker");
+    assert!(own["counts"].as_object().unwrap().values().all(|count| count == 1), "{own}");
+    assert!(["storage", "listeners", "limits"].iter().all(|name| own[name].is_null()), "{own}");
+    assert_eq!([&get("topics/mine")["groups"], &get("groups/mine")["lag_high_watermark"]], [1, 2]);
+    assert_eq!(get("partitions/blocked")["items"][0]["holder"]["hidden"], true);
+    ok(admin(&broker, &[&password], "POST /v1/transactions/mine/abort"));
+    let moments = get("transactions/mine")["moments"].to_string();
+    assert!(
+        moments.contains("\"of\":1") && moments.contains("\"partitions\":1") && !moments.contains("secret"),
+        "{moments}"
+    );
+
+    set_rules(&broker, "Describe topic mine");
+    let own = get("topics/mine");
+    assert_eq!(json!([own["offsets"], own["records"], own["size_bytes"], own["settings"]]), json!([3, null, null, []]));
+    assert_eq!(get("partitions/blocked")["items"][0]["holder"]["producer_id"], -1);
+}
+
+#[test]
+fn the_operator_on_record_is_the_authenticated_one() {
+    let broker = entangled();
+    set_rules(&broker, "Write txn mine");
+    let fence = "POST /v1/transactions/mine/fence";
+    let operator = |answer| {
+        ok(answer);
+        ok(console(&broker, &[], "GET /v1/fencings", ""))["items"][0]["operator"].clone()
+    };
+    assert_eq!(operator(console(&broker, &[&sign_in(&broker, "bob")], fence, "")), "User:bob");
+    assert_eq!(operator(admin(&broker, &[&basic("alice:p:w")], fence)), "User:alice");
+    assert_eq!(operator(admin(&broker, &[TOKEN], fence)), "token:claimed");
+    assert_eq!(operator(admin(&broker, &[], fence)), "loopback:claimed");
+}
+
+#[test]
+fn users_send_behind_sasl_ssl_and_cannot_end_each_others_transactions() {
+    let mut broker = TestBroker::with(|config| {
+        secure(config);
+        (config.dev_certs, config.acl.super_users) = (Some(Vec::new()), Vec::new());
+        let listener = config.listeners.open(ListenerName::External);
+        (listener.tls, listener.mechanisms) = (Some(Tls::dev(&config.data_dir)), vec![Mechanism::ScramSha512]);
+    });
+    ok(console(&broker, &[], "POST /v1/topics", r#"{"name": "t"}"#));
+    let open =
+        |headers: &[&str]| ok(console(&broker, headers, "POST /v1/topics/t/records", r#"{"transaction": "open"}"#));
+    assert_eq!(open(&[])["transactional_id"], "console-1");
+    set_rules(&broker, "Write topic t, Write txn *");
+    for user in ["alice", "bob"] {
+        assert_eq!(open(&[&sign_in(&broker, user)])["transactional_id"], format!("console-{user}-1"));
+    }
+    broker.stop();
+    broker.start_again(|_| {});
+    let (alice, bob) = (sign_in(&broker, "alice"), sign_in(&broker, "bob"));
+    let end = |cookie: &str, what: &str| {
+        console(&broker, &[cookie], &format!("POST /v1/transactions/console-{what}"), "").status
+    };
+    for what in ["alice-1/commit", "alice-1/abort", "alice-1/fence", "1/commit", "1/abort"] {
+        assert_eq!(end(&bob, what), 403, "{what}");
+    }
+    assert_eq!(admin(&broker, &[&basic("bob:p:w")], "POST /v1/transactions/console-alice-1/abort").status, 403);
+    assert_eq!([end(&alice, "alice-1/commit"), end(&bob, "bob-1/abort")], [200, 200]);
+    set_rules(&broker, "Alter cluster, Describe txn *");
+    assert_eq!([end(&bob, "1/commit"), end(&bob, "1/abort")], [403, 200], "an administrator can free readers");
+}
