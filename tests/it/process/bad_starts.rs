@@ -17,6 +17,7 @@ const SOON: Duration = Duration::from_secs(5);
 fn start(dir: &Path, settings: &[&str]) -> Command {
     let mut command = oncelog(dir);
     command.args(["--set", "admin.bind=127.0.0.1:0", "--set", "listeners.external.bind=127.0.0.1:0"]);
+    command.args(["--set", "console.bind=127.0.0.1:0"]);
     for setting in settings {
         command.args(["--set", setting]);
     }
