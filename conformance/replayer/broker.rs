@@ -14,9 +14,21 @@ use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::play::Gate;
+use crate::script::Setup;
 
 /// A topic of this name cannot be given markers while they are held back.
 const HELD: &str = "held-";
+
+/// The settings that correspond to those of `conformance/kafka`.
+const SECURED: [(&str, &str); 5] = [
+    ("ONCELOG_LISTENERS__EXTERNAL__PROTOCOL", "SASL_PLAINTEXT"),
+    ("ONCELOG_SASL__MECHANISMS", "PLAIN,SCRAM-SHA-256"),
+    ("ONCELOG_USERS", "admin:secret,alice:secret,bob:secret"),
+    ("ONCELOG_ACL__ENABLED", "true"),
+    ("ONCELOG_ACL__SUPER_USERS", "User:admin"),
+];
+const PERMISSIVE: [(&str, &str); 2] =
+    [("ONCELOG_ACL__ALLOW_EVERYONE_IF_NO_ACL_FOUND", "true"), ("ONCELOG_SASL__MAX_REAUTH_MS", "3600000")];
 
 /// The program as it ships, on a free port and a directory of its own.
 #[derive(Debug)]
@@ -27,7 +39,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn start(program: &Path) -> std::io::Result<Self> {
+    pub(crate) fn start(program: &Path, setup: Setup) -> std::io::Result<Self> {
         let dir = TempDir::new()?;
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
         let address = SocketAddr::from(([127, 0, 0, 1], port));
@@ -45,6 +57,12 @@ impl Process {
         ];
         for (name, value) in settings {
             command.env(format!("ONCELOG_{name}"), value);
+        }
+        if setup != Setup::Plain {
+            command.envs(SECURED);
+        }
+        if setup == Setup::Permissive {
+            command.envs(PERMISSIVE);
         }
         let log = File::create(dir.path().join("broker.log"))?;
         let child =

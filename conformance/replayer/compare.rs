@@ -18,7 +18,7 @@ pub(crate) struct Difference {
 /// Why a field may be different, and what it then must be.
 #[derive(Debug)]
 pub(crate) struct Reason {
-    script: String,
+    pub(crate) script: String,
     /// Ends in `*` where it is so in several steps.
     step: String,
     field: String,

@@ -1,6 +1,7 @@
 //! Plays scripts of requests against a broker: against Apache Kafka to record what it says, against oncelog to compare.
 //!
-//! usage: replay [--record] [--bootstrap HOST:PORT] [--broker PROGRAM] [--hold FROM:PORT,TO:PORT] [--jobs N] [NAME…]
+//! usage: replay [--record] [--bootstrap HOST:PORT [--setup KIND]] [--broker PROGRAM] [--hold FROM:PORT,TO:PORT] [--jobs N] [NAME…]
+//!        replay --leaks --broker PROGRAM
 //!        replay --coverage [--check]
 
 #![expect(clippy::unwrap_used, reason = "a number that cannot be is a mistake in a script")]
@@ -14,11 +15,13 @@ mod codec;
 mod compare;
 mod connection;
 mod coverage;
+mod leaks;
 mod normal;
 mod play;
 mod proxy;
 mod records;
 mod run;
+mod sasl;
 mod schema;
 mod script;
 #[cfg(test)]
@@ -51,6 +54,8 @@ fn parse() -> Result<Options, lexopt::Error> {
         match argument {
             Long("record") => options.task = Task::Record,
             Long("coverage") => options.task = Task::Coverage,
+            Long("leaks") => options.task = Task::Leaks,
+            Long("setup") => options.setup = arguments.value()?.parse()?,
             Long("check") => options.check = true,
             Long("bootstrap") => options.bootstrap = Some(arguments.value()?.parse()?),
             Long("broker") => options.broker = Some(arguments.value()?.into()),

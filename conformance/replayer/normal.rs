@@ -53,7 +53,7 @@ const SETS: &[&str] = &["Partitions", "PartitionIndexes"];
 const NEAR_MS: i64 = 24 * 3_600_000;
 
 /// What an answer's values are called in one run of one script.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Names {
     /// What `~` stands for in this run.
     pub(crate) suffix: String,

@@ -7,12 +7,13 @@ use std::time::{Duration, Instant};
 use crate::codec::{Bytes, Form, complete, hex, unhex};
 use crate::connection::{Answer, Connection};
 use crate::normal::{Names, shown};
+use crate::sasl::Tokens;
 use crate::schema::Schema;
 use crate::script::{Act, Ask, Owes, Script, Step};
 use crate::tree::Tree;
 
 /// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// How long it is asked again for what must come about.
 const RETRIES: Duration = Duration::from_secs(30);
 /// The pause before it is asked again.
@@ -80,6 +81,7 @@ pub(crate) struct Player<'a> {
     pub(crate) connections: BTreeMap<String, Connection>,
     pub(crate) sent: BTreeMap<String, (Ask, i32)>,
     pub(crate) next_id: i32,
+    pub(crate) tokens: Tokens,
 }
 
 impl Player<'_> {
@@ -145,7 +147,7 @@ impl Player<'_> {
         }
     }
 
-    fn send(&mut self, ask: &Ask) -> Result<i32, String> {
+    pub(crate) fn send(&mut self, ask: &Ask) -> Result<i32, String> {
         self.next_id += 1;
         let id = self.next_id;
         let frame = self.frame(ask, id)?;
@@ -161,8 +163,9 @@ impl Player<'_> {
         Ok(id)
     }
 
-    fn frame(&self, ask: &Ask, id: i32) -> Result<Vec<u8>, String> {
+    pub(crate) fn frame(&mut self, ask: &Ask, id: i32) -> Result<Vec<u8>, String> {
         let body = self.names.resolve(ask.body.as_ref().ok_or("no body")?)?;
+        let body = self.tokens.fill(body)?;
         let mut bytes = Vec::new();
         if ask.api == "Frame" {
             let int = |name: &str, default: i64| body.get(name).and_then(Tree::as_int).unwrap_or(default);
@@ -185,7 +188,7 @@ impl Player<'_> {
         Ok([&size.to_be_bytes(), bytes.as_slice()].concat())
     }
 
-    fn receive(&mut self, ask: &Ask, id: i32) -> Result<Tree, String> {
+    pub(crate) fn receive(&mut self, ask: &Ask, id: i32) -> Result<Tree, String> {
         let connection = self.connections.get_mut(&ask.connection).ok_or("the connection was closed before")?;
         let patience = ask.patience.map_or(PATIENCE, Duration::from_millis);
         let frame = match connection.receive(id, patience).map_err(|error| error.to_string())? {
@@ -216,6 +219,7 @@ impl Player<'_> {
     }
 
     fn exchange(&mut self, step: &Step, ask: &Ask, mut answer: Tree) -> Result<Exchange, String> {
+        self.tokens.hear(&answer);
         for (name, path) in &ask.keep {
             let value = answer.at(path).ok_or_else(|| format!("no {path} in {}", answer.compact()))?;
             self.names.keep(name, path, value.clone());
@@ -223,7 +227,11 @@ impl Player<'_> {
         for path in &ask.ignore {
             answer.remove(path);
         }
-        let (response, normalised) = self.names.normal(&answer, ask.mine);
+        let (mut response, mut normalised) = self.names.normal(&answer, ask.mine);
+        if !ask.only.is_empty() {
+            response.keep_only(&ask.only);
+            normalised.retain(|path| response.at(path).is_some());
+        }
         let body = ask.body.as_ref().ok_or("no body")?;
         let request = match self.schema.api(&ask.api) {
             Ok(api) => complete(&api.request, ask.version, body).map_err(|wrong| wrong.to_string())?,
@@ -272,6 +280,6 @@ fn codes(tree: &Tree) -> Vec<i64> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "what never comes about must be given up")]
-fn now() -> Instant {
+pub(crate) fn now() -> Instant {
     Instant::now()
 }

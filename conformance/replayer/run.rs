@@ -11,13 +11,14 @@ use parking_lot::Mutex;
 
 use crate::broker::{Inside, Process};
 use crate::compare::{Reason, differences};
-use crate::coverage;
 use crate::normal::Names;
 use crate::play::{Exchange, Gate, Player};
 use crate::proxy::MarkerGate;
+use crate::sasl::Tokens;
 use crate::schema::Schema;
-use crate::script::Script;
+use crate::script::{Script, Setup};
 use crate::tree::{Tree, parse};
+use crate::{coverage, leaks};
 
 const HERE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/conformance");
 
@@ -33,6 +34,7 @@ pub(crate) enum Task {
     Replay,
     Record,
     Coverage,
+    Leaks,
 }
 
 #[derive(Debug)]
@@ -41,6 +43,8 @@ pub(crate) struct Options {
     /// Nothing is written: what would be must be there.
     pub(crate) check: bool,
     pub(crate) bootstrap: Option<SocketAddr>,
+    /// How the broker at `bootstrap` is set up. Scripts that need another kind are left out.
+    pub(crate) setup: Setup,
     pub(crate) broker: Option<PathBuf>,
     /// What a recording says it was taken from.
     pub(crate) source: String,
@@ -56,6 +60,7 @@ impl Default for Options {
             task: Task::default(),
             check: false,
             bootstrap: None,
+            setup: Setup::Plain,
             broker: None,
             source: "Apache Kafka".to_owned(),
             hold: None,
@@ -71,10 +76,22 @@ pub(crate) fn run(options: &Options) -> Result<bool, String> {
     if options.task == Task::Coverage {
         return coverage(&scripts, options.check);
     }
-    let played = play(options, &scripts)?;
+    if options.task == Task::Leaks {
+        return leaks::check(options.broker.as_ref().ok_or("--broker is wanted")?, &macros()?);
+    }
+    let mut played = Played::new();
+    for setup in [Setup::Plain, Setup::Secured, Setup::Permissive] {
+        let own: Vec<&Script> = scripts.iter().filter(|script| script.setup() == setup).collect();
+        if !own.is_empty() && (options.bootstrap.is_none() || options.setup == setup) {
+            played.extend(play(options, setup, &own)?);
+        }
+    }
+    if played.is_empty() {
+        return Err("none of these scripts can be played against this broker".to_owned());
+    }
     match options.task {
         Task::Record => record(&scripts, &played, &options.source),
-        Task::Replay | Task::Coverage => compare(options, &scripts, &played),
+        Task::Replay | Task::Coverage | Task::Leaks => compare(options, &scripts, &played),
     }
 }
 
@@ -87,6 +104,10 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
     written.map_err(|error| format!("{}: {error}", path.display()))
 }
 
+fn macros() -> Result<String, String> {
+    ["common.txt", "secured.txt"].iter().map(|name| text_of(&Path::new(HERE).join("scripts").join(name))).collect()
+}
+
 /// The scripts that were asked for, or all.
 fn scripts(options: &Options) -> Result<Vec<Script>, String> {
     let dir = Path::new(HERE).join("scripts");
@@ -94,7 +115,7 @@ fn scripts(options: &Options) -> Result<Vec<Script>, String> {
         read_dir(&dir).map_err(|error| error.to_string())?.flatten().map(|e| e.path()).collect();
     paths.retain(|path| path.extension().is_some_and(|end| end == "script"));
     paths.sort();
-    let common = text_of(&dir.join("common.txt"))?;
+    let common = macros()?;
     let mut found = Vec::new();
     for path in paths {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
@@ -112,23 +133,26 @@ fn scripts(options: &Options) -> Result<Vec<Script>, String> {
 type Played = BTreeMap<String, Result<Vec<Exchange>, String>>;
 
 /// Plays each script, several at a time. One that holds markers back runs alone where it must, or not at all.
-fn play(options: &Options, scripts: &[Script]) -> Result<Played, String> {
+fn play(options: &Options, setup: Setup, scripts: &[&Script]) -> Result<Played, String> {
     let schema = Schema::built_in().map_err(|wrong| wrong.to_string())?;
     let failed = |error: std::io::Error| error.to_string();
     let process = match &options.broker {
-        Some(program) if options.bootstrap.is_none() => Some(Process::start(program).map_err(failed)?),
+        Some(program) if options.bootstrap.is_none() => Some(Process::start(program, setup).map_err(failed)?),
         _ => None,
     };
     let address = options.bootstrap.or(process.as_ref().map(|process| process.address));
     let address = address.ok_or("--bootstrap or --broker is wanted")?;
-    let warm_up = Script::parse("warm-up", "", WARM_UP).map_err(|wrong| wrong.to_string())?;
+    // Scripts with ACLs share their users, so they take turns.
+    let (login, jobs) = if setup == Setup::Plain { ("", options.jobs) } else { ("login(a, admin)", 1) };
+    let warm_up =
+        Script::parse("warm-up", &macros()?, &format!("{login}\n{WARM_UP}")).map_err(|wrong| wrong.to_string())?;
     player(&schema, address, None, "warm-up").play(&warm_up)?;
     let gate = options.hold.map(|(from, to)| MarkerGate::between(from, to)).transpose().map_err(failed)?;
-    let (holding, plain): (Vec<&Script>, Vec<&Script>) = scripts.iter().partition(|script| script.holds());
+    let (holding, plain): (Vec<&Script>, Vec<&Script>) = scripts.iter().copied().partition(|script| script.holds());
     let played = Mutex::new(BTreeMap::new());
     let rest = Mutex::new(plain.into_iter());
     std::thread::scope(|scope| {
-        for _ in 0..options.jobs {
+        for _ in 0..jobs {
             scope.spawn(|| {
                 let next = || rest.lock().next();
                 while let Some(script) = next() {
@@ -156,7 +180,12 @@ fn play(options: &Options, scripts: &[Script]) -> Result<Played, String> {
     Ok(played)
 }
 
-fn player<'a>(schema: &'a Schema, address: SocketAddr, gate: Option<&'a dyn Gate>, script: &str) -> Player<'a> {
+pub(crate) fn player<'a>(
+    schema: &'a Schema,
+    address: SocketAddr,
+    gate: Option<&'a dyn Gate>,
+    script: &str,
+) -> Player<'a> {
     let started_ms = now_ms();
     let own = script.bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
     let suffix = format!("-{:06x}{:04x}", (started_ms / 100) & 0xff_ffff, own & 0xffff);
@@ -168,6 +197,7 @@ fn player<'a>(schema: &'a Schema, address: SocketAddr, gate: Option<&'a dyn Gate
         connections: BTreeMap::new(),
         sent: BTreeMap::new(),
         next_id: 0,
+        tokens: Tokens::default(),
     }
 }
 
@@ -195,7 +225,9 @@ fn record(scripts: &[Script], played: &Played, source: &str) -> Result<bool, Str
                     ("exchanges", Tree::List(exchanges.iter().map(Exchange::tree).collect())),
                 ];
                 let fields = fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-                write(&recording(&script.name), &Tree::Fields(fields).pretty())?;
+                let tree = Tree::Fields(fields);
+                let text = if script.setup() == Setup::Plain { tree.pretty() } else { tree.dense() };
+                write(&recording(&script.name), &text)?;
             }
             Some(Err(wrong)) => {
                 println!("NOT RECORDED {wrong}");
@@ -265,7 +297,9 @@ fn compare(options: &Options, scripts: &[Script], played: &Played) -> Result<boo
         same += played[&script.name].as_ref().map_or(0, Vec::len) - steps.len();
     }
     if options.names.is_empty() {
-        for (reason, _) in reasons.iter().zip(&used).filter(|(_, used)| !**used) {
+        let is_left_out =
+            |name: &String| !played.contains_key(name) && scripts.iter().any(|script| script.name == *name);
+        for (reason, _) in reasons.iter().zip(&used).filter(|(reason, used)| !**used && !is_left_out(&reason.script)) {
             println!("NOT SO ANY MORE {reason}");
             different += 1;
         }

@@ -11,6 +11,30 @@ pub(crate) struct Script {
     pub(crate) steps: Vec<Step>,
 }
 
+/// The kind of broker that a script needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Setup {
+    /// No security.
+    Plain,
+    /// SASL and ACLs, with the users admin (a super user), alice and bob, whose password is `secret`.
+    Secured,
+    /// The same with `allow.everyone.if.no.acl.found`, and with sessions that can be renewed.
+    Permissive,
+}
+
+impl std::str::FromStr for Setup {
+    type Err = &'static str;
+
+    fn from_str(name: &str) -> Result<Self, Self::Err> {
+        match name {
+            "plain" => Ok(Self::Plain),
+            "secured" => Ok(Self::Secured),
+            "permissive" => Ok(Self::Permissive),
+            _ => Err("plain, secured or permissive is wanted"),
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) title: String,
@@ -65,6 +89,10 @@ pub(crate) struct Ask {
     /// Entries of lists that are not of this run are not recorded.
     pub(crate) mine: bool,
     pub(crate) owes: Owes,
+    /// Only the fields whose names end in one of these are recorded. All are if it is empty.
+    pub(crate) only: Vec<String>,
+    /// The first version in which the request makes sense.
+    pub(crate) since: i16,
 }
 
 impl Script {
@@ -87,6 +115,11 @@ impl Script {
             return Err(Unreadable(format!("two steps are called `{}`", pair[0])));
         }
         Ok(Self { name: name.to_owned(), about, steps: reader.steps })
+    }
+
+    /// The first word of its name says which broker it needs.
+    pub(crate) fn setup(&self) -> Setup {
+        self.name.split('-').next().unwrap_or_default().parse().unwrap_or(Setup::Plain)
     }
 
     /// Whether markers are held back in it.
@@ -317,6 +350,8 @@ fn option(ask: &mut Ask, word: &str, value: &str) -> Result<(), Unreadable> {
         "cut" => ask.cut = usize::try_from(number()?).unwrap(),
         "add" => value.clone_into(&mut ask.add),
         "as" => ask.read_as = i16::try_from(number()?).ok(),
+        "only" => ask.only = value.split('+').map(str::to_owned).collect(),
+        "since" => ask.since = i16::try_from(number()?).unwrap(),
         "ignore" => ask.ignore.push(value.to_owned()),
         other => return Err(Unreadable(format!("`{other}` is no option"))),
     }

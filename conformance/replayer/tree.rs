@@ -66,6 +66,23 @@ impl Tree {
         }
     }
 
+    /// Keeps the fields whose names have one of these endings, and what leads to them. Says whether any is left.
+    pub(crate) fn keep_only(&mut self, endings: &[String]) -> bool {
+        match self {
+            Self::List(list) => {
+                list.retain_mut(|item| item.keep_only(endings));
+                !list.is_empty()
+            }
+            Self::Fields(fields) => {
+                fields.retain_mut(|(name, value)| {
+                    endings.iter().any(|end| name.ends_with(end)) || value.keep_only(endings)
+                });
+                !fields.is_empty()
+            }
+            Self::Null | Self::Bool(_) | Self::Int(_) | Self::Text(_) => false,
+        }
+    }
+
     /// On one line.
     pub(crate) fn compact(&self) -> String {
         let mut out = String::new();
@@ -106,6 +123,11 @@ impl Tree {
         self.spread(0, 0, &mut out);
         out.push('\n');
         out
+    }
+
+    /// A recording with one line for each exchange.
+    pub(crate) fn dense(&self) -> String {
+        self.compact().replace(", {\"step\": ", ",\n{\"step\": ").replacen("[{\"step\": ", "[\n{\"step\": ", 1) + "\n"
     }
 
     fn spread(&self, indent: usize, used: usize, out: &mut String) {

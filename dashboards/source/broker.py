@@ -156,6 +156,25 @@ TRAFFIC = [
         width=8,
     ),
     series(
+        "Authentications",
+        "Authentications a second with SASL or a client certificate, by result. The log says why one failed.",
+        [("sum by (result) (rate(oncelog_authentications_total{@}[~]))", "{{result}}")],
+        width=12,
+    ),
+    series(
+        "Connections refused",
+        "Connections a second that were closed because they did not authenticate, or because their address has too "
+        "many. The log names the address.",
+        [("sum by (reason) (rate(oncelog_connections_refused_total{@}[~]))", "{{reason}}")],
+        width=12,
+    ),
+    series(
+        "Denied requests",
+        "Requests a second that ACLs denied, by the type of resource. The log names the principal and the right.",
+        [("sum by (resource_type) (rate(oncelog_authorization_denials_total{@}[~]))", "{{resource_type}}")],
+        width=24,
+    ),
+    series(
         "Connections to the wrong listener",
         "Connections a second from other machines to a listener that advertises an address of this machine only. "
         "Such clients connect once and then cannot reach the broker. The log names the setting to change.",

@@ -10,9 +10,11 @@ use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResp
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
+use super::rights::Verdict;
 use super::service::Reply;
 use super::traces::Fact;
 use super::words;
+use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::txn::Addition;
 use crate::engine::{PartId, Refusal, TransactionalId};
@@ -28,7 +30,8 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.note(Fact::Transaction(id.as_str()));
     call.note(Fact::Producer(producer));
     call.note_places(named(&topics));
-    let verdicts = match sort_out(&ctx.broker.catalog(), named(&topics)) {
+    let authorize = call.rights(ctx).topics(Operation::Write);
+    let verdicts = match sort_out(&ctx.broker.catalog(), named(&topics), authorize) {
         Err(verdicts) => verdicts,
         Ok(found) => {
             let parts = found.iter().copied().collect();
@@ -56,11 +59,13 @@ fn named(topics: &[AddPartitionsToTxnTopic]) -> impl Iterator<Item = (&str, i32)
 fn sort_out<'a>(
     catalog: &Catalog,
     named: impl Iterator<Item = (&'a str, i32)>,
+    mut authorize: impl FnMut(&'a str) -> Verdict,
 ) -> Result<Vec<PartId>, Vec<Option<Refusal>>> {
     let find = |(topic, index)| {
         if is_internal(topic) {
             return Err(Refusal::TopicAuthorizationFailed);
         }
+        authorize(topic)?;
         catalog.part_id(topic, index).ok_or(Refusal::UnknownTopicOrPartition)
     };
     let found: Vec<Result<PartId, Refusal>> = named.map(find).collect();

@@ -6,9 +6,11 @@ use kafka_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
+use super::rights::DENIED;
 use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
+use crate::engine::access::Operation;
 use crate::engine::catalog::{Change, ChangeConfigs};
 
 #[cfg(test)]
@@ -20,7 +22,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(close) => return close,
     };
     let wanted = request.resources.iter().map(wanted).collect();
-    let changed = change(ctx, wanted, request.validate_only).await;
+    let changed = change(ctx, call, wanted, request.validate_only).await;
     let mut codes = Codes::new(ctx, call);
     let responses = request.resources.into_iter().zip(changed).map(|(resource, changed)| {
         let (code, message) = said(changed, &mut codes);
@@ -46,8 +48,22 @@ fn wanted(resource: &AlterConfigsResource) -> ChangeConfigs {
 /// What became of each resource, and what a person should read beside a refusal.
 pub(super) type Outcome = Result<(), (Refusal, String)>;
 
-/// Has these changes made, or only judged.
-pub(super) async fn change(ctx: &Ctx, wanted: Vec<ChangeConfigs>, validate_only: bool) -> Vec<Outcome> {
+/// Has the changes that the principal may make carried out, or only validated. The outcomes keep the order of `wanted`.
+pub(super) async fn change(ctx: &Ctx, call: &Call, wanted: Vec<ChangeConfigs>, validate_only: bool) -> Vec<Outcome> {
+    let authorize = |one: &ChangeConfigs| call.rights(ctx).configs(Operation::AlterConfigs, one.kind, &one.name);
+    let verdicts: Vec<_> = wanted.iter().map(authorize).collect();
+    let allowed: Vec<_> =
+        wanted.into_iter().zip(&verdicts).filter_map(|(one, verdict)| verdict.is_ok().then_some(one)).collect();
+    let changed = if allowed.is_empty() { Vec::new() } else { change_allowed(ctx, allowed, validate_only).await };
+    let mut changed = changed.into_iter();
+    let outcome = |verdict| match verdict {
+        Ok(()) => changed.next(),
+        Err(refusal) => Some(Err((refusal, DENIED.to_owned()))),
+    };
+    verdicts.into_iter().map_while(outcome).collect()
+}
+
+async fn change_allowed(ctx: &Ctx, wanted: Vec<ChangeConfigs>, validate_only: bool) -> Vec<Outcome> {
     let count = wanted.len();
     match ctx.broker.change_configs(wanted, validate_only).await {
         Ok(changed) => {

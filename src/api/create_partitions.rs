@@ -6,9 +6,12 @@ use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
+use super::create_topics::denied_once;
+use super::rights::split;
 use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
+use crate::engine::access::Operation;
 use crate::engine::catalog::GrowTopic;
 
 #[cfg(test)]
@@ -20,19 +23,23 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let specs: Vec<GrowTopic> = request.topics.iter().map(spec).collect();
-    let grown = match ctx.broker.grow_topics(specs, request.validate_only).await {
+    let (asked, denied) = split(request.topics, |topic| call.rights(ctx).topic(Operation::Alter, &topic.name));
+    let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
+    let specs: Vec<GrowTopic> = asked.iter().map(spec).collect();
+    let grown =
+        if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.grow_topics(specs, request.validate_only).await };
+    let grown = match grown {
         Ok(grown) => {
             let said = |(name, result): (String, Result<_, _>)| (name, result.map_err(reason));
             grown.into_iter().map(said).collect()
         }
         Err(refusal) => {
             let said = |topic: CreatePartitionsTopic| (topic.name.to_string(), Err(not_now(refusal)));
-            request.topics.into_iter().map(said).collect::<Vec<_>>()
+            asked.into_iter().map(said).collect::<Vec<_>>()
         }
     };
     let mut codes = Codes::new(ctx, call);
-    let results = grown.into_iter().map(|(name, grown)| match grown {
+    let results = grown.into_iter().chain(denied).map(|(name, grown)| match grown {
         Ok(()) => shown(name),
         Err((refusal, message)) => {
             let message = Some(StrBytes::from_string(message));

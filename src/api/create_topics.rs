@@ -8,10 +8,12 @@ use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
+use super::rights::{DENIED, split};
 use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
-use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Defaults, Maker, TopicSettings};
+use crate::engine::access::{Operation, ResourceType};
+use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Defaults, Maker, TopicSettings, check_name};
 use crate::runtime::post::CreatedTopic;
 
 #[cfg(test)]
@@ -29,19 +31,50 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let specs: Vec<CreateTopic> = request.topics.iter().map(|topic| spec(topic, request.validate_only)).collect();
+    let rights = call.rights(ctx);
+    let (asked, denied) = split(request.topics, |topic| rights.cluster_or_topic(Operation::Create, &topic.name));
+    let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
+    let specs: Vec<CreateTopic> = asked.iter().map(|topic| spec(topic, request.validate_only)).collect();
     let given = if call.version >= SHOWS_SETTINGS_SINCE { given(&specs) } else { BTreeMap::new() };
-    let made = match ctx.broker.create_topics(specs).await {
+    let made = if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(specs).await };
+    let made = match made {
         Ok(made) => made,
-        Err(_stopping) => request.topics.iter().map(|topic| (topic.name.to_string(), Err(not_now()))).collect(),
+        Err(_stopping) => asked.iter().map(|topic| (topic.name.to_string(), Err(not_now()))).collect(),
     };
     let mut codes = Codes::new(ctx, call);
-    let topics = made.into_iter().map(|(name, result)| match result {
+    let hides_settings = |name: &str| {
+        call.version >= SHOWS_SETTINGS_SINCE && !rights.allow(Operation::DescribeConfigs, ResourceType::Topic, name)
+    };
+    let topics = made.into_iter().chain(denied).map(|(name, result)| match result {
+        Ok(created) if hides_settings(&name) => {
+            bare(&created).with_topic_config_error_code(call.code(Refusal::TopicAuthorizationFailed))
+        }
         Ok(created) => success(created, given.get(&name).map_or(&[], Vec::as_slice), ctx.broker.defaults()),
+        // A valid name is refused only for a collision, and that message names the other topic.
+        Err((Refusal::InvalidTopic, _)) if !rights.are_unrestricted() && check_name(&name).is_ok() => {
+            let message = format!("Topic '{name}' collides with another: the names differ only in '.' and '_'.");
+            failure(name, codes.of(Some(Refusal::InvalidTopic)), message)
+        }
         Err((refusal, message)) => failure(name, codes.of(Some(refusal)), message),
     });
     let response = CreateTopicsResponse::default().with_topics(topics.collect());
     call.encode(&response)
+}
+
+/// One result for each denied name. As in Kafka, a repeated name is invalid before it is denied (M-221).
+pub(super) fn denied_once<T>(
+    denied: impl Iterator<Item = (String, Refusal)>,
+) -> BTreeMap<String, Result<T, (Refusal, String)>> {
+    let mut results = BTreeMap::new();
+    for (name, refusal) in denied {
+        let (refusal, message) = if results.contains_key(&name) {
+            (Refusal::InvalidRequest, "Duplicate topic name.")
+        } else {
+            (refusal, DENIED)
+        };
+        results.insert(name, Err((refusal, message.to_owned())));
+    }
+    results
 }
 
 fn not_now() -> (Refusal, String) {
@@ -76,13 +109,18 @@ fn given(specs: &[CreateTopic]) -> BTreeMap<String, Given> {
 fn success(created: CreatedTopic, given: &[(String, Option<String>)], defaults: &Defaults) -> CreatableTopicResult {
     let settings = TopicSettings::of(given, &defaults.levels).unwrap_or_default();
     let configs = settings.describe(None, defaults).into_iter().map(config).collect();
+    bare(&created)
+        .with_num_partitions(created.partitions)
+        .with_replication_factor(REPLICATION_FACTOR)
+        .with_configs(Some(configs))
+}
+
+/// A created topic without its counts and settings.
+fn bare(created: &CreatedTopic) -> CreatableTopicResult {
     CreatableTopicResult::default()
         .with_name(StrBytes::from_string(created.name.as_str().to_owned()).into())
         .with_topic_id(uuid::Uuid::from_bytes(created.id.0))
         .with_error_message(None)
-        .with_num_partitions(created.partitions)
-        .with_replication_factor(REPLICATION_FACTOR)
-        .with_configs(Some(configs))
 }
 
 fn config(entry: ConfigEntry) -> CreatableTopicConfigs {

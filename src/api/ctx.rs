@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable};
 
+use super::rights::Checked;
 use super::service::{Incoming, Peer, Reply};
 use super::traces::{Fact, Trace};
 use crate::config::{Config, ListenerName};
@@ -36,6 +37,7 @@ pub struct Call {
     /// The request's body; keeps the whole frame alive.
     pub body: Bytes,
     trace: Option<Arc<dyn Trace>>,
+    pub(super) checked: Checked,
 }
 
 impl Call {
@@ -43,7 +45,7 @@ impl Call {
     #[must_use]
     pub fn new(peer: &Arc<Peer>, request: Incoming) -> Self {
         let Incoming { api, version, client_id, body, .. } = request;
-        Self { api, version, client_id, peer: Arc::clone(peer), body, trace: None }
+        Self { api, version, client_id, peer: Arc::clone(peer), body, trace: None, checked: Checked::default() }
     }
 
     /// The same request, traced.

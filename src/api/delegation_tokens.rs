@@ -1,5 +1,5 @@
 //! CreateDelegationToken (38), RenewDelegationToken (39), ExpireDelegationToken (40) and DescribeDelegationToken (41):
-//! a client that has not logged in gets no token.
+//! there are no tokens.
 
 use kafka_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, DescribeDelegationTokenRequest,
@@ -10,25 +10,25 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::codes::refuse;
 use super::service::Reply;
+use super::words::text;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
-
-const NOT_ALLOWED: Refusal = Refusal::DelegationTokenRequestNotAllowed;
+use crate::engine::access::Principal;
 
 /// The first version that tells the owner of a token from who asked for it.
 const NAMES_REQUESTER_SINCE: i16 = 3;
 
 pub(super) fn create(ctx: &Ctx, call: &Call) -> Reply {
     let version = call.version;
-    refuse(ctx, call, NOT_ALLOWED, |_: CreateDelegationTokenRequest, code| {
-        let (kind, name) = (StrBytes::from_static_str("User"), StrBytes::from_static_str("ANONYMOUS"));
+    refuse(ctx, call, refusal(call), |_: CreateDelegationTokenRequest, code| {
+        let (kind, name) = (StrBytes::from_static_str("User"), text(call.peer.principal().name()));
         let answer = CreateDelegationTokenResponse::default()
             .with_error_code(code)
             .with_principal_type(kind.clone())
             .with_principal_name(name.clone())
-            .with_issue_timestamp_ms(-1)
-            .with_expiry_timestamp_ms(-1)
-            .with_max_timestamp_ms(-1);
+            .with_issue_timestamp_ms(no_time(call))
+            .with_expiry_timestamp_ms(no_time(call))
+            .with_max_timestamp_ms(no_time(call));
         if version < NAMES_REQUESTER_SINCE {
             return answer;
         }
@@ -37,19 +37,33 @@ pub(super) fn create(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 pub(super) fn renew(ctx: &Ctx, call: &Call) -> Reply {
-    refuse(ctx, call, NOT_ALLOWED, |_: RenewDelegationTokenRequest, code| {
-        RenewDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(-1)
+    refuse(ctx, call, refusal(call), |_: RenewDelegationTokenRequest, code| {
+        RenewDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(no_time(call))
     })
 }
 
 pub(super) fn expire(ctx: &Ctx, call: &Call) -> Reply {
-    refuse(ctx, call, NOT_ALLOWED, |_: ExpireDelegationTokenRequest, code| {
-        ExpireDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(-1)
+    refuse(ctx, call, refusal(call), |_: ExpireDelegationTokenRequest, code| {
+        ExpireDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(no_time(call))
     })
 }
 
 pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
-    refuse(ctx, call, NOT_ALLOWED, |_: DescribeDelegationTokenRequest, code| {
+    refuse(ctx, call, refusal(call), |_: DescribeDelegationTokenRequest, code| {
         DescribeDelegationTokenResponse::default().with_error_code(code)
     })
+}
+
+/// An anonymous client may not ask at all. Any other is told that tokens are off.
+fn refusal(call: &Call) -> Refusal {
+    if *call.peer.principal() == Principal::anonymous() {
+        Refusal::DelegationTokenRequestNotAllowed
+    } else {
+        Refusal::DelegationTokenAuthDisabled
+    }
+}
+
+/// Kafka fills the times of the two refusals differently.
+fn no_time(call: &Call) -> i64 {
+    if refusal(call) == Refusal::DelegationTokenAuthDisabled { 0 } else { -1 }
 }

@@ -7,8 +7,10 @@ use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupI
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
+use super::rights::split;
 use super::service::Reply;
 use crate::engine::GroupId;
+use crate::engine::access::Operation;
 
 #[cfg(test)]
 mod tests;
@@ -18,14 +20,13 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let names = distinct(request.groups_names);
+    let (names, denied) = split(distinct(request.groups_names), |name| call.rights(ctx).group(Operation::Delete, name));
     let ids: Vec<GroupId> = names.iter().map(|name| GroupId::from(name.as_str())).collect();
-    let deleted = match ctx.broker.delete_groups(ids).await {
-        Ok(deleted) => deleted,
-        Err(refusal) => vec![Err(refusal); names.len()],
-    };
+    let deleted = if ids.is_empty() { Ok(Vec::new()) } else { ctx.broker.delete_groups(ids).await };
+    let deleted = deleted.unwrap_or_else(|refusal| vec![Err(refusal); names.len()]);
+    let denied = denied.into_iter().map(|(name, refusal)| (name, Err(refusal)));
     let mut codes = Codes::new(ctx, call);
-    let results = names.into_iter().zip(deleted).map(|(name, deleted)| {
+    let results = names.into_iter().zip(deleted).chain(denied).map(|(name, deleted)| {
         DeletableGroupResult::default().with_group_id(name).with_error_code(codes.of(deleted.err()))
     });
     call.encode(&DeleteGroupsResponse::default().with_results(results.collect()))

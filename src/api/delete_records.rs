@@ -10,6 +10,7 @@ use super::codes::Codes;
 use super::service::Reply;
 use super::together::together;
 use super::{Call, Ctx};
+use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::{Offset, PartId, Refusal};
 
@@ -24,10 +25,12 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(close) => return close,
     };
     let (catalog, asked) = (ctx.broker.catalog(), once(&request.topics));
-    let partitions =
-        asked.iter().flat_map(|(topic, partitions)| partitions.iter().map(move |(at, offset)| (*topic, *at, *offset)));
-    let delete = |(topic, index, offset): (&TopicName, i32, Offset)| {
-        let part = deletable(ctx, &catalog, (topic, index));
+    let partitions = asked.iter().flat_map(|(topic, partitions)| {
+        let topic = call.rights(ctx).topic(Operation::Delete, topic).map(|()| *topic);
+        partitions.iter().map(move |(at, offset)| (topic, *at, *offset))
+    });
+    let delete = |(topic, index, offset): (Result<&TopicName, Refusal>, i32, Offset)| {
+        let part = topic.and_then(|topic| deletable(ctx, &catalog, (topic, index)));
         async move { ctx.broker.delete_records(part?, offset).await }
     };
     let mut deleted = together(partitions.map(delete).collect()).await.into_iter();

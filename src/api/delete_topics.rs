@@ -8,15 +8,19 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::codes::Codes;
+use super::rights::{DENIED, Rights, Verdict, split};
 use super::service::Reply;
 use super::words::topic as wire_name;
 use super::{Call, Ctx};
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::{Refusal, TopicId, TopicName};
 use crate::runtime::post::TopicKey;
 
 #[cfg(test)]
 mod tests;
+
+const DUPLICATE: &str = "Duplicate topic.";
 
 /// A topic as the request names it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +37,10 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let (once, refused) = sort_out(named(request), &ctx.broker.catalog());
+    let (catalog, rights) = (ctx.broker.catalog(), call.rights(ctx));
+    // Denied entries go first: finding duplicates among them would reveal which name belongs to which id.
+    let (allowed, denied) = split(named(request), |named| authorize(rights, &catalog, named));
+    let (once, mut refused) = sort_out(allowed, &catalog);
     let results = delete(ctx, call, once.iter().map(|(key, _)| key.clone()).collect()).await;
     let mut codes = Codes::new(ctx, call);
     let mut responses = Vec::with_capacity(once.len() + refused.len());
@@ -43,10 +50,49 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
             Err(refusal) => no(named, codes.of(Some(refusal)), reason(refusal, ctx.broker.finds_no_room())),
         });
     }
+    let mut denied_once = BTreeMap::new();
+    for (named, why) in denied {
+        if denied_once.insert(named.clone(), why).is_some() {
+            refused.insert(named, DUPLICATE);
+        }
+    }
+    for (named, (refusal, name)) in denied_once.into_iter().filter(|(named, _)| !refused.contains_key(named)) {
+        let mut result = no(named, codes.of(Some(refusal)), reason(refusal, false));
+        result.name = result.name.or(name);
+        responses.push(result);
+    }
     for (named, message) in refused {
         responses.push(no(named, codes.of(Some(Refusal::InvalidRequest)), message));
     }
     call.encode(&DeleteTopicsResponse::default().with_responses(responses))
+}
+
+/// S-905. A principal with Describe alone learns whether the topic exists, and the name that belongs to an id.
+fn authorize(rights: Rights<'_>, catalog: &Catalog, named: &Named) -> Result<(), (Refusal, Option<WireName>)> {
+    if rights.allow_on_cluster(Operation::Delete) {
+        return Ok(());
+    }
+    let nameless = |refusal| (refusal, None);
+    match named {
+        Named::Name(name) => {
+            rights.topic(Operation::Describe, name).map_err(nameless)?;
+            catalog.topic(name).ok_or((Refusal::UnknownTopicOrPartition, None))?;
+            rights.topic(Operation::Delete, name).map_err(nameless)
+        }
+        Named::Id(id) => {
+            rights.topic_ids().map_err(nameless)?;
+            let name = &catalog.topic_by_id(*id).ok_or((Refusal::UnknownTopicId, None))?.name;
+            let shown = || rights.show(ResourceType::Topic, name.as_str()).then(|| wire_name(name));
+            rights.topic(Operation::Delete, name.as_str()).map_err(|refusal| (refusal, shown()))
+        }
+        Named::Badly(..) => Ok(()),
+    }
+}
+
+/// Whether every topic of the request may be deleted.
+pub(super) fn authorize_all(ctx: &Ctx, rights: Rights<'_>, request: DeleteTopicsRequest) -> Verdict {
+    let catalog = ctx.broker.catalog();
+    named(request).iter().try_for_each(|named| authorize(rights, &catalog, named).map_err(|(refusal, _)| refusal))
 }
 
 type Deleted = Result<(TopicId, TopicName), Refusal>;
@@ -96,7 +142,7 @@ fn sort_out(all: Vec<Named>, catalog: &Catalog) -> (Vec<(TopicKey, Named)>, Refu
     for named in all {
         let key = match &named {
             Named::Badly(..) => Err("A topic is named by its name or by its id."),
-            Named::Name(_) | Named::Id(_) if times.get(&same(&named)) != Some(&1) => Err("Duplicate topic."),
+            Named::Name(_) | Named::Id(_) if times.get(&same(&named)) != Some(&1) => Err(DUPLICATE),
             Named::Name(name) => Ok(TopicKey::Name(TopicName::from(name.as_str()))),
             Named::Id(id) => Ok(TopicKey::Id(*id)),
         };
@@ -115,6 +161,8 @@ fn reason(refusal: Refusal, full: bool) -> &'static str {
         "The topic is the broker's own."
     } else if refusal == Refusal::TopicDeletionDisabled {
         "Topic deletion is disabled."
+    } else if refusal == Refusal::TopicAuthorizationFailed {
+        DENIED
     } else if full {
         "The disk is full: there is no room to store that the topic is deleted."
     } else {

@@ -9,9 +9,6 @@ use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
 
-/// Every operation on the cluster that there is, as bits (M-215).
-pub(super) const ALL_CLUSTER_OPERATIONS: i32 = 0x1fa0;
-
 /// The address in the answer is that of the listener the request came by (M-218).
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeClusterRequest = match call.decode() {
@@ -35,7 +32,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         .with_controller_id(BrokerId(identity.node_id))
         .with_brokers(vec![broker]);
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = call.rights(ctx).cluster_operations();
     }
     call.encode(&response)
 }

@@ -10,9 +10,11 @@ use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
+use super::rights::DENIED;
 use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
+use crate::engine::access::Operation;
 use crate::engine::catalog::{ConfigEntry, ConfigValue, ResourceKind, Synonym};
 
 #[cfg(test)]
@@ -33,9 +35,12 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
                 Err((Refusal::InvalidRequest, "The request names a type of resource that there is not.".to_owned()))
             }
             Some(kind) => {
-                let keys = keys(resource);
-                let described = catalog.describe(kind, &resource.resource_name, keys.as_deref(), ctx.broker.defaults());
-                described.map_err(|refused| (refused.refusal, refused.message))
+                let (keys, name) = (keys(resource), &resource.resource_name);
+                let allowed = call.rights(ctx).configs(Operation::DescribeConfigs, resource.resource_type, name);
+                allowed.map_err(|refusal| (refusal, DENIED.to_owned())).and_then(|()| {
+                    let described = catalog.describe(kind, name, keys.as_deref(), ctx.broker.defaults());
+                    described.map_err(|refused| (refused.refusal, refused.message))
+                })
             }
         };
         results.push(match described {

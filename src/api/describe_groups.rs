@@ -8,16 +8,15 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
+use super::rights::split;
 use super::service::Reply;
 use super::words;
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::{GroupDescription, MemberDescription};
 use crate::engine::{GroupId, Refusal};
 
 #[cfg(test)]
 mod tests;
-
-/// Every operation on a group that there is, as bits (M-215).
-const ALL_GROUP_OPERATIONS: i32 = 0xd48;
 
 /// The first version that says of a group that there is none; before it the state says so (G-462).
 const TELLS_UNKNOWN_SINCE: i16 = 6;
@@ -30,13 +29,16 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let ids = distinct(&request.groups);
-    let described = match ctx.broker.describe_groups(ids.clone()).await {
+    let rights = call.rights(ctx);
+    let (ids, denied) = split(distinct(&request.groups), |id| rights.group(Operation::Describe, id.as_str()));
+    let denied = denied.into_iter().map(|(id, refusal)| (id, Err(refusal)));
+    let described = if ids.is_empty() { Ok(Vec::new()) } else { ctx.broker.describe_groups(ids.clone()).await };
+    let described = match described {
         Ok(described) => described.into_iter().map(|(id, group)| (id, Ok(group))).collect(),
         Err(refusal) => ids.into_iter().map(|id| (id, Err(refusal))).collect::<Vec<_>>(),
     };
     let mut codes = Codes::new(ctx, call);
-    let groups = described.into_iter().map(|(id, described)| {
+    let groups = denied.chain(described).map(|(id, described)| {
         let mut group = match described {
             Ok(Some(group)) => known(group),
             Ok(None) if call.version >= TELLS_UNKNOWN_SINCE => {
@@ -49,7 +51,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         };
         // Before version 3 there is no such field, and the codec takes nothing but its default.
         if request.include_authorized_operations && group.error_code == 0 {
-            group.authorized_operations = ALL_GROUP_OPERATIONS;
+            group.authorized_operations = rights.operations(ResourceType::Group, id.as_str());
         }
         group.with_group_id(words::text(id.as_str()).into())
     });

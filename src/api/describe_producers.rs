@@ -9,6 +9,7 @@ use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
 use crate::engine::Refusal;
+use crate::engine::access::Operation;
 use crate::engine::catalog::check_name;
 use crate::engine::partition::ProducerState;
 
@@ -24,7 +25,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         let mut partitions = Vec::new();
         for index in topic.partition_indexes {
             if seen.insert((topic.name.clone(), index)) {
-                let described = describe(ctx, &topic.name, index).await;
+                let described = describe(ctx, call, &topic.name, index).await;
                 let code = codes.of(described.as_ref().err().copied());
                 let producers = described.unwrap_or_default().iter().map(show).collect();
                 let partition = PartitionResponse::default().with_partition_index(index).with_error_code(code);
@@ -36,10 +37,11 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&DescribeProducersResponse::default().with_topics(topics))
 }
 
-async fn describe(ctx: &Ctx, topic: &str, index: i32) -> Result<Vec<ProducerState>, Refusal> {
+async fn describe(ctx: &Ctx, call: &Call, topic: &str, index: i32) -> Result<Vec<ProducerState>, Refusal> {
     if check_name(topic).is_err() {
         return Err(Refusal::InvalidTopic);
     }
+    call.rights(ctx).topic(Operation::Read, topic)?;
     let part = ctx.broker.catalog().part_id(topic, index).ok_or(Refusal::UnknownTopicOrPartition)?;
     ctx.broker.describe_producers(part).await
 }

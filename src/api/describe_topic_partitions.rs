@@ -11,11 +11,13 @@ use kafka_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest, Describ
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
-use super::metadata::ALL_TOPIC_OPERATIONS;
+use super::metadata::visible;
+use super::rights::split;
 use super::service::Reply;
 use super::words::topic as wire_name;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, Named, Topic};
 use crate::runtime::broker::Identity;
 
@@ -49,12 +51,21 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     }
     let catalog = ctx.broker.catalog();
     let room = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PAGE);
-    let (topics, next) = if names.is_empty() {
-        let all = catalog.iter_from(&start.topic).map(|topic| (wire_name(&topic.name).0, Ok(Arc::clone(topic))));
+    let (rights, asks_for_all) = (call.rights(ctx), names.is_empty());
+    let names = names.into_iter().filter(|name| name.as_str() >= start.topic.as_str());
+    let (names, denied) = split(names, |name| rights.topic(Operation::Describe, name));
+    let (mut topics, next) = if asks_for_all {
+        let all = visible(rights, catalog.iter_from(&start.topic))
+            .map(|topic| (wire_name(&topic.name).0, Ok(Arc::clone(topic))));
         page(all, &start, room, ctx.broker.identity(), &mut codes)
     } else {
-        page(named(ctx, &catalog, names, &start), &start, room, ctx.broker.identity(), &mut codes)
+        page(named(ctx, &catalog, names), &start, room, ctx.broker.identity(), &mut codes)
     };
+    for topic in &mut topics {
+        let name = topic.name.as_ref().map_or("", |name| name.as_str());
+        topic.topic_authorized_operations = rights.operations(ResourceType::Topic, name);
+    }
+    topics.extend(denied.into_iter().map(|(name, refusal)| absent(name, codes.of(Some(refusal)))));
     call.encode(&DescribeTopicPartitionsResponse::default().with_topics(topics).with_next_cursor(next))
 }
 
@@ -64,13 +75,8 @@ fn is_among(start: &Start, names: &BTreeSet<StrBytes>) -> bool {
     is_first || (start.partition >= 0 && (names.is_empty() || names.contains(start.topic.as_bytes())))
 }
 
-fn named<'a>(
-    ctx: &'a Ctx,
-    catalog: &'a Catalog,
-    names: BTreeSet<StrBytes>,
-    start: &'a Start,
-) -> impl Iterator<Item = Found> + use<'a> {
-    names.into_iter().filter(|name| name.as_str() >= start.topic.as_str()).map(move |name| {
+fn named<'a>(ctx: &'a Ctx, catalog: &'a Catalog, names: Vec<StrBytes>) -> impl Iterator<Item = Found> + use<'a> {
+    names.into_iter().map(move |name| {
         let found = match catalog.named(&name, AutoCreate::Forbidden, ctx.broker.defaults()) {
             Ok(Named::Exists(topic)) => Ok(topic),
             Ok(Named::Make(_)) => Err(Refusal::UnknownTopicOrPartition),
@@ -97,8 +103,7 @@ fn page(
         let topic = match found {
             Ok(topic) => topic,
             Err(refusal) => {
-                let absent = absent(name, codes.of(Some(refusal)));
-                topics.push(absent.with_topic_authorized_operations(ALL_TOPIC_OPERATIONS));
+                topics.push(absent(name, codes.of(Some(refusal))));
                 continue;
             }
         };
@@ -136,7 +141,6 @@ fn present(topic: &Topic, partitions: Vec<i32>, identity: &Identity) -> ShownTop
         .with_topic_id(uuid::Uuid::from_bytes(topic.id.0))
         .with_is_internal(topic.is_internal())
         .with_partitions(partitions.into_iter().map(partition).collect())
-        .with_topic_authorized_operations(ALL_TOPIC_OPERATIONS)
 }
 
 fn absent(name: StrBytes, code: i16) -> ShownTopic {

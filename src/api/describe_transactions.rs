@@ -7,9 +7,11 @@ use kafka_protocol::messages::{DescribeTransactionsRequest, DescribeTransactions
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
+use super::rights::split;
 use super::service::Reply;
 use super::words;
 use crate::engine::TransactionalId;
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::ledger::show::Described;
 
@@ -19,13 +21,20 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(reply) => return reply,
     };
     let ids = distinct(request.transactional_ids.iter().map(|id| id.as_str()));
-    let described = match ctx.broker.describe_txns(ids.clone()).await {
+    let rights = call.rights(ctx);
+    let (ids, denied) = split(ids, |id| rights.transactional_id(Operation::Describe, id.as_str()));
+    let described = if ids.is_empty() { Ok(Vec::new()) } else { ctx.broker.describe_txns(ids.clone()).await };
+    let described = match described {
         Ok(described) => described,
         Err(refusal) => ids.into_iter().map(|id| Err((id, refusal))).collect(),
     };
     let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
-    let states = described.into_iter().map(|described| match described {
-        Ok(described) => show(&catalog, described),
+    let states = described.into_iter().chain(denied.into_iter().map(Err)).map(|described| match described {
+        Ok(described) => {
+            let mut state = show(&catalog, described);
+            state.topics.retain(|topic| rights.show(ResourceType::Topic, &topic.topic));
+            state
+        }
         Err((id, refusal)) => TransactionState::default()
             .with_error_code(codes.of(Some(refusal)))
             .with_transactional_id(words::text(id.as_str()).into()),

@@ -9,13 +9,13 @@ use kafka_protocol::protocol::Decodable;
 use super::produce::note_all;
 use super::refused::{can_be_refused, refused};
 use super::service::Reply;
-use super::{Call, Ctx, dispatch};
+use super::{Call, Ctx, dispatch, rights};
 use crate::runtime::faults::{Faults, Requests};
 use crate::wire::Api;
 
-/// Answers a request, unless a fault is waiting for it.
+/// Answers a request, unless a fault is waiting for it. A request that is denied in any part meets no fault.
 pub(super) async fn answer(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
-    if !faults.concern(call.api.key()) {
+    if !faults.concern(call.api.key()) || !rights::cover_each(ctx, call) {
         return dispatch(ctx, call).await;
     }
     let request =

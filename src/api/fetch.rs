@@ -11,9 +11,11 @@ use kafka_protocol::messages::FetchRequest;
 use tokio::time::sleep;
 
 use super::codes::Codes;
+use super::rights::{Rights, Verdict};
 use super::service::Reply;
 use super::together::first;
 use super::{Call, Ctx};
+use crate::engine::access::Operation;
 use crate::engine::fetch::session::{Answered, Session, Told, Wanted};
 use crate::engine::fetch::{FETCH_MOST_BYTES, Isolation};
 use crate::engine::{PartId, Refusal, TopicName};
@@ -30,11 +32,12 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(reply) => return reply,
     };
     let mut codes = Codes::new(ctx, call);
-    let mut session = match ctx.broker.fetch_session(request.session_id, request.session_epoch) {
+    let mut session = match ctx.broker.fetch_session(call.peer.principal(), request.session_id, request.session_epoch) {
         Ok(session) => session,
         Err(refusal) => return Reply::Answer(Writer::refusal(call.version, codes.of(Some(refusal)))),
     };
-    let (wishes, isolation) = (Wishes::of(&request), isolation(&request));
+    let rights = call.rights(ctx);
+    let (wishes, isolation) = (Wishes::of(&request), authorize_follower(rights, &request).and(isolation(&request)));
     // A whole request names all its partitions, another one what is changed in its session.
     let mut named = ask::wanted(&request);
     call.note_places(named.iter().map(|wanted| (wanted.topic.as_str(), wanted.index)));
@@ -47,11 +50,16 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(isolation) => fetch(ctx, call, &wanted, (isolation, &wishes)).await,
         Err(refusal) => wanted.iter().map(|_| Found { part: None, served: Served::Refused(refusal) }).collect(),
     };
+    let is_denied = !rights.are_unrestricted() && found.iter().all(Found::is_denied);
     let answered: Vec<Answered> = found.iter().map(Found::answered).collect();
     let news = session.session().map(|held| held.news(&answered));
     let topics = topics(call, &wanted, (found, news.as_deref()), &mut codes);
     if let Some(held) = session.session_mut() {
         held.note(&answered);
+    }
+    if is_denied {
+        // A principal without rights must not take the sessions that others need.
+        session.decline();
     }
     let id = session.end(|| fresh(named, &answered));
     let mut writer = Writer::begin(call.version, (NONE, id), topics.len());
@@ -77,6 +85,10 @@ struct Found {
 }
 
 impl Found {
+    fn is_denied(&self) -> bool {
+        matches!(self.served, Served::Refused(Refusal::TopicAuthorizationFailed))
+    }
+
     fn answered(&self) -> Answered {
         let Some(part) = self.part else { return Answered::Refused };
         match &self.served {
@@ -112,6 +124,14 @@ impl Wishes {
     }
 }
 
+/// A follower needs ClusterAction. Kafka reports the lack of it with the code for topics (T-911).
+fn authorize_follower(rights: Rights<'_>, request: &FetchRequest) -> Verdict {
+    if *request.replica_id < 0 {
+        return Ok(());
+    }
+    rights.cluster(Operation::ClusterAction).or(Err(Refusal::TopicAuthorizationFailed))
+}
+
 /// The isolation of a consumer's request. Followers there are none (F-736).
 fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
     if *request.replica_id >= 0 {
@@ -123,7 +143,7 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
 /// Waits until there is enough to answer with, or for as long as the client will wait and the broker serves, then reads
 /// (F-727, T-516).
 async fn fetch(ctx: &Ctx, call: &Call, wanted: &[&Wanted], (isolation, wishes): (Isolation, &Wishes)) -> Vec<Found> {
-    let mut asked = open::open(ctx, wanted, wishes.max_wait).await;
+    let mut asked = open::open(ctx, call.rights(ctx), wanted, wishes.max_wait).await;
     let mut patience = pin!(patience(ctx, wishes.max_wait));
     let mut is_over = wishes.max_wait.is_zero();
     loop {
@@ -207,10 +227,11 @@ fn topics(
 fn partition(call: &Call, index: i32, served: Served, codes: &mut Codes<'_>) -> Partition {
     let (bounds, diverging, aborted, records) = match served {
         Served::Refused(refusal) => {
-            // Old clients do not know that a disk can fail (F-728). An unknown partition has an empty list (F-733).
+            // Old clients do not know that a disk can fail (F-728). An unknown or denied partition has an empty list (F-733).
             let is_disk = refusal == Refusal::KafkaStorageError;
             let told = if is_disk && call.version <= 5 { Refusal::NotLeaderOrFollower } else { refusal };
-            let aborted = (refusal == Refusal::UnknownTopicOrPartition).then(Vec::new);
+            let aborted =
+                matches!(refusal, Refusal::UnknownTopicOrPartition | Refusal::TopicAuthorizationFailed).then(Vec::new);
             return Partition::refused(index, codes.of(Some(told)), aborted);
         }
         Served::Diverged { bounds, epoch, end, aborted } => (bounds, Some((epoch, end)), aborted, bytes::Bytes::new()),

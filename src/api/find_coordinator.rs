@@ -6,18 +6,23 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
+use super::rights::{Rights, Verdict};
 use super::service::Reply;
 use super::words;
 use crate::engine::Refusal;
+use crate::engine::access::Operation;
 use crate::engine::catalog::{CreateTopic, OFFSETS};
 
 /// The kind of key that names a group.
 const GROUP: i8 = 0;
+/// The kind of key that names a transactional id.
+const TRANSACTION: i8 = 1;
 
 /// First version that asks for many keys at once (T-208).
 pub(super) const BATCHED: i16 = 4;
 
 /// Where a client is to turn, or nowhere.
+#[derive(Clone)]
 struct Place {
     code: i16,
     message: Option<StrBytes>,
@@ -31,11 +36,19 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    if request.key_type == GROUP && ctx.broker.catalog().topic(OFFSETS).is_none() {
+    let rights = call.rights(ctx);
+    let is_allowed = |key: &StrBytes| authorize(rights, request.key_type, key).is_ok();
+    let is_any_allowed = rights.are_unrestricted() || keys(&request, call.version).iter().any(is_allowed);
+    if is_any_allowed && request.key_type == GROUP && ctx.broker.catalog().topic(OFFSETS).is_none() {
         make_offsets_topic(ctx).await;
     }
-    let place = place(ctx, call, request.key_type);
+    let (found, mut codes) = (place(ctx, call, request.key_type), Codes::new(ctx, call));
+    let mut place_of = |key: &str| match authorize(rights, request.key_type, key) {
+        Ok(()) => found.clone(),
+        Err(refusal) => nowhere(codes.of(Some(refusal)), None),
+    };
     if call.version < BATCHED {
+        let place = place_of(&request.key);
         let response = FindCoordinatorResponse::default()
             .with_error_code(place.code)
             .with_error_message(place.message)
@@ -45,12 +58,13 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         return call.encode(&response);
     }
     let coordinators = request.coordinator_keys.into_iter().map(|key| {
+        let place = place_of(&key);
         Coordinator::default()
             .with_key(key)
             .with_error_code(place.code)
-            .with_error_message(place.message.clone())
+            .with_error_message(place.message)
             .with_node_id(place.node_id.into())
-            .with_host(place.host.clone())
+            .with_host(place.host)
             .with_port(place.port)
     });
     call.encode(&FindCoordinatorResponse::default().with_coordinators(coordinators.collect()))
@@ -81,20 +95,34 @@ fn place(ctx: &Ctx, call: &Call, key_type: i8) -> Place {
                 port: i32::from(port),
             }
         }
-        Err(refusal) => Place {
-            code: Codes::new(ctx, call).of(Some(refusal)),
-            message: Some(StrBytes::from_static_str("Only groups and transactional ids have a coordinator.")),
-            node_id: -1,
-            host: StrBytes::new(),
-            port: -1,
-        },
+        Err(refusal) => nowhere(
+            Codes::new(ctx, call).of(Some(refusal)),
+            Some("Only groups and transactional ids have a coordinator."),
+        ),
     }
 }
 
 /// Groups and transactional ids have a coordinator; share groups do not exist here (T-202, T-203, G-590).
 fn check_key_type(key_type: i8) -> Result<(), Refusal> {
     match key_type {
-        0 | 1 => Ok(()),
+        GROUP | TRANSACTION => Ok(()),
         _ => Err(Refusal::InvalidRequest),
+    }
+}
+
+fn nowhere(code: i16, message: Option<&'static str>) -> Place {
+    Place { code, message: message.map(StrBytes::from_static_str), node_id: -1, host: StrBytes::new(), port: -1 }
+}
+
+pub(super) fn keys(request: &FindCoordinatorRequest, version: i16) -> &[StrBytes] {
+    if version < BATCHED { std::slice::from_ref(&request.key) } else { &request.coordinator_keys }
+}
+
+/// T-903. Any other kind of key is refused as invalid.
+pub(super) fn authorize(rights: Rights<'_>, key_type: i8, key: &str) -> Verdict {
+    match key_type {
+        GROUP => rights.group(Operation::Describe, key),
+        TRANSACTION => rights.transactional_id(Operation::Describe, key),
+        _ => Ok(()),
     }
 }

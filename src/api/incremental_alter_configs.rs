@@ -19,7 +19,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(close) => return close,
     };
     let wanted = request.resources.iter().map(wanted).collect();
-    let changed = change(ctx, wanted, request.validate_only).await;
+    let changed = change(ctx, call, wanted, request.validate_only).await;
     let mut codes = Codes::new(ctx, call);
     let responses = request.resources.into_iter().zip(changed).map(|(resource, changed)| {
         let (code, message) = said(changed, &mut codes);

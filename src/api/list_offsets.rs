@@ -10,6 +10,7 @@ use super::codes::Codes;
 use super::service::Reply;
 use super::together::together;
 use super::{Call, Ctx};
+use crate::engine::access::Operation;
 use crate::engine::fetch::{Bounds, Isolation, check_leader_epoch};
 use crate::engine::{Offset, PartId, Refusal};
 use crate::runtime::readable::{Readable, bounds, whole_bounds};
@@ -25,14 +26,16 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let repeated = repeated(&request);
     let catalog = ctx.broker.catalog();
     let wishes = request.topics.iter().flat_map(|topic| {
-        let (known, repeated) = (catalog.topic(&topic.name), repeated.get(topic.name.as_str()));
+        let known = call.rights(ctx).topic(Operation::Describe, &topic.name).map(|()| catalog.topic(&topic.name));
+        let repeated = repeated.get(topic.name.as_str());
         topic.partitions.iter().map(move |partition| {
             let index = partition.partition_index;
             let is_repeated = repeated.is_some_and(|repeated| repeated.contains(&index));
-            (known.and_then(|topic| topic.part(index)), partition, is_repeated)
+            (known.map(|topic| topic?.part(index)), partition, is_repeated)
         })
     });
     let found = wishes.map(async |(part, partition, is_repeated)| {
+        let part = part?;
         let wish = wish(partition, call.version, is_repeated)?;
         let part = part.ok_or(Refusal::UnknownTopicOrPartition)?;
         Asked { ctx, part, isolation: isolation?, leader_epoch: partition.current_leader_epoch }.find(wish).await

@@ -8,6 +8,7 @@ use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
 use super::words;
+use crate::engine::access::ResourceType;
 use crate::engine::ledger::show::{Described, Shown};
 
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
@@ -16,11 +17,16 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(reply) => return reply,
     };
     let (filter, unknown) = Filter::of(request);
+    let rights = call.rights(ctx);
+    if !rights.show_any(ResourceType::TransactionalId) {
+        return call.encode(&ListTransactionsResponse::default().with_unknown_state_filters(unknown));
+    }
     let (listed, refusal) = match ctx.broker.list_txns().await {
         Ok(listed) => (listed, None),
         Err(refusal) => (Vec::new(), Some(refusal)),
     };
-    let states = listed.iter().filter(|described| filter.keeps(described)).map(|described| {
+    let shown = listed.iter().filter(|described| rights.show(ResourceType::TransactionalId, described.id.as_str()));
+    let states = shown.filter(|described| filter.keeps(described)).map(|described| {
         TransactionState::default()
             .with_transactional_id(words::text(described.id.as_str()).into())
             .with_producer_id(described.producer.id.into())

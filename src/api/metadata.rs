@@ -11,18 +11,16 @@ use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
-use super::describe_cluster::ALL_CLUSTER_OPERATIONS;
+use super::rights::Rights;
 use super::service::Reply;
 use super::{Call, Ctx};
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, Named, Topic};
 use crate::engine::{Refusal, TopicId};
 use crate::runtime::broker::Identity;
 
 #[cfg(test)]
 mod tests;
-
-/// Every operation on a topic that there is, as bits (M-215).
-pub(super) const ALL_TOPIC_OPERATIONS: i32 = 0xdf8;
 
 /// The first version that may ask for a topic by its id; versions 10 and 11 have room for one and take none (M-205).
 const ASKS_BY_ID_SINCE: i16 = 12;
@@ -61,12 +59,14 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(close) => return close,
     };
     let mut codes = Codes::new(ctx, call);
-    let mut response = cluster(ctx, call);
+    let (mut response, rights) = (cluster(ctx, call), call.rights(ctx));
     response.topics = match asked(&request, call.version) {
         Asked::Nonsense => return call.encode(&nonsense(request, codes.of(Some(Refusal::InvalidRequest)))),
-        Asked::All => ctx.broker.catalog().iter().map(|topic| complete(topic, ctx.broker.identity())).collect(),
+        Asked::All => {
+            visible(rights, ctx.broker.catalog().iter()).map(|topic| complete(topic, ctx.broker.identity())).collect()
+        }
         Asked::These(wanted) => {
-            let found = find(ctx, &wanted, auto_create(ctx, &request)).await;
+            let found = find(ctx, rights, &wanted, auto_create(ctx, &request)).await;
             let shown = wanted.into_iter().zip(found).map(|(wanted, found)| match found {
                 Ok(topic) => complete(&topic, ctx.broker.identity()),
                 Err(refusal) => absent(wanted, codes.of(Some(refusal))),
@@ -75,12 +75,14 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         }
     };
     if request.include_topic_authorized_operations {
-        for topic in &mut response.topics {
-            topic.topic_authorized_operations = ALL_TOPIC_OPERATIONS;
+        let denied = call.code(Refusal::TopicAuthorizationFailed);
+        for topic in response.topics.iter_mut().filter(|topic| topic.error_code != denied) {
+            let name = topic.name.as_ref().map_or("", |name| name.as_str());
+            topic.topic_authorized_operations = rights.operations(ResourceType::Topic, name);
         }
     }
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = rights.cluster_operations();
     }
     call.encode(&response)
 }
@@ -98,6 +100,15 @@ pub(super) fn cluster(ctx: &Ctx, call: &Call) -> MetadataResponse {
         .with_brokers(vec![broker])
         .with_cluster_id(Some(StrBytes::from_string(identity.cluster_id.clone())))
         .with_controller_id(node)
+}
+
+/// The topics that the principal may describe.
+pub(super) fn visible<'a>(
+    rights: Rights<'_>,
+    topics: impl Iterator<Item = &'a Arc<Topic>>,
+) -> impl Iterator<Item = &'a Arc<Topic>> {
+    let topics = rights.show_any(ResourceType::Topic).then_some(topics).into_iter().flatten();
+    topics.filter(move |topic| rights.show(ResourceType::Topic, topic.name.as_str()))
 }
 
 /// M-204, M-205, M-207.
@@ -142,11 +153,26 @@ fn auto_create(ctx: &Ctx, request: &MetadataRequest) -> AutoCreate {
 }
 
 /// These topics, in their order; those that are to be made are there when this comes back (M-213). Only a name makes one.
-async fn find(ctx: &Ctx, wanted: &[Wanted], auto_create: AutoCreate) -> Vec<Result<Arc<Topic>, Refusal>> {
+async fn find(
+    ctx: &Ctx,
+    rights: Rights<'_>,
+    wanted: &[Wanted],
+    auto_create: AutoCreate,
+) -> Vec<Result<Arc<Topic>, Refusal>> {
     let look = |catalog: &Catalog, auto_create| {
         let one = |wanted: &Wanted| match wanted {
-            Wanted::Name(name) => catalog.named(name, auto_create, ctx.broker.defaults()),
-            Wanted::Id(id) => catalog.topic_by_id(*id).cloned().map(Named::Exists).ok_or(Refusal::UnknownTopicId),
+            Wanted::Name(name) => {
+                rights.topic(Operation::Describe, name)?;
+                if matches!(auto_create, AutoCreate::Allowed) && catalog.topic(name).is_none() {
+                    rights.cluster_or_topic(Operation::Create, name)?;
+                }
+                catalog.named(name, auto_create, ctx.broker.defaults())
+            }
+            Wanted::Id(id) => {
+                rights.topic_ids()?;
+                let topic = catalog.topic_by_id(*id).ok_or(Refusal::UnknownTopicId)?;
+                rights.topic(Operation::Describe, topic.name.as_str()).map(|()| Named::Exists(Arc::clone(topic)))
+            }
             Wanted::Neither => Err(Refusal::InvalidRequest),
         };
         wanted.iter().map(one).collect::<Vec<_>>()

@@ -52,6 +52,7 @@ mod offset_for_leader_epoch;
 mod positions;
 mod produce;
 mod refused;
+mod rights;
 mod sasl;
 mod scram_credentials;
 pub mod service;
@@ -118,6 +119,9 @@ impl Service for Handlers {
 }
 
 async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+    if let Err(denied) = rights::admit(ctx, call) {
+        return denied;
+    }
     match ctx.broker.faults() {
         None => dispatch(ctx, call).await,
         Some(faults) => faulty::answer(ctx, call, faults).await,
@@ -165,14 +169,14 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
         Api::SaslHandshake => sasl::handshake(ctx, call),
         Api::SaslAuthenticate => sasl::authenticate(ctx, call),
         Api::DescribeAcls => acls::describe(ctx, call),
-        Api::CreateAcls => acls::create(ctx, call),
-        Api::DeleteAcls => acls::delete(ctx, call),
+        Api::CreateAcls => acls::create(ctx, call).await,
+        Api::DeleteAcls => acls::delete(ctx, call).await,
         Api::CreateDelegationToken => delegation_tokens::create(ctx, call),
         Api::RenewDelegationToken => delegation_tokens::renew(ctx, call),
         Api::ExpireDelegationToken => delegation_tokens::expire(ctx, call),
         Api::DescribeDelegationToken => delegation_tokens::describe(ctx, call),
         Api::DescribeUserScramCredentials => scram_credentials::describe(ctx, call),
-        Api::AlterUserScramCredentials => scram_credentials::alter(ctx, call),
+        Api::AlterUserScramCredentials => scram_credentials::alter(ctx, call).await,
         Api::DescribeClientQuotas => client_quotas::describe(ctx, call),
         Api::AlterClientQuotas => client_quotas::alter(ctx, call),
         Api::ConsumerGroupHeartbeat => consumer_groups::heartbeat(ctx, call),

@@ -11,6 +11,7 @@ use super::ctx::{Call, Ctx};
 use super::positions::{Named, Positions};
 use super::service::Reply;
 use super::words;
+use crate::engine::access::Operation;
 use crate::engine::txn::Position;
 use crate::engine::{GroupId, PartId};
 use crate::runtime::post::CommitOffsets;
@@ -23,8 +24,12 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let mut positions =
-        Positions::of(&ctx.broker.catalog(), named(&request.topics), ctx.config.groups.offset_metadata_max_bytes);
+    let mut positions = Positions::of(
+        &ctx.broker.catalog(),
+        named(&request.topics),
+        ctx.config.groups.offset_metadata_max_bytes,
+        call.rights(ctx).topics(Operation::Read),
+    );
     let verdict = match positions.take_asked() {
         None => Ok(()),
         Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets)).await,

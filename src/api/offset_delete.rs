@@ -8,7 +8,9 @@ use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
+use super::rights::Rights;
 use super::service::Reply;
+use crate::engine::access::Operation;
 use crate::engine::catalog::Catalog;
 use crate::engine::{GroupId, PartId, Refusal};
 
@@ -21,7 +23,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let parts = known(&ctx.broker.catalog(), &request.topics);
+    let parts = known(&ctx.broker.catalog(), call.rights(ctx), &request.topics);
     let group = GroupId::from(request.group_id.as_str());
     let deleted = ctx.broker.delete_offsets(group, parts.iter().copied().flatten().collect()).await;
     let mut codes = Codes::new(ctx, call);
@@ -43,18 +45,23 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-/// Every partition of the request in its order; none for one that there is not.
-fn known(catalog: &Catalog, topics: &[OffsetDeleteRequestTopic]) -> Vec<Option<PartId>> {
+/// Every partition of the request in its order, or why it is left out.
+fn known(catalog: &Catalog, rights: Rights<'_>, topics: &[OffsetDeleteRequestTopic]) -> Vec<Result<PartId, Refusal>> {
     let named = topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
-    named.map(|(topic, partition)| catalog.part_id(&topic.name, partition.partition_index)).collect()
+    let mut authorize = rights.topics(Operation::Read);
+    let parts = named.map(|(topic, partition)| {
+        authorize(topic.name.as_str())?;
+        catalog.part_id(&topic.name, partition.partition_index).ok_or(Refusal::UnknownTopicOrPartition)
+    });
+    parts.collect()
 }
 
 /// What became of every partition of the request; `deleted` has those that there are.
-fn verdicts(parts: &[Option<PartId>], deleted: Vec<Result<(), Refusal>>) -> Vec<Option<Refusal>> {
+fn verdicts(parts: &[Result<PartId, Refusal>], deleted: Vec<Result<(), Refusal>>) -> Vec<Option<Refusal>> {
     let mut deleted = deleted.into_iter();
-    let verdict = |part: &Option<PartId>| match part {
-        None => Some(Refusal::UnknownTopicOrPartition),
-        Some(_) => deleted.next().and_then(Result::err),
+    let verdict = |part: &Result<PartId, Refusal>| match part {
+        Err(refusal) => Some(*refusal),
+        Ok(_) => deleted.next().and_then(Result::err),
     };
     parts.iter().map(verdict).collect()
 }

@@ -8,8 +8,10 @@ use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Ctx};
+use super::rights::{Rights, Verdict, split};
 use super::service::Reply;
 use super::words;
+use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::ledger::offsets::Seen;
 use crate::engine::{GroupId, PartId, Refusal};
@@ -27,6 +29,8 @@ struct Question {
 struct Found {
     group: StrBytes,
     topics: Result<Vec<Topic<(i32, Seen)>>, Refused>,
+    /// The named topics that the principal may not describe.
+    denied: Vec<(Topic<i32>, Refusal)>,
 }
 
 /// A group that is refused, and what was asked of it: version 1 has no other place for the code than the partitions
@@ -51,17 +55,30 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let require_stable = request.require_stable;
     let mut asked = BTreeSet::new();
     let mut found = Vec::new();
+    let rights = call.rights(ctx);
     for question in questions(call.version, request) {
         let first = asked.insert(question.group.clone());
-        found.push(if first { look_up(ctx, question, require_stable).await } else { named_twice(question) });
+        found.push(match rights.group(Operation::Describe, &question.group) {
+            Err(refusal) => refused(question, refusal),
+            Ok(()) if first => look_up(ctx, rights, question, require_stable).await,
+            // A group's second entry would tell its offsets once more, and a thousandth a thousand times.
+            Ok(()) => refused(question, Refusal::InvalidRequest),
+        });
     }
     show::show(ctx, call, found)
 }
 
-/// A group's second entry would tell its offsets once more, and a thousandth a thousand times: refused.
-fn named_twice(question: Question) -> Found {
+/// Whether every group and topic that the request names may be described (T-914).
+pub(super) fn authorize_all(rights: Rights<'_>, version: i16, request: OffsetFetchRequest) -> Verdict {
+    questions(version, request).iter().try_for_each(|question| {
+        rights.group(Operation::Describe, &question.group)?;
+        question.topics.iter().flatten().try_for_each(|topic| rights.topic(Operation::Describe, &topic.name))
+    })
+}
+
+fn refused(question: Question, refusal: Refusal) -> Found {
     let asked = question.topics.unwrap_or_default();
-    Found { group: question.group, topics: Err(Refused { refusal: Refusal::InvalidRequest, asked }) }
+    Found { group: question.group, topics: Err(Refused { refusal, asked }), denied: Vec::new() }
 }
 
 fn questions(version: i16, request: OffsetFetchRequest) -> Vec<Question> {
@@ -94,15 +111,19 @@ fn distinct(topics: impl Iterator<Item = Topic<i32>>) -> Vec<Topic<i32>> {
     topics.map(once).collect()
 }
 
-async fn look_up(ctx: &Ctx, question: Question, require_stable: bool) -> Found {
+async fn look_up(ctx: &Ctx, rights: Rights<'_>, question: Question, require_stable: bool) -> Found {
     let Question { group, topics } = question;
     let id = GroupId::from(group.as_str());
+    let mut denied = Vec::new();
     let topics = match topics {
         None => {
             let seen = ctx.broker.fetch_offsets(id, None, require_stable).await;
-            seen.map(|seen| all(&ctx.broker.catalog(), seen)).map_err(|refusal| Refused { refusal, asked: Vec::new() })
+            let is_shown = |topic: &Topic<_>| rights.show(ResourceType::Topic, &topic.name);
+            seen.map(|seen| all(&ctx.broker.catalog(), seen).into_iter().filter(is_shown).collect())
+                .map_err(|refusal| Refused { refusal, asked: Vec::new() })
         }
-        Some(asked) => {
+        Some(mut asked) => {
+            (asked, denied) = split(asked, |topic| rights.topic(Operation::Describe, &topic.name));
             let ids = resolve(&ctx.broker.catalog(), &asked);
             let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
             match ctx.broker.fetch_offsets(id, Some(known), require_stable).await {
@@ -111,7 +132,7 @@ async fn look_up(ctx: &Ctx, question: Question, require_stable: bool) -> Found {
             }
         }
     };
-    Found { group, topics }
+    Found { group, topics, denied }
 }
 
 /// Every partition with an offset, by topic. One that has none is there because a transaction carries its first: told

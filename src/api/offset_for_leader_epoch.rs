@@ -5,9 +5,11 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset,
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
 use super::codes::Codes;
+use super::rights::{Rights, Verdict};
 use super::service::Reply;
 use super::together::together;
 use super::{Call, Ctx};
+use crate::engine::access::Operation;
 use crate::engine::fetch::check_leader_epoch;
 use crate::engine::{Offset, PartId, Refusal};
 use crate::runtime::readable::whole_bounds;
@@ -20,8 +22,8 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     };
     let catalog = ctx.broker.catalog();
     let asked = request.topics.iter().flat_map(|topic| {
-        let known = catalog.topic(&topic.topic);
-        topic.partitions.iter().map(move |asked| (known.and_then(|topic| topic.part(asked.partition)), asked))
+        let known = authorize(call.rights(ctx), &topic.topic).map(|()| catalog.topic(&topic.topic));
+        topic.partitions.iter().map(move |asked| (known.map(|topic| topic?.part(asked.partition)), asked))
     });
     let ends = together(asked.map(|(part, asked)| end(ctx, part, asked)).collect()).await;
     let mut codes = Codes::new(ctx, call);
@@ -44,10 +46,19 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// The end of an epoch: that of our own is the end of what is on disk, for no reader was shown more (F-752, T-530).
-async fn end(ctx: &Ctx, part: Option<PartId>, asked: &OffsetForLeaderPartition) -> Result<(i32, Offset), Refusal> {
-    let readable = ctx.broker.readable(part.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
+async fn end(
+    ctx: &Ctx,
+    part: Result<Option<PartId>, Refusal>,
+    asked: &OffsetForLeaderPartition,
+) -> Result<(i32, Offset), Refusal> {
+    let readable = ctx.broker.readable(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
     let current = ctx.broker.identity().incarnation;
     check_leader_epoch(asked.current_leader_epoch, current)?;
     let bounds = whole_bounds(&readable.published)?;
     Ok(readable.epoch_end(asked.leader_epoch, current, bounds.watermark))
+}
+
+/// ClusterAction covers every topic (T-913).
+pub(super) fn authorize(rights: Rights<'_>, topic: &str) -> Verdict {
+    if rights.allow_on_cluster(Operation::ClusterAction) { Ok(()) } else { rights.topic(Operation::Describe, topic) }
 }

@@ -1,6 +1,7 @@
 //! The positions of OffsetCommit and TxnOffsetCommit: which of them the coordinator is asked about, and what each
 //! partition is told afterwards (O-601 to O-614, T-241).
 
+use super::rights::Verdict;
 use crate::engine::catalog::Catalog;
 use crate::engine::txn::Position;
 use crate::engine::{PartId, Refusal};
@@ -26,8 +27,8 @@ enum Fate {
     Asked,
     /// Is left out of what goes there, and told so only if the coordinator accepts the rest.
     MetadataTooLong,
-    /// Does not exist.
-    Unknown,
+    /// Is denied, or does not exist.
+    Refused(Refusal),
 }
 
 /// A commit, its partitions sorted out.
@@ -39,17 +40,25 @@ pub(super) struct Positions {
 
 impl Positions {
     /// Looks every partition up. Metadata may have `most_units` in UTF-16 (O-614).
-    pub(super) fn of<'a>(catalog: &Catalog, named: impl Iterator<Item = Named<'a>>, most_units: usize) -> Self {
+    pub(super) fn of<'a>(
+        catalog: &Catalog,
+        named: impl Iterator<Item = Named<'a>>,
+        most_units: usize,
+        mut authorize: impl FnMut(&'a str) -> Verdict,
+    ) -> Self {
         let mut positions = Self { fates: Vec::new(), offsets: Vec::new() };
         for named in named {
-            let fate = positions.take(catalog, &named, most_units);
+            let fate =
+                authorize(named.topic).map_or_else(Fate::Refused, |()| positions.take(catalog, &named, most_units));
             positions.fates.push(fate);
         }
         positions
     }
 
     fn take(&mut self, catalog: &Catalog, named: &Named<'_>, most_units: usize) -> Fate {
-        let Some(part) = catalog.part_id(named.topic, named.index) else { return Fate::Unknown };
+        let Some(part) = catalog.part_id(named.topic, named.index) else {
+            return Fate::Refused(Refusal::UnknownTopicOrPartition);
+        };
         let metadata = named.metadata.unwrap_or("");
         // No text has more UTF-16 units than bytes.
         if metadata.len() > most_units && metadata.encode_utf16().count() > most_units {
@@ -64,14 +73,14 @@ impl Positions {
     /// answered without (O-605, T-241 row 6), one whose metadata is all too long is not, so that a fenced member hears
     /// of it.
     pub(super) fn take_asked(&mut self) -> Option<Vec<(PartId, Position)>> {
-        let asks = self.fates.iter().any(|fate| *fate != Fate::Unknown);
+        let asks = self.fates.iter().any(|fate| !matches!(fate, Fate::Refused(_)));
         asks.then(|| std::mem::take(&mut self.offsets))
     }
 
     /// What each partition is told, in the order of the request, after this verdict of the coordinator.
     pub(super) fn verdicts(&self, verdict: Result<(), Refusal>) -> impl Iterator<Item = Option<Refusal>> {
         self.fates.iter().map(move |fate| match (fate, verdict) {
-            (Fate::Unknown, _) => Some(Refusal::UnknownTopicOrPartition),
+            (Fate::Refused(refusal), _) => Some(*refusal),
             (Fate::Asked | Fate::MetadataTooLong, Err(refusal)) => Some(refusal),
             (Fate::Asked, Ok(())) => None,
             (Fate::MetadataTooLong, Ok(())) => Some(Refusal::OffsetMetadataTooLarge),

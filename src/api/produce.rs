@@ -17,10 +17,12 @@ use kafka_protocol::messages::produce_response::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
+use super::rights::{Rights, Verdict};
 use super::service::Reply;
 use super::together::together;
 use super::traces::Fact;
 use super::{Call, Ctx};
+use crate::engine::access::Operation;
 use crate::engine::batch::Reach;
 use crate::engine::batch::check::{Keys, Rejection, Rules, Times};
 use crate::engine::catalog::{Catalog, LogSettings, TimestampType, Topic, is_internal};
@@ -86,8 +88,28 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
         };
         Err(Refused { message: Some(format!("{what} larger than net.max_request_bytes")), ..refusal.into() })
     };
-    let stored: Vec<_> = request.topic_data.iter().flat_map(|topic| &topic.partition_data).map(refused).collect();
+    let rights = call.rights(ctx);
+    // The batches are gone, so a request that names a transactional id counts as transactional.
+    let of_id = request.transactional_id.as_ref().map_or(Ok(()), |id| rights.transactional_id(Operation::Write, id));
+    let stored = request.topic_data.iter().flat_map(|topic| {
+        let allowed = of_id.and_then(|()| rights.topic(Operation::Write, &topic.name));
+        topic
+            .partition_data
+            .iter()
+            .map(move |partition| allowed.map_err(Refused::from).and_then(|()| refused(partition)))
+    });
+    let stored: Vec<_> = stored.collect();
     if request.acks == 0 { unanswered(ctx, call, &stored) } else { call.encode(&response(ctx, call, request, stored)) }
+}
+
+/// Transactional batches need Write on the transactional id that the request names (T-301, T-910).
+pub(super) fn authorize(rights: Rights<'_>, request: &ProduceRequest) -> Verdict {
+    let has_transactional = || request.topic_data.iter().flat_map(|topic| &topic.partition_data).any(is_transactional);
+    match &request.transactional_id {
+        None if has_transactional() => Err(Refusal::TransactionalIdAuthorizationFailed),
+        Some(id) if !rights.are_unrestricted() && has_transactional() => rights.transactional_id(Operation::Write, id),
+        None | Some(_) => Ok(()),
+    }
 }
 
 /// What becomes of one partition's records before anything is stored.
@@ -114,7 +136,9 @@ impl From<Refusal> for Refused {
 
 impl From<NotProduced> for Refused {
     fn from(NotProduced { refusal, log_start }: NotProduced) -> Self {
-        Self { log_start: log_start.unwrap_or(-1), ..Self::from(refusal) }
+        let at_limit = "The partition takes no new producer, because the broker's limit producers.max_ids is reached.";
+        let message = (refusal == Refusal::PolicyViolation).then(|| at_limit.to_owned());
+        Self { log_start: log_start.unwrap_or(-1), message, ..Self::from(refusal) }
     }
 }
 
@@ -143,7 +167,9 @@ impl<'a> Judge<'a> {
     /// Judges all partitions, in the order of the request.
     fn all(&self, request: &ProduceRequest) -> Vec<Judged> {
         let partitions = || request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-        if let Some(id) = &self.id {
+        let rights = self.call.rights(self.ctx);
+        let admitted = authorize(rights, request);
+        if let (Some(id), Ok(())) = (&self.id, admitted) {
             self.call.note(Fact::Transaction(id.as_str()));
         }
         self.call.note_places(
@@ -152,15 +178,18 @@ impl<'a> Judge<'a> {
                 .iter()
                 .flat_map(|topic| topic.partition_data.iter().map(|partition| (topic.name.as_str(), partition.index))),
         );
-        if self.id.is_none() && partitions().any(is_transactional) {
-            let refused = |_| Judged::Refused(Refusal::TransactionalIdAuthorizationFailed.into());
-            return partitions().map(refused).collect();
+        if let Err(refusal) = admitted {
+            return partitions().map(|_| Judged::Refused(refusal.into())).collect();
         }
-        let repeated = self.repeated(request);
+        let repeated = self.repeated(request, rights);
         // Of the whole request, not of each batch.
         let mut at_once = Reach::AT_ONCE;
         let mut judged = Vec::with_capacity(partitions().count());
         for data in &request.topic_data {
+            if let Err(refusal) = rights.topic(Operation::Write, &data.name) {
+                judged.extend(data.partition_data.iter().map(|_| Judged::Refused(refusal.into())));
+                continue;
+            }
             let topic = self.catalog.topic(&data.name);
             let settings = topic.map(|topic| self.ctx.broker.settings_of(topic));
             for partition in &data.partition_data {
@@ -178,10 +207,10 @@ impl<'a> Judge<'a> {
 
     /// Partitions that are named more than once: neither time is meant, for the order of two batches is not said
     /// (T-317).
-    fn repeated(&self, request: &ProduceRequest) -> BTreeSet<PartId> {
+    fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> BTreeSet<PartId> {
         let mut seen = BTreeSet::new();
         let mut repeated = BTreeSet::new();
-        for data in &request.topic_data {
+        for data in request.topic_data.iter().filter(|data| rights.topic(Operation::Write, &data.name).is_ok()) {
             let Some(topic) = self.catalog.topic(&data.name) else { continue };
             let parts = data.partition_data.iter().filter_map(|partition| topic.part(partition.index));
             repeated.extend(parts.filter(|part| !seen.insert(*part)));

@@ -32,7 +32,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// G-441, before anything is looked at.
-fn is_complete(request: &SyncGroupRequest, version: i16) -> bool {
+pub(super) fn is_complete(request: &SyncGroupRequest, version: i16) -> bool {
     version < NAMES_PROTOCOL || request.protocol_type.is_some() && request.protocol_name.is_some()
 }
 

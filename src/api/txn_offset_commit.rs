@@ -12,6 +12,7 @@ use super::positions::{Named, Positions};
 use super::service::Reply;
 use super::traces::Fact;
 use super::words;
+use crate::engine::access::Operation;
 use crate::engine::txn::Position;
 use crate::engine::{GroupId, PartId, Refusal, TransactionalId};
 use crate::runtime::post::StageOffsets;
@@ -24,8 +25,12 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.note(Fact::Transaction(&request.transactional_id));
     call.note(Fact::Producer(words::producer(request.producer_id, request.producer_epoch)));
     call.note_places(named(&request.topics).map(|named| (named.topic, named.index)));
-    let mut positions =
-        Positions::of(&ctx.broker.catalog(), named(&request.topics), ctx.config.groups.offset_metadata_max_bytes);
+    let mut positions = Positions::of(
+        &ctx.broker.catalog(),
+        named(&request.topics),
+        ctx.config.groups.offset_metadata_max_bytes,
+        call.rights(ctx).topics(Operation::Read),
+    );
     let verdict = match positions.take_asked() {
         None => Ok(()),
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),

@@ -1,4 +1,4 @@
-use super::{ALL_GROUP_OPERATIONS, dead, distinct, known};
+use super::{dead, distinct, known};
 use crate::engine::group::{GroupDescription, MemberDescription};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::DescribeGroupsResponse;
@@ -31,7 +31,7 @@ fn answers_in_every_version() {
     for version in 0..=6 {
         let mut groups = vec![known(group.clone()), dead()];
         if version >= 3 {
-            groups[0].authorized_operations = ALL_GROUP_OPERATIONS;
+            groups[0].authorized_operations = 0xd48;
         }
         let mut bytes = BytesMut::new();
         DescribeGroupsResponse::default().with_groups(groups).encode(&mut bytes, version).unwrap();

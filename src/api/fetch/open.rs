@@ -6,7 +6,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use crate::api::Ctx;
+use crate::api::rights::Rights;
 use crate::api::together::together;
+use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::fetch::session::Wanted;
 use crate::engine::fetch::{Bounds, Isolation, Position, Standing, judge};
@@ -85,12 +87,12 @@ impl Seen {
 }
 
 /// Opens all these partitions, those that must be loaded side by side. Whatever is not open in time is refused alone.
-pub(super) async fn open(ctx: &Ctx, wanted: &[&Wanted], max_wait: Duration) -> Vec<Asked> {
+pub(super) async fn open(ctx: &Ctx, rights: Rights<'_>, wanted: &[&Wanted], max_wait: Duration) -> Vec<Asked> {
     let mut asked = Vec::with_capacity(wanted.len());
     let mut unloaded: Vec<(usize, PartId, &Wanted)> = Vec::new();
-    for (at, (part, wanted)) in named(&ctx.broker.catalog(), wanted).enumerate() {
-        let opened = part.map_or(Some(Err(Refusal::UnknownTopicOrPartition)), |part| ctx.broker.readable_now(part));
-        if let (None, Some(part)) = (&opened, part) {
+    for (at, (part, wanted)) in named(&ctx.broker.catalog(), rights, wanted).enumerate() {
+        let opened = part.map_or_else(|refusal| Some(Err(refusal)), |part| ctx.broker.readable_now(part));
+        if let (None, Ok(part)) = (&opened, part) {
             unloaded.push((at, part, wanted));
         }
         asked.push(opened.map_or(Asked::Refused(Refusal::NotLeaderOrFollower), |opened| of(opened, wanted)));
@@ -106,15 +108,24 @@ pub(super) async fn open(ctx: &Ctx, wanted: &[&Wanted], max_wait: Duration) -> V
 }
 
 /// The partitions that stand under the names now. A topic is looked up once for those of it that follow one another.
-fn named<'a>(catalog: &Catalog, wanted: &[&'a Wanted]) -> impl Iterator<Item = (Option<PartId>, &'a Wanted)> {
-    let mut last: Option<(&TopicName, Option<&Arc<Topic>>)> = None;
+/// Read is checked on every request, also for the partitions that only the session names.
+fn named<'a>(
+    catalog: &Catalog,
+    rights: Rights<'_>,
+    wanted: &[&'a Wanted],
+) -> impl Iterator<Item = (Result<PartId, Refusal>, &'a Wanted)> {
+    let find = move |name: &str| {
+        rights.topic(Operation::Read, name)?;
+        catalog.topic(name).ok_or(Refusal::UnknownTopicOrPartition)
+    };
+    let mut last: Option<(&TopicName, Result<&Arc<Topic>, Refusal>)> = None;
     wanted.iter().map(move |wanted| {
         let known = match last {
             Some((name, known)) if *name == wanted.topic => known,
-            Some(_) | None => catalog.topic(wanted.topic.as_str()),
+            Some(_) | None => find(wanted.topic.as_str()),
         };
         last = Some((&wanted.topic, known));
-        (known.and_then(|topic| topic.part(wanted.index)), *wanted)
+        (known.and_then(|topic| topic.part(wanted.index).ok_or(Refusal::UnknownTopicOrPartition)), *wanted)
     })
 }
 

@@ -6,9 +6,9 @@ use crate::engine::{PartId, Refusal};
 fn verdicts_are_in_the_order_of_the_request() {
     let unknown = Some(Refusal::UnknownTopicOrPartition);
     let covered = Some(Refusal::GroupSubscribedToTopic);
-    let part = Some(PartId(1));
+    let (part, none) = (Ok(PartId(1)), Err(Refusal::UnknownTopicOrPartition));
     assert_eq!(verdicts(&[], Vec::new()), []);
-    assert_eq!(verdicts(&[None, None], Vec::new()), [unknown, unknown]);
+    assert_eq!(verdicts(&[none, none], Vec::new()), [unknown, unknown]);
     let deleted = vec![Ok(()), Err(Refusal::GroupSubscribedToTopic), Ok(())];
-    assert_eq!(verdicts(&[None, part, part, None, part], deleted), [unknown, None, covered, unknown, None]);
+    assert_eq!(verdicts(&[none, part, part, none, part], deleted), [unknown, None, covered, unknown, None]);
 }

@@ -63,7 +63,7 @@ pub(super) fn show(ctx: &Ctx, call: &Call, found: Vec<Found>) -> Reply {
 
 fn show_one(version: i16, found: Found, codes: &mut Codes<'_>) -> OffsetFetchResponse {
     let (topics, refusal) = lines(version, found.topics);
-    let topics = topics.into_iter().map(|topic| {
+    let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
         let line = |line: Line| {
             OnePartition::default()
                 .with_partition_index(line.index)
@@ -80,7 +80,7 @@ fn show_one(version: i16, found: Found, codes: &mut Codes<'_>) -> OffsetFetchRes
 
 fn show_of_many(found: Found, codes: &mut Codes<'_>) -> GroupResult {
     let (topics, refusal) = lines(BATCHED, found.topics);
-    let topics = topics.into_iter().map(|topic| {
+    let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
         let line = |line: Line| {
             PartitionOfMany::default()
                 .with_partition_index(line.index)
@@ -113,4 +113,10 @@ pub(super) fn lines(
 fn each<T>(topics: Vec<Topic<T>>, line: impl Fn(T) -> Line) -> Vec<Topic<Line>> {
     let topic = |topic: Topic<T>| Topic { name: topic.name, parts: topic.parts.into_iter().map(&line).collect() };
     topics.into_iter().map(topic).collect()
+}
+
+fn denied(topics: Vec<(Topic<i32>, Refusal)>) -> impl Iterator<Item = Topic<Line>> {
+    topics
+        .into_iter()
+        .flat_map(|(topic, refusal)| each(vec![topic], |index| Line::without_offset(index, Some(refusal))))
 }

@@ -11,7 +11,7 @@ fn check(named: &[(&str, i32, &str)], verdict: Result<(), R>, asked: Option<&[i6
         leader_epoch: -1,
         metadata: Some(metadata),
     });
-    let mut positions = Positions::of(&catalog(), named, 4096);
+    let mut positions = Positions::of(&catalog(), named, 4096, |_| Ok(()));
     let taken = positions.take_asked().map(|offsets| offsets.into_iter().map(|(part, _)| part.0).collect::<Vec<_>>());
     assert_eq!(taken.as_deref(), asked, "{rule}");
     assert_eq!(positions.verdicts(verdict).collect::<Vec<_>>(), told, "{rule}");
@@ -44,7 +44,7 @@ fn each_partition_is_told_its_own() {
 #[test]
 fn absent_metadata_is_the_empty_text() {
     let named = Named { topic: "a", index: 0, offset: -9, leader_epoch: 3, metadata: None };
-    let offsets = Positions::of(&catalog(), [named].into_iter(), 4096).take_asked().unwrap();
+    let offsets = Positions::of(&catalog(), [named].into_iter(), 4096, |_| Ok(())).take_asked().unwrap();
     let (_, position) = &offsets[0];
     assert_eq!((position.offset, position.leader_epoch, position.metadata.as_str()), (-9, 3, ""), "O-617");
 }

@@ -91,7 +91,7 @@ pub(super) fn offset_for_leader_epoch(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics.collect(), answer))
 }
 
-/// Where the broker is stays true; each topic that is asked for carries the code. Who asks for all is told it of all there are.
+/// Where the broker is stays true; each topic that is asked for carries the code. Who asks for all is told it of all that it may describe.
 pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> Refused {
     let request: MetadataRequest = call.decode()?;
     let named = request.topics.filter(|topics| !topics.is_empty() || call.version > 0);
@@ -103,9 +103,9 @@ pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> Refused {
             topics.into_iter().map(topic).collect()
         }
         None => {
-            let all = ctx.broker.catalog();
+            let (all, rights) = (ctx.broker.catalog(), call.rights(ctx));
             let topic = |name| MetadataResponseTopic::default().with_name(Some(words::topic(name)));
-            all.iter().map(|known| topic(&known.name)).collect()
+            metadata::visible(rights, all.iter()).map(|known| topic(&known.name)).collect()
         }
     };
     let topics: Vec<_> = topics.into_iter().map(|topic| topic.with_error_code(code)).collect();

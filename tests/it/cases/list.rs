@@ -18,7 +18,8 @@ enum Tried {
 
 const COMPACTION: Tried = Later("compaction");
 const SECOND_VERSION: Tried = Later("transaction.version 2");
-const RULES_OF_ACCESS: Tried = Later("access control");
+const RULES_OF_ACCESS: Tried =
+    By(&[("security/rights.rs", "write_on_a_topic_gives_no_hold_on_the_transactions_of_others")]);
 const ADD: (&str, &str) = ("oracle/add.rs", "every_row");
 const END: (&str, &str) = ("oracle/end.rs", "every_row");
 const FENCED: (&str, &str) = ("oracle/fenced.rs", "when_another_instance_came");
@@ -425,7 +426,46 @@ const LIST: &[(u8, &str, &[Tried])] = &[
             ("admin.rs", "metadata_makes_topics"),
         ])],
     ),
-    (95, "a deleted topic's name is told", &[RULES_OF_ACCESS]),
+    (95, "a deleted topic's name is told", &[Words("conformance/scripts/secured.txt", "[S-905 C-95]")]),
+    (
+        97,
+        "re-authentication",
+        &[
+            Words("conformance/scripts/permissive-cases.script", "[C-97"),
+            By(&[("security/sasl.rs", "c97_an_expired_session_serves_nothing_until_it_is_renewed")]),
+        ],
+    ),
+    (98, "a changed or replayed SCRAM nonce", &[Words("conformance/scripts/secured-sasl.script", "[C-98")]),
+    (
+        99,
+        "requests before authentication",
+        &[
+            Words("conformance/scripts/secured-sasl.script", "[C-99"),
+            By(&[("security/sasl.rs", "c99_every_other_api_closes_the_connection_before_authentication")]),
+        ],
+    ),
+    (
+        100,
+        "an idempotent producer with Write on one topic",
+        &[Words("conformance/scripts/secured-cases.script", "[C-100")],
+    ),
+    (101, "ACLs on transactional ids", &[Words("conformance/scripts/secured-cases.script", "[C-101")]),
+    (
+        102,
+        "overlapping prefixes, and resources without ACLs",
+        &[
+            Words("conformance/scripts/secured-cases.script", "[C-102"),
+            Words("conformance/scripts/permissive-cases.script", "[C-102"),
+        ],
+    ),
+    (104, "a consumer claims to be a replica", &[Words("conformance/scripts/secured-cases.script", "[C-104")]),
+    (
+        105,
+        "denials flood the log",
+        &[By(&[("security/rights.rs", "a_repeated_denial_is_one_line_and_filtering_is_none")])],
+    ),
+    (107, "huge lengths in a tiny request", &[Words("conformance/scripts/secured-sasl.script", "[C-107")]),
+    (108, "ApiVersions in an unknown version", &[Words("conformance/scripts/secured-sasl.script", "[C-108")]),
     (
         120,
         "a dashboard bound to one data source",

@@ -1,0 +1,190 @@
+//! Authorization of requests (S-901 to S-931, T-901 to T-922).
+//!
+//! [`table`] has a row for every API. What a request needs as a whole is checked here, before its handler runs. What it
+//! needs for each topic, group or id that it names is checked by the handler, before that name is looked up.
+
+mod denied;
+mod table;
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::codes::Codes;
+use super::service::Reply;
+use super::{Call, Ctx};
+use crate::engine::Refusal;
+use crate::engine::access::{CLUSTER, Operation, Permissions, ResourceType, WILDCARD};
+use crate::engine::catalog::ResourceKind;
+use crate::runtime::denials::Denial;
+
+/// The message beside a denial, where the answer has room for one.
+pub(super) const DENIED: &str = "Authorization failed.";
+
+/// Allowed, or the code of the denial.
+pub(super) type Verdict = Result<(), Refusal>;
+
+/// What one request remembers of its checks.
+#[derive(Default)]
+pub(super) struct Checked {
+    /// All checks of a request see the same ACLs.
+    permissions: OnceLock<Permissions>,
+    /// Finding this out takes longer than one decision, and a request may name many topic ids.
+    uses_topic_ids: OnceLock<bool>,
+    /// Only the first denial of a request is logged and counted.
+    is_noted: AtomicBool,
+}
+
+/// The rights of one request's principal. The methods that give a [`Verdict`] log and count a denial. The others are
+/// for filtering, and are silent (S-931).
+#[derive(Clone, Copy)]
+pub(super) struct Rights<'a> {
+    ctx: &'a Ctx,
+    call: &'a Call,
+    permissions: &'a Permissions,
+}
+
+impl Call {
+    pub(super) fn rights<'a>(&'a self, ctx: &'a Ctx) -> Rights<'a> {
+        let current = || ctx.broker.permissions(self.peer.principal(), self.peer.address.ip());
+        Rights { ctx, call: self, permissions: self.checked.permissions.get_or_init(current) }
+    }
+}
+
+impl Rights<'_> {
+    /// Whether ACLs are off, or the principal is a super user.
+    pub(super) fn are_unrestricted(self) -> bool {
+        self.permissions.is_unrestricted()
+    }
+
+    pub(super) fn allow(self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        self.permissions.allows(operation, resource_type, name)
+    }
+
+    pub(super) fn allow_on_cluster(self, operation: Operation) -> bool {
+        self.allow(operation, ResourceType::Cluster, CLUSTER)
+    }
+
+    /// Whether a list may show this resource.
+    pub(super) fn show(self, resource_type: ResourceType, name: &str) -> bool {
+        self.allow(Operation::Describe, resource_type, name)
+    }
+
+    /// Whether a list of this type could show anything. If not, it is not read, since the time would reveal its length.
+    pub(super) fn show_any(self, resource_type: ResourceType) -> bool {
+        self.permissions.allows_any(Operation::Describe, resource_type)
+    }
+
+    /// An authorized-operations field (M-215).
+    pub(super) fn operations(self, resource_type: ResourceType, name: &str) -> i32 {
+        self.permissions.operations(resource_type, name)
+    }
+
+    /// The cluster's authorized-operations field, which is empty without Describe (M-215).
+    pub(super) fn cluster_operations(self) -> i32 {
+        if self.allow_on_cluster(Operation::Describe) { self.operations(ResourceType::Cluster, CLUSTER) } else { 0 }
+    }
+
+    pub(super) fn topic(self, operation: Operation, name: &str) -> Verdict {
+        self.need(operation, ResourceType::Topic, name)
+    }
+
+    /// Checks the topics of a list of partitions. Neighbours of the same topic share one decision.
+    pub(super) fn topics<'n>(self, operation: Operation) -> impl FnMut(&'n str) -> Verdict {
+        let mut last: Option<(&str, Verdict)> = None;
+        move |name| match last {
+            Some((known, verdict)) if std::ptr::eq(known, name) || known == name => verdict,
+            Some(_) | None => last.insert((name, self.topic(operation, name))).1,
+        }
+    }
+
+    /// A principal that may describe or delete no topic is not told whether a topic id exists, unlike in Kafka (S-930).
+    pub(super) fn topic_ids(self) -> Verdict {
+        let on_any = |operation| self.permissions.allows_any(operation, ResourceType::Topic);
+        if *self.call.checked.uses_topic_ids.get_or_init(|| on_any(Operation::Describe) || on_any(Operation::Delete)) {
+            return Ok(());
+        }
+        Err(self.deny(Operation::Describe, ResourceType::Topic, WILDCARD))
+    }
+
+    /// Create and Delete on the cluster cover every topic (S-904, S-905).
+    pub(super) fn cluster_or_topic(self, operation: Operation, name: &str) -> Verdict {
+        if self.allow_on_cluster(operation) { Ok(()) } else { self.topic(operation, name) }
+    }
+
+    pub(super) fn group(self, operation: Operation, name: &str) -> Verdict {
+        self.need(operation, ResourceType::Group, name)
+    }
+
+    pub(super) fn transactional_id(self, operation: Operation, name: &str) -> Verdict {
+        self.need(operation, ResourceType::TransactionalId, name)
+    }
+
+    pub(super) fn cluster(self, operation: Operation) -> Verdict {
+        self.need(operation, ResourceType::Cluster, CLUSTER)
+    }
+
+    /// The settings of a resource (S-907, S-908). An unknown kind passes here and is refused as invalid.
+    pub(super) fn configs(self, operation: Operation, kind: i8, name: &str) -> Verdict {
+        match ResourceKind::from_code(kind) {
+            Some(ResourceKind::Topic) => self.topic(operation, name),
+            Some(ResourceKind::Group) => self.group(operation, name),
+            Some(ResourceKind::Broker | ResourceKind::BrokerLogger | ResourceKind::ClientMetrics) => {
+                self.cluster(operation)
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn need(self, operation: Operation, resource_type: ResourceType, name: &str) -> Verdict {
+        if self.allow(operation, resource_type, name) { Ok(()) } else { Err(self.deny(operation, resource_type, name)) }
+    }
+
+    /// Logs and counts that this right is missing, and gives the code for it.
+    fn deny(self, operation: Operation, resource_type: ResourceType, name: &str) -> Refusal {
+        let Self { ctx, call, .. } = self;
+        if !call.checked.is_noted.swap(true, Ordering::Relaxed) {
+            let (principal, address, api) = (call.peer.principal(), call.peer.address, call.api.name());
+            ctx.broker.note_denial(&Denial { principal, address, api, operation, resource_type, name });
+        }
+        match resource_type {
+            ResourceType::Topic => Refusal::TopicAuthorizationFailed,
+            ResourceType::Group => Refusal::GroupAuthorizationFailed,
+            ResourceType::TransactionalId => Refusal::TransactionalIdAuthorizationFailed,
+            ResourceType::Cluster | ResourceType::DelegationToken | ResourceType::User => {
+                Refusal::ClusterAuthorizationFailed
+            }
+        }
+    }
+}
+
+/// Lets a request pass to its handler, or gives the reply that denies it as a whole.
+pub(super) fn admit(ctx: &Ctx, call: &Call) -> Result<(), Reply> {
+    let rights = call.rights(ctx);
+    if rights.are_unrestricted() {
+        return Ok(());
+    }
+    let Some((check, answer)) = table::needs(call.api).whole else { return Ok(()) };
+    let Err(refusal) = check(rights)? else { return Ok(()) };
+    Err(answer(ctx, call, Codes::new(ctx, call).of(Some(refusal)))?)
+}
+
+/// Whether the principal has the rights for everything that an admitted request names.
+pub(super) fn cover_each(ctx: &Ctx, call: &Call) -> bool {
+    let rights = call.rights(ctx);
+    rights.are_unrestricted() || table::needs(call.api).each.is_none_or(|check| matches!(check(rights), Ok(Ok(()))))
+}
+
+/// The entries that are allowed, and those that are not with the reason, each in their order.
+pub(super) fn split<T, E>(
+    entries: impl IntoIterator<Item = T>,
+    mut check: impl FnMut(&T) -> Result<(), E>,
+) -> (Vec<T>, Vec<(T, E)>) {
+    let (mut allowed, mut denied) = (Vec::new(), Vec::new());
+    for entry in entries {
+        match check(&entry) {
+            Ok(()) => allowed.push(entry),
+            Err(why) => denied.push((entry, why)),
+        }
+    }
+    (allowed, denied)
+}

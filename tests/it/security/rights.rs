@@ -1,0 +1,129 @@
+//! Authorization where Kafka cannot be compared. The codes of every API are in `conformance/scripts/secured-*`.
+
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest};
+
+use crate::process::child::{Server, eventually};
+use crate::process::serve_among;
+use crate::raw::batch::Batch;
+use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
+use crate::raw::data::fetch_request;
+use crate::raw::{Client, http, text};
+
+const TOPIC_DENIED: i16 = 29;
+const CLUSTER_DENIED: i16 = 31;
+const ID_DENIED: i16 = 53;
+
+/// A broker with the topics `own` and `hidden.topic`, and connections of the super user and of alice.
+fn start(more: &[(&str, &str)]) -> (Server, Client, Client) {
+    let variables = [
+        ("ONCELOG_LISTENERS__EXTERNAL__PROTOCOL", "SASL_PLAINTEXT"),
+        ("ONCELOG_USERS", "admin:secret,alice:secret"),
+        ("ONCELOG_ACL__ENABLED", "true"),
+        ("ONCELOG_ACL__SUPER_USERS", "User:admin"),
+        (
+            "ONCELOG_ACLS",
+            "allow alice All topic own; allow alice Write transactional-id own; allow alice Create cluster",
+        ),
+    ];
+    let server = serve_among(&[], &[&variables, more].concat());
+    let [mut admin, alice] = ["admin", "alice"].map(|user| server.connect().signed_in("PLAIN", user, "secret"));
+    assert_eq!((admin.create_topic("own", 1), admin.create_topic("hidden.topic", 1)), (0, 0));
+    (server, admin, alice)
+}
+
+#[test]
+fn write_on_a_topic_gives_no_hold_on_the_transactions_of_others() {
+    let (_server, mut admin, mut alice) = start(&[]);
+    let producer = admin.owner("foreign");
+    assert_eq!(admin.add_partitions("foreign", producer, &[("own", 0)]), [0]);
+    assert_eq!(admin.produce("own", 0, Some("foreign"), &Batch::transactional(producer, 0, 1)).code, 0);
+    alice.owner("own");
+    let forged = Batch::transactional(producer, 1, 1);
+    for (id, code) in [(None, ID_DENIED), (Some("foreign"), ID_DENIED), (Some("own"), 49)] {
+        assert_eq!(alice.produce("own", 0, id, &forged).code, code, "{id:?}");
+    }
+    assert_eq!(alice.init_producer(Some("foreign"), 60_000).0, ID_DENIED);
+    assert_eq!(alice.end_txn("foreign", producer, false), ID_DENIED);
+    assert_eq!(alice.write_markers(producer, false, &[("own", 0)]), [CLUSTER_DENIED]);
+    admin.end_txn_surely("foreign", producer, true);
+    assert_eq!(admin.read_all("own", 0, ReadCommitted).len(), 1);
+}
+
+#[test]
+fn another_principal_can_neither_use_nor_close_a_fetch_session() {
+    let (_server, mut admin, mut alice) = start(&[]);
+    let id = admin.call(12, &fetch_request("hidden.topic", 0, 0, ReadUncommitted).with_session_epoch(0)).session_id;
+    assert_ne!(id, 0);
+    let within = |id, epoch| FetchRequest::default().with_session_id(id).with_session_epoch(epoch);
+    for epoch in [1, 2, 0, -1] {
+        assert_eq!(alice.call(12, &within(id, epoch)), alice.call(12, &within(id ^ 1, epoch)), "epoch {epoch}");
+    }
+    let next = admin.call(12, &within(id, 1));
+    assert_eq!((next.error_code, next.session_id), (0, id));
+}
+
+#[test]
+fn a_produce_that_is_too_long_is_denied_first() {
+    let (_server, _, mut alice) = start(&[("ONCELOG_NET__MAX_REQUEST_BYTES", "2000000")]);
+    for (topic, id, code) in [("own", None, 10), ("hidden.topic", None, TOPIC_DENIED), ("own", Some("x"), ID_DENIED)] {
+        assert_eq!(alice.produce_bytes(topic, 0, id, vec![0; 2_100_000]).code, code, "{topic} {id:?}");
+    }
+}
+
+#[test]
+fn a_denied_request_meets_no_fault_and_a_fault_names_no_hidden_topic() {
+    let (server, _, mut alice) =
+        start(&[("ONCELOG_FAULTS__ENABLED", "true"), ("ONCELOG_ADMIN__TOKEN", "a-token-for-this-test")]);
+    for api in ["Produce", "InitProducerId", "Metadata"] {
+        let line = format!("POST /v1/faults/error?api={api}&error=7");
+        let answer = http::request(
+            server.admin().parse().unwrap(),
+            &line,
+            &["X-Oncelog-Operator: tests", "Authorization: Bearer a-token-for-this-test"],
+            "",
+        );
+        assert_eq!(answer.status, 200);
+    }
+    assert_eq!(alice.produce("hidden.topic", 0, None, &Batch::plain(1)).code, TOPIC_DENIED);
+    assert_eq!(alice.produce("own", 0, None, &Batch::plain(1)).code, 7);
+    assert_eq!(alice.init_producer(Some("foreign"), 60_000).0, ID_DENIED);
+    assert_eq!(alice.init_producer(Some("own"), 60_000).0, 7);
+    let topics = alice.metadata(None, false).topics;
+    let topics: Vec<_> = topics.iter().map(|topic| (topic.name.as_ref().unwrap().as_str(), topic.error_code)).collect();
+    assert_eq!(topics, [("own", 7)]);
+}
+
+#[test]
+fn a_collision_does_not_name_the_hidden_topic() {
+    let (_server, admin, alice) = start(&[]);
+    let topic = CreatableTopic::default().with_name(text("hidden_topic").into());
+    let request =
+        CreateTopicsRequest::default().with_topics(vec![topic.with_num_partitions(1).with_replication_factor(1)]);
+    for (mut client, is_named) in [(admin, true), (alice, false)] {
+        let result = client.call(7, &request).topics.remove(0);
+        assert_eq!((result.error_code, result.error_message.unwrap().contains("hidden.topic")), (17, is_named));
+    }
+}
+
+#[test]
+fn a_repeated_denial_is_one_line_and_filtering_is_none() {
+    let (server, mut admin, mut alice) = start(&[]);
+    admin.join("hidden", "consumer", &[]);
+    for _ in 0..100 {
+        assert_eq!(alice.metadata(None, false).topics.len(), 1);
+        assert!(alice.list_groups(5, &[], &[]).is_empty());
+        assert_eq!(alice.produce("hidden.topic", 0, None, &Batch::plain(1)).code, TOPIC_DENIED);
+    }
+    assert_eq!(alice.init_producer(Some("last\nforged"), 60_000).0, ID_DENIED);
+    let log = eventually("the last denial", || Some(server.log()).filter(|log| log.contains("forged")));
+    let lines: Vec<_> = log.lines().filter(|line| line.contains("request denied")).collect();
+    assert_eq!(lines.len(), 2, "{log}");
+    assert!(["User:alice", "Produce", "Write", "hidden.topic"].iter().all(|part| lines[0].contains(part)), "{log}");
+    assert!(lines[1].contains("forged"), "a name cannot begin a line of its own: {log}");
+    let page = server.page("/metrics").unwrap();
+    for (kind, count) in [("topic", 100), ("transactional_id", 1), ("group", 0), ("cluster", 0)] {
+        let series = format!("oncelog_authorization_denials_total{{resource_type=\"{kind}\"}} {count}\n");
+        assert!(page.contains(&series), "{series}");
+    }
+}
