@@ -1,0 +1,117 @@
+//! Record batches: checking, decompression, recompression, and what the console and traces read of them.
+
+#[path = "../../src/engine/batch/samples.rs"]
+pub(crate) mod samples;
+
+use oncelog::engine::batch::check::{self, Keys, Rules, Times};
+use oncelog::engine::batch::contents::Contents;
+use oncelog::engine::batch::headers::{Search, header_values};
+use oncelog::engine::batch::repack::{Packing, Repacked, repack};
+use oncelog::engine::batch::{HEADER_BYTES, Header, Reach, checksum, marker};
+
+use crate::{Choices, Seeds};
+use samples::Entry;
+
+const REACH: Reach = Reach { unpacked_bytes: 64 << 10, window_log: 23 };
+const SEARCH: Search = Search { plain_bytes: 4096, unpacked_bytes: 4096, values: 2, value_bytes: 8 };
+const PACKINGS: [Packing; 5] =
+    [Packing::Uncompressed, Packing::Gzip(Some(1)), Packing::Snappy, Packing::Lz4, Packing::Zstd(1)];
+
+fn put(bytes: &mut [u8], at: usize, value: &[u8]) {
+    bytes[at..at + value.len()].copy_from_slice(value);
+}
+
+pub(crate) fn check(input: &[u8]) {
+    is_accepted(input);
+}
+
+/// Four bytes of choices, then a batch. Its length and checksum are usually corrected, or no mutation would get past them.
+fn is_accepted(input: &[u8]) -> bool {
+    let mut choices = Choices(input);
+    let (wrapping, packing) = (choices.pick(&[0, 1, 2, 3, 4, 5, -1]), choices.pick(&PACKINGS));
+    let rules = Rules {
+        max_message_bytes: 1 << 20,
+        segment_bytes: 1 << 20,
+        keys: choices.pick(&[Keys::Optional, Keys::Needed]),
+        times: Times::CreateTime,
+        before_max_ms: i64::MAX,
+        after_max_ms: choices.pick(&[i64::MAX, 1000]),
+        now_wall_ms: 1_700_000_000_000,
+        produce_version: 9,
+    };
+    let mut batch = match Header::read(choices.0) {
+        Some(header) if wrapping >= 0 => sealed(header, wrapping, &choices.0[HEADER_BYTES..]),
+        _ => choices.0.to_vec(),
+    };
+    // These also read stored batches, which a disk may have damaged.
+    std::hint::black_box(marker::read(&batch));
+    let values = header_values(&batch, b"h", &SEARCH);
+    assert!(values.len() <= SEARCH.values && values.iter().all(|value| value.len() <= SEARCH.value_bytes));
+    let shown = records(&batch);
+
+    let Ok(Some(header)) = check::check(Some(&batch), &rules, &mut { REACH }) else { return false };
+    let shown = shown.expect("an accepted batch cannot be read");
+    assert!(shown.iter().map(|record| record.offset).eq(0..i64::from(header.count)));
+    assert_eq!(header.max_timestamp, shown.iter().map(|record| record.timestamp).fold(-1, i64::max));
+    assert!(rules.keys == Keys::Optional || shown.iter().all(|record| record.fields[0].is_some()));
+    batch.truncate(header.size().unwrap());
+    check::settle(&mut batch, &header);
+    let Ok(Repacked::Batch(repacked)) = repack(&batch, packing, 1 << 20, REACH) else {
+        panic!("an accepted batch cannot be recompressed")
+    };
+    assert_eq!(check::check(Some(&repacked), &rules, &mut { Reach::LONG }), Ok(Header::read(&repacked)));
+    assert_eq!(records(&repacked), Some(shown));
+    true
+}
+
+#[derive(Debug, PartialEq)]
+struct Record {
+    offset: i64,
+    timestamp: i64,
+    /// Key, value, then the name and value of each header.
+    fields: Vec<Option<Vec<u8>>>,
+}
+
+fn records(batch: &[u8]) -> Option<Vec<Record>> {
+    let most_bytes = 2 * REACH.unpacked_bytes;
+    let contents = Contents::of(batch, most_bytes).ok()?;
+    assert!(contents.size() <= most_bytes);
+    let mut records = Vec::new();
+    for record in contents.records() {
+        let record = record.ok()?;
+        let headers = record.headers().flat_map(|(name, value)| [Some(name), value]);
+        let fields = [record.key, record.value].into_iter().chain(headers).map(|field| field.map(Vec::from)).collect();
+        records.push(Record { offset: record.offset, timestamp: record.timestamp, fields });
+    }
+    Some(records)
+}
+
+fn sealed(mut header: Header, codec: i16, payload: &[u8]) -> Vec<u8> {
+    header.attributes |= samples::attributes(codec);
+    samples::seal(&header, &samples::pack(codec, payload))
+}
+
+pub(crate) fn payload(count: i32) -> Vec<u8> {
+    let entry = |delta_ms| Entry {
+        delta_ms,
+        key: (delta_ms != 1).then(|| b"key".to_vec()),
+        value: (delta_ms != 2).then(|| vec![b'v'; 20]),
+        headers: vec![("h", Some("1")), ("n", None)],
+    };
+    samples::encode(&(0..i64::from(count)).map(entry).collect::<Vec<_>>())
+}
+
+pub(crate) fn sample(codec: i16, count: i32) -> Vec<u8> {
+    sealed(samples::header(count), codec, &payload(count))
+}
+
+/// Each codec twice: mutations reach the compressed bytes of one seed, and the records inside the other.
+pub(crate) fn seeds() -> Seeds {
+    let mut seeds = Vec::new();
+    for (codec, count) in (0..=5).flat_map(|codec| [(codec, 1), (codec, 4)]) {
+        seeds.push([vec![0, codec + 1, 0, 0], sample(codec.into(), count)].concat());
+        seeds.push([vec![codec, 0, 0, 1], sample(0, count)].concat());
+    }
+    assert!(seeds.iter().all(|seed| is_accepted(seed)));
+    seeds
+}

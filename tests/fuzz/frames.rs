@@ -1,0 +1,201 @@
+//! Frames of every API and version, from their first byte to the codec.
+
+use bytes::Bytes;
+use kafka_protocol::messages::{self, ProduceRequest};
+use kafka_protocol::protocol::{Decodable, Request};
+use oncelog::api::service::Incoming;
+use oncelog::wire::frame::{self, FrameLimits, Opening};
+use oncelog::wire::skim::Skim;
+use oncelog::wire::{Api, guard, header};
+
+use crate::Seeds;
+pub(crate) use generated::sample;
+
+pub(crate) fn check(input: &[u8]) {
+    let limits = FrameLimits::default();
+    if let Some(Ok(length)) = input.first_chunk().map(|first| frame::length(*first, &limits)) {
+        assert!((10..=1 << 30).contains(&length));
+    }
+    if let [0, 0, 0, version @ 3..=9, ..] = input {
+        check_skim(i16::from(*version), input);
+    }
+    let Some(Incoming { api, version, body, .. }) = request(input) else { return };
+    let passed = guard::check(api, version, &body).unwrap();
+    assert!(passed.decoded_bytes <= guard::MAX_DECODED_BYTES);
+    // If the guard lets a false count pass, this exceeds the memory limit of the run.
+    match (codec(api).request)(version, body.clone()) {
+        Ok(consumed) => assert_eq!(consumed, passed.consumed, "{api} {version}: guard and codec disagree"),
+        Err(why) => {
+            assert!(why.contains("utf-8") || why.contains("is not valid for version"), "{api} {version}: {why}")
+        }
+    }
+    if let Some(shorter) = passed.consumed.checked_sub(1) {
+        assert!(guard::check(api, version, &body[..shorter]).is_err(), "{api} {version}: a truncated body passes");
+    }
+}
+
+/// The request in a frame without its length, if a connection would hand it on.
+pub(crate) fn request(frame: &[u8]) -> Option<Incoming> {
+    let opening = frame::opening(*frame.first_chunk()?, frame.len(), &FrameLimits::default());
+    let Ok(Opening::Request(api, version)) = opening else { return None };
+    let mut body = Bytes::copy_from_slice(frame);
+    let header = header::take_request(api, version, &mut body).ok()?;
+    guard::check(api, version, &body).ok()?;
+    Some(Incoming { api, version, correlation_id: header.correlation_id, client_id: header.client_id, body })
+}
+
+/// Skimming removes the records and nothing else, however the frame is split into reads.
+fn check_skim(version: i16, frame: &[u8]) {
+    let skimmed = |piece| {
+        let mut skim = Skim::new(version, usize::MAX);
+        frame.chunks(piece).try_for_each(|bytes| skim.take(bytes)).map(|()| skim.end())
+    };
+    let whole = skimmed(frame.len());
+    assert_eq!(whole, skimmed(frame.len() / 7 + 1));
+    let decoded = |frame: &[u8]| request(frame).and_then(|mut own| ProduceRequest::decode(&mut own.body, version).ok());
+    let Some(mut expected) = decoded(frame) else { return };
+    for partition in expected.topic_data.iter_mut().flat_map(|topic| &mut topic.partition_data) {
+        partition.records.take_if(|records| !records.is_empty());
+    }
+    assert_eq!(decoded(&whole.unwrap()), Some(expected));
+}
+
+/// Decodes a body of a version, and says how many bytes that took.
+type Decode = fn(i16, Bytes) -> Result<usize, String>;
+
+pub(crate) struct Codec {
+    request: Decode,
+    pub(crate) response: Decode,
+}
+
+fn decode<M: Decodable>(version: i16, mut body: Bytes) -> Result<usize, String> {
+    let length = body.len();
+    M::decode(&mut body, version).map(|_| length - body.len()).map_err(|error| error.to_string())
+}
+
+pub(crate) fn codec(api: Api) -> Codec {
+    macro_rules! table {
+        ($($api:ident $message:ident,)+) => {
+            match api {
+                $(Api::$api => Codec {
+                    request: decode::<messages::$message>,
+                    response: decode::<<messages::$message as Request>::Response>,
+                },)+
+            }
+        };
+    }
+    table! {
+        Produce ProduceRequest, Fetch FetchRequest, ListOffsets ListOffsetsRequest, Metadata MetadataRequest,
+        OffsetCommit OffsetCommitRequest, OffsetFetch OffsetFetchRequest, FindCoordinator FindCoordinatorRequest,
+        JoinGroup JoinGroupRequest, Heartbeat HeartbeatRequest, LeaveGroup LeaveGroupRequest,
+        SyncGroup SyncGroupRequest, DescribeGroups DescribeGroupsRequest, ListGroups ListGroupsRequest,
+        SaslHandshake SaslHandshakeRequest, ApiVersions ApiVersionsRequest, CreateTopics CreateTopicsRequest,
+        DeleteTopics DeleteTopicsRequest, DeleteRecords DeleteRecordsRequest, InitProducerId InitProducerIdRequest,
+        OffsetForLeaderEpoch OffsetForLeaderEpochRequest, AddPartitionsToTxn AddPartitionsToTxnRequest,
+        AddOffsetsToTxn AddOffsetsToTxnRequest, EndTxn EndTxnRequest, WriteTxnMarkers WriteTxnMarkersRequest,
+        TxnOffsetCommit TxnOffsetCommitRequest, DescribeAcls DescribeAclsRequest, CreateAcls CreateAclsRequest,
+        DeleteAcls DeleteAclsRequest, DescribeConfigs DescribeConfigsRequest, AlterConfigs AlterConfigsRequest,
+        AlterReplicaLogDirs AlterReplicaLogDirsRequest, DescribeLogDirs DescribeLogDirsRequest,
+        SaslAuthenticate SaslAuthenticateRequest, CreatePartitions CreatePartitionsRequest,
+        CreateDelegationToken CreateDelegationTokenRequest, RenewDelegationToken RenewDelegationTokenRequest,
+        ExpireDelegationToken ExpireDelegationTokenRequest, DescribeDelegationToken DescribeDelegationTokenRequest,
+        DeleteGroups DeleteGroupsRequest, ElectLeaders ElectLeadersRequest,
+        IncrementalAlterConfigs IncrementalAlterConfigsRequest,
+        AlterPartitionReassignments AlterPartitionReassignmentsRequest,
+        ListPartitionReassignments ListPartitionReassignmentsRequest, OffsetDelete OffsetDeleteRequest,
+        DescribeClientQuotas DescribeClientQuotasRequest, AlterClientQuotas AlterClientQuotasRequest,
+        DescribeUserScramCredentials DescribeUserScramCredentialsRequest,
+        AlterUserScramCredentials AlterUserScramCredentialsRequest, DescribeQuorum DescribeQuorumRequest,
+        UpdateFeatures UpdateFeaturesRequest, DescribeCluster DescribeClusterRequest,
+        DescribeProducers DescribeProducersRequest, UnregisterBroker UnregisterBrokerRequest,
+        DescribeTransactions DescribeTransactionsRequest, ListTransactions ListTransactionsRequest,
+        ConsumerGroupHeartbeat ConsumerGroupHeartbeatRequest, ConsumerGroupDescribe ConsumerGroupDescribeRequest,
+        ListConfigResources ListConfigResourcesRequest, DescribeTopicPartitions DescribeTopicPartitionsRequest,
+    }
+}
+
+pub(crate) fn seeds() -> Seeds {
+    let both = |(api, version)| [sample(api, version, 1, 0), sample(api, version, 2, 1)];
+    versions().flat_map(both).collect()
+}
+
+pub(crate) fn versions() -> impl Iterator<Item = (Api, i16)> {
+    Api::ALL.iter().flat_map(|&api| (api.versions().lowest..=api.versions().highest).map(move |version| (api, version)))
+}
+
+/// The header of a request.
+pub(crate) fn head(api: Api, version: i16) -> Vec<u8> {
+    let tags: &[u8] = if api.is_flexible(version) { &[0] } else { &[] };
+    [&api.key().to_be_bytes()[..], &version.to_be_bytes(), b"\0\0\0\x07\0\x01c", tags].concat()
+}
+
+#[path = "../../src/wire/guard"]
+mod generated {
+    #[expect(dead_code, reason = "seeds need only a part of the guard's table")]
+    mod shapes;
+
+    use bytes::BufMut;
+
+    use super::{Api, head, request};
+    use shapes::{Kind, Shape};
+
+    /// A frame in which every array has `elements` elements, every number is `number`, and every name is `t`.
+    pub(crate) fn sample(api: Api, version: i16, elements: usize, number: u8) -> Vec<u8> {
+        let mut writer = Writer { bytes: head(api, version), api, version, elements, number };
+        writer.shape(shapes::of(api));
+        assert!(request(&writer.bytes).is_some(), "the seed for {api} {version} is refused");
+        writer.bytes
+    }
+
+    struct Writer {
+        bytes: Vec<u8>,
+        api: Api,
+        version: i16,
+        elements: usize,
+        number: u8,
+    }
+
+    impl Writer {
+        fn shape(&mut self, shape: &Shape) {
+            shape.fields_in(self.version).for_each(|field| self.value(field.kind));
+            self.bytes.extend(self.api.is_flexible(self.version).then_some(0));
+        }
+
+        fn value(&mut self, kind: Kind) {
+            match kind {
+                Kind::Fixed(width) => {
+                    self.bytes.put_bytes(0, width - 1);
+                    self.bytes.push(self.number);
+                }
+                Kind::Text => self.counted(b"t", 2),
+                Kind::Blob if self.api == Api::Produce => self.counted(&crate::batches::sample(0, 1), 4),
+                Kind::Blob => self.counted(b"\0\0\0\0\0\x01\0\x01t\0\0\0\0", 4),
+                Kind::FixedList(width) => self.list(|writer| writer.value(Kind::Fixed(width))),
+                Kind::TextList => self.list(|writer| writer.value(Kind::Text)),
+                Kind::List(shape) => self.list(|writer| writer.shape(shape)),
+                Kind::Maybe(shape) => {
+                    self.bytes.push(1);
+                    self.shape(shape);
+                }
+            }
+        }
+
+        fn list(&mut self, element: impl Fn(&mut Self)) {
+            self.length(self.elements, 4);
+            (0..self.elements).for_each(|_| element(self));
+        }
+
+        fn counted(&mut self, bytes: &[u8], width: usize) {
+            self.length(bytes.len(), width);
+            self.bytes.extend(bytes);
+        }
+
+        fn length(&mut self, length: usize, width: usize) {
+            if self.api.is_flexible(self.version) {
+                self.bytes.put_i8(i8::try_from(length + 1).unwrap());
+            } else {
+                self.bytes.put_uint(length as u64, width);
+            }
+        }
+    }
+}

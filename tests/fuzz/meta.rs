@@ -1,0 +1,148 @@
+//! Recovery of `meta.db`: a damaged write-ahead log, and rows with arbitrary contents.
+
+use std::fs;
+use std::path::Path;
+use std::sync::{Arc, LazyLock};
+
+use oncelog::engine::catalog::{Topic, TopicSettings};
+use oncelog::engine::group::{self, Settings};
+use oncelog::engine::ledger::Ledger;
+use oncelog::engine::ledger::clients::{Client, Kept, LastClient};
+use oncelog::engine::ledger::offsets::Committed;
+use oncelog::engine::ledger::rows::{RowKey, RowValue, Rows};
+use oncelog::engine::txn::work::{Owed, OwedPart, Stage};
+use oncelog::engine::txn::{Ongoing, Position, Staged, State, Txn};
+use oncelog::engine::{Claim, Now, Outcome, PartId, Producer, TopicId};
+use oncelog::store::StoreError;
+use oncelog::store::disk::Disk;
+use oncelog::store::meta::{LedgerStore, Meta};
+use oncelog::store::os_disk::OsDisk;
+use rusqlite::Connection;
+
+use crate::{Choices, Seeds, random_choices};
+
+const TABLES: [&str; 7] = ["topic", "grp", "offset", "txn", "client", "pending", "owed"];
+const NOW: Now = Now { mono_ms: 5, wall_ms: 1_767_225_600_000 };
+
+/// The files of a store that was killed after some commits.
+struct Killed {
+    dir: tempfile::TempDir,
+    db: Vec<u8>,
+    wal: Vec<u8>,
+    /// The length of the log and all rows, before the first commit and after each.
+    states: Vec<(u64, String)>,
+}
+
+static KILLED: LazyLock<Killed> = LazyLock::new(|| {
+    let dir = tempfile::tempdir().unwrap();
+    let mut meta = open(dir.path()).unwrap();
+    let mut states = vec![(0, state(&meta))];
+    for commit in every_row().chunks(2) {
+        let mut rows = Rows::default();
+        commit.iter().for_each(|(key, value)| rows.put(key.clone(), Some(value.clone())));
+        meta.commit(&rows).unwrap();
+        states.push((meta.log_bytes().unwrap(), state(&meta)));
+    }
+    let [db, wal] = ["meta.db", "meta.db-wal"].map(|name| fs::read(dir.path().join(name)).unwrap());
+    Killed { dir, db, wal, states }
+});
+
+fn open(root: &Path) -> Result<Meta, StoreError> {
+    let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
+    Meta::open(&disk, root, ("cluster", NOW.wall_ms)).map(|(meta, ..)| meta)
+}
+
+fn state(meta: &Meta) -> String {
+    format!("{:?}", meta.load().unwrap())
+}
+
+/// Overwrites the files in place: new files would be refused as a copy of a running broker.
+fn restore(wal: &[u8]) -> &'static Path {
+    let root = KILLED.dir.path();
+    fs::write(root.join("meta.db"), &KILLED.db).unwrap();
+    fs::write(root.join("meta.db-wal"), wal).unwrap();
+    root
+}
+
+pub(crate) fn check(input: &[u8]) {
+    let mut choices = Choices(input);
+    match TABLES.get(usize::from(choices.byte())) {
+        Some(table) => check_row(table, choices.0),
+        None => check_log(&mut choices),
+    }
+}
+
+/// Recovery keeps whole commits, and all of those that end before the first damaged byte.
+fn check_log(choices: &mut Choices<'_>) {
+    let mut wal = KILLED.wal.clone();
+    (0..=choices.below(3)).for_each(|_| choices.damage(&mut wal));
+    let found = state(&open(restore(&wal)).unwrap());
+    let is_intact = |length: usize| wal.starts_with(&KILLED.wal[..length]);
+    let intact = KILLED.states.iter().rposition(|(length, _)| is_intact(*length as usize)).unwrap();
+    assert!(KILLED.states[intact..].iter().any(|(_, rows)| *rows == found), "{intact} commits were intact: {found}");
+}
+
+/// A row is either reported as damage or can be loaded.
+fn check_row(table: &str, body: &[u8]) {
+    let root = restore(&KILLED.wal);
+    let db = Connection::open(root.join("meta.db")).unwrap();
+    assert!(db.execute(&format!("UPDATE {table} SET body = ?1"), [body]).unwrap() > 0);
+    drop(db);
+    let loaded = match open(root).unwrap().load() {
+        Err(StoreError::Damaged(why)) if why.contains(table) => return,
+        loaded => loaded.unwrap(),
+    };
+    let groups =
+        Settings { min_session_timeout_ms: 1, max_session_timeout_ms: 9, initial_rebalance_delay_ms: 0, max_size: 9 };
+    std::hint::black_box(Ledger::load(loaded, &groups, NOW));
+}
+
+fn every_row() -> Vec<(RowKey, RowValue)> {
+    let (part, producer) = (PartId(1), Producer { id: 1, epoch: 2 });
+    let settings = TopicSettings::decode(b"\x01\0\0\0\x01\0\0\0\x0cretention.ms\0\0\0\x015").unwrap();
+    let topic = Topic { id: TopicId([7; 16]), name: "t".into(), parts: vec![part], settings };
+    let position = Position { offset: 3, leader_epoch: 1, metadata: "m".to_owned() };
+    let claim = Claim { generation: -1, member: "".into(), instance: None };
+    let group = group::commit_to_unknown(&claim, false, NOW).unwrap().row().encode();
+    let committed = Committed { order: 1, position: position.clone(), at_wall_ms: 1, expires_wall_ms: Some(2) };
+    let state = State::Ongoing(Ongoing {
+        number: 2,
+        parts: Arc::new([part].into()),
+        groups: Arc::new(["g".into()].into()),
+        staged: Arc::default(),
+        started_wall_ms: 1,
+        since_mono_ms: 0,
+    });
+    let txn = Txn { producer, last_epoch: 1, previous_producer_id: -1, timeout_ms: 9, state, updated_wall_ms: 1 };
+    let client = Arc::new(Client::new(Some("c"), "127.0.0.1:1".to_owned()));
+    let client = LastClient { client, seen_wall_ms: 1, holds: true, taken: None, kept: Kept::Stored };
+    let owed = Owed {
+        id: "x".into(),
+        number: 1,
+        marker: producer,
+        outcome: Outcome::Commit,
+        parts: [(part, OwedPart { sealed_end: 3, stage: Stage::Due { at_mono_ms: 0, tries: 0 } })].into(),
+        offsets: Vec::new(),
+        since_mono_ms: 0,
+        decided_wall_ms: 1,
+    };
+    vec![
+        (RowKey::Topic(topic.id), RowValue::Topic(topic.encode())),
+        (RowKey::Group("g".into()), RowValue::Group(group)),
+        (RowKey::Offset("g".into(), part), RowValue::Offset(committed)),
+        (RowKey::Txn("x".into()), RowValue::Txn(txn)),
+        (RowKey::Client("x".into()), RowValue::Client(client)),
+        (RowKey::Pending("x".into(), "g".into(), part), RowValue::Pending(Staged { order: 2, position })),
+        (RowKey::Owed(1), RowValue::Owed(owed)),
+    ]
+}
+
+pub(crate) fn seeds() -> Seeds {
+    let db = Connection::open(restore(&KILLED.wal).join("meta.db")).unwrap();
+    let mut seeds = random_choices(20, 40);
+    for (number, table) in (0..).zip(TABLES) {
+        let body = db.query_row(&format!("SELECT body FROM {table}"), [], |row| row.get(0)).unwrap();
+        seeds.push([vec![number], body].concat());
+    }
+    seeds
+}

@@ -1,0 +1,150 @@
+//! Requests that have passed the guard, answered by a whole broker.
+//!
+//! A start takes too long to have one for each input, so a broker serves many. The input of a crash may therefore need
+//! the state that earlier ones left.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
+use kafka_protocol::messages::create_acls_request::AclCreation;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use kafka_protocol::messages::{
+    AlterUserScramCredentialsRequest, CreateAclsRequest, CreateTopicsRequest, InitProducerIdRequest, JoinGroupRequest,
+};
+use kafka_protocol::protocol::{Request, StrBytes};
+use oncelog::api::service::{Incoming, Peer, Reply, Service};
+use oncelog::api::{Ctx, Handlers};
+use oncelog::config::{Config, Flags, ListenerName, Surroundings};
+use oncelog::engine::access::Principal;
+use oncelog::server::{Parts, Running, start};
+use oncelog::wire::Api;
+use tokio::runtime::{Builder, Runtime};
+
+use crate::{Seeds, frames};
+
+const REQUESTS_PER_BROKER: usize = 300;
+
+const SETTINGS: &str = r#"
+listeners.external.bind = "127.0.0.1:0"
+admin.bind = "127.0.0.1:0"
+console.bind = "off"
+storage.reserve_bytes = 0
+create_topics = [{ name = "t", partitions = 3 }]
+acl = { enabled = true, super_users = ["User:admin"] }
+acls = ["allow guest Describe topic t*", "allow guest Read group t"]
+"#;
+
+thread_local! {
+    static RUNTIME: Runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    static BROKER: RefCell<Option<Broker>> = const { RefCell::new(None) };
+}
+
+struct Broker {
+    running: Running,
+    handlers: Handlers,
+    config: Config,
+    served: usize,
+    _dir: tempfile::TempDir,
+}
+
+impl Broker {
+    /// A broker on which a topic and a transactional id are called `t`.
+    async fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("oncelog.toml"), SETTINGS).unwrap();
+        let around = Surroundings { dir: dir.path().into(), ..Surroundings::default() };
+        let mut config = Config::load(&Flags::default(), &around).unwrap().config;
+        config.data_dir = dir.path().join("data");
+        let running = started(&config).await;
+        let ctx = Ctx { broker: Arc::clone(&running.broker), config: Arc::new(config.clone()), advertised: Vec::new() };
+        let mut broker = Self { running, handlers: Handlers::new(Arc::new(ctx)), config, served: 0, _dir: dir };
+        let init = InitProducerIdRequest::default().with_transactional_id(Some(name()));
+        broker.ask(frames::request(&frame(&init.with_transaction_timeout_ms(60_000), 0)).unwrap()).await;
+        broker
+    }
+
+    async fn ask(&mut self, request: Incoming) {
+        self.served += 1;
+        let (api, version) = (request.api, request.version);
+        let principal = Principal::user(if request.correlation_id % 2 == 0 { "guest" } else { "admin" });
+        let address = ([127, 0, 0, 1], 1).into();
+        let peer = Peer { address, listener: ListenerName::External, connection: 1, local_port: 1, principal };
+        let pending = self.handlers.call(&Arc::new(peer), request);
+        // These wait for other clients. Any other request that is not answered counts as a hang.
+        let reply = if matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup) {
+            let Ok(reply) = tokio::time::timeout(Duration::from_millis(10), pending).await else { return };
+            reply
+        } else {
+            pending.await
+        };
+        match reply {
+            Reply::Answer(pieces) => {
+                let body = pieces.concat();
+                assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body.into()), "{api} {version}");
+            }
+            Reply::Nothing => assert_eq!(api, Api::Produce),
+            Reply::Close(why) => assert!(!why.contains("cannot be encoded"), "{api} {version}: {why}"),
+        }
+    }
+
+    /// No request may store something that the next start refuses.
+    async fn restart_and_stop(self) {
+        drop(self.handlers);
+        self.running.stop().await.unwrap();
+        started(&self.config).await.stop().await.unwrap();
+    }
+}
+
+async fn started(config: &Config) -> Running {
+    let parts = Parts { on_broken: Box::new(|error| panic!("{error}")), ..Parts::real(config) };
+    start(config.clone(), parts).await.unwrap()
+}
+
+pub(crate) fn check(input: &[u8]) {
+    let Some(request) = frames::request(input) else { return };
+    RUNTIME.with(|runtime| {
+        let mut broker = BROKER.take().unwrap_or_else(|| runtime.block_on(Broker::new()));
+        runtime.block_on(broker.ask(request));
+        if broker.served < REQUESTS_PER_BROKER {
+            BROKER.set(Some(broker));
+        } else {
+            runtime.block_on(broker.restart_and_stop());
+        }
+    });
+}
+
+fn name<T: From<StrBytes>>() -> T {
+    StrBytes::from("t").into()
+}
+
+fn frame<R: Request>(request: &R, version: i16) -> Vec<u8> {
+    let mut frame = frames::head(Api::from_key(R::KEY).unwrap(), version);
+    request.encode(&mut frame, version).unwrap();
+    frame
+}
+
+/// Every version with small numbers, and the requests that such numbers cannot make valid.
+pub(crate) fn seeds() -> Seeds {
+    let samples = |(api, version)| [0, 1, 2].map(|number| frames::sample(api, version, 1, number));
+    let mut seeds: Seeds = frames::versions().flat_map(samples).collect();
+    let join = JoinGroupRequest::default().with_group_id(name()).with_session_timeout_ms(10_000);
+    let protocols = vec![JoinGroupRequestProtocol::default().with_name(name())];
+    let join = join.with_protocol_type("consumer".into()).with_protocols(protocols);
+    seeds.extend([frame(&join, 0), frame(&join.with_group_instance_id(Some(name())), 9)]);
+    for (key, value) in [("retention.ms", "1000"), ("compression.type", "lz4"), ("segment.bytes", "1048576")] {
+        let configs = vec![CreatableTopicConfig::default().with_name(key.into()).with_value(Some(value.into()))];
+        let topic = CreatableTopic::default().with_name(StrBytes::from(key).into()).with_configs(configs);
+        let topics = vec![topic.with_num_partitions(1).with_replication_factor(1)];
+        seeds.push(frame(&CreateTopicsRequest::default().with_topics(topics), 7));
+    }
+    let acl = AclCreation::default().with_resource_type(2).with_resource_name(name()).with_operation(2);
+    let acl = acl.with_principal("User:guest".into()).with_host("127.0.0.0/8".into()).with_permission_type(3);
+    seeds.push(frame(&CreateAclsRequest::default().with_creations(vec![acl]), 3));
+    let user = ScramCredentialUpsertion::default().with_name(name()).with_mechanism(1).with_iterations(4096);
+    let user = user.with_salt(vec![1; 16].into()).with_salted_password(vec![2; 32].into());
+    seeds.push(frame(&AlterUserScramCredentialsRequest::default().with_upsertions(vec![user]), 0));
+    seeds
+}
