@@ -3,6 +3,7 @@
 #   docker compose up --wait                      broker at localhost:9092, its console at http://localhost:9645,
 #                                                 Grafana at http://localhost:3000
 #   docker compose --profile demo up --wait       and a load that commits, aborts, hangs and is fenced
+#   docker compose --profile secure up --wait     and a second broker at localhost:9093, with TLS, users and ACLs
 #   OTEL_EXPORTER_OTLP_ENDPOINT=http://jaeger:4318 docker compose --profile tracing up --wait
 #                                                 and traces, at http://localhost:16686
 #
@@ -12,7 +13,7 @@ name: oncelog
 services:
   oncelog:
     image: ${ONCELOG_IMAGE:-oncelog:dev}
-    build:
+    build: &build
       context: .
       args:
         REVISION: ${ONCELOG_REVISION:-unknown}
@@ -102,6 +103,44 @@ services:
         condition: service_healthy
     restart: unless-stopped
 
+  # A second broker, with its own data. The default passwords are public: set your own before you publish its ports further.
+  secure:
+    profiles: [secure]
+    image: ${ONCELOG_IMAGE:-oncelog:dev-secure}
+    build: *build
+    hostname: secure
+    environment:
+      ONCELOG_LISTENERS__EXTERNAL__ADVERTISED: localhost:${ONCELOG_SECURE_PORT:-9093}
+      ONCELOG_LISTENERS__EXTERNAL__PROTOCOL: SASL_SSL
+      ONCELOG_LISTENERS__INTERNAL__ADVERTISED: secure:29092
+      ONCELOG_LISTENERS__INTERNAL__PROTOCOL: SASL_SSL
+      # Clients need the CA: docker compose cp secure:/var/lib/oncelog/certs/ca.crt .
+      ONCELOG_TLS__DEV_CERTS: "true"
+      ONCELOG_USERS: |
+        admin:${SECURE_ADMIN_PASSWORD:-admin-secret}
+        app:${SECURE_APP_PASSWORD:-app-secret}
+      ONCELOG_ACL__ENABLED: "true"
+      ONCELOG_ACL__SUPER_USERS: User:admin
+      ONCELOG_ACLS: |
+        allow app Create,Read,Write topic app-*
+        allow app Read group app-*
+        allow app Write transactional-id app-*
+      # For commands in the container, such as `docker compose exec secure /oncelog acl list --bootstrap secure:29092`.
+      ONCELOG_CLIENT_CA_FILE: /var/lib/oncelog/certs/ca.crt
+      ONCELOG_CLIENT_USER: admin
+      ONCELOG_CLIENT_PASSWORD: ${SECURE_ADMIN_PASSWORD:-admin-secret}
+    ports:
+      - 127.0.0.1:${ONCELOG_SECURE_PORT:-9093}:9092
+      - 127.0.0.1:${ONCELOG_SECURE_ADMIN_PORT:-9646}:9644
+      - 127.0.0.1:${ONCELOG_SECURE_CONSOLE_PORT:-9647}:9645
+    volumes:
+      - secure:/var/lib/oncelog
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    stop_grace_period: 30s
+    restart: unless-stopped
+
   jaeger:
     profiles: [tracing]
     image: jaegertracing/jaeger:2.13.0
@@ -113,4 +152,5 @@ services:
 
 volumes:
   data:
+  secure:
   prometheus:

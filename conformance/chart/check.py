@@ -22,8 +22,10 @@ UPDATE = sys.argv[1:] == ["--update"]
 # Fields the chart may use of the operator's kinds, whose schemas are not at hand here.
 SELECTOR = {"namespaceSelector": {"matchNames": None}, "selector": {"matchLabels": None}, "jobLabel": None}
 ENDPOINT = dict.fromkeys(["port", "path", "scheme", "interval", "scrapeTimeout", "relabelings", "metricRelabelings"])
+ENDPOINT["tlsConfig"] = {"serverName": None, "ca": {"secret": {"name": None, "key": None}}}
 RULE = dict.fromkeys(["alert", "record", "expr", "for", "keep_firing_for", "labels", "annotations"])
 OPERATOR = {
+    "Certificate": dict.fromkeys(["secretName", "issuerRef", "privateKey", "usages", "dnsNames", "ipAddresses"]),
     "ServiceMonitor": SELECTOR | {"endpoints": ENDPOINT},
     "PodMonitor": SELECTOR | {"podMetricsEndpoints": ENDPOINT},
     "GrafanaDashboard": {"instanceSelector": {"matchLabels": None}, "allowCrossNamespaceImport": None, "folder": None, "json": None},
@@ -187,7 +189,13 @@ def taken(where, env, binary):
     """Does the broker take what is rendered?"""
     given = {name: value for name, value in env.items() if value is not None}
     given |= {"POD_NAME": "orders-oncelog-0", "POD_IP": "10.1.2.3", "NODE_IP": "10.9.8.7"}
-    said = subprocess.run([binary, "config"], env=given, capture_output=True, text=True, timeout=30, cwd=tempfile.gettempdir())
+    with tempfile.TemporaryDirectory() as secrets:
+        for name in ("users/admin", "admin/token"):
+            path = pathlib.Path(secrets, name)
+            path.parent.mkdir()
+            path.write_text("a-secret-that-is-long-enough-for-both")
+        given = {name: value.replace("/run/oncelog", secrets) for name, value in given.items()}
+        said = subprocess.run([binary, "config"], env=given, capture_output=True, text=True, timeout=30, cwd=secrets)
     if said.returncode:
         wrong(f"{where}: the broker refuses the settings: {said.stderr.strip()}")
 
@@ -241,6 +249,12 @@ def digest(document):
     return document
 
 
+TLS = {"tls": {"existingSecret": "tls"}}
+USERS = {"users": {"existingSecret": "users"}}
+CLIENT_CA = {"tls": TLS["tls"] | {"clientCaSecret": "ca"}}
+ISSUER = {"certManager": {"issuerRef": {"name": "ca"}}}
+MUTUAL = {"listeners": {"internal": {"clientAuth": "required"}}}
+NODE_PORT = {"listeners": {"external": {"enabled": True, "service": {"type": "NodePort", "nodePort": 30094}}}}
 REFUSED = [
     ({"replicaCount": 3}, "replicaCount"),
     ({"replicas": 2}, "replicas"),
@@ -261,6 +275,16 @@ REFUSED = [
     ({"console": {"hosts": ["https://oncelog.example.com"]}}, "hosts"),
     ({"console": {"port": 9644}}, "admin.port has port 9644 already"),
     ({"console": {"service": {"enabled": True}}, "admin": {"port": 9645}}, "set console.port"),
+    ({"listeners": {"internal": {"protocol": "SSL"}}}, "TLS needs a certificate"),
+    ({"security": {"tls": {"admin": True}}}, "TLS needs a certificate"),
+    ({"listeners": {"internal": {"protocol": "SASL_PLAINTEXT"}}}, "needs security.users"),
+    ({"security": {"tls": TLS["tls"] | ISSUER}}, "not both"),
+    ({"security": {"tls": ISSUER}} | NODE_PORT, "extraHosts"),
+    ({"security": TLS} | MUTUAL, "clientCaSecret"),
+    ({"security": CLIENT_CA} | MUTUAL, "test.clientCertSecret"),
+    ({"security": USERS}, "test.user"),
+    ({"security": {"acl": {"rules": ["deny * All cluster"]}}}, "security.acl.enabled"),
+    ({"config": {"users": "admin:secret"}}, "users"),
 ]
 
 
@@ -342,18 +366,51 @@ def console_case(chart, given, wanted, words):
     return objects, notes
 
 
-def console(chart):
-    """Also as `helm upgrade --reuse-values` renders it for a release whose chart had no console."""
+OAUTH = {"sasl": {"oauth": {"jwks": "https://login.example.com/keys", "audience": "kafka"}}}
+# Values, the protocol of both listeners, and words of the notes.
+SECURED = [
+    ({}, None, "there is no authentication"),
+    ({"security": TLS}, "SSL", "there is no authentication"),
+    ({"security": USERS}, "SASL_PLAINTEXT", "ACLs are off"),
+    ({"security": TLS | USERS}, "SASL_SSL", "sasl.mechanism=SCRAM-SHA-512"),
+    ({"security": TLS | USERS, "config": {"sasl": {"mechanisms": "PLAIN"}}}, "SASL_SSL", "PlainLoginModule"),
+    ({"security": TLS, "config": OAUTH, "test": {"enabled": False}}, "SASL_SSL", "sasl.mechanism=OAUTHBEARER"),
+    ({"security": {"tls": ISSUER | {"admin": True}}}, "SSL", "get secret orders-oncelog-tls"),
+    ({"security": CLIENT_CA} | MUTUAL, "SSL", "ssl.keystore.location"),
+    ({"security": {"adminToken": {"existingSecret": "token"}}}, "PLAINTEXT", "as User:ANONYMOUS"),
+]
+
+
+def security_case(chart: helm.Chart, given: dict[str, object], protocol: str | None, words: str) -> object:
+    objects, notes = render(chart, {"test": {"user": "shop", "clientCertSecret": "client"}} | given)
+    env = together(given, objects)
+    for name in ("INTERNAL", "EXTERNAL"):
+        if env.get(f"ONCELOG_LISTENERS__{name}__PROTOCOL") != protocol:
+            wrong(f"{given}: the listener {name} is not {protocol}")
+    if words not in notes:
+        wrong(f"the notes of {given} do not say {words}")
+    return objects, notes
+
+
+def reuse_values(chart):
+    """Console and security, also as `helm upgrade --reuse-values` renders them for a release whose chart had neither."""
     with tempfile.TemporaryDirectory() as temporary:
         copy = pathlib.Path(temporary) / "oncelog"
         shutil.copytree(CHART, copy)
         older = values(copy / "values.yaml")
         del older["console"], older["networkPolicy"]["console"]
+        del older["security"], older["test"]["user"], older["test"]["clientCertSecret"]
+        for listener in older["listeners"].values():
+            del listener["protocol"], listener["clientAuth"]
         (copy / "values.yaml").write_text(yaml.safe_dump(older))
         with helm.Chart.load(copy) as reused:
             for case in CONSOLES:
                 if console_case(chart, *case) != console_case(reused, *case):
                     wrong(f"{case[0]} gives something else with --reuse-values")
+            for case in SECURED:
+                if security_case(chart, *case) != security_case(reused, *case):
+                    wrong(f"{case[0]} gives something else with --reuse-values")
+    shown("kinds of security, also with reused values", len(SECURED))
     shown("consoles, also with reused values", len(CONSOLES))
 
 
@@ -366,7 +423,7 @@ def main():
         rendered(chart)
         refused(chart)
         upgrade(chart)
-        console(chart)
+        reuse_values(chart)
         # As a part of another chart, under the longest name that Helm takes.
         for document in flat(render(chart, {"global": {"a": 1}, "enabled": True, "console": PUBLISHED}, name="a" * 53)[0]):
             if len(document["metadata"]["name"]) > 61:

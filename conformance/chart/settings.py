@@ -6,6 +6,8 @@ import re
 SOURCE = pathlib.Path("src/config/settings.rs")
 # What the chart sets by itself.
 OWN = ("data_dir", "listeners.", "admin.", "console.")
+# What `security` sets.
+OWN += ("users", "acls", "acl.enabled", "acl.super_users", "tls.cert_file", "tls.key_file", "tls.client_", "tls.dev_")
 CONSTANTS = {"INT": 2**31 - 1, "YEARS": 10 * 365 * 24 * 3_600_000, "MIB": 1 << 20, "i64::MAX": 2**63 - 1}
 
 

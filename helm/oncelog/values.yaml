@@ -48,6 +48,11 @@ listeners:
     advertise: pod
     # A name of your own instead, such as kafka.example.com or kafka.example.com:9092.
     advertised: ""
+    # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. Unless set, it has TLS if there is a certificate, and SASL if there are
+    # users or config.sasl.oauth.jwks.
+    protocol: ""
+    # Whether clients show a certificate: none, requested or required.
+    clientAuth: none
   # For clients outside the cluster.
   external:
     # On, the broker has a second door, with a Service of its own.
@@ -57,6 +62,9 @@ listeners:
     # What they are told to connect to: host or host:port. {node_ip}, {pod_name}, {pod_ip} and {ordinal} are filled in.
     # Needed, except with a NodePort Service, where it is {node_ip} and the node port unless set.
     advertised: ""
+    # As for the internal listener.
+    protocol: ""
+    clientAuth: none
     service:
       # LoadBalancer, NodePort or ClusterIP.
       type: LoadBalancer
@@ -77,13 +85,13 @@ admin:
   # /metrics, /livez, /readyz and /v1/…
   port: 9644
 
-# The web page that shows records, groups and transactions. It asks for no password.
+# The web page that shows records, groups and transactions. Other Pods must sign in if the broker is secured.
 console:
   # Off, the broker has no console, and there is no Service for it.
   enabled: true
   # The container's port. If other values use 9645, there is no console until this names another one.
   port: 9645
-  # true or false. Unless set, it only reads with the Service, and can change things without it.
+  # true or false. Unless set, it only reads if it has the Service and the broker is not secured.
   readOnly: null
   # Host names that browsers may use for it, such as that of an Ingress; without scheme and port. localhost, IP addresses
   # and the names of its Service are always allowed.
@@ -116,6 +124,41 @@ extraContainers: []
 extraInitContainers: []
 # Whole objects; templates in them are filled in.
 extraObjects: []
+
+## Security ----------------------------------------------------------------------------------------------------------
+
+# Mechanisms, OAuth, mapping rules and limits are in `config`. No password or key is ever a value.
+security:
+  tls:
+    # A Secret with tls.crt and tls.key. A renewed certificate is used without a restart.
+    existingSecret: ""
+    # Or a Certificate of cert-manager, for the Services and advertised addresses that have TLS.
+    certManager:
+      # Such as {name: company-ca, kind: ClusterIssuer}.
+      issuerRef: {}
+      # More host names and IP addresses.
+      extraHosts: []
+    # The key of that Secret with the CA that clients trust; "" for a public CA.
+    caKey: ca.crt
+    # A Secret whose ca.crt has signed the certificates of clients; needed for a listener's clientAuth.
+    clientCaSecret: ""
+    # HTTPS on the admin port, which probes and monitors then use, and for the console.
+    admin: false
+    console: false
+  users:
+    # A Secret whose keys are user names and whose values are passwords. It is read at each start.
+    existingSecret: ""
+  acl:
+    # On, a client may do only what a rule allows.
+    enabled: false
+    # Principals that may do everything, such as User:admin.
+    superUsers: []
+    # Rules that are put in place at each start, such as: allow shop Read,Write topic orders-*
+    rules: []
+  adminToken:
+    # A Secret with a bearer token for the admin port, and its key. It is read at each start.
+    existingSecret: ""
+    key: token
 
 ## Where data is kept ------------------------------------------------------------------------------------------------
 
@@ -292,3 +335,7 @@ test:
   timeoutSeconds: 60
   # Asks the external listener as well. Its advertised address must then be reachable from within the cluster.
   external: false
+  # Its user, a key of security.users.existingSecret; the first super user unless set.
+  user: ""
+  # A Secret with tls.crt and tls.key, for a listener that asks for a client certificate.
+  clientCertSecret: ""

@@ -357,23 +357,82 @@ spec:
     })\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n          \"legendFormat\": \"{{listener}}\"\
     ,\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Connections by listener\"\
     ,\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n       \
-    \ \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Connections a second from other machines to a listener\
-    \ that advertises an address of this machine only. Such clients connect once and then cannot reach the broker. The log\
-    \ names the setting to change.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n       \
-    \     \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n   \
-    \         \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n       \
-    \     \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n              \"group\"\
-    : \"A\",\n              \"mode\": \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\"\
-    : \"off\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"\
-    N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n\
-    \                \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n          },\n\
-    \          \"unit\": \"short\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\":\
-    \ 8,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 22\n      },\n      \"id\": 17,\n      \"options\": {\n  \
-    \      \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n      \
-    \    \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n \
-    \       \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\"\
+    \ \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Authentications a second with SASL or a client certificate,\
+    \ by result. The log says why one failed.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\":\
+    \ {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\": \"line\"\
+    ,\n            \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n  \
+    \          \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n              \"\
+    group\": \"A\",\n              \"mode\": \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"\
+    mode\": \"off\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\"\
+    : \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n             \
+    \ {\n                \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n        \
+    \  },\n          \"unit\": \"short\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"\
+    h\": 8,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 22\n      },\n      \"id\": 17,\n      \"options\": {\n\
+    \        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n    \
+    \      \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n\
+    \        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\"\
     : [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\
-    \n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"sum by (listener) (rate(oncelog_wrong_door_connections_total{job=~\\\
+    \n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"sum by (result) (rate(oncelog_authentications_total{job=~\\\
+    \"$job\\\",instance=~\\\"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\"\
+    : false,\n          \"legendFormat\": \"{{result}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n      \
+    \  }\n      ],\n      \"title\": \"Authentications\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\"\
+    : {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Connections\
+    \ a second that were closed because they did not authenticate, or because their address has too many. The log names the\
+    \ address.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\
+    \n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n     \
+    \       \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n  \
+    \          \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\"\
+    : \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n     \
+    \     },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\"\
+    : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
+    ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"short\"\n    \
+    \    },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 12,\n        \"\
+    x\": 12,\n        \"y\": 22\n      },\n      \"id\": 18,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
+    : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
+    \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
+    : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
+    : {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\"\
+    : \"code\",\n          \"expr\": \"sum by (reason) (rate(oncelog_connections_refused_total{job=~\\\"$job\\\",instance=~\\\
+    \"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n     \
+    \     \"legendFormat\": \"{{reason}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n\
+    \      \"title\": \"Connections refused\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\": {\n \
+    \       \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Requests a second\
+    \ that ACLs denied, by the type of resource. The log names the principal and the right.\",\n      \"fieldConfig\": {\n\
+    \        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"\
+    custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n            \"lineInterpolation\"\
+    : \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n\
+    \            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\": \"none\"\n            },\n    \
+    \        \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n          },\n          \"mappings\"\
+    : [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\"\
+    ,\n            \"steps\": [\n              {\n                \"color\": \"green\",\n                \"value\": null\n\
+    \              }\n            ]\n          },\n          \"unit\": \"short\"\n        },\n        \"overrides\": []\n\
+    \      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 24,\n        \"x\": 0,\n        \"y\": 30\n      },\n\
+    \      \"id\": 19,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
+    \            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n    \
+    \      \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"\
+    desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\"\
+    ,\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"sum\
+    \ by (resource_type) (rate(oncelog_authorization_denials_total{job=~\\\"$job\\\",instance=~\\\"$instance\\\"}[$__rate_interval]))\"\
+    ,\n          \"format\": \"time_series\",\n          \"instant\": false,\n          \"legendFormat\": \"{{resource_type}}\"\
+    ,\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Denied requests\",\n\
+    \      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"\
+    uid\": \"${datasource}\"\n      },\n      \"description\": \"Connections a second from other machines to a listener that\
+    \ advertises an address of this machine only. Such clients connect once and then cannot reach the broker. The log names\
+    \ the setting to change.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"\
+    mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n           \
+    \ \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\"\
+    : \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n      \
+    \        \"mode\": \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n   \
+    \         }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n     \
+    \     \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n            \
+    \    \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n          },\n          \"\
+    unit\": \"short\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"\
+    w\": 12,\n        \"x\": 0,\n        \"y\": 38\n      },\n      \"id\": 20,\n      \"options\": {\n        \"legend\"\
+    : {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\"\
+    : \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n\
+    \          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n\
+    \          \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n        \
+    \  },\n          \"editorMode\": \"code\",\n          \"expr\": \"sum by (listener) (rate(oncelog_wrong_door_connections_total{job=~\\\
     \"$job\\\",instance=~\\\"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\"\
     : false,\n          \"legendFormat\": \"{{listener}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n    \
     \    }\n      ],\n      \"title\": \"Connections to the wrong listener\",\n      \"type\": \"timeseries\"\n    },\n  \
@@ -388,7 +447,7 @@ spec:
     : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"short\"\n    \
     \    },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 12,\n        \"\
-    x\": 12,\n        \"y\": 22\n      },\n      \"id\": 18,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
+    x\": 12,\n        \"y\": 38\n      },\n      \"id\": 21,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
     : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
     \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
     : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
@@ -397,8 +456,8 @@ spec:
     \"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n     \
     \     \"legendFormat\": \"{{instance}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n\
     \      \"title\": \"Trace spans lost\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"collapsed\": false,\n\
-    \      \"gridPos\": {\n        \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"y\": 30\n      },\n      \"\
-    id\": 19,\n      \"panels\": [],\n      \"title\": \"Requests\",\n      \"type\": \"row\"\n    },\n    {\n      \"datasource\"\
+    \      \"gridPos\": {\n        \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"y\": 46\n      },\n      \"\
+    id\": 22,\n      \"panels\": [],\n      \"title\": \"Requests\",\n      \"type\": \"row\"\n    },\n    {\n      \"datasource\"\
     : {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Requests\
     \ a second. The ten types with most.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n \
     \           \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\": \"line\"\
@@ -409,7 +468,7 @@ spec:
     noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n    \
     \          {\n                \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n\
     \          },\n          \"unit\": \"reqps\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n\
-    \        \"h\": 8,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 31\n      },\n      \"id\": 20,\n      \"options\"\
+    \        \"h\": 8,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 47\n      },\n      \"id\": 23,\n      \"options\"\
     : {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n\
     \          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n       \
     \ },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n    \
@@ -429,7 +488,7 @@ spec:
     : \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n             \
     \ {\n                \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n        \
     \  },\n          \"unit\": \"reqps\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"\
-    h\": 8,\n        \"w\": 12,\n        \"x\": 12,\n        \"y\": 31\n      },\n      \"id\": 21,\n      \"options\": {\n\
+    h\": 8,\n        \"w\": 12,\n        \"x\": 12,\n        \"y\": 47\n      },\n      \"id\": 24,\n      \"options\": {\n\
     \        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n    \
     \      \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n\
     \        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\"\
@@ -452,8 +511,8 @@ spec:
     : [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\"\
     ,\n            \"steps\": [\n              {\n                \"color\": \"green\",\n                \"value\": null\n\
     \              }\n            ]\n          },\n          \"unit\": \"s\"\n        },\n        \"overrides\": []\n    \
-    \  },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 8,\n        \"x\": 0,\n        \"y\": 39\n      },\n  \
-    \    \"id\": 22,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
+    \  },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 8,\n        \"x\": 0,\n        \"y\": 55\n      },\n  \
+    \    \"id\": 25,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
     \            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n    \
     \      \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"\
     desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\"\
@@ -481,7 +540,7 @@ spec:
     N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n\
     \                \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n          },\n\
     \          \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n\
-    \        \"w\": 8,\n        \"x\": 8,\n        \"y\": 39\n      },\n      \"id\": 23,\n      \"options\": {\n        \"\
+    \        \"w\": 8,\n        \"x\": 8,\n        \"y\": 55\n      },\n      \"id\": 26,\n      \"options\": {\n        \"\
     legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\"\
     : \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n\
     \          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n\
@@ -505,7 +564,7 @@ spec:
     \    \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n\
     \              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n          \
     \  ]\n          },\n          \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n\
-    \        \"h\": 8,\n        \"w\": 8,\n        \"x\": 16,\n        \"y\": 39\n      },\n      \"id\": 24,\n      \"options\"\
+    \        \"h\": 8,\n        \"w\": 8,\n        \"x\": 16,\n        \"y\": 55\n      },\n      \"id\": 27,\n      \"options\"\
     : {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n\
     \          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n       \
     \ },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n    \
@@ -526,7 +585,7 @@ spec:
     : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"blue\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"s\"\n        },\n\
     \        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 12,\n        \"x\": 0,\n\
-    \        \"y\": 47\n      },\n      \"id\": 25,\n      \"options\": {\n        \"displayMode\": \"basic\",\n        \"\
+    \        \"y\": 63\n      },\n      \"id\": 28,\n      \"options\": {\n        \"displayMode\": \"basic\",\n        \"\
     legend\": {\n          \"calcs\": [],\n          \"displayMode\": \"list\",\n          \"placement\": \"bottom\",\n  \
     \        \"showLegend\": false\n        },\n        \"maxVizHeight\": 32,\n        \"minVizHeight\": 12,\n        \"minVizWidth\"\
     : 8,\n        \"namePlacement\": \"left\",\n        \"orientation\": \"horizontal\",\n        \"reduceOptions\": {\n \
@@ -549,7 +608,7 @@ spec:
     : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"s\"\n        },\n\
     \        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 12,\n        \"x\": 12,\n\
-    \        \"y\": 47\n      },\n      \"id\": 26,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n\
+    \        \"y\": 63\n      },\n      \"id\": 29,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n\
     \            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"\
     placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\"\
     ,\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n \
@@ -563,7 +622,7 @@ spec:
     instant\": false,\n          \"legendFormat\": \"p99\",\n          \"range\": true,\n          \"refId\": \"B\"\n    \
     \    }\n      ],\n      \"title\": \"Waiting for request memory\",\n      \"type\": \"timeseries\"\n    },\n    {\n  \
     \    \"collapsed\": false,\n      \"gridPos\": {\n        \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"\
-    y\": 55\n      },\n      \"id\": 27,\n      \"panels\": [],\n      \"title\": \"Storage\",\n      \"type\": \"row\"\n\
+    y\": 71\n      },\n      \"id\": 30,\n      \"panels\": [],\n      \"title\": \"Storage\",\n      \"type\": \"row\"\n\
     \    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n     \
     \ },\n      \"description\": \"Duration of one fsync, for partition logs (log) and for meta.db (ledger). Producers with\
     \ acks=all and every commit wait for at least one.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"\
@@ -577,7 +636,7 @@ spec:
     \         {\n                \"color\": \"yellow\",\n                \"value\": 0.1\n              },\n              {\n\
     \                \"color\": \"red\",\n                \"value\": 1\n              }\n            ]\n          },\n   \
     \       \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n  \
-    \      \"w\": 6,\n        \"x\": 0,\n        \"y\": 56\n      },\n      \"id\": 28,\n      \"options\": {\n        \"\
+    \      \"w\": 6,\n        \"x\": 0,\n        \"y\": 72\n      },\n      \"id\": 31,\n      \"options\": {\n        \"\
     legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\"\
     : \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n\
     \          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n\
@@ -601,7 +660,7 @@ spec:
     : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"ops\"\n      \
     \  },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\"\
-    : 6,\n        \"y\": 56\n      },\n      \"id\": 29,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
+    : 6,\n        \"y\": 72\n      },\n      \"id\": 32,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
     : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
     \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
     : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
@@ -620,8 +679,8 @@ spec:
     : [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\"\
     ,\n            \"steps\": [\n              {\n                \"color\": \"green\",\n                \"value\": null\n\
     \              }\n            ]\n          },\n          \"unit\": \"bytes\"\n        },\n        \"overrides\": []\n\
-    \      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 56\n      },\n\
-    \      \"id\": 30,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
+    \      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 72\n      },\n\
+    \      \"id\": 33,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
     \            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n    \
     \      \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"\
     desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\"\
@@ -650,8 +709,8 @@ spec:
     ,\n                \"value\": null\n              },\n              {\n                \"color\": \"yellow\",\n      \
     \          \"value\": 3600\n              },\n              {\n                \"color\": \"green\",\n               \
     \ \"value\": 14400\n              }\n            ]\n          },\n          \"unit\": \"s\"\n        },\n        \"overrides\"\
-    : []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 56\n  \
-    \    },\n      \"id\": 31,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\"\
+    : []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 72\n  \
+    \    },\n      \"id\": 34,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\"\
     ,\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n  \
     \        \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\"\
     : \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"\
@@ -676,7 +735,7 @@ spec:
     \    \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n\
     \              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n          \
     \  ]\n          },\n          \"unit\": \"bytes\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\"\
-    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 0,\n        \"y\": 64\n      },\n      \"id\": 32,\n      \"\
+    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 0,\n        \"y\": 80\n      },\n      \"id\": 35,\n      \"\
     options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n     \
     \     ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n\
     \        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n\
@@ -695,7 +754,7 @@ spec:
     \          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\"\
     : [\n              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n      \
     \      ]\n          },\n          \"unit\": \"short\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\"\
-    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 64\n      },\n      \"id\": 33,\n      \"\
+    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 80\n      },\n      \"id\": 36,\n      \"\
     options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n     \
     \     ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n\
     \        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n\
@@ -714,8 +773,8 @@ spec:
     \      \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n\
     \            \"steps\": [\n              {\n                \"color\": \"green\",\n                \"value\": null\n \
     \             }\n            ]\n          },\n          \"unit\": \"Bps\"\n        },\n        \"overrides\": []\n   \
-    \   },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 64\n      },\n\
-    \      \"id\": 34,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
+    \   },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 80\n      },\n\
+    \      \"id\": 37,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
     \            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n    \
     \      \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"\
     desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\"\
@@ -734,7 +793,7 @@ spec:
     N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n\
     \                \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n          },\n\
     \          \"unit\": \"ops\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n\
-    \        \"w\": 6,\n        \"x\": 18,\n        \"y\": 64\n      },\n      \"id\": 35,\n      \"options\": {\n       \
+    \        \"w\": 6,\n        \"x\": 18,\n        \"y\": 80\n      },\n      \"id\": 38,\n      \"options\": {\n       \
     \ \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"\
     displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"\
     tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n\
@@ -749,8 +808,8 @@ spec:
     : [],\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n           \
     \ \"steps\": [\n              {\n                \"color\": \"blue\",\n                \"value\": null\n             \
     \ }\n            ]\n          },\n          \"unit\": \"bytes\"\n        },\n        \"overrides\": []\n      },\n   \
-    \   \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 0,\n        \"y\": 72\n      },\n      \"id\"\
-    : 36,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"area\",\n        \"justifyMode\"\
+    \   \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 0,\n        \"y\": 88\n      },\n      \"id\"\
+    : 39,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"area\",\n        \"justifyMode\"\
     : \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\": \"standard\",\n        \"reduceOptions\"\
     : {\n          \"calcs\": [\n            \"lastNotNull\"\n          ],\n          \"fields\": \"\",\n          \"values\"\
     : false\n        },\n        \"showPercentChange\": false,\n        \"textMode\": \"auto\",\n        \"wideLayout\": true\n\
@@ -765,8 +824,8 @@ spec:
     mappings\": [],\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n \
     \           \"steps\": [\n              {\n                \"color\": \"blue\",\n                \"value\": null\n   \
     \           }\n            ]\n          },\n          \"unit\": \"bytes\"\n        },\n        \"overrides\": []\n   \
-    \   },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 72\n      },\n \
-    \     \"id\": 37,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"none\",\n       \
+    \   },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 88\n      },\n \
+    \     \"id\": 40,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"none\",\n       \
     \ \"justifyMode\": \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\": \"standard\",\n\
     \        \"reduceOptions\": {\n          \"calcs\": [\n            \"lastNotNull\"\n          ],\n          \"fields\"\
     : \"\",\n          \"values\": false\n        },\n        \"showPercentChange\": false,\n        \"textMode\": \"auto\"\
@@ -783,8 +842,8 @@ spec:
     \    \"value\": null\n              },\n              {\n                \"color\": \"yellow\",\n                \"value\"\
     : 10\n              },\n              {\n                \"color\": \"red\",\n                \"value\": 30\n        \
     \      }\n            ]\n          },\n          \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n  \
-    \    \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 72\n      },\n      \"id\"\
-    : 38,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"none\",\n        \"justifyMode\"\
+    \    \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 88\n      },\n      \"id\"\
+    : 41,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"none\",\n        \"justifyMode\"\
     : \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\": \"standard\",\n        \"reduceOptions\"\
     : {\n          \"calcs\": [\n            \"lastNotNull\"\n          ],\n          \"fields\": \"\",\n          \"values\"\
     : false\n        },\n        \"showPercentChange\": false,\n        \"textMode\": \"auto\",\n        \"wideLayout\": true\n\
@@ -801,7 +860,7 @@ spec:
     ,\n                \"value\": null\n              },\n              {\n                \"color\": \"yellow\",\n      \
     \          \"value\": 1\n              }\n            ]\n          },\n          \"unit\": \"short\"\n        },\n   \
     \     \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 18,\n  \
-    \      \"y\": 72\n      },\n      \"id\": 39,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\"\
+    \      \"y\": 88\n      },\n      \"id\": 42,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\"\
     : \"none\",\n        \"justifyMode\": \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\"\
     : \"standard\",\n        \"reduceOptions\": {\n          \"calcs\": [\n            \"lastNotNull\"\n          ],\n   \
     \       \"fields\": \"\",\n          \"values\": false\n        },\n        \"showPercentChange\": false,\n        \"\
@@ -811,7 +870,7 @@ spec:
     \"}[$__range]))\",\n          \"format\": \"time_series\",\n          \"instant\": true,\n          \"legendFormat\":\
     \ \"__auto\",\n          \"range\": false,\n          \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Emergency\
     \ disk space used\",\n      \"type\": \"stat\"\n    },\n    {\n      \"collapsed\": false,\n      \"gridPos\": {\n   \
-    \     \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"y\": 76\n      },\n      \"id\": 40,\n      \"panels\"\
+    \     \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"y\": 92\n      },\n      \"id\": 43,\n      \"panels\"\
     : [],\n      \"title\": \"Process\",\n      \"type\": \"row\"\n    },\n    {\n      \"datasource\": {\n        \"type\"\
     : \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"CPU cores in use.\",\n     \
     \ \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n   \
@@ -823,7 +882,7 @@ spec:
     \            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"short\"\n    \
     \    },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\"\
-    : 0,\n        \"y\": 77\n      },\n      \"id\": 41,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
+    : 0,\n        \"y\": 93\n      },\n      \"id\": 44,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
     : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
     \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
     : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
@@ -842,7 +901,7 @@ spec:
     \    \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n\
     \              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n          \
     \  ]\n          },\n          \"unit\": \"bytes\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\"\
-    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 77\n      },\n      \"id\": 42,\n      \"\
+    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 93\n      },\n      \"id\": 45,\n      \"\
     options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n     \
     \     ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n\
     \        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n\
@@ -867,8 +926,8 @@ spec:
     \              },\n              {\n                \"color\": \"yellow\",\n                \"value\": 0.6\n         \
     \     },\n              {\n                \"color\": \"red\",\n                \"value\": 0.8\n              }\n    \
     \        ]\n          },\n          \"unit\": \"percentunit\"\n        },\n        \"overrides\": []\n      },\n     \
-    \ \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 77\n      },\n      \"id\"\
-    : 43,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n           \
+    \ \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 93\n      },\n      \"id\"\
+    : 46,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n           \
     \ \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\"\
     : true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n\
     \      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n     \
@@ -886,8 +945,8 @@ spec:
     : [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\"\
     ,\n            \"steps\": [\n              {\n                \"color\": \"green\",\n                \"value\": null\n\
     \              }\n            ]\n          },\n          \"unit\": \"short\"\n        },\n        \"overrides\": []\n\
-    \      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 77\n      },\n\
-    \      \"id\": 44,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
+    \      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 93\n      },\n\
+    \      \"id\": 47,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
     \            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n    \
     \      \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"\
     desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\"\
@@ -902,10 +961,10 @@ spec:
     \   },\n          \"mappings\": [],\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\"\
     : \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"text\",\n                \"value\"\
     : null\n              }\n            ]\n          },\n          \"unit\": \"none\"\n        },\n        \"overrides\"\
-    : []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 85\n  \
-    \    },\n      \"id\": 45,\n      \"options\": {\n        \"cellHeight\": \"sm\",\n        \"showHeader\": true\n    \
-    \  },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n         \
-    \   \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"oncelog_build_info{job=~\\\
+    : []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 101\n \
+    \     },\n      \"id\": 48,\n      \"options\": {\n        \"cellHeight\": \"sm\",\n        \"showHeader\": true\n   \
+    \   },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n        \
+    \    \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"oncelog_build_info{job=~\\\
     \"$job\\\",instance=~\\\"$instance\\\"}\",\n          \"format\": \"table\",\n          \"instant\": true,\n         \
     \ \"legendFormat\": \"__auto\",\n          \"range\": false,\n          \"refId\": \"A\"\n        }\n      ],\n      \"\
     title\": \"Version\",\n      \"transformations\": [\n        {\n          \"id\": \"organize\",\n          \"options\"\
@@ -921,9 +980,9 @@ spec:
     : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"text\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"none\"\n     \
     \   },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\"\
-    : 12,\n        \"y\": 85\n      },\n      \"id\": 46,\n      \"options\": {\n        \"cellHeight\": \"sm\",\n       \
-    \ \"showHeader\": true\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\":\
-    \ \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n       \
+    : 12,\n        \"y\": 101\n      },\n      \"id\": 49,\n      \"options\": {\n        \"cellHeight\": \"sm\",\n      \
+    \  \"showHeader\": true\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\"\
+    : \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n       \
     \   \"expr\": \"oncelog_durability_info{job=~\\\"$job\\\",instance=~\\\"$instance\\\"}\",\n          \"format\": \"table\"\
     ,\n          \"instant\": true,\n          \"legendFormat\": \"__auto\",\n          \"range\": false,\n          \"refId\"\
     : \"A\"\n        }\n      ],\n      \"title\": \"Durability settings\",\n      \"transformations\": [\n        {\n   \
@@ -938,9 +997,9 @@ spec:
     \  \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\",\n       \
     \         \"value\": null\n              },\n              {\n                \"color\": \"yellow\",\n               \
     \ \"value\": 1\n              }\n            ]\n          },\n          \"unit\": \"short\"\n        },\n        \"overrides\"\
-    : []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 85\n  \
-    \    },\n      \"id\": 47,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"none\",\n\
-    \        \"justifyMode\": \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\": \"standard\"\
+    : []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 101\n \
+    \     },\n      \"id\": 50,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"none\"\
+    ,\n        \"justifyMode\": \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\": \"standard\"\
     ,\n        \"reduceOptions\": {\n          \"calcs\": [\n            \"lastNotNull\"\n          ],\n          \"fields\"\
     : \"\",\n          \"values\": false\n        },\n        \"showPercentChange\": false,\n        \"textMode\": \"auto\"\
     ,\n        \"wideLayout\": true\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"\

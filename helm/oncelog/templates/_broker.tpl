@@ -61,6 +61,7 @@
 - name: ONCELOG_ADMIN__BIND
   value: 0.0.0.0:{{ .Values.admin.port }}
 {{ include "oncelog.consoleEnv" . }}
+{{- include "oncelog.settings" (dict "prefix" "ONCELOG_" "tree" (include "oncelog.securitySettings" . | fromYaml)) }}
 {{- include "oncelog.settings" (dict "prefix" "ONCELOG_" "tree" .Values.config) }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
@@ -68,11 +69,13 @@
 {{- end }}
 
 {{- define "oncelog.probe" -}}
-httpGet: {path: {{ .path }}, port: admin}
+httpGet: {path: {{ .path }}, port: admin{{ if eq .scheme "https" }}, scheme: HTTPS{{ end }}}
 {{ toYaml .with }}
 {{- end }}
 
 {{- define "oncelog.podSpec" -}}
+{{- $scheme := (include "oncelog.security" . | fromYaml).adminScheme -}}
+{{- $secrets := include "oncelog.secrets" . | fromYaml -}}
 serviceAccountName: {{ include "oncelog.serviceAccount" . }}
 automountServiceAccountToken: false
 # The variables Kubernetes would make for Services look like settings.
@@ -133,11 +136,11 @@ containers:
       - {name: console, containerPort: {{ $console.port }}}
       {{- end }}
     startupProbe:
-      {{- include "oncelog.probe" (dict "path" "/livez" "with" .Values.probes.startup) | nindent 6 }}
+      {{- include "oncelog.probe" (dict "path" "/livez" "scheme" $scheme "with" .Values.probes.startup) | nindent 6 }}
     readinessProbe:
-      {{- include "oncelog.probe" (dict "path" "/readyz" "with" .Values.probes.readiness) | nindent 6 }}
+      {{- include "oncelog.probe" (dict "path" "/readyz" "scheme" $scheme "with" .Values.probes.readiness) | nindent 6 }}
     livenessProbe:
-      {{- include "oncelog.probe" (dict "path" "/livez" "with" .Values.probes.liveness) | nindent 6 }}
+      {{- include "oncelog.probe" (dict "path" "/livez" "scheme" $scheme "with" .Values.probes.liveness) | nindent 6 }}
     resources:
       {{- toYaml .Values.resources | nindent 6 }}
     securityContext:
@@ -145,6 +148,9 @@ containers:
     volumeMounts:
       - {name: data, mountPath: /var/lib/oncelog}
       - {name: tmp, mountPath: /tmp}
+      {{- range $name, $_ := $secrets }}
+      - {name: oncelog-{{ $name }}, mountPath: /run/oncelog/{{ $name }}, readOnly: true}
+      {{- end }}
       {{- with .Values.extraVolumeMounts }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
@@ -160,6 +166,10 @@ volumes:
   {{- else if .Values.persistence.existingClaim }}
   - name: data
     persistentVolumeClaim: {claimName: {{ .Values.persistence.existingClaim }}}
+  {{- end }}
+  {{- range $name, $secret := $secrets }}
+  - name: oncelog-{{ $name }}
+    secret: {{ toJson $secret }}
   {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}

@@ -35,7 +35,7 @@ bind: {{ ternary "0.0.0.0" "127.0.0.1" $published }}:{{ $port }}
 {{- else }}
 bind: ""
 {{- end }}
-readOnly: {{ ternary $given.readOnly $published (kindIs "bool" $given.readOnly) }}
+readOnly: {{ ternary $given.readOnly (and $published (not (include "oncelog.security" . | fromYaml).secured)) (kindIs "bool" $given.readOnly) }}
 hosts: {{ $given.hosts | default list | toJson }}
 service:
   enabled: {{ $published }}

@@ -25,7 +25,7 @@ spec:
   podMetricsEndpoints:
     - port: admin
       path: /metrics
-      scheme: http
+      {{- include "oncelog.scrapeScheme" $ | nindent 6 }}
       interval: {{ .interval }}
       scrapeTimeout: {{ .scrapeTimeout }}
       {{- with .relabelings }}

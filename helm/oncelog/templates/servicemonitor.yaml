@@ -26,7 +26,7 @@ spec:
   endpoints:
     - port: admin
       path: /metrics
-      scheme: http
+      {{- include "oncelog.scrapeScheme" $ | nindent 6 }}
       interval: {{ .interval }}
       scrapeTimeout: {{ .scrapeTimeout }}
       {{- with .relabelings }}

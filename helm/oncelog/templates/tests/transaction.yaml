@@ -7,6 +7,8 @@
 {{- $_ := set $addresses (printf "%s-test-external" $name) (printf "%s:%v" $host .Values.listeners.external.service.port) }}
 {{- end }}
 {{- range $pod, $address := $addresses }}
+{{- $listener := ternary "external" "internal" (hasSuffix "-external" $pod) }}
+{{- $client := include "oncelog.testClient" (dict "listener" $listener "root" $) | fromYaml }}
 ---
 apiVersion: v1
 kind: Pod
@@ -51,10 +53,21 @@ spec:
         - --transaction
         - --timeout-s
         - {{ $.Values.test.timeoutSeconds | quote }}
+        {{- range $client.args }}
+        - {{ quote . }}
+        {{- end }}
       securityContext:
         {{- toYaml $.Values.securityContext | nindent 8 }}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 256Mi}
+  {{- with $client.sources }}
+      volumeMounts:
+        - {name: credentials, mountPath: /run/oncelog, readOnly: true}
+  volumes:
+    - name: credentials
+      projected:
+        sources: {{ toJson . }}
+  {{- end }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,427 @@
+# poddisruptionbudget.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  unhealthyPodEvictionPolicy: AlwaysAllow
+# serviceaccount.yaml
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+# servicemonitor.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  endpoints:
+  - interval: 15s
+    path: /metrics
+    port: admin
+    scheme: http
+    scrapeTimeout: 10s
+  jobLabel: app.kubernetes.io/name
+  namespaceSelector:
+    matchNames:
+    - shop
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+      oncelog.service: admin
+# services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog-headless
+  namespace: shop
+spec:
+  clusterIP: None
+  ports:
+  - name: kafka
+    port: 9092
+    targetPort: kafka
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  ports:
+  - name: kafka
+    port: 9092
+    targetPort: kafka
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+    oncelog.service: admin
+  name: orders-oncelog-admin
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: admin
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+# statefulset.yaml
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: oncelog-0.1.0
+  name: orders-oncelog
+  namespace: shop
+spec:
+  minReadySeconds: 0
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  podManagementPolicy: Parallel
+  replicas: 1
+  revisionHistoryLimit: 10
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  serviceName: orders-oncelog-headless
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/name: oncelog
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: NODE_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.hostIP
+        - name: ONCELOG_DATA_DIR
+          value: /var/lib/oncelog
+        - name: ONCELOG_LISTENERS__INTERNAL__BIND
+          value: 0.0.0.0:9092
+        - name: ONCELOG_LISTENERS__INTERNAL__ADVERTISED
+          value: '{pod_name}.orders-oncelog-headless.shop.svc.cluster.local:9092'
+        - name: ONCELOG_LISTENERS__EXTERNAL__BIND
+          value: 127.0.0.1:9094
+        - name: ONCELOG_ADMIN__BIND
+          value: 0.0.0.0:9644
+        - name: ONCELOG_CONSOLE__BIND
+          value: ''
+        - name: ONCELOG_ACL__ENABLED
+          value: 'true'
+        - name: ONCELOG_ACL__SUPER_USERS
+          value: User:admin
+        - name: ONCELOG_ACLS
+          value: allow shop Read,Write topic orders-*; allow shop Write transactional-id shop-*
+        - name: ONCELOG_ADMIN__TOKEN_FILE
+          value: /run/oncelog/admin/token
+        - name: ONCELOG_LISTENERS__EXTERNAL__PROTOCOL
+          value: SASL_SSL
+        - name: ONCELOG_LISTENERS__INTERNAL__PROTOCOL
+          value: SASL_SSL
+        - name: ONCELOG_TLS__CERT_FILE
+          value: /run/oncelog/tls/tls.crt
+        - name: ONCELOG_TLS__KEY_FILE
+          value: /run/oncelog/tls/tls.key
+        - name: ONCELOG_USERS_FILE
+          value: /run/oncelog/users
+        image: oncelog:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /livez
+            port: admin
+          periodSeconds: 10
+          timeoutSeconds: 5
+        name: oncelog
+        ports:
+        - containerPort: 9092
+          name: kafka
+        - containerPort: 9644
+          name: admin
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: admin
+          periodSeconds: 2
+          timeoutSeconds: 3
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 100m
+            memory: 128Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 600
+          httpGet:
+            path: /livez
+            port: admin
+          periodSeconds: 1
+          timeoutSeconds: 3
+        volumeMounts:
+        - mountPath: /var/lib/oncelog
+          name: data
+        - mountPath: /tmp
+          name: tmp
+        - mountPath: /run/oncelog/admin
+          name: oncelog-admin
+          readOnly: true
+        - mountPath: /run/oncelog/tls
+          name: oncelog-tls
+          readOnly: true
+        - mountPath: /run/oncelog/users
+          name: oncelog-users
+          readOnly: true
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: orders-oncelog
+      terminationGracePeriodSeconds: 60
+      volumes:
+      - emptyDir:
+          sizeLimit: 64Mi
+        name: tmp
+      - name: oncelog-admin
+        secret:
+          items:
+          - key: token
+            path: token
+          secretName: broker-admin
+      - name: oncelog-tls
+        secret:
+          secretName: broker-tls
+      - name: oncelog-users
+        secret:
+          secretName: broker-users
+  updateStrategy:
+    type: RollingUpdate
+  volumeClaimTemplates:
+  - metadata:
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/name: oncelog
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: 10Gi
+# tests/transaction.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/component: test
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    orders-oncelog-client: 'true'
+  name: orders-oncelog-test
+  namespace: shop
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - doctor
+    - --bootstrap
+    - orders-oncelog.shop.svc.cluster.local:9092
+    - --transaction
+    - --timeout-s
+    - '60'
+    - --ca-file=/run/oncelog/ca.crt
+    - --user=admin
+    - --mechanism=SCRAM-SHA-512
+    - --password-file=/run/oncelog/password
+    image: oncelog:0.1.0
+    imagePullPolicy: IfNotPresent
+    name: doctor
+    resources:
+      limits:
+        memory: 256Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+    volumeMounts:
+    - mountPath: /run/oncelog
+      name: credentials
+      readOnly: true
+  enableServiceLinks: false
+  restartPolicy: Never
+  securityContext:
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  volumes:
+  - name: credentials
+    projected:
+      sources:
+      - secret:
+          items:
+          - key: ca.crt
+            path: ca.crt
+          name: broker-tls
+      - secret:
+          items:
+          - key: admin
+            path: password
+          name: broker-users
+# NOTES.txt
+# oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
+#
+# The image oncelog:0.1.0 is in no public registry: nodes must have it already, or image.registry must name yours.
+#
+# Clients in this cluster bootstrap at
+#
+#   orders-oncelog.shop.svc.cluster.local:9092
+#
+# and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
+#
+# Properties of a client in this cluster:
+#
+#   bootstrap.servers=orders-oncelog.shop.svc.cluster.local:9092
+#   security.protocol=SASL_SSL
+#   ssl.truststore.type=PEM
+#   ssl.truststore.location=ca.crt
+#   sasl.mechanism=SCRAM-SHA-512
+#   sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="USER" password="PASSWORD";
+#
+# Get ca.crt:
+#
+#   kubectl --namespace shop get secret broker-tls -o jsonpath='{.data.ca\.crt}' | base64 -d >ca.crt
+#
+# Get the password of USER:
+#
+#   kubectl --namespace shop get secret broker-users -o jsonpath='{.data.USER}' | base64 -d
+#
+# ACLs decide what each client may do.
+# From other Pods, the admin port and the console need a credential. Metrics and health do not.
+#
+# Who can reach it:
+# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
+#
+# See whether a transaction works, from another Pod, and what clients are told:
+#
+#   helm test orders --namespace shop --logs
+#
+# The console is at http://localhost:9645 while this runs:
+#
+#   kubectl --namespace shop port-forward pod/orders-oncelog-0 9645
+#
+# Metrics and health:
+#
+#   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
+#
+# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name takes it up again.

@@ -1,0 +1,27 @@
+# A certificate from cert-manager on every port; passwords inside the cluster, client certificates from outside.
+security:
+  tls:
+    certManager:
+      issuerRef: {name: company-ca, kind: ClusterIssuer}
+      extraHosts: [192.0.2.7]
+    clientCaSecret: clients-ca
+    admin: true
+    console: true
+  users:
+    existingSecret: broker-users
+listeners:
+  external:
+    enabled: true
+    advertised: kafka.example.com:9094
+    protocol: SSL
+    clientAuth: required
+console:
+  service:
+    enabled: true
+metrics:
+  podMonitor:
+    enabled: true
+test:
+  user: shop
+  external: true
+  clientCertSecret: test-client
