@@ -30,12 +30,18 @@ OWN = {"up": exposition.Family("up", "gauge", "", {})}
 SECTIONS = ("Meaning", "Impact", "Diagnosis", "Mitigation")
 # Whose values are not a fixed set, or a long one.
 OPEN_LABELS = {"topic", "group", "api"}
-OPEN_FAMILIES = {"oncelog_build_info", "oncelog_durability_info", "oncelog_request_errors_total"}
+OPEN_FAMILIES = {
+    "oncelog_build_info",
+    "oncelog_certificate_expiry_timestamp_seconds",
+    "oncelog_durability_info",
+    "oncelog_request_errors_total",
+}
 
 
 def scrape(program):
     """The text of a broker that nobody has asked for anything, and of one that was asked for a little of everything."""
-    with tempfile.TemporaryDirectory() as folder, Broker(program, folder, settings=["log.level=warn"]) as broker:
+    settings = ["log.level=warn", "console.bind=127.0.0.1:0", "console.tls=true", "tls.dev_certs=true"]
+    with tempfile.TemporaryDirectory() as folder, Broker(program, folder, settings=settings) as broker:
         idle = broker.metrics()
         topic, group = load.some_of_everything(broker.bootstrap)
         # Gauges are filled in at intervals; those of what was done last must be in.

@@ -15,6 +15,7 @@ panels:
 
 # Exported, and neither on a dashboard nor in an alert.
 unshown:
+  oncelog_certificate_expiry_timestamp_seconds: a broker without TLS has no series; docs/monitoring.md has the query
   oncelog_faults_total: faults are asked for in tests, where nobody looks at dashboards
   process_start_time_seconds: a broker that starts itself over keeps its process; oncelog_start_time_seconds is shown
 
@@ -24,6 +25,12 @@ later:
 
 # Panels that may show 0 all the time under the load of `oncelog demo`; all others must show more within half a minute.
 at_rest:
+  - dashboard: broker
+    panel: Authentications
+    reason: the load uses a PLAINTEXT listener
+  - dashboard: broker
+    panel: Connections refused
+    reason: a failure, and none is made here
   - dashboard: broker
     panel: Partitions offline
     reason: a failure, and none is made here

@@ -34,7 +34,7 @@ fn compare(rounds: u32, round: impl Fn(u32) -> [f64; 2]) {
 }
 
 /// How often a second `work` can be done.
-fn rate(slice: Duration, mut work: impl FnMut()) -> f64 {
+pub(crate) fn rate(slice: Duration, mut work: impl FnMut()) -> f64 {
     let (began, mut count) = (now(), 0.0);
     while began.elapsed() < slice {
         work();

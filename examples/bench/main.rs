@@ -6,6 +6,8 @@
 //!                                        fills a directory, kills the broker under load, and measures the next starts
 //!        bench recovery-ids [--ids N] [PROGRAM]   the same with many transactional ids
 //!        bench console [--rounds N] [PROGRAM]     what the console costs commits, and its search a producer
+//!        bench security [--seconds N] [--before OLD_PROGRAM] [PROGRAM]   what TLS, SASL and ACLs cost
+//!        bench abuse [--seconds N] [--connections N] [PROGRAM]   memory and commits while other clients misbehave
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
 //! PROGRAM is the broker that `cargo build --release` has built. Directories are made in `TMPDIR`, which should be on a
@@ -14,6 +16,7 @@
 #![expect(clippy::unwrap_used, reason = "a measurement that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a measurement that finds less than it asked for has failed")]
 
+mod abuse;
 #[path = "../../tests/it/process/child.rs"]
 #[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
 mod child;
@@ -26,10 +29,12 @@ mod raw;
 mod recovery;
 mod recovery_ids;
 mod restart;
+mod security;
 mod starts;
 mod transactions;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 fn main() {
     let default = concat!(env!("CARGO_MANIFEST_DIR"), "/target/release/oncelog");
@@ -43,6 +48,9 @@ fn main() {
     };
     let rounds = number(&mut words, "--rounds", 20);
     let ids = number(&mut words, "--ids", 100_000);
+    let time = Duration::from_secs(number(&mut words, "--seconds", 75));
+    let connections = number(&mut words, "--connections", 10_000);
+    let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
     let program = words.pop().filter(|word| word.to_str().and_then(Mode::of).is_none());
     let program = program.unwrap_or_else(|| built().unwrap_or_else(|| PathBuf::from(default)));
     let program = program.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", program.display()));
@@ -54,6 +62,8 @@ fn main() {
         Some(Mode::Recovery) => return recovery::run(&program, fill),
         Some(Mode::RecoveryIds) => return recovery_ids::run(&program, ids),
         Some(Mode::Console) => return console::run(&program, rounds),
+        Some(Mode::Security) => return security::run(&program, before.as_deref(), time),
+        Some(Mode::Abuse) => return abuse::run(&program, connections, time),
         None => {}
     }
     starts::empty(&program);
@@ -70,6 +80,8 @@ enum Mode {
     Recovery,
     RecoveryIds,
     Console,
+    Security,
+    Abuse,
 }
 
 impl Mode {
@@ -78,17 +90,23 @@ impl Mode {
             "recovery" => Some(Self::Recovery),
             "recovery-ids" => Some(Self::RecoveryIds),
             "console" => Some(Self::Console),
+            "security" => Some(Self::Security),
+            "abuse" => Some(Self::Abuse),
             _ => None,
         }
     }
 }
 
 /// Takes an option and its number out of the words.
-fn number<T: std::str::FromStr>(words: &mut Vec<PathBuf>, option: &str, default: T) -> T {
-    let Some(at) = words.iter().position(|word| word.as_os_str() == option) else { return default };
+fn number<T: std::str::FromStr>(words: &mut Vec<PathBuf>, name: &str, default: T) -> T {
+    option(words, name).unwrap_or(default)
+}
+
+fn option<T: std::str::FromStr>(words: &mut Vec<PathBuf>, name: &str) -> Option<T> {
+    let at = words.iter().position(|word| word.as_os_str() == name)?;
     let value = words.get(at + 1).and_then(|word| word.to_str()?.parse().ok());
     words.drain(at..(at + 2).min(words.len()));
-    value.unwrap_or_else(|| panic!("{option} wants a number"))
+    Some(value.unwrap_or_else(|| panic!("{name} has no valid value")))
 }
 
 /// The broker that was built together with this program.

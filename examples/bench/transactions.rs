@@ -26,7 +26,11 @@ pub(crate) struct Producer {
 
 impl Producer {
     pub(crate) fn new(server: &Server, part: i32) -> Self {
-        let (mut client, id) = (server.connect(), format!("id-{part}"));
+        Self::over(server.connect(), part)
+    }
+
+    pub(crate) fn over(mut client: Client, part: i32) -> Self {
+        let id = format!("id-{part}");
         let owner = client.owner(&id);
         Self { client, id, owner, part, sequence: 0 }
     }

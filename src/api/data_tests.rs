@@ -57,6 +57,7 @@ impl Bench {
             listener: ListenerName::External,
             connection: 1,
             local_port: 9092,
+            principal: crate::engine::access::Principal::anonymous(),
         };
         let ctx = Arc::new(ctx);
         Self { running, handlers: Handlers::new(Arc::clone(&ctx)), ctx, peer: Arc::new(peer), _dir: dir }
