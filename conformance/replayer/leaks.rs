@@ -94,7 +94,7 @@ fn compare_answers(players: &mut [Player<'_>; 2], script: &Script) -> Result<(us
     Ok((frames, found))
 }
 
-/// The whole answer, messages included, without the two values in which any two brokers differ.
+/// The whole answer, messages included, without what tells any two brokers apart: id, time of the start and port.
 fn answer(player: &mut Player<'_>, ask: &Ask) -> Result<Tree, String> {
     let id = player.send(ask)?;
     let mut answer = player.receive(ask, id)?;
@@ -102,6 +102,7 @@ fn answer(player: &mut Player<'_>, ask: &Ask) -> Result<Tree, String> {
         return Err(format!("{} {}: {}", ask.api, ask.version, answer.compact()));
     }
     answer.remove("/ClusterId");
+    answer.remove("/FinalizedFeaturesEpoch");
     answer.remove("/Brokers/0/Port");
     Ok(answer)
 }
