@@ -24,13 +24,18 @@ const SHARES: &[(&str, i64)] = &[
     ("memory.session_bytes", 2),
 ];
 
-/// Connections have a quarter of it where all are open, each with its buffers and what the kernel keeps for it.
-const CONNECTIONS: &str = "net.max_connections";
-const CONNECTION_BYTES: i64 = 4 * (16 << 10);
+/// Limits on a number of things, and the bytes of the whole that allow for one more. Connections, with their buffers and
+/// what the kernel keeps for them, take a quarter of the memory when all are open. Ids of ordinary length take less than half.
+const COUNTS: &[(&str, i64)] = &[
+    ("net.max_connections", 64 << 10),
+    ("groups.max_groups", 4 << 10),
+    ("transactions.max_ids", 2 << 10),
+    ("producers.max_ids", 1 << 10),
+];
 
 /// Whether a setting is derived from the memory there is where nobody sets it.
 pub(super) fn is_derived(key: &str) -> bool {
-    key == CONNECTIONS || SHARES.iter().any(|(share, _)| *share == key)
+    SHARES.iter().chain(COUNTS).any(|(share, _)| *share == key)
 }
 
 /// The values with those lowered that nobody set and that the memory does not allow, and who says so. Where it is not
@@ -59,7 +64,7 @@ pub(super) fn derive(
         (set, _) => set,
     };
     let shares = SHARES.iter().map(|(key, part)| (*key, (total / 64).saturating_mul(*part)));
-    for (key, share) in shares.chain([(CONNECTIONS, total / CONNECTION_BYTES)]) {
+    for (key, share) in shares.chain(COUNTS.iter().map(|(key, bytes)| (*key, total / bytes))) {
         let share = share.max(least(key));
         if !winners.contains_key(key) && number(&values, key) > share {
             values = values.merge(Serialized::default(key, share));

@@ -33,6 +33,7 @@ mod oracle;
 mod process;
 mod recovery;
 mod retention;
+mod security;
 mod sessions;
 mod smoke;
 mod tool_markers;

@@ -24,6 +24,8 @@ fn a_container_gives_each_its_share() {
         (64, &[], "memory.answer_bytes", "8388608 (share of memory)"),
         (64, &[], "memory.session_bytes", "2097152 (share of memory)"),
         (64, &[], "net.max_connections", "1024 (share of memory)"),
+        (64, &[], "transactions.max_ids", "32768 (share of memory)"),
+        (64, &[], "groups.max_groups", "16384 (share of memory)"),
         (1, &[], "memory.session_bytes", "1048576 (share of memory)"),
         // What is large enough has what it always had.
         (4096, &[], "memory.limit_bytes", "4294967296 (container)"),
