@@ -52,11 +52,18 @@ impl DeclaredAcl {
     /// # Errors
     /// The rule, and what is wrong with it.
     pub fn check(&self) -> Result<(), String> {
-        let Acl { resource_type, operation, principal, host, .. } = &self.0;
+        let Acl { resource_type, pattern, name, operation, principal, host, .. } = &self.0;
         let wrong = |why: String| format!("in {:?}, {why}", self.to_string());
         check_principal(principal).map_err(wrong)?;
         if *operation != Operation::All && !resource_type.operations().contains(operation) {
             return Err(wrong(no_operation(operation.name(), *resource_type)));
+        }
+        let is_every_name = *pattern == PatternType::Literal && name == WILDCARD;
+        if *resource_type == ResourceType::Topic
+            && !is_every_name
+            && let Some(sign) = name.chars().find(|c| !c.is_ascii_alphanumeric() && !"._-".contains(*c))
+        {
+            return Err(wrong(format!("no topic can match, because topic names have no {sign:?}")));
         }
         if host != WILDCARD && host.split('/').next().is_none_or(|address| address.parse::<IpAddr>().is_err()) {
             return Err(wrong(format!("{host:?} is not an IP address")));
@@ -74,7 +81,8 @@ impl DeclaredAcl {
 pub(super) fn check_principal(principal: &str) -> Result<(), String> {
     match principal.strip_prefix("User:") {
         None | Some("") => Err(format!("{principal:?} is not User:NAME")),
-        Some(name) if name.replace(' ', "").contains(",User:") => {
+        // The subject of a certificate has commas too.
+        Some(name) if name.replace(' ', "").contains(",User:") || (name.contains(',') && !name.contains('=')) => {
             Err(format!("{principal:?} is more than one principal"))
         }
         Some(_) => Ok(()),

@@ -5,6 +5,8 @@ use std::path::Path;
 
 /// What is printed in place of a secret.
 pub(super) const HIDDEN: &str = "[hidden]";
+/// Editors and shells on Windows put it at the start of a text.
+pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// A password or a token. `==` does not take constant time, so it must not check what a client sent.
 #[derive(Clone, PartialEq, Eq)]
@@ -17,12 +19,12 @@ impl Secret {
         Self(text.into())
     }
 
-    /// Takes one line without its line end. Blanks belong to the secret.
+    /// Takes one line without its byte order mark and line end. Blanks belong to the secret.
     ///
     /// # Errors
     /// The end of a sentence, if the text is empty or has several lines.
     pub fn from_line(text: &str) -> Result<Self, &'static str> {
-        match text.trim_end_matches(['\r', '\n']) {
+        match text.trim_start_matches(BYTE_ORDER_MARK).trim_end_matches(['\r', '\n']) {
             "" => Err("is empty"),
             line if line.contains(['\r', '\n', '\0']) => Err("is not one line of text"),
             line => Ok(Self::new(line)),

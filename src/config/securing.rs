@@ -180,6 +180,12 @@ pub(super) fn secure(config: &mut Config, settings: &Settings, dir: &Path) -> Re
     if !config.acls.is_empty() && !config.acl.enabled {
         return Err("acls declares rules that would not be enforced: set acl.enabled = true".to_owned());
     }
+    if !admin.open_metrics && (!config.is_secured() || admin.auth == AdminAuth::Off) {
+        return Err(
+            "admin.open_metrics = false would not be enforced: set admin.token, and do not turn admin.auth off"
+                .to_owned(),
+        );
+    }
     if config.is_secured() && !config.given.contains("console.read_only") {
         config.console.read_only = false;
     }
@@ -266,6 +272,11 @@ pub(super) fn warnings(config: &Config, settings: &Settings) -> Vec<String> {
     }
     let has_tls = any(&|own| own.tls.is_some()) || config.admin.tls.is_some() || config.console.tls.is_some();
     let general = [
+        (
+            (settings.sasl.mechanisms.is_some() || config.sasl.oauth.is_some())
+                && !any(&|own| own.protocol().has_sasl()),
+            "no listener uses the SASL settings: set listeners.external.protocol to SASL_SSL or SASL_PLAINTEXT",
+        ),
         (
             !has_tls && (settings.tls.dev_certs || settings.tls.cert_file.is_some()),
             "no port uses the TLS certificate: set listeners.external.protocol to SSL or SASL_SSL",

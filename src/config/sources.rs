@@ -181,6 +181,9 @@ fn from_env(vars: &BTreeMap<String, String>, said: &mut Said) -> Result<(), Conf
             let goes =
                 |entry: &Entry| entry.key == key && matches!(entry.origin, Origin::Defaults(_)) && key != "data_dir";
             said.entries.retain(|entry| !goes(entry));
+            if matches!(key.as_str(), "admin.token" | "admin.token_file") {
+                said.notes.push(format!("{name} is empty, so it does not protect the admin port"));
+            }
             continue;
         }
         if rest == "TOOLS" || rest.starts_with("CLIENT_") || name == defaults::VARIABLE {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use figment::value::Value;
 
 use super::Secret;
-use super::secret::HIDDEN;
+use super::secret::{BYTE_ORDER_MARK, HIDDEN};
 
 /// A user that can authenticate as soon as clients are served.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,6 +54,7 @@ pub(super) fn load(value: &Value, file: Option<&Path>, dir: &Path) -> Result<Vec
 fn read(value: &Value) -> Result<Vec<Written>, String> {
     let numbered = |(item, n): (Result<Written, &str>, usize)| item.map_err(|why| format!("item {n} {why}"));
     match (value.as_str(), value.as_array()) {
+        (Some(text), _) if text.starts_with('[') => Err("it is text, which takes no brackets or quotes".to_owned()),
         (Some(text), _) => {
             // With a line for each user, a password may have commas.
             let items = text.split(if text.contains('\n') { '\n' } else { ',' }).map(str::trim);
@@ -101,7 +102,7 @@ fn from_path(dir: &Path, path: &Path) -> Result<Vec<Written>, String> {
     let place = dir.join(path);
     if !place.is_dir() {
         let text = std::fs::read_to_string(place).map_err(unreadable)?;
-        let lines = text.lines().map(str::trim_start).zip(1_usize..);
+        let lines = text.lines().map(|line| line.trim_start_matches(BYTE_ORDER_MARK).trim_start()).zip(1_usize..);
         let lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
         return lines.map(|(line, n)| pair(line).map_err(|why| format!("line {n} {why}"))).collect();
     }

@@ -2,9 +2,9 @@
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use hyper::body::{Body, Bytes, Incoming};
@@ -37,6 +37,21 @@ pub(super) struct Listening {
     pub(super) listener: TcpListener,
     pub(super) name: &'static str,
     pub(super) tls: Option<Arc<Acceptor>>,
+    /// One address then gets three quarters of the connections, so that it cannot keep out probes and operators.
+    pub(super) is_secured: bool,
+}
+
+/// The addresses of the open connections.
+#[derive(Default)]
+struct Addresses(Vec<Weak<IpAddr>>);
+
+impl Addresses {
+    /// Counts a connection until the result is dropped. `None` if the address has `most` already.
+    fn count(&mut self, address: IpAddr, most: usize) -> Option<Arc<IpAddr>> {
+        self.0.retain(|own| own.strong_count() > 0);
+        let open = self.0.iter().filter_map(Weak::upgrade).filter(|own| **own == address).count();
+        (open < most).then(|| Arc::new(address)).inspect(|counted| self.0.push(Arc::downgrade(counted)))
+    }
 }
 
 /// The other end of a connection.
@@ -53,7 +68,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
 
 /// Serves until `stop` says true, then gives open requests a moment to end.
 pub(super) async fn serve<F, B>(
-    Listening { listener, name, tls }: Listening,
+    Listening { listener, name, tls, is_secured }: Listening,
     most_connections: usize,
     route: impl Fn(Request<Incoming>, Remote) -> F + Clone + Send + 'static,
     mut stop: watch::Receiver<bool>,
@@ -62,6 +77,8 @@ pub(super) async fn serve<F, B>(
     B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
 {
     let places = Arc::new(Semaphore::new(most_connections));
+    let most_per_address = if is_secured { most_connections * 3 / 4 } else { usize::MAX };
+    let mut addresses = Addresses::default();
     let mut connections = JoinSet::new();
     // One line, however long it lasts.
     let mut fails = false;
@@ -74,13 +91,17 @@ pub(super) async fn serve<F, B>(
             (place, accepted) = next => match accepted {
                 Ok((socket, peer)) => {
                     fails = false;
+                    let Some(counted) = addresses.count(peer.ip(), most_per_address) else {
+                        tracing::debug!(%peer, "an address has too many connections to the {name} port");
+                        continue;
+                    };
                     let (route, stop, tls) = (route.clone(), stop.clone(), tls.clone());
                     connections.spawn(async move {
                         match handshake(socket, peer, tls).await {
                             Ok((socket, remote)) => connection(socket, move |own| route(own, remote.clone()), stop).await,
                             Err(error) => tracing::debug!(%error, %peer, "a TLS handshake failed on the {name} port"),
                         }
-                        drop(place);
+                        drop((counted, place));
                     });
                 }
                 Err(error) => {

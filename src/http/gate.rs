@@ -59,6 +59,10 @@ impl Gate {
         Self { settings: config.admin.clone(), tls, asks, broker, attempts: Attempts::new("admin", config) }
     }
 
+    pub(super) fn is_secured(&self) -> bool {
+        self.asks != Asks::Nothing
+    }
+
     /// Refuses web pages of another origin. Programs may send any `Host`, since scrapers and probes use all kinds of names.
     pub(super) fn refuse_other_pages<B>(&self, request: &Request<B>, remote: &Remote) -> Result<(), ApiError> {
         let (headers, hosts) = (request.headers(), &self.settings.hosts);

@@ -90,7 +90,8 @@ const MAX_CONNECTIONS: usize = 64;
 
 /// Serves until `stop` says true, then gives open requests a moment to end.
 pub async fn serve(listener: TcpListener, admin: Arc<dyn Admin>, gate: Gate, stop: watch::Receiver<bool>) {
-    let listening = connections::Listening { listener, name: "admin", tls: gate.tls.clone() };
+    let listening =
+        connections::Listening { listener, name: "admin", tls: gate.tls.clone(), is_secured: gate.is_secured() };
     let gate = Arc::new(gate);
     let route = move |request, remote| {
         let (admin, gate) = (Arc::clone(&admin), Arc::clone(&gate));

@@ -162,7 +162,8 @@ pub(crate) async fn serve(
             response
         }
     };
-    connections::serve(Listening { listener, name: "console", tls }, MAX_CONNECTIONS, route, stop).await;
+    let listening = Listening { listener, name: "console", tls, is_secured: config.is_secured() };
+    connections::serve(listening, MAX_CONNECTIONS, route, stop).await;
 }
 
 impl Port {

@@ -249,3 +249,34 @@ fn the_log_drops_lines_beyond_its_limit_but_no_audit_line() {
     assert!((1..40).contains(&log.matches("declared topic made").count()), "{log}");
     assert_eq!(log.matches("User:reader").count(), 40, "{log}");
 }
+
+#[test]
+fn secrets_may_be_saved_on_windows() {
+    let mut site = Site::start(&[SECURED]);
+    for (name, text) in [("users", "admin:hunter1\r\nalice:hunter2"), ("alice", "hunter2"), ("token", "hunter3")] {
+        write(site.0.dir(), name, &format!("\u{feff}{text}\r\n"));
+    }
+    site.restart(&[SECURED, "admin.token_file = 'token'", "remove_undeclared = true"]);
+    site.ok(&["user", ADMIN]);
+    site.ok(&["group", ALICE]);
+}
+
+#[test]
+fn settings_that_would_protect_nothing_are_pointed_out() {
+    let dir = TempDir::new().unwrap();
+    for (name, value, is_accepted, wanted) in [
+        ("ONCELOG_ACLS", "deny a Read topic x,y", false, "no topic can match"),
+        ("ONCELOG_ACLS", "deny a Read topic *-private", false, "no topic can match"),
+        ("ONCELOG_ACLS", "deny a,b Read topic x", false, "more than one principal"),
+        ("ONCELOG_ACL__SUPER_USERS", "a,b", false, "more than one principal"),
+        ("ONCELOG_USERS", r#"["a:hunter1"]"#, false, "no brackets"),
+        ("ONCELOG_ADMIN__OPEN_METRICS", "false", false, "would not be enforced"),
+        ("ONCELOG_ADMIN__TOKEN", "", true, "does not protect"),
+        ("ONCELOG_SASL__MECHANISMS", "PLAIN", true, "no listener uses"),
+    ] {
+        let said = run(oncelog(dir.path()).arg("config").env(name, value));
+        let text = format!("{said:?}");
+        assert!(text.contains(wanted) && !text.contains("hunter"), "{name}={value}: {text}");
+        assert_eq!(said.code == Some(0), is_accepted, "{name}={value}");
+    }
+}

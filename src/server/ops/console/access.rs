@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Answer, ApiError, Console};
 use crate::auth::scram::{DEFAULT_ITERATIONS, credential};
+use crate::config::DeclaredAcl;
 use crate::engine::Refusal;
 use crate::engine::access::{
     Acl, AclFilter, CredentialChange, Operation, PatternType, Permission, Principal, Refused, ResourceType,
@@ -94,8 +95,11 @@ impl Console {
     }
 
     pub(super) async fn add_rule(&self, rule: &Rule, caller: &Caller) -> Answer {
+        let acls = self.acls_of(rule)?;
+        let checked = acls.iter().try_for_each(|acl| DeclaredAcl(acl.clone()).check());
+        checked.map_err(|why| ApiError::invalid(format!("The rule is not added: {}.", why.trim_end_matches('.'))))?;
         self.broker
-            .create_acls(&caller.acting_as(), self.acls_of(rule)?)
+            .create_acls(&caller.acting_as(), acls)
             .await?
             .into_iter()
             .try_for_each(|result| result.map_err(refused))?;

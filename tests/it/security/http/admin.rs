@@ -144,3 +144,23 @@ fn a_client_certificate_has_its_principals_rights_and_tls_makes_the_cookie_secur
     let answer = over_tls(broker.running().console.unwrap(), &certs, false, "POST /v1/session", body);
     assert!(answer.contains("; HttpOnly; SameSite=Strict; Secure\r\n"), "{answer}");
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn one_address_cannot_keep_out_the_probes() {
+    let broker = TestBroker::with(secure);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
+    let connect = |_| {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
+        runtime.block_on(socket.connect(broker.admin())).unwrap().into_std().unwrap()
+    };
+    let silent: Vec<TcpStream> = (0..70).map(connect).collect();
+    assert_eq!(admin(&broker, &[], "GET /livez").status, 200);
+    let is_open = |stream: &&TcpStream| stream.peek(&mut [0]).is_err();
+    assert_eq!(silent.iter().filter(is_open).count(), 48);
+    // Connections that have ended do not count.
+    for _ in 0..70 {
+        assert_eq!(admin(&broker, &[], "GET /livez").status, 200);
+    }
+}

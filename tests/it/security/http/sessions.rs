@@ -86,6 +86,8 @@ fn bad_input_is_refused_without_quoting_a_password() {
         ("POST /v1/rules", &rule.replace("\"Read\"", ""), 400),
         ("POST /v1/rules", &rule.replace("\"Read\"", "\"Read\", \"Fly\""), 400),
         ("POST /v1/rules", &rule.replace("User:", ""), 400),
+        ("POST /v1/rules", &rule.replace("User:", "user:"), 400),
+        ("POST /v1/rules", &rule.replace("\"t\"", "\"t-*\""), 400),
         ("DELETE /v1/rules", rule, 404),
     ] {
         let answer = console(&broker, &[], line, body);
