@@ -162,6 +162,7 @@ fn part_settings(
         marker_sync: config.marker_sync,
         producer_expiration_ms: config.producers.id_expiration_ms,
         max_producer_ids: config.producers.max_ids,
+        checks_ownership: config.acl.enabled,
         checkpoint_bytes: CHECKPOINT_BYTES,
         debts: Arc::default(),
         rows,

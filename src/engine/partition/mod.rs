@@ -323,6 +323,31 @@ impl Partition {
         Ok(())
     }
 
+    /// Keeps batches without the transactional flag, which need no right on a transactional id, away from the epoch and
+    /// the sequences of a transactional producer. Kafka does not check this.
+    ///
+    /// # Errors
+    /// `InvalidTxnState` for such a batch under a producer id that has a grant or a marker here. One that came earlier
+    /// cannot be recognised, so a transactional batch may repeat only a batch of its own transaction and otherwise gets
+    /// `OutOfOrderSequence`: it would be acknowledged without being stored.
+    pub fn check_ownership(&self, header: &Header, txn: Option<&TransactionalId>) -> Result<(), NotAdmitted> {
+        let Some(producer) = header.producer() else { return Ok(()) };
+        let entry = self.producers.get(&producer.id);
+        if !header.is_transactional() {
+            let has_marker = entry.is_some_and(|entry| entry.coordinator_epoch >= 0);
+            if has_marker || self.grants.get(producer.id).is_some() {
+                return Err(Refusal::InvalidTxnState.into());
+            }
+        } else if let Some(entry) = entry
+            && let Some(stored) = entry.duplicate_of(header)
+            && entry.open.is_none_or(|first| stored.last_offset < first)
+            && self.permission(header, producer, txn).is_ok()
+        {
+            return Err(Refusal::OutOfOrderSequence.into());
+        }
+        Ok(())
+    }
+
     /// How many producers are known.
     #[must_use]
     pub fn producer_count(&self) -> usize {

@@ -56,6 +56,8 @@ pub struct Settings {
     pub producer_expiration_ms: i64,
     /// A partition that knows this many producers refuses new idempotent ones. 0 means no limit.
     pub max_producer_ids: usize,
+    /// Whether ACLs are enforced, so that writers must not use the producer id of another user's transactional id.
+    pub checks_ownership: bool,
     /// Bytes after a recovery point from which another one is made: [`CHECKPOINT_BYTES`].
     pub checkpoint_bytes: u64,
     /// What all partitions have written after their recovery points.

@@ -156,7 +156,12 @@ impl PartitionOwner {
         if room.is_err() {
             self.settings.events.complaints().producer_limit_reached(self.part, append.header.producer_id, now);
         }
-        let admitted = room.and_then(|()| self.engine.admit(&append.header, append.id.as_ref(), now));
+        let admitted = room.and_then(|()| {
+            if self.settings.checks_ownership {
+                self.engine.check_ownership(&append.header, append.id.as_ref())?;
+            }
+            self.engine.admit(&append.header, append.id.as_ref(), now)
+        });
         let (answer, durable) = match admitted {
             Ok(Admission::Append { base_offset, .. }) => {
                 gathered.batches.push(self.placed(&append, base_offset, now));

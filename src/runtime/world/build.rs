@@ -261,6 +261,7 @@ pub(crate) fn part_settings(how: &How, starts: &Starts, rows: Arc<Lane<Post>>, d
         marker_sync: how.marker_sync,
         producer_expiration_ms: 86_400_000,
         max_producer_ids: 0,
+        checks_ownership: false,
         checkpoint_bytes: how.checkpoint_bytes,
         debts: Arc::default(),
         rows,

@@ -5,7 +5,7 @@ use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest};
 
 use crate::process::child::{Server, eventually};
 use crate::process::serve_among;
-use crate::raw::batch::Batch;
+use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::fetch_request;
 use crate::raw::{Client, http, text};
@@ -48,6 +48,33 @@ fn write_on_a_topic_gives_no_hold_on_the_transactions_of_others() {
     assert_eq!(alice.write_markers(producer, false, &[("own", 0)]), [CLUSTER_DENIED]);
     admin.end_txn_surely("foreign", producer, true);
     assert_eq!(admin.read_all("own", 0, ReadCommitted).len(), 1);
+}
+
+#[test]
+fn an_idempotent_batch_cannot_fence_the_transactional_producer_of_another_user() {
+    let (_server, mut admin, mut alice) = start(&[]);
+    let producer = admin.owner("foreign");
+    let forged = Batch::idempotent(Pid { epoch: i16::MAX, ..producer }, 0, 1);
+    for sequence in 0..2 {
+        assert_eq!(admin.add_partitions("foreign", producer, &[("own", 0)]), [0]);
+        assert_eq!(alice.produce("own", 0, None, &forged).code, 48, "before the first batch");
+        let batch = Batch::transactional(producer, sequence, 1);
+        for attempt in ["first", "retry"] {
+            assert_eq!(admin.produce("own", 0, Some("foreign"), &batch).code, 0, "{attempt}");
+        }
+        admin.end_txn_surely("foreign", producer, true);
+        assert_eq!(alice.produce("own", 0, None, &forged).code, 48, "between transactions");
+    }
+    assert_eq!(admin.read_all("own", 0, ReadCommitted).len(), 2);
+}
+
+#[test]
+fn a_transactional_batch_is_not_taken_for_a_duplicate_of_a_forged_one() {
+    let (_server, mut admin, mut alice) = start(&[]);
+    let producer = admin.owner("foreign");
+    assert_eq!(alice.produce("own", 0, None, &Batch::idempotent(producer, 0, 1)).code, 0);
+    assert_eq!(admin.add_partitions("foreign", producer, &[("own", 0)]), [0]);
+    assert_eq!(admin.produce("own", 0, Some("foreign"), &Batch::transactional(producer, 0, 1)).code, 45);
 }
 
 #[test]
