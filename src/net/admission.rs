@@ -13,8 +13,7 @@ use tokio::time::Instant;
 use crate::api::service::Peer;
 use crate::auth;
 
-/// A connection is not displaced before it is this old. Without that, clients that all connect at once would displace each
-/// other and none would finish.
+/// A connection is not displaced before it is this old.
 const GRACE: Duration = Duration::from_millis(250);
 
 /// Counts the open connections of each address.
@@ -48,6 +47,9 @@ impl Drop for Counted {
 /// The connections that have not authenticated yet. They take nothing of `net.max_connections`.
 pub(super) struct Lobby {
     seats: Arc<Semaphore>,
+    /// So many of the oldest connections are never displaced. Handshakes and passwords are worked on in order, so when
+    /// clients arrive faster than that, each would otherwise be closed just as its turn comes.
+    spared: usize,
     /// By origin, then by the connection's number, so the oldest comes first.
     waiting: Mutex<BTreeMap<IpAddr, BTreeMap<u64, Waiting>>>,
 }
@@ -70,11 +72,11 @@ pub(super) struct Seat {
 
 impl Lobby {
     pub(super) fn new(seats: usize) -> Arc<Self> {
-        Arc::new(Self { seats: Arc::new(Semaphore::new(seats)), waiting: Mutex::default() })
+        Arc::new(Self { seats: Arc::new(Semaphore::new(seats)), spared: seats / 4, waiting: Mutex::default() })
     }
 
-    /// Takes a place. If none is free, the oldest connection of the origin that has the most makes room, so connections
-    /// that stay silent cannot keep others out.
+    /// Takes a place. If none is free, the origin that has the most gives up its oldest one that is not spared, so
+    /// connections that stay silent cannot keep others out.
     pub(super) async fn enter(self: &Arc<Self>, peer: &Peer) -> Seat {
         let mut acquire = std::pin::pin!(Arc::clone(&self.seats).acquire_owned());
         let permit = loop {
@@ -97,13 +99,20 @@ impl Lobby {
     /// Displaces one connection if it is old enough, and says when to try again.
     fn displace(&self) -> Instant {
         let (now, mut waiting) = (Instant::now(), self.waiting.lock());
-        let most = waiting.values_mut().max_by_key(|own| (own.len(), Reverse(own.keys().next().copied())));
-        if let Some(oldest) = most.and_then(BTreeMap::first_entry) {
-            let due = oldest.get().since + GRACE;
+        let mut numbers: Vec<u64> = waiting.values().flat_map(BTreeMap::keys).copied().collect();
+        if numbers.len() <= self.spared {
+            return now + GRACE;
+        }
+        let first = *numbers.select_nth_unstable(self.spared).1;
+        let candidates = waiting.values_mut().filter_map(|own| {
+            let (&number, oldest) = own.range(first..).next()?;
+            Some((number, oldest.since + GRACE, own))
+        });
+        if let Some((number, due, own)) = candidates.max_by_key(|(number, _, own)| (own.len(), Reverse(*number))) {
             if now < due {
                 return due;
             }
-            oldest.remove();
+            own.remove(&number);
         }
         now + GRACE
     }

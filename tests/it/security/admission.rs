@@ -15,10 +15,19 @@ fn silent_connections_make_room_for_clients_that_authenticate() {
     let mut earlier = alice(&server);
     let silent: Vec<Client> = (0..200).map(|_| server.connect()).collect();
     assert!(is_served(&mut alice(&server)) && is_served(&mut earlier));
-    for displaced in silent.into_iter().take(200 - 64) {
+    for displaced in silent.into_iter().skip(64 / 4).take(200 - 64) {
         assert_eq!(displaced.ended().received, b"");
     }
     assert!(server.metrics().unwrap()[r#"oncelog_connections_refused_total{reason="displaced"}"#] >= 136.0);
+}
+
+#[test]
+fn the_oldest_login_may_finish_however_many_clients_come_after_it() {
+    let server = broker(&[NO_TIMEOUT, "net.max_connections=2"]);
+    let first = server.connect();
+    let _later: Vec<Client> = (0..100).map(|_| server.connect()).collect();
+    await_log(&server, "made room for a newer one");
+    assert!(is_served(&mut first.signed_in("PLAIN", "alice", "wonderland")));
 }
 
 #[test]
