@@ -223,9 +223,11 @@ fn in_a_process_of_its_own() {
 /// C-107, C-112, C-116, P8.
 #[test]
 fn hostile_bytes() {
-    let this = std::env::current_exe().unwrap();
+    // Unlike the path from `current_exe`, this still works after a build has replaced the file.
+    let this = "/proc/self/exe";
     let test = ["--exact", "hostile::in_a_process_of_its_own", "--ignored", "--nocapture"];
-    let output = Command::new(this).args(test).output().unwrap();
+    // Without a fixed threshold, glibc keeps large freed blocks for each thread, and the peak depends on scheduling.
+    let output = Command::new(this).env("MALLOC_MMAP_THRESHOLD_", "131072").args(test).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && said.contains("1 passed"), "{said}");
 }
