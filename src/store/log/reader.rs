@@ -274,6 +274,8 @@ impl LogReader {
         loop {
             let (header, size) = match window.walk(pos)? {
                 Walked::Batch(header, size) => (header, size),
+                // An index entry that points past the end must not make the reader skip the rest of the segment.
+                Walked::End if pos == start && start > 0 => return Ok(Located::Misled(pos)),
                 Walked::End => return Ok(Located::Beyond),
                 Walked::WouldBlock => return Ok(Located::WouldBlock),
                 Walked::Flawed(_) => return Ok(Located::Misled(pos)),

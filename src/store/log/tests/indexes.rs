@@ -43,6 +43,22 @@ fn answers(log: &Log, state: &State) -> Answers {
 }
 
 #[test]
+fn an_index_entry_that_points_past_its_segment_hides_no_records() {
+    let mut rig = Rig::new();
+    busy(&mut rig, 100, 31);
+    let (disk, _, _, point) = rig.close();
+    let how = OpenHow { point: Some(point), log_start: 0, clean: true, witness: 0, starts: &ANY };
+    let answered = || {
+        let (log, _, state) = open(&disk.crash(Cut::LoseNothing), how).unwrap();
+        answers(&log, &state)
+    };
+    let right = answered();
+    let index = Path::new(DIR).join(file_name(0, FileKind::OffsetIndex));
+    disk.damage(&index, |bytes| bytes.chunks_mut(8).for_each(|entry| entry[4] = 1)).unwrap();
+    assert_eq!(answered(), right);
+}
+
+#[test]
 fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
     let mut rig = Rig::new();
     busy(&mut rig, 250, 31);
