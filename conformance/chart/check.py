@@ -190,7 +190,7 @@ def taken(where, env, binary):
     given = {name: value for name, value in env.items() if value is not None}
     given |= {"POD_NAME": "orders-oncelog-0", "POD_IP": "10.1.2.3", "NODE_IP": "10.9.8.7"}
     with tempfile.TemporaryDirectory() as secrets:
-        for name in ("users/admin", "admin/token"):
+        for name in ("passwords/admin", "admin/token"):
             path = pathlib.Path(secrets, name)
             path.parent.mkdir()
             path.write_text("a-secret-that-is-long-enough-for-both")

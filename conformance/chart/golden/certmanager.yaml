@@ -315,7 +315,7 @@ spec:
         - name: ONCELOG_TLS__KEY_FILE
           value: /run/oncelog/tls/tls.key
         - name: ONCELOG_USERS_FILE
-          value: /run/oncelog/users
+          value: /run/oncelog/passwords
         image: oncelog:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
@@ -372,11 +372,11 @@ spec:
         - mountPath: /run/oncelog/client-ca
           name: oncelog-client-ca
           readOnly: true
+        - mountPath: /run/oncelog/passwords
+          name: oncelog-passwords
+          readOnly: true
         - mountPath: /run/oncelog/tls
           name: oncelog-tls
-          readOnly: true
-        - mountPath: /run/oncelog/users
-          name: oncelog-users
           readOnly: true
       enableServiceLinks: false
       securityContext:
@@ -399,12 +399,12 @@ spec:
           - key: ca.crt
             path: ca.crt
           secretName: clients-ca
+      - name: oncelog-passwords
+        secret:
+          secretName: broker-users
       - name: oncelog-tls
         secret:
           secretName: orders-oncelog-tls
-      - name: oncelog-users
-        secret:
-          secretName: broker-users
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:

@@ -211,7 +211,7 @@ spec:
         - name: ONCELOG_TLS__KEY_FILE
           value: /run/oncelog/tls/tls.key
         - name: ONCELOG_USERS_FILE
-          value: /run/oncelog/users
+          value: /run/oncelog/passwords
         image: oncelog:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
@@ -261,11 +261,11 @@ spec:
         - mountPath: /run/oncelog/admin
           name: oncelog-admin
           readOnly: true
+        - mountPath: /run/oncelog/passwords
+          name: oncelog-passwords
+          readOnly: true
         - mountPath: /run/oncelog/tls
           name: oncelog-tls
-          readOnly: true
-        - mountPath: /run/oncelog/users
-          name: oncelog-users
           readOnly: true
       enableServiceLinks: false
       securityContext:
@@ -288,12 +288,12 @@ spec:
           - key: token
             path: token
           secretName: broker-admin
+      - name: oncelog-passwords
+        secret:
+          secretName: broker-users
       - name: oncelog-tls
         secret:
           secretName: broker-tls
-      - name: oncelog-users
-        secret:
-          secretName: broker-users
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:

@@ -71,7 +71,7 @@ tls: {secretName: {{ quote . }}}
 client-ca: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
 {{- end }}
 {{- with $s.usersSecret }}
-users: {secretName: {{ quote . }}}
+passwords: {secretName: {{ quote . }}}
 {{- end }}
 {{- with $s.tokenSecret }}
 admin: {secretName: {{ quote . }}, items: [{key: {{ quote $s.tokenKey }}, path: token}]}
@@ -97,7 +97,7 @@ tls:
   key_file: /run/oncelog/tls/tls.key
   client_ca_file: {{ if $s.clientCaSecret }}/run/oncelog/client-ca/ca.crt{{ end }}
 {{- end }}
-users_file: {{ if $s.usersSecret }}/run/oncelog/users{{ end }}
+users_file: {{ if $s.usersSecret }}/run/oncelog/passwords{{ end }}
 admin:
   token_file: {{ if $s.tokenSecret }}/run/oncelog/admin/token{{ end }}
   tls: {{ if eq $s.adminScheme "https" }}true{{ end }}
