@@ -67,8 +67,8 @@ impl Connection {
     /// # Errors
     /// Why the broker does not accept the credential.
     pub async fn log_in(&mut self, login: Login) -> Result<(), Failure> {
-        let began = Instant::now();
-        let renewal = login.present(self).await?.and_then(|lifetime| began.checked_add(lifetime / 2));
+        // The broker refuses to renew a short session in its first half, which it counts from its answer.
+        let renewal = login.present(self).await?.and_then(|lifetime| Instant::now().checked_add(lifetime / 5 * 3));
         self.standing = renewal.map_or(Standing::Accepted, |at| Standing::Until(at, login));
         Ok(())
     }

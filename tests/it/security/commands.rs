@@ -168,6 +168,7 @@ fn the_demo_authenticates_again_before_its_sessions_end() {
     site.ok(&["demo --verify --state state --seconds 5", ADMIN]);
     let metrics = site.0.metrics().unwrap();
     assert!(metrics.iter().any(|(series, count)| series.contains("reauthenticated") && *count > 0.0));
+    assert!(!site.0.log().contains("a client came back"), "a writer lost its connection");
 }
 
 #[test]
