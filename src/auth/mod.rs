@@ -93,10 +93,11 @@ pub fn origin(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Reads a file that a setting names.
+/// Reads a file that a setting names, without the byte order mark that some editors write.
 #[expect(clippy::disallowed_methods, reason = "certificates and keys are not part of the store")]
 fn read(path: &std::path::Path) -> Result<Vec<u8>, String> {
-    std::fs::read(path).map_err(|error| format!("{} cannot be read: {error}", path.display()))
+    let bytes = std::fs::read(path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
+    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec())
 }
 
 #[cfg(test)]

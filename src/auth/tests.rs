@@ -106,3 +106,11 @@ fn an_ipv6_network_is_one_origin_and_mapped_ipv4_addresses_are_not() {
     assert_eq!(of("2001:db8::1"), of("2001:db8::2"));
     assert_ne!(of("::ffff:192.0.2.1"), of("::ffff:192.0.2.2"));
 }
+
+#[test]
+fn a_pem_file_as_windows_saves_it_is_read() {
+    let pem = CertificateParams::default().self_signed(&KeyPair::generate().unwrap()).unwrap().pem();
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    std::io::Write::write_all(&mut file, format!("\u{feff}{}", pem.replace('\n', "\r\n")).as_bytes()).unwrap();
+    super::tls::client_config(super::tls::Trust::CaFile(file.path()), None).unwrap();
+}
