@@ -3,6 +3,7 @@
 import asyncio
 import os
 import random
+import ssl
 import sys
 import time
 import uuid
@@ -14,7 +15,11 @@ from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.errors import (InvalidProducerEpoch, KafkaError, ProducerFenced, TopicAlreadyExistsError,
                              UnknownTopicOrPartitionError, for_code)
 
-SERVERS = os.environ["BOOTSTRAP"]
+SERVERS: dict[str, object] = {"bootstrap_servers": os.environ["BOOTSTRAP"]}
+if "TLS_CA" in os.environ:
+    SERVERS |= {"security_protocol": "SASL_SSL", "ssl_context": ssl.create_default_context(cafile=os.environ["TLS_CA"]),
+                "sasl_mechanism": "SCRAM-SHA-512", "sasl_plain_username": os.environ["SASL_USER"],
+                "sasl_plain_password": os.environ["SASL_PASSWORD"]}
 RUN = uuid.uuid4().hex[:8]
 WAIT_S = 30
 
@@ -36,7 +41,7 @@ class App:
     """What a scenario works with; `close` ends all that it has opened."""
 
     def __init__(self, name):
-        self.name, self.opened, self.admin = name, [], AIOKafkaAdminClient(bootstrap_servers=SERVERS)
+        self.name, self.opened, self.admin = name, [], AIOKafkaAdminClient(**SERVERS)
 
     async def close(self):
         for client in reversed(self.opened):
@@ -67,14 +72,14 @@ class App:
         return len(found["partitions"])
 
     async def plain(self, **settings):
-        return await self.start(AIOKafkaProducer(bootstrap_servers=SERVERS, enable_idempotence=True, **settings))
+        return await self.start(AIOKafkaProducer(**SERVERS, enable_idempotence=True, **settings))
 
     async def transactional(self, suffix="", timeout_ms=60000):
-        return await self.start(AIOKafkaProducer(bootstrap_servers=SERVERS, transactional_id=self.id(suffix),
+        return await self.start(AIOKafkaProducer(**SERVERS, transactional_id=self.id(suffix),
                                                  transaction_timeout_ms=timeout_ms))
 
     async def reader(self, isolation="read_committed", topics=(), **settings):
-        return await self.start(AIOKafkaConsumer(*topics, bootstrap_servers=SERVERS, isolation_level=isolation,
+        return await self.start(AIOKafkaConsumer(*topics, **SERVERS, isolation_level=isolation,
                                                  enable_auto_commit=False, auto_offset_reset="earliest", **settings))
 
     async def read(self, topic, isolation="read_committed", partitions=1):

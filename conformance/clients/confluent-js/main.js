@@ -6,7 +6,14 @@ const { librdkafkaVersion, KafkaJS } = require('@confluentinc/kafka-javascript')
 const { main, send, same, eventually, failureOf, numbers } = require('./scenarios.js')
 
 const { Kafka, logLevel } = KafkaJS
-const kafka = new Kafka({ kafkaJS: { brokers: [process.env.BOOTSTRAP], logLevel: logLevel.NOTHING } })
+const security = process.env.TLS_CA && {
+  'security.protocol': 'SASL_SSL',
+  'ssl.ca.location': process.env.TLS_CA,
+  'sasl.mechanism': 'SCRAM-SHA-512',
+  'sasl.username': process.env.SASL_USER,
+  'sasl.password': process.env.SASL_PASSWORD,
+}
+const kafka = new Kafka({ ...security, kafkaJS: { brokers: [process.env.BOOTSTRAP], logLevel: logLevel.NOTHING } })
 
 // What the interface does not have is set in librdkafka's own words.
 const producer = (given, settings = {}) =>

@@ -15,7 +15,8 @@ import (
 )
 
 func (a *app) session(id, group, topic string) *kgo.GroupTransactSession {
-	session, err := kgo.NewGroupTransactSession(seeds, kgo.TransactionalID(a.id(id)), kgo.ConsumerGroup(group),
+	session, err := kgo.NewGroupTransactSession(seeds, kgo.Dialer(dial), credentials(),
+		kgo.TransactionalID(a.id(id)), kgo.ConsumerGroup(group),
 		kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	a.ok(err)
@@ -140,7 +141,7 @@ func rebalance(a *app) string {
 // idempotence: connections break while answers are awaited, so batches are sent again. Case C-61.
 func idempotence(a *app) string {
 	topic := a.topic("", 3, nil)
-	network := &network{every: 8}
+	network := &network{every: 8 + saslReads()}
 	producer := a.client(kgo.Dialer(network.dial), kgo.ProducerBatchMaxBytes(512), kgo.RecordDeliveryTimeout(time.Minute),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
 	var lost atomic.Int64

@@ -85,7 +85,8 @@ func (a *app) eventually(what string, look func() any, wanted any) {
 }
 
 func (a *app) client(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append([]kgo.Opt{seeds, kgo.RecordPartitioner(kgo.ManualPartitioner())}, opts...)...)
+	common := []kgo.Opt{seeds, kgo.Dialer(dial), credentials(), kgo.RecordPartitioner(kgo.ManualPartitioner())}
+	client, err := kgo.NewClient(append(common, opts...)...)
 	a.ok(err)
 	a.closed = append(a.closed, client.Close)
 	return client

@@ -19,7 +19,7 @@ type connection struct {
 }
 
 func (n *network) dial(ctx context.Context, kind, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, kind, address)
+	conn, err := dial(ctx, kind, address)
 	return connection{conn, n}, err
 }
 

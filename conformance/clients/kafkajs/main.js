@@ -1,11 +1,18 @@
 'use strict'
 
+const fs = require('node:fs')
 const net = require('node:net')
+const tls = require('node:tls')
 const { AssertionError } = require('node:assert/strict')
 const { Kafka, logLevel } = require('kafkajs')
 const { main, send, same, eventually, failureOf, numbers } = require('./scenarios.js')
 
+const security = process.env.TLS_CA && {
+  ssl: { ca: fs.readFileSync(process.env.TLS_CA) },
+  sasl: { mechanism: 'scram-sha-512', username: process.env.SASL_USER, password: process.env.SASL_PASSWORD },
+}
 const settings = {
+  ...security,
   brokers: [process.env.BOOTSTRAP],
   logLevel: logLevel.NOTHING,
   retry: { initialRetryTime: 50, retries: 20 },
@@ -16,8 +23,8 @@ const kafka = new Kafka(settings)
 function unreliable() {
   let answers = 0
   let cuts = 0
-  const socketFactory = ({ host, port, onConnect }) => {
-    const socket = net.connect({ host, port }, onConnect)
+  const socketFactory = ({ host, port, ssl, onConnect }) => {
+    const socket = (ssl ? tls : net).connect({ host, port, ...ssl }, onConnect)
     const emit = socket.emit
     socket.emit = (event, ...values) => {
       if (event !== 'data' || ++answers % 25 !== 0) return emit.call(socket, event, ...values)

@@ -16,6 +16,9 @@ from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, 
                                    OffsetSpec, ResourceType)
 
 SERVERS = {"bootstrap.servers": os.environ["BOOTSTRAP"]}
+if "TLS_CA" in os.environ:
+    SERVERS |= {"security.protocol": "SASL_SSL", "ssl.ca.location": os.environ["TLS_CA"], "sasl.mechanism": "SCRAM-SHA-512",
+                "sasl.username": os.environ["SASL_USER"], "sasl.password": os.environ["SASL_PASSWORD"]}
 RUN = uuid.uuid4().hex[:8]
 WAIT_S = 30
 

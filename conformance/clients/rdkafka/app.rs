@@ -23,7 +23,7 @@ pub(crate) const COMMITTED: &str = "read_committed";
 pub(crate) const ALL: &str = "read_uncommitted";
 
 pub(crate) struct App {
-    bootstrap: String,
+    connection: ClientConfig,
     prefix: String,
     pub(crate) admin: AdminClient<DefaultClientContext>,
 }
@@ -97,8 +97,18 @@ pub(crate) async fn write<V: AsRef<str>>(
 impl App {
     pub(crate) fn new(bootstrap: &str, name: &str) -> Result<Self, Wrong> {
         let run = uuid::Uuid::new_v4().as_fields().0;
-        let admin = ClientConfig::new().set("bootstrap.servers", bootstrap).create()?;
-        Ok(Self { bootstrap: bootstrap.to_owned(), prefix: format!("rdkafka-{run:08x}-{name}"), admin })
+        let mut connection = ClientConfig::new();
+        connection.set("bootstrap.servers", bootstrap);
+        if let Ok(ca_file) = std::env::var("TLS_CA") {
+            connection
+                .set("security.protocol", "SASL_SSL")
+                .set("ssl.ca.location", ca_file)
+                .set("sasl.mechanism", "SCRAM-SHA-512")
+                .set("sasl.username", std::env::var("SASL_USER")?)
+                .set("sasl.password", std::env::var("SASL_PASSWORD")?);
+        }
+        let admin = connection.create()?;
+        Ok(Self { connection, prefix: format!("rdkafka-{run:08x}-{name}"), admin })
     }
 
     pub(crate) fn id(&self, suffix: &str) -> String {
@@ -106,9 +116,7 @@ impl App {
     }
 
     fn config(&self) -> ClientConfig {
-        let mut config = ClientConfig::new();
-        config.set("bootstrap.servers", &self.bootstrap);
-        config
+        self.connection.clone()
     }
 
     pub(crate) async fn topic(&self, suffix: &str, partitions: i32) -> Result<String, Wrong> {

@@ -88,6 +88,7 @@ func (a *app) id(suffix string) string {
 
 func config() *sarama.Config {
 	config := sarama.NewConfig()
+	secure(config)
 	config.Version = sarama.MaxVersion
 	config.Metadata.AllowAutoTopicCreation = false
 	config.Producer.RequiredAcks = sarama.WaitForAll

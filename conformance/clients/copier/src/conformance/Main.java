@@ -80,7 +80,7 @@ public final class Main {
     }
 
     private static void topics(String... names) throws Exception {
-        try (Admin admin = Admin.create(Map.of("bootstrap.servers", BOOTSTRAP))) {
+        try (Admin admin = Admin.create(Connection.settings())) {
             List<NewTopic> topics =
                     List.of(names).stream().map(name -> new NewTopic(name, PARTITIONS, (short) 1)).toList();
             admin.createTopics(topics).all().get();
@@ -134,7 +134,7 @@ public final class Main {
     /** Writes a last record to each partition, by which a reader knows that it has seen everything. */
     private static void mark(String topic) throws Exception {
         try (Producer<String, String> producer = new KafkaProducer<>(
-                Map.of("bootstrap.servers", BOOTSTRAP), new StringSerializer(), new StringSerializer())) {
+                Connection.settings(), new StringSerializer(), new StringSerializer())) {
             for (int n = 0; n < PARTITIONS; n++) {
                 producer.send(new ProducerRecord<>(topic, n, null, Integer.toString(END))).get();
             }
@@ -147,7 +147,7 @@ public final class Main {
 
     private static long written(String topic) throws Exception {
         long written = 0;
-        try (Admin admin = Admin.create(Map.of("bootstrap.servers", BOOTSTRAP))) {
+        try (Admin admin = Admin.create(Connection.settings())) {
             for (int n = 0; n < PARTITIONS; n++) {
                 TopicPartition partition = new TopicPartition(topic, n);
                 written += admin.listOffsets(Map.of(partition, OffsetSpec.latest()))

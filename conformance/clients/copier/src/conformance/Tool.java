@@ -22,7 +22,8 @@ final class Tool implements AutoCloseable {
     Tool(Consumer<JsonNode> line, String tool, String... arguments) throws IOException {
         List<String> command = new ArrayList<>(List.of(
                 "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx128m",
-                "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", CLASSES, "org.apache.kafka.tools." + tool));
+                "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", CLASSES, Launcher.class.getName(),
+                "org.apache.kafka.tools." + tool));
         command.addAll(List.of(arguments));
         process = Scenarios.child(new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT));
         reader = new Thread(() -> read(line), tool);

@@ -30,6 +30,7 @@ final class Job {
         env.setParallelism(2);
         String bootstrap = System.getenv("BOOTSTRAP");
         KafkaSource<String> source = KafkaSource.<String>builder()
+                .setProperties(Connection.security())
                 .setBootstrapServers(bootstrap)
                 .setTopics(args[0])
                 .setGroupId(args[0])
@@ -38,6 +39,7 @@ final class Job {
                 .setValueOnlyDeserializer(new SimpleStringSchema())
                 .build();
         KafkaSink<String> sink = KafkaSink.<String>builder()
+                .setKafkaProducerConfig(Connection.security())
                 .setBootstrapServers(bootstrap)
                 .setRecordSerializer(KafkaRecordSerializationSchema.<String>builder()
                         .setTopic(args[1])

@@ -1,6 +1,5 @@
 package conformance;
 
-import static conformance.Scenarios.BOOTSTRAP;
 import static conformance.Scenarios.RUN;
 import static conformance.Scenarios.check;
 import static conformance.Scenarios.same;
@@ -100,9 +99,9 @@ public final class Main {
     /** Makes input and output, fills the input, and gives the output's name. */
     private static String topics(String what) throws Exception {
         String output = what.toLowerCase() + "-" + RUN;
-        try (Admin admin = Admin.create(Map.of("bootstrap.servers", BOOTSTRAP));
+        try (Admin admin = Admin.create(Connection.settings());
                 Producer<String, String> producer = new KafkaProducer<>(
-                        Map.of("bootstrap.servers", BOOTSTRAP), new StringSerializer(), new StringSerializer())) {
+                        Connection.settings(), new StringSerializer(), new StringSerializer())) {
             admin.createTopics(List.of(
                     new NewTopic(input(output), 2, (short) 1), new NewTopic(output, 2, (short) 1))).all().get();
             for (int n = 0; n < RECORDS; n++) {
@@ -159,7 +158,7 @@ public final class Main {
     }
 
     private static Set<String> ongoing(String prefix) throws Exception {
-        try (Admin admin = Admin.create(Map.of("bootstrap.servers", BOOTSTRAP))) {
+        try (Admin admin = Admin.create(Connection.settings())) {
             var open = new ListTransactionsOptions().filterStates(Set.of(TransactionState.ONGOING));
             return admin.listTransactions(open).all().get().stream()
                     .map(listing -> listing.transactionalId())
@@ -195,7 +194,7 @@ public final class Main {
 
     private static Consumer<String, String> consumer(String isolation) {
         return new KafkaConsumer<>(
-                Map.of("bootstrap.servers", BOOTSTRAP, "isolation.level", isolation),
+                Connection.settings(Map.of("isolation.level", isolation)),
                 new StringDeserializer(), new StringDeserializer());
     }
 }

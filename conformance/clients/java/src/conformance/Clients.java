@@ -2,7 +2,6 @@ package conformance;
 
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ExecutionException;
@@ -32,7 +31,7 @@ final class Clients {
     }
 
     static Admin admin() {
-        return Admin.create(Map.of("bootstrap.servers", Scenarios.BOOTSTRAP));
+        return Admin.create(Connection.settings());
     }
 
     static String topic(String what, int partitions) throws ExecutionException, InterruptedException {
@@ -45,8 +44,7 @@ final class Clients {
 
     /** An idempotent producer, or a transactional one that still has to be initialised. */
     static Producer<String, String> producer(Map<String, Object> settings) {
-        Map<String, Object> all = new HashMap<>();
-        all.put("bootstrap.servers", Scenarios.BOOTSTRAP);
+        Map<String, Object> all = Connection.settings();
         all.put("enable.idempotence", true);
         all.putAll(settings);
         return new KafkaProducer<>(all, new StringSerializer(), new StringSerializer());
@@ -60,8 +58,7 @@ final class Clients {
     }
 
     static Consumer<String, String> consumer(Map<String, Object> settings) {
-        Map<String, Object> all = new HashMap<>();
-        all.put("bootstrap.servers", Scenarios.BOOTSTRAP);
+        Map<String, Object> all = Connection.settings();
         all.put("auto.offset.reset", "earliest");
         all.put("enable.auto.commit", false);
         all.putAll(settings);

@@ -95,7 +95,7 @@ final class Tool {
         System.setOut(new PrintStream(running.out, true, StandardCharsets.UTF_8));
         System.setErr(new PrintStream(running.err, true, StandardCharsets.UTF_8));
         try {
-            command.main(arguments);
+            command.main(Connection.arguments(arguments));
             running.end(0);
         } catch (Ended ended) {
             // How is in `running`.

@@ -22,7 +22,7 @@ final class TransactionTools {
     private TransactionTools() {}
 
     private static Producer<String, String> open(String topic, String value) throws Exception {
-        Map<String, Object> settings = Map.of("bootstrap.servers", BOOTSTRAP, "transactional.id", topic);
+        Map<String, Object> settings = Connection.settings(Map.of("transactional.id", topic));
         Producer<String, String> producer =
                 new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
         producer.initTransactions();

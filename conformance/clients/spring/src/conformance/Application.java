@@ -32,7 +32,7 @@ public class Application {
 
     @Bean
     KafkaAdmin admin() {
-        return new KafkaAdmin(Map.of("bootstrap.servers", Scenarios.BOOTSTRAP));
+        return new KafkaAdmin(Connection.settings());
     }
 
     @Bean
@@ -48,7 +48,7 @@ public class Application {
 
     @Bean
     ProducerFactory<String, String> producers(@Value("${run}") String run) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", Scenarios.BOOTSTRAP);
+        Map<String, Object> settings = Connection.settings();
         var producers = new DefaultKafkaProducerFactory<>(settings, new StringSerializer(), new StringSerializer());
         producers.setTransactionIdPrefix("spring-" + run + "-");
         return producers;
@@ -66,9 +66,9 @@ public class Application {
 
     @Bean
     ConsumerFactory<String, String> consumers() {
-        Map<String, Object> settings = Map.of(
-                "bootstrap.servers", Scenarios.BOOTSTRAP, "isolation.level", "read_committed",
-                "auto.offset.reset", "earliest", "enable.auto.commit", false, "max.poll.records", 25);
+        Map<String, Object> settings = Connection.settings(Map.of(
+                "isolation.level", "read_committed",
+                "auto.offset.reset", "earliest", "enable.auto.commit", false, "max.poll.records", 25));
         return new DefaultKafkaConsumerFactory<>(settings, new StringDeserializer(), new StringDeserializer());
     }
 

@@ -154,9 +154,9 @@ public final class Main {
     }
 
     private static Consumer<String, String> consumer(String isolation, String group) {
-        Map<String, Object> settings = Map.of(
-                "bootstrap.servers", Scenarios.BOOTSTRAP, "isolation.level", isolation, "group.id", group,
-                "enable.auto.commit", false);
+        Map<String, Object> settings = Connection.settings(Map.of(
+                "isolation.level", isolation, "group.id", group,
+                "enable.auto.commit", false));
         return new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
     }
 }

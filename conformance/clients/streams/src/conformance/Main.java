@@ -1,6 +1,5 @@
 package conformance;
 
-import static conformance.Scenarios.BOOTSTRAP;
 import static conformance.Scenarios.RUN;
 import static conformance.Scenarios.check;
 import static conformance.Scenarios.same;
@@ -42,7 +41,7 @@ public final class Main {
     private static final int WORDS_A_LINE = 3;
 
     private final Map<String, Long> expected = new TreeMap<>();
-    private final Admin admin = Admin.create(Map.of("bootstrap.servers", BOOTSTRAP));
+    private final Admin admin = Admin.create(Connection.settings());
     private final Instance first;
     private final Instance second;
     private int lines;
@@ -161,7 +160,7 @@ public final class Main {
 
     private void feed() {
         try (Producer<String, String> producer = new KafkaProducer<>(
-                Map.of("bootstrap.servers", BOOTSTRAP), new StringSerializer(), new StringSerializer())) {
+                Connection.settings(), new StringSerializer(), new StringSerializer())) {
             for (int end = lines + LINES; lines < end; lines++) {
                 List<String> words = new ArrayList<>();
                 for (int n = 0; n < WORDS_A_LINE; n++) {

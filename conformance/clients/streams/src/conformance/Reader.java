@@ -54,7 +54,7 @@ final class Reader {
 
     private static Consumer<String, Long> consumer(String isolation) {
         return new KafkaConsumer<>(
-                Map.of("bootstrap.servers", Scenarios.BOOTSTRAP, "isolation.level", isolation),
+                Connection.settings(Map.of("isolation.level", isolation)),
                 new StringDeserializer(), new LongDeserializer());
     }
 }
