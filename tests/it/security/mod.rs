@@ -1,11 +1,11 @@
 //! TLS, SASL, ACLs and limits.
 
-mod id_limits;
-mod stored;
-mod http;
 mod admission;
-mod oauth;
-mod sasl;
-mod tls;
 mod commands;
+mod http;
+mod id_limits;
+mod oauth;
 mod rights;
+mod sasl;
+mod stored;
+mod tls;
