@@ -21,7 +21,8 @@ pub(crate) fn run(program: &Path, rounds: u32) {
         compare(rounds, |round| commits(program, producers, round));
     }
     heading("MB a second of one producer: alone, and beside searches at their limits, back to back");
-    compare(rounds, |_| searches(program));
+    // Each round writes more than a gigabyte.
+    compare(rounds.min(6), |_| searches(program));
 }
 
 fn compare(rounds: u32, round: impl Fn(u32) -> [f64; 2]) {

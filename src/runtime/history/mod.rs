@@ -1,12 +1,14 @@
 //! The newest transactions and fencings, for the console. They are kept in bounded memory only, and nothing is decided by
-//! them. Owners call in the middle of their turns, so a lock is held just for a lookup or a copy.
+//! them. Owners call in the middle of their turns, so they only append a report to a queue. Reports are applied hundreds
+//! at a time, which keeps the maps in one core's cache, or when somebody looks.
 
 mod timeline;
+mod timelines;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 pub use timeline::{End, InGroup, InPartition, Timeline};
 
@@ -18,8 +20,12 @@ use crate::engine::{PartId, Producer, TransactionalId};
 use crate::metrics::FencingReason;
 use crate::runtime::fencing::Fencing;
 use crate::runtime::tracks::Moment;
+use timelines::{Report, Timelines};
 
 const TRANSACTIONS: usize = 10_000;
+const MAX_QUEUED: usize = 1_024;
+/// A report with a longer name is applied at once, so that the queue holds little memory.
+const LONG_NAME_BYTES: usize = 256;
 const FENCINGS: usize = 1_000;
 /// Bytes of transactional ids in all fencings together.
 const FENCED_ID_BYTES: usize = 256 << 10;
@@ -28,6 +34,7 @@ const FENCED_ID_BYTES: usize = 256 << 10;
 pub struct History {
     clock: Clock,
     most_bytes: usize,
+    queue: Mutex<Vec<(i64, Report)>>,
     timelines: Mutex<Timelines>,
     fencings: Mutex<VecDeque<PastFencing>>,
 }
@@ -51,74 +58,23 @@ pub struct PastFencing {
     pub operator: Option<String>,
 }
 
-#[derive(Default)]
-struct Timelines {
-    /// Those that are not over, by transaction number. Boxed, so that the map moves pointers while the lock is held.
-    running: BTreeMap<u64, Box<Timeline>>,
-    /// The number of each producer's undecided transaction.
-    by_producer: BTreeMap<i64, u64>,
-    /// The number of the transaction of each decision whose markers are pending.
-    by_decision: BTreeMap<u64, u64>,
-    /// The oldest first.
-    over: VecDeque<Box<Timeline>>,
-    bytes: usize,
-    /// When the newest of the forgotten transactions began.
-    forgotten_wall_ms: Option<i64>,
-}
-
-/// The three ways in which owners name a transaction.
-#[derive(Clone, Copy)]
-enum Key {
-    Number(u64),
-    Producer(i64),
-    Decision(u64),
-}
-
-impl Timelines {
-    fn find(&mut self, key: Key) -> Option<&mut Timeline> {
-        let number = match &key {
-            Key::Number(number) => number,
-            Key::Producer(id) => self.by_producer.get(id)?,
-            Key::Decision(seq) => self.by_decision.get(seq)?,
-        };
-        self.running.get_mut(number).map(Box::as_mut)
-    }
-
-    /// Forgets the oldest transactions that are over. False if the running ones take all the room.
-    fn make_room(&mut self, most_bytes: usize) -> bool {
-        while self.bytes >= most_bytes || self.over.len() > TRANSACTIONS {
-            let Some(oldest) = self.over.pop_front() else { return false };
-            self.forgotten_wall_ms = self.forgotten_wall_ms.max(Some(oldest.began_wall_ms));
-            self.bytes = self.bytes.saturating_sub(oldest.bytes());
-        }
-        true
-    }
-
-    fn finish(&mut self, number: u64, now_us: i64) {
-        if let Some(mut timeline) = self.running.remove(&number) {
-            timeline.over_us = Some(now_us.saturating_sub(timeline.began_mono_us));
-            self.over.push_back(timeline);
-        }
-    }
-}
-
 impl History {
     /// An empty history whose transactions take at most `most_bytes`.
     #[must_use]
     pub fn new(clock: Clock, most_bytes: usize) -> Self {
-        Self { clock, most_bytes, timelines: Mutex::default(), fencings: Mutex::default() }
+        Self { clock, most_bytes, queue: Mutex::default(), timelines: Mutex::default(), fencings: Mutex::default() }
     }
 
     /// Copies of the newest `most` transactions that are `wanted`, the newest first.
     pub fn timelines(&self, most: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
-        let all = self.timelines.lock();
+        let all = self.current();
         let newest = all.over.iter().chain(all.running.values()).rev().map(Box::as_ref);
         newest.filter(|own| wanted(own)).take(most).cloned().collect()
     }
 
     /// Up to when transactions have been forgotten, if any have.
     pub fn forgotten_wall_ms(&self) -> Option<i64> {
-        self.timelines.lock().forgotten_wall_ms
+        self.current().forgotten_wall_ms
     }
 
     /// The fencings of one id or of all, the newest first.
@@ -147,7 +103,7 @@ impl History {
     }
 
     pub(super) fn begun(&self, number: u64, id: TransactionalId, producer: Producer, wall_ms: i64) {
-        self.insert(number, Timeline::new(id, producer, wall_ms, self.now_us()));
+        self.report(Report::Begun { number, id, producer, wall_ms });
     }
 
     /// Of a transaction that was open at the start only the beginning and the partitions are known.
@@ -155,82 +111,71 @@ impl History {
         let began_us = self.now_us().saturating_sub(open.age_ms(self.clock.now()).saturating_mul(1_000));
         let mut timeline = Timeline::new(id.clone(), producer, open.started_wall_ms, began_us);
         open.parts.iter().for_each(|part| timeline.add_part(*part, 0));
-        self.insert(open.number, Timeline { records: None, ..timeline });
-    }
-
-    fn insert(&self, number: u64, timeline: Timeline) {
-        let mut all = self.timelines.lock();
-        if all.make_room(self.most_bytes) {
-            all.bytes += timeline.bytes();
-            all.by_producer.insert(timeline.producer.id, number);
-            all.running.insert(number, Box::new(timeline));
-        }
+        self.current().insert(open.number, Timeline { records: None, ..timeline }, self.most_bytes);
     }
 
     pub(super) fn added(&self, producer_id: i64, addition: &Addition, offsets: usize) {
-        let (now_us, mut all) = (self.now_us(), self.timelines.lock());
-        let has_room = all.make_room(self.most_bytes);
-        let Some(timeline) = all.find(Key::Producer(producer_id)).filter(|_| has_room) else { return };
-        let (before, at_us) = (timeline.bytes(), now_us.saturating_sub(timeline.began_mono_us));
         match addition {
-            Addition::Parts(parts) => parts.iter().for_each(|part| timeline.add_part(*part, at_us)),
-            Addition::Group(group) => timeline.add_group(group, offsets, at_us),
+            Addition::Parts(parts) => {
+                parts.iter().for_each(|&part| self.report(Report::Partition { producer_id, part }))
+            }
+            Addition::Group(group) => {
+                self.report(Report::Group { producer_id, group: group.clone(), offsets });
+            }
         }
-        all.bytes += timeline.bytes().saturating_sub(before);
     }
 
     /// These batches are in the partition's file, at the offsets that their headers name.
     pub(super) fn wrote(&self, part: PartId, batches: &[Header]) {
         for batch in batches.iter().filter(|batch| batch.is_transactional()) {
-            let offsets = batch.base_offset..batch.next_offset();
-            self.change(Key::Producer(batch.producer_id), |own, at_us| own.add_records(part, offsets, at_us));
+            self.report(Report::Wrote {
+                producer_id: batch.producer_id,
+                part,
+                offsets: batch.base_offset..batch.next_offset(),
+            });
         }
     }
 
     /// Takes the moments of a transaction's end.
     pub(super) fn note(&self, moment: &Moment<'_>) {
-        match *moment {
-            Moment::Asked { number, outcome, cause } => {
-                self.change(Key::Number(number), |own, at_us| own.asked = Some(End { at_us, outcome, cause }));
+        self.report(match *moment {
+            Moment::Asked { number, outcome, cause } => Report::Asked { number, outcome, cause },
+            Moment::Sealed { number, part } => Report::Sealed { number, part },
+            Moment::Decided { number, debt: seq, outcome, cause, partitions, .. } => {
+                Report::Decided { number, seq, outcome, cause, partitions }
             }
-            Moment::Sealed { number, part } => self.change(Key::Number(number), |own, at_us| {
-                own.sealed_us = Some(at_us);
-                own.part(part).into_iter().for_each(|part| part.sealed_us = Some(at_us));
-            }),
-            Moment::Decided { number, debt, outcome, cause, partitions, .. } => {
-                let (now_us, mut all) = (self.now_us(), self.timelines.lock());
-                let Some(own) = all.find(Key::Number(number)) else { return };
-                own.decided = Some(End { at_us: now_us.saturating_sub(own.began_mono_us), outcome, cause });
-                own.partitions = partitions;
-                let producer_id = own.producer.id;
-                all.by_producer.remove(&producer_id);
-                match debt {
-                    Some(seq) => all.by_decision.extend([(seq, number)]),
-                    None => all.finish(number, now_us),
-                }
-            }
-            Moment::Ordered { debt, .. } => {
-                self.change(Key::Decision(debt), |own, at_us| own.flushed_us = own.flushed_us.or(Some(at_us)));
-            }
-            Moment::Marked { debt, part, result } => self.change(Key::Decision(debt), |own, at_us| {
-                own.part(part).into_iter().for_each(|part| part.marker = Some((at_us, result)));
-            }),
-            Moment::Over { debt } => {
-                let (now_us, mut all) = (self.now_us(), self.timelines.lock());
-                if let Some(number) = all.by_decision.remove(&debt) {
-                    all.finish(number, now_us);
-                }
-            }
-            Moment::Begun { .. } | Moment::Undone { .. } | Moment::Appended { .. } | Moment::Fenced { .. } => {}
+            Moment::Ordered { debt: seq, .. } => Report::Ordered { seq },
+            Moment::Marked { debt: seq, part, result } => Report::Marked { seq, part, result },
+            Moment::Over { debt: seq } => Report::Over { seq },
+            Moment::Begun { .. } | Moment::Undone { .. } | Moment::Appended { .. } | Moment::Fenced { .. } => return,
+        });
+    }
+
+    fn report(&self, report: Report) {
+        let limit = if matches!(&report, Report::Begun { id, .. } if id.as_str().len() > LONG_NAME_BYTES)
+            || matches!(&report, Report::Group { group, .. } if group.as_str().len() > LONG_NAME_BYTES)
+        {
+            0
+        } else if matches!(report, Report::Wrote { .. }) {
+            // Partitions have many threads and the coordinator has one, so they do the work if they can.
+            MAX_QUEUED / 2
+        } else {
+            MAX_QUEUED
+        };
+        let (now_us, mut queue) = (self.now_us(), self.queue.lock());
+        queue.push((now_us, report));
+        if queue.len() >= limit {
+            drop(queue);
+            drop(self.current());
         }
     }
 
-    fn change(&self, key: Key, change: impl FnOnce(&mut Timeline, i64)) {
-        let now_us = self.now_us();
-        if let Some(timeline) = self.timelines.lock().find(key) {
-            let at_us = now_us.saturating_sub(timeline.began_mono_us);
-            change(timeline, at_us);
-        }
+    /// The timelines with all reports so far. Their lock is taken first, so that reports are applied in order.
+    fn current(&self) -> MutexGuard<'_, Timelines> {
+        let (mut all, empty) = (self.timelines.lock(), Vec::with_capacity(MAX_QUEUED));
+        let queued = std::mem::replace(&mut *self.queue.lock(), empty);
+        queued.into_iter().for_each(|(at_us, report)| all.apply(report, at_us, self.most_bytes));
+        all
     }
 
     fn now_us(&self) -> i64 {

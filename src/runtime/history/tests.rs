@@ -23,7 +23,7 @@ fn an_open_transaction_outlives_any_number_of_later_ones() {
         commit(&history, number);
     }
     assert_eq!(history.timelines(9, |own| own.id.as_str() == "hangs").len(), 1);
-    let all = history.timelines.lock();
+    let all = history.current();
     assert!((TRANSACTIONS..=TRANSACTIONS + 1).contains(&all.over.len()));
     assert_eq!((all.running.len(), all.by_producer.len(), all.by_decision.len()), (1, 1, 0));
 }
@@ -39,7 +39,7 @@ fn long_ids_stay_within_the_memory_whether_their_transactions_end_or_not() {
                 commit(&history, number);
             }
         }
-        let all = history.timelines.lock();
+        let all = history.current();
         let bytes: usize = all.over.iter().chain(all.running.values()).map(|own| own.bytes()).sum();
         assert!(bytes.abs_diff(1 << 20) < 32_000, "{bytes}");
         assert_eq!(all.bytes, bytes);
