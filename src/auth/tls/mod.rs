@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::RootCertStore;
-use rustls::crypto::CryptoProvider;
+use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -18,7 +18,9 @@ pub use server::{Acceptor, ServerFiles, ServerStream};
 
 #[expect(deprecated, reason = "ring has no post-quantum key exchange; clients that offer one fall back to X25519")]
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    // The client chooses the key exchange, and with P-384 a stranger's first packet would cost milliseconds of processor time.
+    let kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
+    Arc::new(CryptoProvider { kx_groups, ..ring::default_provider() })
 }
 
 /// At least one certificate. The parser's own errors are not shown here or for keys, because they quote the file.
