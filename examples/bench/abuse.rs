@@ -124,6 +124,8 @@ struct Strangers<'a> {
 impl Strangers<'_> {
     /// Everything at once; no connection is closed from here before the end. Gives how long the logins of a user took.
     fn disturb(&self, connections: u32) -> Vec<Duration> {
+        // Strangers encrypt on their own machines. Here they share the cores, so this thread and those it starts give way.
+        rustix::process::nice(19).unwrap();
         let socket = || TcpStream::connect(self.server.address());
         let hello = self.client_hello();
         let megabyte = vec![0; 1_000_000];

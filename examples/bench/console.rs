@@ -16,7 +16,7 @@ use crate::transactions::Producer;
 const TURNS: [usize; 4] = [0, 1, 1, 0];
 
 pub(crate) fn run(program: &Path, rounds: u32) {
-    for producers in [1, 16] {
+    for producers in [16, 1] {
         heading(&format!("transactions a second of {producers} producers: console off, and on with nobody looking"));
         compare(rounds, |round| commits(program, producers, round));
     }
@@ -45,7 +45,7 @@ pub(crate) fn rate(slice: Duration, mut work: impl FnMut()) -> f64 {
 }
 
 fn commits(program: &Path, producers: i32, round: u32) -> [f64; 2] {
-    const SLICES: u8 = 20;
+    const SLICES: u8 = 40;
     let mut cases = [(0, "console.bind=off"), (1, "console.bind=127.0.0.1:0")];
     cases.rotate_left(usize::from(round % 2 == 1));
     let mut cases = cases.map(|(case, setting)| {
@@ -54,13 +54,17 @@ fn commits(program: &Path, producers: i32, round: u32) -> [f64; 2] {
         (case, (0..producers).map(|part| Producer::new(&server, part)).collect::<Vec<_>>(), server)
     });
     let commit = |producer: &mut Producer| {
-        rate(Duration::from_millis(100), || {
+        rate(Duration::from_millis(40), || {
             producer.open();
             producer.commit();
         })
     };
     let mut rates = [0.0; 2];
-    for turn in TURNS.into_iter().cycle().take(2 * usize::from(SLICES)) {
+    for (slice, turn) in (0..4 * SLICES).zip(TURNS.into_iter().cycle()) {
+        // The first half does not count: a new broker touches its memory for the first time, which takes milliseconds.
+        if slice == 2 * SLICES {
+            rates = [0.0; 2];
+        }
         let (case, producers, _) = &mut cases[turn];
         std::thread::scope(|scope| {
             let threads: Vec<_> = producers.iter_mut().map(|producer| scope.spawn(|| commit(producer))).collect();
