@@ -18,6 +18,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -116,11 +117,16 @@ pub struct Running {
 /// Runs the broker until `stop` is ready and everything under way has been finished.
 async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), StartError> {
     let welcome = config.clone();
-    let mut stop = pin!(stop);
+    let is_listening = Arc::new(AtomicBool::new(false));
+    let (mut stop, mut starting) = (pin!(stop), pin!(begin(config, parts, Arc::clone(&is_listening))));
     let running = tokio::select! {
         biased;
-        begun = begin(config, parts) => begun?,
+        begun = starting.as_mut() => begun?,
         () = stop.as_mut() => {
+            // Once a port is open clients may have been served, and the rest of the start waits for nothing.
+            if is_listening.load(Ordering::SeqCst) {
+                return starting.await?.stop().await;
+            }
             tracing::info!("stopped before anybody was served: the next start begins where this one did");
             return Ok(());
         }
@@ -142,7 +148,7 @@ async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Re
 ///
 /// The start has a thread of its own, for it may have gigabytes to verify, and the process must hear meanwhile that it is to
 /// stop. One that is cut short is as good as one that was killed: the next start does it again.
-async fn begin(config: Config, parts: Parts) -> Result<Running, StartError> {
+async fn begin(config: Config, parts: Parts, is_listening: Arc<AtomicBool>) -> Result<Running, StartError> {
     restart::pause().await;
     if let Some(known) = restart::served_before() {
         absent::wait_for_data(&config, known).await?;
@@ -152,7 +158,7 @@ async fn begin(config: Config, parts: Parts) -> Result<Running, StartError> {
     let here = Handle::current();
     thread("start", move || {
         // Nobody waits for it any more if the process is to end.
-        drop(done.send(here.block_on(start(config, parts).instrument(span))));
+        drop(done.send(here.block_on(open(config, parts, &is_listening).instrument(span))));
     })?;
     started.await.map_err(|_| StartError("the start ended with a panic".to_owned()))?
 }
@@ -162,6 +168,11 @@ async fn begin(config: Config, parts: Parts) -> Result<Running, StartError> {
 /// # Errors
 /// One sentence that says what is wrong.
 pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> {
+    open(config, parts, &AtomicBool::new(false)).await
+}
+
+/// Sets `is_listening` just before the first port opens.
+async fn open(config: Config, parts: Parts, is_listening: &AtomicBool) -> Result<Running, StartError> {
     let config = Arc::new(config);
     let doors = Doors::bind(&config)?;
     let console = ConsolePort::bind(&config.console)?;
@@ -185,6 +196,7 @@ pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> 
     }
     let (stop, stopping) = watch::channel(false);
     let mut edges = JoinSet::new();
+    is_listening.store(true, Ordering::SeqCst);
     let (listeners, admin) = doors.listen()?;
     let (console, console_at) = console.map(ConsolePort::listen).transpose()?.flatten().unzip();
     let mut listening = Vec::new();

@@ -8,7 +8,7 @@ use kafka_protocol::messages::JoinGroupRequest;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::child::{Server, now};
+use super::child::{PATIENCE, Server, now};
 use super::serve;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, fetch_request};
@@ -99,4 +99,19 @@ fn a_stop_is_clean_whoever_is_connected() {
     assert!(!server.started_clean(), "the check would see it");
     let mut client = server.connect();
     assert_eq!(client.read_all("topic", 1, Isolation::ReadCommitted).len(), 1, "P1");
+}
+
+/// The port opens a moment before the start is over, so this looks for it without a pause.
+#[test]
+fn a_stop_right_after_the_port_opens_is_clean() {
+    let mut server = serve(&[]);
+    for round in 0..20 {
+        assert!(server.terminate().success());
+        server.spawn_again();
+        let began = now();
+        while TcpStream::connect(server.address()).is_err() {
+            assert!(began.elapsed() < PATIENCE, "{}", server.log());
+        }
+        ends_soon(&mut server, &format!("round {round}"));
+    }
 }
