@@ -20,6 +20,9 @@ fn say(line: &str) {
 
 /// Durations as their median, 99th percentile and highest.
 pub(crate) fn spread(what: &str, mut durations: Vec<Duration>) {
+    if durations.is_empty() {
+        return figure(what, "none");
+    }
     durations.sort();
     let at = |share: usize| ms(durations[(durations.len() - 1) * share / 100]);
     figure(what, &format!("p50 {}, p99 {}, max {} of {}", at(50), at(99), at(100), durations.len()));

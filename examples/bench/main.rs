@@ -2,6 +2,8 @@
 //! and asserts nothing. What is measured is a client's view over loopback.
 //!
 //! usage: bench [PROGRAM]
+//!        bench costs [--only start,producers,relaxed,partitions,paced,bulk] [--rounds N] [--seconds S] [PROGRAM]
+//!                                        time, flushes and CPU of a transaction under several loads; about 90 s
 //!        bench recovery [--gigabytes N] [--partitions N] [--transactional PERCENT] [PROGRAM]
 //!                                        fills a directory, kills the broker under load, and measures the next starts
 //!        bench recovery-ids [--ids N] [PROGRAM]   the same with many transactional ids
@@ -10,8 +12,8 @@
 //!        bench abuse [--seconds N] [--connections N] [PROGRAM]   memory and commits while other clients misbehave
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
-//! PROGRAM is the broker that `cargo build --release` has built. Directories are made in `TMPDIR`, which should be on a
-//! real disk.
+//! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker; by default the one that
+//! `cargo build --release` has built. Directories are made in `TMPDIR`, which should be on a real disk.
 
 #![expect(clippy::unwrap_used, reason = "a measurement that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a measurement that finds less than it asked for has failed")]
@@ -21,8 +23,11 @@ mod abuse;
 #[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
 mod child;
 mod console;
+mod costs;
 mod figures;
 mod fill;
+mod load;
+mod noise;
 #[path = "../../tests/it/raw/mod.rs"]
 #[allow(dead_code, reason = "all that can be asked of a broker, whichever of it is asked")]
 mod raw;
@@ -46,12 +51,15 @@ fn main() {
         partitions: number(&mut words, "--partitions", 100),
         transactional_percent: number(&mut words, "--transactional", 25),
     };
-    let rounds = number(&mut words, "--rounds", 20);
+    let (rounds, seconds) = if matches!(mode, Some(Mode::Costs)) { (2, 2.0) } else { (20, 75.0) };
+    let rounds = number(&mut words, "--rounds", rounds);
+    let only = option::<String>(&mut words, "--only");
     let ids = number(&mut words, "--ids", 100_000);
-    let time = Duration::from_secs(number(&mut words, "--seconds", 75));
+    let time = Duration::from_secs_f64(number(&mut words, "--seconds", seconds));
     let connections = number(&mut words, "--connections", 10_000);
     let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
-    let program = words.pop().filter(|word| word.to_str().and_then(Mode::of).is_none());
+    let program = option::<PathBuf>(&mut words, "--broker");
+    let program = program.or_else(|| words.pop().filter(|word| word.to_str().and_then(Mode::of).is_none()));
     let program = program.unwrap_or_else(|| built().unwrap_or_else(|| PathBuf::from(default)));
     let program = program.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", program.display()));
     if let Some(data) = data {
@@ -59,6 +67,7 @@ fn main() {
     }
     figures::heading(&format!("{} {}", program.display(), figures::machine()));
     match mode {
+        Some(Mode::Costs) => return costs::run(&costs::Plan { program: &program, rounds, time }, only.as_deref()),
         Some(Mode::Recovery) => return recovery::run(&program, fill),
         Some(Mode::RecoveryIds) => return recovery_ids::run(&program, ids),
         Some(Mode::Console) => return console::run(&program, rounds),
@@ -77,6 +86,7 @@ fn main() {
 /// What is measured, where it is not everything that is quickly done.
 #[derive(Debug, Clone, Copy)]
 enum Mode {
+    Costs,
     Recovery,
     RecoveryIds,
     Console,
@@ -87,6 +97,7 @@ enum Mode {
 impl Mode {
     fn of(word: &str) -> Option<Self> {
         match word {
+            "costs" => Some(Self::Costs),
             "recovery" => Some(Self::Recovery),
             "recovery-ids" => Some(Self::RecoveryIds),
             "console" => Some(Self::Console),

@@ -10,6 +10,8 @@ use kafka_protocol::messages::{EndTxnRequest, ProduceRequest};
 
 use crate::child::now;
 use crate::figures::{figure, heading, mib, ms};
+use crate::load::numbered;
+use crate::noise::Noise;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Appended, produce_request};
 use crate::raw::txn::{add_partitions_request, end_txn_request};
@@ -115,8 +117,8 @@ impl<'a> Writer<'a> {
         assert_eq!(code, 0, "InitProducerId");
         let owner = client.owner(&id);
         let (mut outside, mut inside) = (Batch::idempotent(plain, 0, 0), Batch::transactional(owner, 0, 0));
-        let mut draw = 0x9E37_79B9_7F4A_7C15_u64 + u64::try_from(number).unwrap();
-        let records: Vec<_> = (0..RECORDS).map(|_| (None, Some(noise(&mut draw)))).collect();
+        let mut noise = Noise::of(number);
+        let records: Vec<_> = (0..RECORDS).map(|_| (None, Some(noise.bytes(RECORD_BYTES)))).collect();
         outside.records.clone_from(&records);
         inside.records = records;
         Self { client, id, load, sent: VecDeque::new(), batches: [outside.bytes(), inside.bytes()] }
@@ -182,13 +184,10 @@ impl<'a> Writer<'a> {
 
     fn send(&mut self, part: i32, sequence: i32, kind: Kind) -> io::Result<()> {
         let (template, id) = match kind {
-            Kind::Plain => (&mut self.batches[0], None),
-            Kind::Transactional => (&mut self.batches[1], Some(self.id.as_str())),
+            Kind::Plain => (&self.batches[0], None),
+            Kind::Transactional => (&self.batches[1], Some(self.id.as_str())),
         };
-        template[53..57].copy_from_slice(&sequence.to_be_bytes());
-        let sum = crc32c::crc32c(&template[21..]);
-        template[17..21].copy_from_slice(&sum.to_be_bytes());
-        let request = produce_request(TOPIC, part, id, template.clone());
+        let request = produce_request(TOPIC, part, id, numbered(template, sequence));
         self.sent.push_back((self.client.try_send(9, &request)?, part));
         self.receive_until(AHEAD - 1)
     }
@@ -210,15 +209,4 @@ impl<'a> Writer<'a> {
 enum Kind {
     Plain,
     Transactional,
-}
-
-/// What no compression makes smaller.
-fn noise(draw: &mut u64) -> Vec<u8> {
-    let word = |_| {
-        *draw ^= *draw << 13;
-        *draw ^= *draw >> 7;
-        *draw ^= *draw << 17;
-        draw.to_ne_bytes()
-    };
-    (0..RECORD_BYTES / 8).flat_map(word).collect()
 }

@@ -2,8 +2,8 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::{Mutex, Once};
 use std::time::{Duration, Instant};
 
 use crate::child::{Server, free_port, now};
@@ -14,7 +14,8 @@ use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 
 /// Longer no start may take.
 const LIMIT: Duration = Duration::from_secs(300);
-const GLANCE: Duration = Duration::from_millis(1);
+/// The pause between two looks is a fiftieth of the time waited so far, within these bounds.
+const GLANCE: (Duration, Duration) = (Duration::from_micros(100), Duration::from_millis(1));
 /// Connections that fetch at one time.
 const READERS: usize = 8;
 /// Told by a partition that is being opened, or whose topic is.
@@ -34,6 +35,23 @@ static OURS: Mutex<Option<(u32, std::path::PathBuf)>> = Mutex::new(None);
 
 impl Broker {
     pub(crate) fn of(program: &std::path::Path) -> Self {
+        let broker = Self::with(program, &[]);
+        figure("directory", &broker.server.dir().display().to_string());
+        broker
+    }
+
+    /// The same with these settings, and without a line of output.
+    pub(crate) fn with(program: &std::path::Path, settings: &[&str]) -> Self {
+        static HOOK: Once = Once::new();
+        HOOK.call_once(Self::clear_up_on_panic);
+        let admin = free_port();
+        let bind = format!("admin.bind=127.0.0.1:{admin}");
+        let broker = Self { server: Server::of(program, &[&[bind.as_str()], settings].concat()), admin };
+        broker.remember();
+        broker
+    }
+
+    fn clear_up_on_panic() {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |why| {
             before(why);
@@ -47,12 +65,21 @@ impl Broker {
             }
             std::process::exit(1);
         }));
-        let admin = free_port();
-        let server = Server::of(program, &[&format!("admin.bind=127.0.0.1:{admin}")]);
-        let broker = Self { server, admin };
-        broker.remember();
-        figure("directory", &broker.server.dir().display().to_string());
-        broker
+    }
+
+    /// Flushes the file system, so that a measurement does not pay for what was written or deleted before it.
+    pub(crate) fn settle(&self) {
+        rustix::fs::syncfs(std::fs::File::open(self.server.dir()).unwrap()).unwrap();
+    }
+
+    /// Starts it after its end and waits until its port is open; gives the moment of the spawn.
+    pub(crate) fn listen(&mut self) -> Instant {
+        let began = now();
+        self.server.spawn_again();
+        self.remember();
+        let address = self.server.address();
+        until(began, "listening", || TcpStream::connect(address).ok());
+        began
     }
 
     fn remember(&self) {
@@ -70,11 +97,7 @@ impl Broker {
     /// Starts it, and prints what there is to be said of that.
     pub(crate) fn start(&mut self, what: &str, partitions: i32) {
         heading(what);
-        let began = now();
-        self.server.spawn_again();
-        self.remember();
-        let address = self.server.address();
-        until(began, "listening", || TcpStream::connect(address).ok());
+        let began = self.listen();
         figure("spawn to listening", &ms(began.elapsed()));
         until(began, "ready", || self.page("/readyz").filter(|page| page.starts_with("HTTP/1.1 200")));
         figure("spawn to readiness 200", &ms(began.elapsed()));
@@ -166,7 +189,7 @@ fn until<T>(began: Instant, what: &str, mut look: impl FnMut() -> Option<T>) -> 
             return seen;
         }
         assert!(began.elapsed() < LIMIT, "{what}: not within {LIMIT:?}");
-        std::thread::sleep(GLANCE);
+        std::thread::sleep((began.elapsed() / 50).clamp(GLANCE.0, GLANCE.1));
     }
 }
 

@@ -11,9 +11,12 @@ use crate::figures::{figure, heading, ms, resident_kib, spread};
 use crate::raw::batch::Batch;
 use crate::raw::data::produce_request;
 use crate::raw::{Client, text};
+use crate::restart::Broker;
 
 /// How often each start is measured.
 const TIMES: usize = 5;
+/// An empty start is short, so it is measured more often.
+const EMPTY_TIMES: usize = 15;
 /// After a start, so long until memory is looked at.
 const REST: Duration = Duration::from_secs(2);
 /// Partitions of each topic.
@@ -33,17 +36,21 @@ fn first_produce(server: &Server, topic: &str, began: Instant) -> Duration {
 /// With an empty data directory.
 pub(crate) fn empty(program: &Path) {
     heading("empty start");
-    let mut times = Vec::new();
-    for n in 0..TIMES {
-        let began = now();
-        let server = Server::of(program, &[]);
-        times.push(first_produce(&server, "first", began));
-        if n == 0 {
-            std::thread::sleep(REST);
-            figure("resident memory at rest", &format!("{} KiB", resident_kib(server.pid())));
-        }
+    let mut broker = Broker::with(program, &[]);
+    first_produce(&broker.server, "first", now());
+    let (mut open, mut acknowledged) = (Vec::new(), Vec::new());
+    for _ in 0..EMPTY_TIMES {
+        broker.server.kill();
+        std::fs::remove_dir_all(broker.server.dir().join("data")).unwrap();
+        broker.settle();
+        let began = broker.listen();
+        open.push(began.elapsed());
+        acknowledged.push(first_produce(&broker.server, "first", began));
     }
-    spread("spawn to first acknowledged produce", times);
+    spread("spawn to port open", open);
+    spread("spawn to first acknowledged produce", acknowledged);
+    std::thread::sleep(REST);
+    figure("resident memory at rest", &format!("{} KiB", resident_kib(broker.server.pid())));
 }
 
 /// With a data directory that holds so many partitions with a record in each.
