@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::codes::Codes;
 use super::rights::{Rights, Verdict};
-use super::service::Reply;
+use super::service::{Piece, Reply};
 use super::together::first;
 use super::{Call, Ctx};
 use crate::engine::access::Operation;
@@ -21,7 +21,7 @@ use crate::engine::fetch::{FETCH_MOST_BYTES, Isolation};
 use crate::engine::{PartId, Refusal, TopicName};
 use crate::metrics::Metrics;
 use crate::wire::codes::NONE;
-use crate::wire::fetch_response::{Partition, Writer};
+use crate::wire::fetch_response::{Partition, Payload, Writer};
 use open::{Asked, Seen};
 use read::{Served, count, read};
 
@@ -66,7 +66,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     for (name, partitions) in topics {
         writer.topic(name.as_str(), partitions.into_iter());
     }
-    Reply::Answer(writer.end())
+    Reply::from(writer.end())
 }
 
 /// A session that begins with these answers. Where a partition was named twice nothing counts as told.
@@ -94,7 +94,7 @@ impl Found {
         match &self.served {
             Served::Refused(_) => Answered::Refused,
             Served::Diverged { bounds, .. } => Answered::Diverged(Told { part, bounds: *bounds }),
-            Served::Records { bounds, records, .. } if records.is_empty() => {
+            Served::Records { bounds, records, .. } if records.size() == 0 => {
                 Answered::Empty(Told { part, bounds: *bounds })
             }
             Served::Records { bounds, .. } => Answered::Records(Told { part, bounds: *bounds }),
@@ -164,8 +164,8 @@ async fn fetch(ctx: &Ctx, call: &Call, wanted: &[&Wanted], (isolation, wishes): 
 /// Counts what a partition is answered with.
 fn tell(metrics: &Metrics, wanted: &Wanted, served: &Served, isolation: Isolation) {
     let Served::Records { bounds, aborted, records } = served else { return };
-    if !records.is_empty() {
-        metrics.topic(&wanted.topic).fetched(u64::try_from(records.len()).unwrap_or(0));
+    if records.size() > 0 {
+        metrics.topic(&wanted.topic).fetched(u64::try_from(records.size()).unwrap_or(0));
         metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
     } else if isolation == Isolation::ReadCommitted
         && bounds.limit(isolation) < bounds.watermark
@@ -209,8 +209,8 @@ fn topics(
     wanted: &[&Wanted],
     (found, news): (Vec<Found>, Option<&[bool]>),
     codes: &mut Codes<'_>,
-) -> Vec<(TopicName, Vec<Partition>)> {
-    let mut topics: Vec<(TopicName, Vec<Partition>)> = Vec::new();
+) -> Vec<(TopicName, Vec<Partition<Piece>>)> {
+    let mut topics: Vec<(TopicName, Vec<Partition<Piece>>)> = Vec::new();
     for (at, (wanted, found)) in wanted.iter().zip(found).enumerate() {
         if news.is_some_and(|news| news.get(at) != Some(&true)) {
             continue;
@@ -224,7 +224,7 @@ fn topics(
     topics
 }
 
-fn partition(call: &Call, index: i32, served: Served, codes: &mut Codes<'_>) -> Partition {
+fn partition(call: &Call, index: i32, served: Served, codes: &mut Codes<'_>) -> Partition<Piece> {
     let (bounds, diverging, aborted, records) = match served {
         Served::Refused(refusal) => {
             // Old clients do not know that a disk can fail (F-728). An unknown or denied partition has an empty list (F-733).
@@ -234,7 +234,9 @@ fn partition(call: &Call, index: i32, served: Served, codes: &mut Codes<'_>) -> 
                 matches!(refusal, Refusal::UnknownTopicOrPartition | Refusal::TopicAuthorizationFailed).then(Vec::new);
             return Partition::refused(index, codes.of(Some(told)), aborted);
         }
-        Served::Diverged { bounds, epoch, end, aborted } => (bounds, Some((epoch, end)), aborted, bytes::Bytes::new()),
+        Served::Diverged { bounds, epoch, end, aborted } => {
+            (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())
+        }
         Served::Records { bounds, aborted, records } => (bounds, None, aborted, records),
     };
     Partition {

@@ -2,7 +2,9 @@
 
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
+use crate::runtime::reading::Transfer;
 use crate::wire::Api;
+use crate::wire::fetch_response::Payload;
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::future::Future;
@@ -55,11 +57,51 @@ pub enum Reply {
     /// The body of the answer, in pieces that are written one behind the other without being copied. The edge puts
     /// length and response header in front.
     Answer(Vec<Bytes>),
+    /// The same for a Fetch, where some of the records are still in their files.
+    WithFiles(Vec<Piece>),
     /// Nothing is sent: a Produce with acks = 0 (V-135).
     Nothing,
     /// The connection is closed once the answers before this one are written, with the reason in the log: a body that
     /// does not decode (V-104), an error that acks = 0 leaves no answer for (T-312).
     Close(Cow<'static, str>),
+}
+
+impl From<Vec<Piece>> for Reply {
+    fn from(pieces: Vec<Piece>) -> Self {
+        let in_memory: Option<Vec<Bytes>> = pieces.iter().map(|piece| piece.in_memory().cloned()).collect();
+        in_memory.map_or(Self::WithFiles(pieces), Self::Answer)
+    }
+}
+
+/// A piece of an answer.
+#[derive(Debug)]
+pub enum Piece {
+    /// Bytes in memory.
+    Bytes(Bytes),
+    /// Batches in a segment file.
+    File(Transfer),
+}
+
+impl From<Bytes> for Piece {
+    fn from(bytes: Bytes) -> Self {
+        Self::Bytes(bytes)
+    }
+}
+
+impl Payload for Piece {
+    fn size(&self) -> usize {
+        match self {
+            Self::Bytes(bytes) => bytes.len(),
+            Self::File(transfer) => transfer.remaining(),
+        }
+    }
+
+    fn in_memory(&self) -> Option<&Bytes> {
+        match self {
+            Self::Bytes(bytes) => Some(bytes),
+            Self::File(_) => None,
+        }
+    }
 }
 
 /// A reply that is being made. Dropped when the client is gone: whatever waits inside it must be safe to drop.

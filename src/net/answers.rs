@@ -5,21 +5,21 @@ use super::connection::Activity;
 use super::end::End;
 use super::frames::{Ready, Work};
 use super::listener::Edge;
-use crate::api::service::{Peer, Pending, Reply};
+use super::outlet::Outlet;
+use crate::api::service::{Peer, Pending, Piece, Reply};
+use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
-use bytes::{Buf, Bytes};
 use std::collections::VecDeque;
 use std::future::poll_fn;
-use std::io::IoSlice;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::io::AsyncWrite;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::Instant;
 
 /// Starts requests as they come and writes their answers until there are no more of either.
 pub(super) async fn write<W: AsyncWrite + Unpin>(
-    mut stream: W,
+    mut outlet: Outlet<W>,
     mut requests: mpsc::Receiver<Ready>,
     peer: &Arc<Peer>,
     edge: &Edge,
@@ -31,7 +31,7 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
         tokio::select! {
             biased;
             done = started.answered(), if !started.0.is_empty() => {
-                if let Err(end) = send(&mut stream, done, edge, activity).await {
+                if let Err(end) = send(&mut outlet, done, edge, activity).await {
                     return end;
                 }
                 activity.note();
@@ -126,17 +126,18 @@ impl State {
 
 /// Writes answers with as few calls as it takes, up to the first reply that closes the connection.
 async fn send<W: AsyncWrite + Unpin>(
-    stream: &mut W,
+    outlet: &mut Outlet<W>,
     done: Vec<(Place, Reply)>,
     edge: &Edge,
     activity: &Activity,
 ) -> Result<(), End> {
-    let mut pieces = Pieces::default();
+    let mut pieces = VecDeque::new();
     let mut end = None;
     let mut places = Vec::with_capacity(done.len());
     for (place, reply) in done {
         let bytes = match reply {
-            Reply::Answer(body) => pieces.push_answer(&place, body),
+            Reply::Answer(body) => push_answer(&mut pieces, &place, body),
+            Reply::WithFiles(body) => push_answer(&mut pieces, &place, body),
             Reply::Nothing => Ok(0),
             Reply::Close(reason) => Err(End::Refused(reason)),
         };
@@ -149,84 +150,21 @@ async fn send<W: AsyncWrite + Unpin>(
         }
         places.push(place);
     }
-    write_all(stream, &mut pieces, edge, activity).await?;
-    stream.flush().await.map_err(End::Broken)?;
+    outlet.write(pieces, edge, activity).await?;
     end.map_or(Ok(()), Err)
 }
 
-/// Writes all pieces, each of which is let go when it is written. See [`stall`](super::Limits::stall) for clients that
-/// do not take them.
-async fn write_all<W: AsyncWrite + Unpin>(
-    stream: &mut W,
-    pieces: &mut Pieces,
-    edge: &Edge,
-    activity: &Activity,
-) -> Result<(), End> {
-    let least = (pieces.remaining / 30).max(1);
-    loop {
-        let before = pieces.remaining;
-        if let Ok(written) = tokio::time::timeout(edge.limits.stall, stream.write_all_buf(pieces)).await {
-            return written.map_err(End::Broken);
-        }
-        let taken = before.saturating_sub(pieces.remaining);
-        if taken > 0 {
-            activity.note();
-        }
-        if taken < least && edge.service.is_memory_wanted() {
-            return Err(End::SlowReader);
-        }
-    }
-}
-
-/// Bytes to write, piece by piece.
-#[derive(Default)]
-struct Pieces {
-    pieces: VecDeque<Bytes>,
-    remaining: usize,
-}
-
-impl Pieces {
-    /// Takes over an answer's pieces behind its length and header, and says how many bytes that is.
-    fn push_answer(&mut self, place: &Place, body: Vec<Bytes>) -> Result<usize, End> {
-        let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.len()));
-        let head = header::response(place.api, place.version, place.correlation_id, body_bytes)
-            .ok_or(End::LongAnswer(place.api))?;
-        let bytes = head.len().saturating_add(body_bytes);
-        self.pieces.push_back(head);
-        self.pieces.extend(body.into_iter().filter(|piece| !piece.is_empty()));
-        self.remaining = self.remaining.saturating_add(bytes);
-        Ok(bytes)
-    }
-}
-
-impl Buf for Pieces {
-    fn remaining(&self) -> usize {
-        self.remaining
-    }
-
-    fn chunk(&self) -> &[u8] {
-        self.pieces.front().map_or(&[], |piece| piece)
-    }
-
-    fn chunks_vectored<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
-        let mut filled = 0;
-        for (slice, piece) in slices.iter_mut().zip(&self.pieces) {
-            *slice = IoSlice::new(piece);
-            filled += 1;
-        }
-        filled
-    }
-
-    fn advance(&mut self, count: usize) {
-        self.remaining = self.remaining.saturating_sub(count);
-        let mut left = count;
-        while let Some(front) = self.pieces.front_mut() {
-            if left < front.len() {
-                front.advance(left);
-                return;
-            }
-            left -= front.len();
-            self.pieces.pop_front();
-        }
-    }
+/// Takes over an answer's pieces behind its length and header, and says how many bytes that is.
+fn push_answer<P: Payload + Into<Piece>>(
+    pieces: &mut VecDeque<Piece>,
+    place: &Place,
+    body: Vec<P>,
+) -> Result<usize, End> {
+    let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.size()));
+    let head = header::response(place.api, place.version, place.correlation_id, body_bytes)
+        .ok_or(End::LongAnswer(place.api))?;
+    let bytes = head.len().saturating_add(body_bytes);
+    pieces.push_back(head.into());
+    pieces.extend(body.into_iter().filter(|piece| piece.size() > 0).map(Into::into));
+    Ok(bytes)
 }

@@ -4,6 +4,7 @@ use super::answers;
 use super::end::End;
 use super::frames::{self, Frames};
 use super::listener::Edge;
+use super::outlet::Outlet;
 use super::session::Session;
 use crate::api::service::Peer;
 use std::sync::Arc;
@@ -44,7 +45,7 @@ impl Activity {
 
 /// Serves a connection to its end.
 pub(super) async fn run<R, W>(
-    (read, write): (R, W),
+    (read, write): (R, Outlet<W>),
     session: Option<&mut Session<'_>>,
     peer: &Arc<Peer>,
     edge: &Edge,

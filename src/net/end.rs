@@ -30,8 +30,8 @@ pub enum End {
     /// A frame began and did not arrive in time.
     #[error("a frame did not arrive within {0:?}")]
     SlowFrame(Duration),
-    /// It does not take its answer, and others wait for the memory.
-    #[error("the client does not read its answer, and other readers wait for the memory it takes")]
+    /// It does not take its answer, and others wait for the memory or it keeps a deleted file open.
+    #[error("the client does not read its answer, which holds memory that others wait for or a deleted file")]
     SlowReader,
     /// The bytes are no request to us (V-101, V-104).
     #[error("{0}")]
@@ -48,7 +48,7 @@ pub enum End {
         /// What is wrong with it.
         why: Malformed,
     },
-    /// The service asked for it ([`crate::api::service::Reply::Close`]).
+    /// The service asked for it ([`crate::api::service::Reply::Close`]), or the rest of an answer cannot be read.
     #[error("{0}")]
     Refused(Cow<'static, str>),
     /// An answer is longer than a frame can say.

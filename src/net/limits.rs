@@ -28,7 +28,7 @@ pub struct Limits {
     /// holds its place in the budget.
     pub frame_timeout: Duration,
     /// While requests wait for memory that answers hold, a client takes a thirtieth of its answer in this time, or its
-    /// connection is closed: it can ask again.
+    /// connection is closed: it can ask again. The same holds while its answer keeps a deleted file open.
     pub stall: Duration,
     /// How long a client that has shut down its side still gets the answers it waits for. A request that is parked
     /// longer is dropped (V-134).

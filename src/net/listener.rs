@@ -7,6 +7,7 @@ use super::denial::Denial;
 use super::end::{Complaints, End};
 use super::limits::Limits;
 use super::observer::Observer;
+use super::outlet::{Outlet, Socket};
 use super::secured::{Candidate, Security};
 use crate::api::service::{Peer, Service};
 use crate::config::ListenerName;
@@ -89,7 +90,8 @@ impl Edge {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal });
         let (_never, shutdown) = watch::channel(false);
-        let end = connection::run(tokio::io::split(stream), None, &peer, self, shutdown).await;
+        let (read, stream) = tokio::io::split(stream);
+        let end = connection::run((read, Outlet { stream, socket: None }), None, &peer, self, shutdown).await;
         self.complaints.connection_ended(&peer, &end);
     }
 
@@ -194,7 +196,9 @@ async fn attend(accepted: Accepted, security: Arc<Security>, edge: Arc<Edge>, sh
     }
     match accepted.room {
         Room::Place(_place) => {
-            edge.closed(peer, &connection::run(stream.into_split(), None, peer, edge, shutdown).await)
+            let (read, socket) = Socket::split(stream);
+            let outlet = Outlet { stream: socket.clone(), socket: Some(socket) };
+            edge.closed(peer, &connection::run((read, outlet), None, peer, edge, shutdown).await)
         }
         Room::Lobby(seat) => {
             let candidate = Candidate { peer, edge, security: &security, seat, since: Instant::now(), shutdown };

@@ -85,7 +85,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     fn versions(&mut self, reply: Reply) -> Result<Bytes, End> {
         let body = match reply {
             Reply::Answer(pieces) => pieces.concat(),
-            Reply::Nothing => return Err(End::Refused("ApiVersions got no answer".into())),
+            Reply::WithFiles(_) | Reply::Nothing => return Err(End::Refused("ApiVersions got no answer".into())),
             Reply::Close(why) => return Err(End::Refused(why)),
         };
         // The error code comes first in every version.

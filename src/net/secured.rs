@@ -13,6 +13,7 @@ use super::admission::Seat;
 use super::denial::Denial;
 use super::end::End;
 use super::listener::{Edge, stopped};
+use super::outlet::{Outlet, Socket};
 use super::session::{Sasl, Session};
 use super::{connection, login};
 use crate::api::service::Peer;
@@ -44,7 +45,10 @@ impl Candidate<'_> {
     /// Serves the connection to its end. An error is an end before it was admitted.
     pub(super) async fn run(mut self, socket: TcpStream) -> Result<End, End> {
         let Security { tls, sasl } = self.security;
-        let Some(acceptor) = tls else { return self.serve(socket, Principal::anonymous()).await };
+        let Some(acceptor) = tls else {
+            let (read, socket) = Socket::split(socket);
+            return self.serve(tokio::io::join(read, socket.clone()), Some(socket), Principal::anonymous()).await;
+        };
         let protocol = sasl.as_ref().map_or(Protocol::Ssl, |sasl| sasl.protocol);
         let failed = |error: io::Error| {
             let is_refusal = error.kind() == io::ErrorKind::InvalidData;
@@ -57,21 +61,22 @@ impl Candidate<'_> {
             let result = if named.is_ok() { AuthenticationResult::Succeeded } else { AuthenticationResult::Failed };
             self.edge.observer.authenticated(Credential::Certificate, result);
         }
-        self.serve(stream, named.transpose().map_err(failed)?.unwrap_or_else(Principal::anonymous)).await
+        self.serve(stream, None, named.transpose().map_err(failed)?.unwrap_or_else(Principal::anonymous)).await
     }
 
     async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send>(
         self,
         mut stream: S,
+        socket: Option<Socket>,
         principal: Principal,
     ) -> Result<End, End> {
-        let end = self.admit(&mut stream, principal).await;
+        let end = self.admit(&mut stream, socket, principal).await;
         // TLS announces its end if the socket takes that at once. The connection is closed either way.
         drop(timeout(Duration::ZERO, stream.shutdown()).await);
         end
     }
 
-    async fn admit<S>(mut self, stream: &mut S, mut principal: Principal) -> Result<End, End>
+    async fn admit<S>(mut self, stream: &mut S, socket: Option<Socket>, mut principal: Principal) -> Result<End, End>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send,
     {
@@ -83,7 +88,9 @@ impl Candidate<'_> {
         let _place = self.in_time(edge.place(&peer.listener)).await?;
         drop(self.seat);
         let peer = Arc::new(Peer { principal, ..Peer::clone(peer) });
-        Ok(Box::pin(connection::run(tokio::io::split(stream), session.as_mut(), &peer, edge, self.shutdown)).await)
+        let (read, stream) = tokio::io::split(stream);
+        let halves = (read, Outlet { stream, socket });
+        Ok(Box::pin(connection::run(halves, session.as_mut(), &peer, edge, self.shutdown)).await)
     }
 
     async fn in_time<T>(&mut self, step: impl Future<Output = T>) -> Result<T, End> {

@@ -439,6 +439,7 @@ mod memory;
 mod in_paused_time {
     use super::*;
     use crate::net::connection;
+    use crate::net::outlet::Outlet;
     use std::net::SocketAddr;
     use tokio::io::{DuplexStream, ReadHalf, WriteHalf};
     use tokio::time::Instant;
@@ -492,7 +493,7 @@ mod in_paused_time {
             std::future::pending::<()>().await;
         };
         let end = tokio::select! {
-            end = connection::run((read, write), None, &peer, &edge, stopping) => end,
+            end = connection::run((read, Outlet { stream: write, socket: None }), None, &peer, &edge, stopping) => end,
             () = writing => unreachable!("the client stays"),
         };
         (end.cause(), started.elapsed())

@@ -20,6 +20,7 @@ const OPENING: Duration = Duration::from_secs(10);
 const OPENING_LEAST: Duration = Duration::from_millis(200);
 
 /// A partition as readers have it.
+#[derive(Clone)]
 pub struct Readable {
     /// The view to keep to: one value, taken once (T-503).
     pub published: Published,
@@ -58,6 +59,11 @@ impl Readable {
     /// so what was read before the answer is no was all there.
     pub(super) fn starts_after(&self, offset: Offset) -> bool {
         self.shared.published().log_start > offset
+    }
+
+    /// Whether an offset was deleted since the view was taken, by itself or with its partition.
+    pub(super) fn has_lost(&self, offset: Offset) -> bool {
+        self.starts_after(offset) || self.shared.published().availability == Availability::Gone
     }
 
     /// The files as they were when the view was taken.

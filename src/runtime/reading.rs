@@ -1,5 +1,7 @@
 //! Reading past the owners: from memory at once, from the device on other threads, within one allowance of memory.
 
+mod transfer;
+
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -14,12 +16,20 @@ use crate::runtime::readable::{Readable, Unread};
 use crate::store::StoreError;
 use crate::store::log::{LogReader, ReadHow, ReadOutcome, ReadWish, Sought, TimestampOffset};
 
+pub use transfer::{Selected, Transfer};
+
 /// A reader is not sent away with room for less than this, unless it asks for less or an eighth of all there is comes to
 /// less: it waits instead.
 const LEAST_ROOM_BYTES: usize = 1 << 20;
 
 /// Threads that wait for the device on behalf of readers at one time.
 const BLOCKING_READS: usize = 16;
+
+/// Threads that send from files at one time. They are counted apart, so that they do not queue behind the device.
+const SENDING_THREADS: usize = 16;
+
+/// Transfers at one time, each of which keeps a file open. Further records are copied.
+const TRANSFERS: usize = 256;
 
 /// What all readers share.
 pub struct Reads {
@@ -28,6 +38,8 @@ pub struct Reads {
     /// Readers that wait for memory.
     waiting: AtomicUsize,
     pub(super) blocking: Arc<Semaphore>,
+    sending: Arc<Semaphore>,
+    transfers: Arc<Semaphore>,
     /// Looks at the sizes of all partitions: one at a time, and readers do not wait behind it.
     pub(super) sizes: Arc<Semaphore>,
     /// Reads that were refused because no file could be opened.
@@ -66,6 +78,8 @@ impl Reads {
             memory_bytes,
             waiting: AtomicUsize::new(0),
             blocking: Arc::new(Semaphore::new(BLOCKING_READS)),
+            sending: Arc::new(Semaphore::new(SENDING_THREADS)),
+            transfers: Arc::new(Semaphore::new(TRANSFERS)),
             sizes: Arc::new(Semaphore::new(1)),
             refused: AtomicU64::new(0),
         }
@@ -152,8 +166,12 @@ impl Reserved {
         if bytes.is_empty() {
             return bytes;
         }
-        let share = self.0.as_mut().and_then(|held| held.split(bytes.len().min(held.num_permits())));
+        let share = self.split(bytes.len());
         Bytes::from_owner(Counted { bytes, _share: share })
+    }
+
+    fn split(&mut self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        self.0.as_mut().and_then(|held| held.split(bytes.min(held.num_permits())))
     }
 }
 
@@ -197,6 +215,16 @@ pub enum Portion {
     Larger(Header),
 }
 
+fn portion(readable: &Readable, from: Offset, outcome: ReadOutcome) -> Result<Portion, Refusal> {
+    match outcome {
+        ReadOutcome::Bytes { .. } if readable.starts_after(from) => Err(Refusal::OffsetOutOfRange),
+        ReadOutcome::Bytes { bytes, next_offset } => Ok(Portion::Batches(Batches { bytes, next_offset })),
+        ReadOutcome::Larger(header) => Ok(Portion::Larger(header)),
+        ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
+        ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
+    }
+}
+
 /// A record found by its timestamp.
 pub type Found = Option<TimestampOffset>;
 
@@ -216,13 +244,7 @@ impl Broker {
         if outcome == ReadOutcome::WouldBlock {
             outcome = self.blocking(readable, span.from, move |reader| reader.read(&span.wish(ReadHow::Block))).await?;
         }
-        match outcome {
-            ReadOutcome::Bytes { .. } if readable.starts_after(span.from) => Err(Refusal::OffsetOutOfRange),
-            ReadOutcome::Bytes { bytes, next_offset } => Ok(Portion::Batches(Batches { bytes, next_offset })),
-            ReadOutcome::Larger(header) => Ok(Portion::Larger(header)),
-            ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
-            ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
-        }
+        portion(readable, span.from, outcome)
     }
 
     /// The aborted transactions that a reader who is given `from..upper` must know of: producer id and first offset,

@@ -4,6 +4,7 @@
 //! or read and turns a failure into a [`StoreError`](crate::store::StoreError) accordingly.
 
 use std::io::{self, IoSlice};
+use std::os::fd::BorrowedFd;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -34,6 +35,15 @@ pub trait File: Send + Sync {
     /// The system's.
     fn read_direct(&self, _buf: &mut [u8], _pos: u64) -> io::Result<Option<usize>> {
         Ok(None)
+    }
+
+    /// Sends up to `len` bytes from `pos` on to a socket without copying them (`sendfile`), and says how many. May wait
+    /// for the device. A closed socket raises SIGPIPE, which Rust programs ignore.
+    ///
+    /// # Errors
+    /// The system's, about the file or the socket; `WouldBlock` when the socket is full; `Unsupported`.
+    fn send_to(&self, _socket: BorrowedFd<'_>, _pos: u64, _len: usize) -> io::Result<usize> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     /// Bytes of the file.

@@ -2,6 +2,7 @@
 //! to be built by whoever builds the broker.
 
 use std::io::{self, IoSlice};
+use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -284,6 +285,11 @@ impl File for FaultyFile {
     fn read_direct(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         self.faults.check(Operation::Read, &self.path)?;
         self.inner.read_direct(buf, pos)
+    }
+
+    fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
+        self.faults.check(Operation::Read, &self.path)?;
+        self.inner.send_to(socket, pos, len)
     }
 
     fn size(&self) -> io::Result<u64> {

@@ -1,7 +1,7 @@
 //! The data directory as the operating system has it.
 
 use std::io::{self, IoSlice, IoSliceMut};
-use std::os::fd::OwnedFd;
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -333,6 +333,10 @@ impl File for OsFile {
             Err(Errno::INVAL | Errno::OPNOTSUPP) => Ok(None),
             Err(error) => Err(error.into()),
         }
+    }
+
+    fn send_to(&self, socket: BorrowedFd<'_>, mut pos: u64, len: usize) -> io::Result<usize> {
+        Ok(retry_on_intr(|| rustix::fs::sendfile(socket, &self.fd, Some(&mut pos), len))?)
     }
 
     fn size(&self) -> io::Result<u64> {

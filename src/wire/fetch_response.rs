@@ -11,9 +11,28 @@ const INLINE_BYTES: usize = 512;
 /// Bytes of the tagged field that names a diverging epoch: its two numbers and an empty tag section.
 const DIVERGING_BYTES: u8 = 13;
 
+/// A piece of an answer. Its bytes need not be in memory.
+pub trait Payload: From<Bytes> {
+    /// Its length in bytes.
+    fn size(&self) -> usize;
+
+    /// Its bytes, if they are in memory.
+    fn in_memory(&self) -> Option<&Bytes>;
+}
+
+impl Payload for Bytes {
+    fn size(&self) -> usize {
+        self.len()
+    }
+
+    fn in_memory(&self) -> Option<&Bytes> {
+        Some(self)
+    }
+}
+
 /// One partition of the answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Partition {
+pub struct Partition<P = Bytes> {
     /// Its number.
     pub index: i32,
     /// Kafka's error code.
@@ -29,10 +48,10 @@ pub struct Partition {
     /// Producer id and first offset of each aborted transaction among the records; `None` is null (T-513).
     pub aborted: Option<Vec<(i64, Offset)>>,
     /// Whole batches.
-    pub records: Bytes,
+    pub records: P,
 }
 
-impl Partition {
+impl<P: Payload> Partition<P> {
     /// A partition that is refused (F-733).
     #[must_use]
     pub fn refused(index: i32, error_code: i16, aborted: Option<Vec<(i64, Offset)>>) -> Self {
@@ -44,21 +63,21 @@ impl Partition {
             log_start_offset: -1,
             diverging: None,
             aborted,
-            records: Bytes::new(),
+            records: Bytes::new().into(),
         }
     }
 }
 
 /// Writes an answer, topic after topic.
 #[derive(Debug)]
-pub struct Writer {
+pub struct Writer<P> {
     version: i16,
     flexible: bool,
-    pieces: Vec<Bytes>,
+    pieces: Vec<P>,
     head: BytesMut,
 }
 
-impl Writer {
+impl<P: Payload> Writer<P> {
     /// Begins the answer to a request of this version; `session_id` is 0 for none (v7+).
     #[must_use]
     pub fn begin(version: i16, (error_code, session_id): (i16, i32), topics: usize) -> Self {
@@ -75,12 +94,12 @@ impl Writer {
 
     /// The whole answer to a request that is refused as such (v7+).
     #[must_use]
-    pub fn refusal(version: i16, error_code: i16) -> Vec<Bytes> {
+    pub fn refusal(version: i16, error_code: i16) -> Vec<P> {
         Self::begin(version, (error_code, 0), 0).end()
     }
 
     /// Writes one topic.
-    pub fn topic(&mut self, name: &str, partitions: impl ExactSizeIterator<Item = Partition>) {
+    pub fn topic(&mut self, name: &str, partitions: impl ExactSizeIterator<Item = Partition<P>>) {
         if self.flexible {
             self.count(Some(name.len()));
         } else {
@@ -95,7 +114,7 @@ impl Writer {
         self.tags();
     }
 
-    fn partition(&mut self, partition: Partition) {
+    fn partition(&mut self, partition: Partition<P>) {
         self.head.put_i32(partition.index);
         self.head.put_i16(partition.error_code);
         self.head.put_i64(partition.high_watermark);
@@ -107,7 +126,7 @@ impl Writer {
         if self.version >= 11 {
             self.head.put_i32(-1);
         }
-        self.count(Some(partition.records.len()));
+        self.count(Some(partition.records.size()));
         self.records(partition.records);
         match partition.diverging {
             Some((epoch, end)) if self.flexible => {
@@ -129,13 +148,13 @@ impl Writer {
         }
     }
 
-    fn records(&mut self, records: Bytes) {
-        if records.len() <= INLINE_BYTES {
-            self.head.put_slice(&records);
+    fn records(&mut self, records: P) {
+        if let Some(bytes) = records.in_memory().filter(|bytes| bytes.len() <= INLINE_BYTES) {
+            self.head.put_slice(bytes);
             return;
         }
         let head = self.head.split().freeze();
-        self.pieces.extend([head, records]);
+        self.pieces.extend([head.into(), records]);
     }
 
     /// A count or length; `None` is null. What is counted came out of memory, so no count exceeds 32 bits.
@@ -161,9 +180,9 @@ impl Writer {
 
     /// The answer's body, in pieces.
     #[must_use]
-    pub fn end(mut self) -> Vec<Bytes> {
+    pub fn end(mut self) -> Vec<P> {
         self.tags();
-        self.pieces.push(self.head.freeze());
+        self.pieces.push(self.head.freeze().into());
         self.pieces
     }
 }

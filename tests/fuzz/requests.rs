@@ -85,6 +85,7 @@ impl Broker {
                 let body = pieces.concat();
                 assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body.into()), "{api} {version}");
             }
+            Reply::WithFiles(_) => assert_eq!(api, Api::Fetch),
             Reply::Nothing => assert_eq!(api, Api::Produce),
             Reply::Close(why) => assert!(!why.contains("cannot be encoded"), "{api} {version}: {why}"),
         }

@@ -27,6 +27,7 @@ mod hostile;
 #[path = "../../conformance/kill9/history/mod.rs"]
 #[allow(dead_code, reason = "what the loop of kills tells its history and asks of it; here it is tested")]
 mod kill9_history;
+mod large_fetches;
 mod listeners;
 mod operators;
 mod oracle;

@@ -4,11 +4,13 @@ use bytes::Bytes;
 
 use super::Wishes;
 use super::open::{Asked, Open, Seen};
+use crate::api::service::Piece;
 use crate::api::{Call, Ctx};
 use crate::engine::batch::Header;
 use crate::engine::fetch::{Bounds, Isolation, Offer, Room};
 use crate::engine::{Offset, Refusal};
-use crate::runtime::reading::{Batches, Portion, Reserved, Span};
+use crate::runtime::reading::{Batches, Portion, Reserved, Selected, Span};
+use crate::wire::fetch_response::Payload;
 
 /// Bytes that are read at a time for being counted.
 const COUNT_BYTES: usize = 256 << 10;
@@ -18,11 +20,14 @@ const TURN_BYTES: usize = 1 << 20;
 
 const ZSTD: i16 = 4;
 
+/// The first version whose clients can unpack it. For older ones the records are read and searched for it.
+const ZSTD_VERSION: i16 = 10;
+
 /// What one partition is answered with.
 pub(super) enum Served {
     Refused(Refusal),
     Diverged { bounds: Bounds, epoch: i32, end: Offset, aborted: Option<Vec<(i64, Offset)>> },
-    Records { bounds: Bounds, aborted: Option<Vec<(i64, Offset)>>, records: Bytes },
+    Records { bounds: Bounds, aborted: Option<Vec<(i64, Offset)>>, records: Piece },
 }
 
 /// Counts the bytes below the limits, no further than to `enough`. What cannot be read counts as enough: the answer
@@ -106,7 +111,7 @@ fn empty(seen: Seen) -> Served {
             Served::Diverged { bounds, epoch, end, aborted: no_aborted(isolation) }
         }
         Seen::Valid { bounds, isolation, .. } => {
-            Served::Records { bounds, aborted: no_aborted(isolation), records: Bytes::new() }
+            Served::Records { bounds, aborted: no_aborted(isolation), records: Bytes::new().into() }
         }
     }
 }
@@ -122,7 +127,7 @@ impl Served {
     fn bytes(&self) -> usize {
         match self {
             Self::Refused(_) | Self::Diverged { .. } => 0,
-            Self::Records { records, .. } => records.len(),
+            Self::Records { records, .. } => records.size(),
         }
     }
 }
@@ -140,29 +145,37 @@ impl Reading<'_> {
         let (Seen::Valid { bounds, from, isolation }, Some(offer)) = (seen, offer) else {
             return Ok(empty(seen));
         };
-        let Batches { bytes, next_offset } = self.batches(from, bounds.limit(isolation), offer).await?;
-        if bytes.is_empty() {
+        let (records, next_offset) = self.batches(from, bounds.limit(isolation), offer).await?;
+        if records.size() == 0 {
             return Ok(empty(seen));
         }
-        if self.call.version < 10 && has_zstd(&bytes) {
+        if self.call.version < ZSTD_VERSION && records.in_memory().is_some_and(|bytes| has_zstd(bytes)) {
             return Err(Refusal::UnsupportedCompressionType);
         }
         let aborted = match isolation {
             Isolation::ReadUncommitted => None,
             Isolation::ReadCommitted => Some(self.ctx.broker.aborted(&self.open.readable, from, next_offset).await?),
         };
-        Ok(Served::Records { bounds, aborted, records: self.reserved.bind(bytes) })
+        Ok(Served::Records { bounds, aborted, records })
     }
 
     /// Reads within the offer. A first batch larger than what is set apart is read once there is room for it. While
     /// waiting for that the request holds nothing: only the first records of an answer may be larger than its room.
-    async fn batches(&mut self, from: Offset, limit: Offset, offer: Offer) -> Result<Batches, Refusal> {
+    async fn batches(&mut self, from: Offset, limit: Offset, offer: Offer) -> Result<(Piece, Offset), Refusal> {
         let Offer { max_bytes, at_least_one } = offer;
         let mut span = Span { from, limit, max_bytes, at_least_one, room: self.reserved.bytes() };
         loop {
-            let bytes = match self.ctx.broker.read(&self.open.readable, span).await? {
-                Portion::Batches(batches) => return Ok(batches),
-                Portion::Larger(header) => header.size().unwrap_or(0),
+            let selected = if self.call.version < ZSTD_VERSION {
+                Selected::Read(self.ctx.broker.read(&self.open.readable, span).await?)
+            } else {
+                self.ctx.broker.select(&self.open.readable, span, self.reserved).await?
+            };
+            let bytes = match selected {
+                Selected::File(transfer, next_offset) => return Ok((Piece::File(transfer), next_offset)),
+                Selected::Read(Portion::Batches(Batches { bytes, next_offset })) => {
+                    return Ok((self.reserved.bind(bytes).into(), next_offset));
+                }
+                Selected::Read(Portion::Larger(header)) => header.size().unwrap_or(0),
             };
             if !self.reserved.grow_to(bytes) {
                 self.reserved.release();

@@ -10,6 +10,7 @@ mod append;
 mod checkpoint;
 mod ends;
 mod entries;
+mod extent;
 mod leftovers;
 mod open;
 mod reader;
@@ -36,6 +37,7 @@ use crate::engine::partition::Aborted;
 pub use crate::engine::ledger::rows::RecoveryPoint;
 pub use aborts::COUNTS_FILE;
 pub use append::Appended;
+pub use extent::{Extent, Selection};
 pub use leftovers::{
     Belongs, Leftovers, belongs_to, condemn_dir_of, delete_dir_of, dirs_with_records, is_partition, is_younger,
     name_again, remove_leftovers,

@@ -107,12 +107,21 @@ impl LogReader {
     /// # Errors
     /// `Damaged`: this place cannot be read.
     pub fn read(&self, wish: &ReadWish) -> Result<ReadOutcome, StoreError> {
+        self.at_first_batch(wish, |segment, pos| self.read_from(segment, pos, wish))
+    }
+
+    /// Calls `take` with the place of the first batch that is wished for, if there is one.
+    pub(super) fn at_first_batch<T: From<ReadOutcome>>(
+        &self,
+        wish: &ReadWish,
+        take: impl FnOnce(&Arc<Segment>, u64) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
         if wish.from >= wish.limit {
-            return Ok(nothing(wish.from));
+            return Ok(nothing(wish.from).into());
         }
         let segments = self.shared.segments();
         let Some(first) = segments.partition_point(|segment| segment.base <= wish.from).checked_sub(1) else {
-            return Ok(ReadOutcome::Gone);
+            return Ok(ReadOutcome::Gone.into());
         };
         for (at, segment) in segments.iter().enumerate().skip(first) {
             let sealed = at.saturating_add(1) < segments.len();
@@ -122,13 +131,13 @@ impl LogReader {
             let pos = match self.locate(segment, wish, sealed)? {
                 Located::At(pos) => pos,
                 Located::Beyond => continue,
-                Located::WouldBlock => return Ok(ReadOutcome::WouldBlock),
+                Located::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
                 Located::Misled(pos) => return Err(segment.damaged(pos, "not a batch")),
             };
-            return self.read_from(segment, pos, wish);
+            return take(segment, pos);
         }
         let gone = segments.get(first).is_some_and(|segment| self.is_removed(segment));
-        Ok(if gone { ReadOutcome::Gone } else { nothing(wish.from) })
+        Ok(T::from(if gone { ReadOutcome::Gone } else { nothing(wish.from) }))
     }
 
     /// Aborted transactions that a reader who was given `from..upper` must know of: producer id and first offset, in
@@ -293,7 +302,12 @@ impl LogReader {
         }
     }
 
-    fn read_from(&self, segment: &Arc<Segment>, pos: u64, wish: &ReadWish) -> Result<ReadOutcome, StoreError> {
+    pub(super) fn read_from(
+        &self,
+        segment: &Arc<Segment>,
+        pos: u64,
+        wish: &ReadWish,
+    ) -> Result<ReadOutcome, StoreError> {
         let file = match segment.handle(wish.how)? {
             Handle::File(file) => file,
             Handle::WouldBlock => return Ok(ReadOutcome::WouldBlock),
@@ -340,7 +354,7 @@ impl LogReader {
 
     /// A position that no batch below the limit reaches beyond, as near as the index in memory tells; the file's index
     /// is not asked, since this only saves reading what is then thrown away.
-    fn end_of_limit(&self, segment: &Arc<Segment>, wish: &ReadWish) -> Result<u64, StoreError> {
+    pub(super) fn end_of_limit(&self, segment: &Arc<Segment>, wish: &ReadWish) -> Result<u64, StoreError> {
         if let Some(pos) = self.shared.hints.lock().find(segment.base, wish.limit) {
             return Ok(pos);
         }
@@ -420,6 +434,8 @@ fn nothing(from: Offset) -> ReadOutcome {
 pub(super) struct Hints {
     places: [Option<(Offset, Offset, u64)>; HINTS],
     next: usize,
+    /// A read of an extent failed. No more are given out: an answer can carry an error only until it has begun.
+    pub(super) has_failed: bool,
 }
 
 impl Hints {
@@ -428,7 +444,7 @@ impl Hints {
         self.places.iter().flatten().find(known).map(|(_, _, pos)| *pos)
     }
 
-    fn note(&mut self, base: Offset, offset: Offset, pos: u64) {
+    pub(super) fn note(&mut self, base: Offset, offset: Offset, pos: u64) {
         if self.find(base, offset).is_some() {
             return;
         }

@@ -1,0 +1,164 @@
+//! Batches on their way from a file to a client.
+
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::{fmt, io};
+
+use bytes::Bytes;
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::{Portion, Reserved, Span, portion};
+use crate::engine::{Offset, Refusal};
+use crate::runtime::broker::Broker;
+use crate::runtime::readable::Readable;
+use crate::store::log::{Extent, ReadHow, ReadOutcome, Selection};
+
+/// Bytes that are copied at a time where the kernel cannot send them. Each transfer counts as this much memory.
+const CHUNK_BYTES: usize = 128 << 10;
+
+/// Batches in memory or in their file.
+#[derive(Debug)]
+pub enum Selected {
+    /// What [`Broker::read`] gives.
+    Read(Portion),
+    /// Whole batches, and the offset after the last of them.
+    File(Transfer, Offset),
+}
+
+/// Whole batches in an open file, and how far they are sent.
+pub struct Transfer {
+    /// Absent only while the transfer is dropped.
+    source: Option<Arc<Source>>,
+    sent: usize,
+}
+
+struct Source {
+    extent: Extent,
+    readable: Readable,
+    from: Offset,
+    threads: Arc<Semaphore>,
+    _place: OwnedSemaphorePermit,
+    _memory: Option<OwnedSemaphorePermit>,
+}
+
+impl Broker {
+    /// As [`read`](Self::read), but a long run of batches is left in its file and takes a small part of `reserved` along.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read).
+    pub async fn select(&self, readable: &Readable, span: Span, reserved: &mut Reserved) -> Result<Selected, Refusal> {
+        let Ok(place) = Arc::clone(&self.reads.transfers).try_acquire_owned() else {
+            return self.read(readable, span).await.map(Selected::Read);
+        };
+        let from = span.from;
+        let mut selection = self.settled(readable, from, readable.reader()?.select(&span.wish(ReadHow::NoWait)))?;
+        if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
+            selection = self.blocking(readable, from, move |reader| reader.select(&span.wish(ReadHow::Block))).await?;
+        }
+        let extent = match selection {
+            Selection::Read(outcome) => return portion(readable, from, outcome).map(Selected::Read),
+            Selection::Extent(_) if readable.starts_after(from) => return Err(Refusal::OffsetOutOfRange),
+            Selection::Extent(extent) => extent,
+        };
+        let (next_offset, threads) = (extent.next_offset, Arc::clone(&self.reads.sending));
+        let memory = reserved.split(CHUNK_BYTES);
+        let source = Source { extent, readable: readable.clone(), from, threads, _place: place, _memory: memory };
+        Ok(Selected::File(Transfer { source: Some(Arc::new(source)), sent: 0 }, next_offset))
+    }
+}
+
+impl Transfer {
+    /// Bytes that are not sent yet.
+    #[must_use]
+    pub fn remaining(&self) -> usize {
+        self.source.as_ref().map_or(0, |source| source.extent.bytes.saturating_sub(self.sent))
+    }
+
+    /// Whether the records were deleted meanwhile. They can still be sent, but their disk space is not free until then.
+    #[must_use]
+    pub fn is_deleted(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.readable.has_lost(source.from))
+    }
+
+    /// Has the kernel send as much as the socket takes now, which may be nothing. This runs on another thread, because
+    /// `sendfile` cannot be told not to wait for a page that has left the cache. If the future is dropped, it is not known
+    /// how much was sent.
+    ///
+    /// # Errors
+    /// Nothing was sent. The cause may be the socket, the file or its file system: copying the bytes shows which.
+    pub async fn send(&mut self, socket: impl AsRef<TcpStream> + Send + 'static) -> io::Result<()> {
+        let before = self.sent;
+        let send = move |extent: &Extent| {
+            let (socket, mut sent) = (socket.as_ref(), before);
+            while sent < extent.bytes {
+                match socket.try_io(Interest::WRITABLE, || extent.send_to(socket.as_fd(), sent)) {
+                    Ok(0) | Err(_) if sent > before => break,
+                    Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                    Ok(bytes) => sent = sent.saturating_add(bytes),
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                    Err(error) => return Err(error),
+                }
+            }
+            Ok(sent)
+        };
+        self.sent = self.blocking(send).await?;
+        Ok(())
+    }
+
+    /// Copies the next bytes, which then count as sent.
+    ///
+    /// # Errors
+    /// The file cannot be read. The partition's records are from then on read before they are promised to a client.
+    pub async fn chunk(&mut self) -> io::Result<Bytes> {
+        let sent = self.sent;
+        let read = move |extent: &Extent, how| extent.read(sent, CHUNK_BYTES, how).map_err(io::Error::other);
+        let mut bytes = read(&self.source()?.extent, ReadHow::NoWait)?;
+        if bytes.is_empty() {
+            drop(bytes);
+            bytes = self.blocking(move |extent| read(extent, ReadHow::Block)).await?;
+        }
+        self.sent = sent.saturating_add(bytes.len());
+        Ok(Bytes::from(bytes))
+    }
+
+    /// The file of a partition that was reopened may have been cut and written again.
+    fn source(&self) -> io::Result<&Arc<Source>> {
+        let source = self.source.as_ref().filter(|source| !source.readable.is_replaced());
+        source.ok_or_else(|| io::Error::other("the partition was reopened"))
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Extent) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let source = Arc::clone(self.source()?);
+        let turn = Arc::clone(&source.threads).acquire_owned().await;
+        let done = tokio::task::spawn_blocking(move || {
+            let done = work(&source.extent);
+            drop(turn);
+            done
+        });
+        done.await?
+    }
+}
+
+impl Drop for Transfer {
+    /// Closing the last descriptor of a deleted file frees its blocks, which waits for the device.
+    fn drop(&mut self) {
+        if self.is_deleted()
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let source = self.source.take();
+            drop(runtime.spawn_blocking(move || drop(source)));
+        }
+    }
+}
+
+impl fmt::Debug for Transfer {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Transfer").field("remaining", &self.remaining()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,161 @@
+//! Batches that stay in their file until they are sent.
+
+use std::io;
+use std::os::fd::BorrowedFd;
+use std::sync::Arc;
+
+use crate::engine::Offset;
+use crate::store::StoreError;
+use crate::store::disk::File;
+use crate::store::log::segment::{Handle, Segment, shown};
+use crate::store::log::window::{View, Walked, Window, as_u64};
+use crate::store::log::{LogReader, ReadHow, ReadOutcome, ReadWish};
+
+/// Fewer bytes than this are copied, which is cheaper than handing them to another thread.
+const LEAST_BYTES: usize = 256 << 10;
+
+/// From this size on, a system call for the next header costs less than reading through the batch.
+const SKIPPED_BYTES: usize = 4 << 10;
+
+/// The buffer of a walk over headers starts with room for a marker and the header behind it.
+const NARROW_BYTES: usize = 256;
+
+/// It grows to this size while batches are small.
+const WIDE_BYTES: usize = 128 << 10;
+
+/// Whole batches of one segment whose headers were checked. It keeps the file open, so it outlasts the file's removal.
+pub struct Extent {
+    reader: LogReader,
+    segment: Arc<Segment>,
+    file: Arc<dyn File>,
+    pos: u64,
+    /// The length of the batches.
+    pub bytes: usize,
+    /// The offset after the last of them.
+    pub next_offset: Offset,
+}
+
+/// Batches in memory or in their file.
+pub enum Selection {
+    /// What [`LogReader::read`] gives.
+    Read(ReadOutcome),
+    /// They are worth sending from the file.
+    Extent(Extent),
+}
+
+impl From<ReadOutcome> for Selection {
+    fn from(outcome: ReadOutcome) -> Self {
+        Self::Read(outcome)
+    }
+}
+
+impl LogReader {
+    /// As [`read`](Self::read), but a long run of batches is left in its file. A call that may wait reads through the run
+    /// once, so that an error of the device shows now and the bytes are in the page cache when they are sent.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read).
+    pub fn select(&self, wish: &ReadWish) -> Result<Selection, StoreError> {
+        self.at_first_batch(wish, |segment, pos| {
+            match self.extent(segment, pos, wish).inspect_err(|error| self.note_failure(error))? {
+                Some(selection) => Ok(selection),
+                None => self.read_from(segment, pos, wish).map(Selection::Read),
+            }
+        })
+    }
+
+    /// `None` leaves the batches to an ordinary read, which is also the one that reports damage.
+    fn extent(&self, segment: &Arc<Segment>, pos: u64, wish: &ReadWish) -> Result<Option<Selection>, StoreError> {
+        let least_end = pos.saturating_add(as_u64(LEAST_BYTES));
+        if wish.max_bytes < LEAST_BYTES || segment.bytes() < least_end || self.end_of_limit(segment, wish)? < least_end
+        {
+            return Ok(None);
+        }
+        if self.shared.hints.lock().has_failed {
+            return Ok(None);
+        }
+        let Handle::File(file) = segment.handle(wish.how)? else { return Ok(None) };
+        let mut window = Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).how(wish.how);
+        let Some((bytes, next_offset)) = whole_batches(&mut window, pos, wish)? else {
+            return Ok(Some(ReadOutcome::WouldBlock.into()));
+        };
+        if bytes < LEAST_BYTES {
+            return Ok(None);
+        }
+        let end = pos.saturating_add(as_u64(bytes));
+        match window.view(end.saturating_sub(1), 1)? {
+            View::Bytes(_) => {}
+            View::Short => return Ok(None),
+            View::WouldBlock => return Ok(Some(ReadOutcome::WouldBlock.into())),
+        }
+        self.shared.hints.lock().note(segment.base, next_offset, end);
+        let (reader, segment) = (self.clone(), Arc::clone(segment));
+        Ok(Some(Selection::Extent(Extent { reader, segment, file, pos, bytes, next_offset })))
+    }
+
+    fn note_failure(&self, error: &StoreError) {
+        if matches!(error, StoreError::Damaged(_)) {
+            self.shared.hints.lock().has_failed = true;
+        }
+    }
+}
+
+/// The length of the batches from `start` on that the wish allows, and the offset after them. They end before a flaw.
+/// `None` when a header is not in memory.
+fn whole_batches(window: &mut Window, start: u64, wish: &ReadWish) -> Result<Option<(usize, Offset)>, StoreError> {
+    let (mut bytes, mut next_offset, mut small_bytes) = (0_usize, wish.from, 0_usize);
+    loop {
+        let pos = start.saturating_add(as_u64(bytes));
+        if wish.how == ReadHow::NoWait {
+            window.set_capacity(small_bytes.saturating_mul(2).clamp(NARROW_BYTES, WIDE_BYTES));
+        }
+        let (header, size) = match window.walk(pos)? {
+            Walked::Batch(header, size) => (header, size),
+            Walked::End | Walked::Flawed(_) => break,
+            Walked::WouldBlock => return Ok(None),
+        };
+        let fits = bytes.saturating_add(size) <= wish.max_bytes || (bytes == 0 && wish.at_least_one);
+        if !fits || header.last_offset() >= wish.limit {
+            break;
+        }
+        if wish.how == ReadHow::Block && !window.read_through(pos.saturating_add(as_u64(size)))? {
+            break;
+        }
+        small_bytes = if size < SKIPPED_BYTES { small_bytes.saturating_add(size) } else { 0 };
+        (bytes, next_offset) = (bytes.saturating_add(size), header.next_offset());
+    }
+    Ok(Some((bytes, next_offset)))
+}
+
+impl Extent {
+    /// Sends what follows the first `skip` bytes, as much as the socket takes. May wait for the device.
+    ///
+    /// # Errors
+    /// As [`File::send_to`].
+    pub fn send_to(&self, socket: BorrowedFd<'_>, skip: usize) -> io::Result<usize> {
+        self.file.send_to(socket, self.pos.saturating_add(as_u64(skip)), self.bytes.saturating_sub(skip))
+    }
+
+    /// Reads up to `most` of the bytes that follow the first `skip`. Gives none only where it may not wait for them.
+    ///
+    /// # Errors
+    /// `Damaged`: the file cannot be read, or has become shorter.
+    pub fn read(&self, skip: usize, most: usize, how: ReadHow) -> Result<Vec<u8>, StoreError> {
+        let pos = self.pos.saturating_add(as_u64(skip));
+        let mut bytes = vec![0; self.bytes.saturating_sub(skip).min(most)];
+        let read = match how {
+            ReadHow::Block => self.file.read_at(&mut bytes, pos),
+            ReadHow::NoWait => self.file.read_at_nowait(&mut bytes, pos).map(Option::unwrap_or_default),
+        };
+        let error = match read {
+            Ok(0) if how == ReadHow::Block => self.segment.damaged(pos, "the file ends within a batch"),
+            Ok(read) => {
+                bytes.truncate(read);
+                return Ok(bytes);
+            }
+            Err(error) => StoreError::from_read(&format!("{} at byte {pos}", shown(&self.segment.path())), &error),
+        };
+        self.reader.note_failure(&error);
+        Err(error)
+    }
+}

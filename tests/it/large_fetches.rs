@@ -1,0 +1,261 @@
+//! Answers to Fetch whose records are sent from their files.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kafka_protocol::messages::FetchRequest;
+use oncelog::api::{Ctx, Handlers};
+use oncelog::config::ListenerName;
+use oncelog::net::{Edge, Limits, Security, Unobserved};
+use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+
+use crate::broker::TestBroker;
+use crate::process::child::eventually;
+use crate::process::serve;
+use crate::raw::batch::{Batch, Codec};
+use crate::raw::data::{Fetched, Isolation, fetch_request};
+use crate::raw::{Client, Sent};
+
+const STORAGE_ERROR: i16 = 56;
+/// The memory that the records of one partition count as while they are in their file.
+const CHARGE: usize = 128 << 10;
+/// Batches that are more than the buffers of a connection hold.
+const MANY: usize = 60;
+const ALL: usize = 50 << 20;
+
+fn sized(mut batch: Batch, bytes: usize) -> Batch {
+    batch.records[0].1 = Some((0..251).cycle().take(bytes).collect());
+    batch
+}
+
+/// Creates the topic `t` with this many large batches, and gives the size of one.
+fn fill(client: &mut Client, count: usize) -> usize {
+    assert_eq!(client.create_topic_with("t", 1, &[("retention.ms", "-1")]), 0);
+    let batch = sized(Batch::plain(1), 300_000).bytes();
+    (0..count).for_each(|_| assert_eq!(client.produce_bytes("t", 0, None, batch.clone()).code, 0));
+    batch.len()
+}
+
+fn request(offset: i64, max_bytes: usize) -> FetchRequest {
+    let mut request = fetch_request("t", 0, offset, Isolation::ReadCommitted).with_max_bytes(i32::MAX);
+    request.topics[0].partitions[0].partition_max_bytes = i32::try_from(max_bytes).unwrap();
+    request
+}
+
+fn fetch(client: &mut Client, offset: i64, max_bytes: usize) -> Fetched {
+    Fetched::of(&client.call(12, &request(offset, max_bytes)))
+}
+
+/// Version 9 is always answered from memory.
+fn copied(client: &mut Client, offset: i64, max_bytes: usize) -> Fetched {
+    Fetched::of(&client.call(9, &request(offset, max_bytes)))
+}
+
+#[track_caller]
+fn assert_same(one: &Fetched, other: &Fetched) {
+    assert_eq!((one.code, one.records.len(), &one.aborted), (other.code, other.records.len(), &other.aborted));
+    assert!(one.records == other.records, "the records differ");
+}
+
+fn segment(data_dir: &Path) -> File {
+    File::options().write(true).open(data_dir.join("t-0/00000000000000000000.log")).unwrap()
+}
+
+fn evict(broker: &TestBroker) {
+    let file = segment(&broker.config().data_dir);
+    file.sync_data().unwrap();
+    rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
+}
+
+fn held(broker: &TestBroker) -> usize {
+    broker.config().memory.answer_bytes - broker.running().broker.reads().free_bytes()
+}
+
+fn await_held(broker: &TestBroker, bytes: usize) {
+    eventually(&format!("answers hold {bytes} bytes"), || (held(broker) == bytes).then_some(()));
+}
+
+/// Asks for everything and returns while the answer is being sent from its file.
+fn begin(broker: &TestBroker, client: &mut Client) -> Sent {
+    await_held(broker, 0);
+    let sent = client.send(12, &request(0, ALL));
+    await_held(broker, CHARGE);
+    sent
+}
+
+fn with_faults() -> (TestBroker, Faults) {
+    let faults = Faults::default();
+    let own = faults.clone();
+    (TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)))), faults)
+}
+
+#[test]
+fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
+    // Markers are dated like the batches, so that no segment rolls for its age.
+    let (broker, _clock) = crate::retention::by_hand();
+    let mut client = broker.connect();
+    let size = fill(&mut client, 3);
+    for (id, outcome) in [("a", Some(false)), ("b", Some(true)), ("c", Some(false)), ("open", None)] {
+        let owner = client.owner(id);
+        assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
+        for sequence in 0..20 {
+            let batch = sized(Batch::transactional(owner, sequence, 1), if sequence == 5 { 280_000 } else { 900 });
+            assert_eq!(client.produce("t", 0, Some(id), &batch).code, 0);
+        }
+        outcome.into_iter().for_each(|commit| client.end_txn_surely(id, owner, commit));
+    }
+    let all = fetch(&mut client, 0, ALL);
+    assert_eq!((all.batches().len(), all.last_stable, all.aborted.unwrap().len()), (66, 66, 2));
+    for offset in [0, 2, 4, 23, 50, 65, 66] {
+        for max_bytes in [1, size - 1, size, 2 * size - 1, 2 * size, 3 * size, 4 * size, ALL] {
+            let expected = copied(&mut client, offset, max_bytes);
+            assert_same(&fetch(&mut client, offset, max_bytes), &expected);
+            evict(&broker);
+            assert_same(&fetch(&mut client, offset, max_bytes), &expected);
+        }
+    }
+    assert_eq!(client.create_topic("z", 1), 0);
+    for batch in [sized(Batch::plain(1), 300_000), Batch::plain(1).compressed(Codec::Zstd)] {
+        assert_eq!(client.produce("z", 0, None, &batch).code, 0);
+    }
+    let old = client.call(9, &fetch_request("z", 0, 0, Isolation::ReadCommitted));
+    assert_eq!(Fetched::of(&old).code, 76, "F-737");
+}
+
+#[test]
+fn every_kind_of_listener_sends_the_same_and_outlives_clients_that_leave() {
+    let dir = tempfile::tempdir().unwrap();
+    oncelog::dev_certs::ensure(dir.path(), &[]).unwrap();
+    let certs = dir.path().join("certs");
+    let cert = format!("tls.cert_file={}", certs.join("server.crt").display());
+    let key = format!("tls.key_file={}", certs.join("server.key").display());
+    for (protocol, more) in
+        [("PLAINTEXT", vec![]), ("SASL_PLAINTEXT", vec!["users=a:secret"]), ("SSL", vec![&cert, &key])]
+    {
+        let server = serve(&[vec![format!("listeners.external.protocol={protocol}").as_str()], more].concat());
+        let connect = || match protocol {
+            "SSL" => server.connect().tls(&certs.join("ca.crt"), None),
+            "SASL_PLAINTEXT" => server.connect().signed_in("SCRAM-SHA-256", "a", "secret"),
+            _ => server.connect(),
+        };
+        let mut client = connect();
+        let bytes = fill(&mut client, MANY) * MANY;
+        let first = fetch(&mut client, 0, ALL);
+        assert_eq!(first.records.len(), bytes, "{protocol}");
+        assert_eq!(server.metrics().unwrap()["oncelog_fetched_bytes_total{topic=\"t\"}"], bytes as f64);
+        // Sending to a socket that its client has closed raises SIGPIPE.
+        connect().send(12, &request(0, ALL));
+        for sent in [12, 9, 11].map(|version| client.send(version, &request(0, ALL))) {
+            assert_same(&Fetched::of(&client.receive::<FetchRequest>(sent)), &first);
+        }
+    }
+}
+
+#[test]
+fn an_answer_that_has_begun_arrives_whole() {
+    let (broker, faults) = with_faults();
+    let (mut admin, mut expected) = (broker.connect(), None);
+    for event in ["eviction", "sendfile fails", "topic replaced", "records deleted"] {
+        let known = expected.get_or_insert_with(|| {
+            fill(&mut admin, MANY);
+            copied(&mut admin, 0, ALL)
+        });
+        let mut client = broker.connect();
+        let sent = begin(&broker, &mut client);
+        match event {
+            "eviction" => evict(&broker),
+            "sendfile fails" => {
+                evict(&broker);
+                faults.add(Rule::once(Operation::Read, ".log", Fault::Io));
+            }
+            "topic replaced" => {
+                assert_eq!(admin.delete_topic("t"), 0);
+                fill(&mut admin, 1);
+            }
+            _ => assert_eq!(admin.delete_records(2, ("t", 0), -1).0, 0),
+        }
+        assert_same(&Fetched::of(&client.receive::<FetchRequest>(sent)), known);
+        if event == "topic replaced" {
+            assert_eq!(admin.delete_topic("t"), 0);
+            expected = None;
+        }
+    }
+    await_held(&broker, 0);
+}
+
+#[test]
+fn damage_ends_the_records_and_is_then_answered_with_an_error() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    let size = fill(&mut client, 6);
+    let file = segment(&broker.config().data_dir);
+    let mut assert_ends_at = |batch: u8| {
+        let before = fetch(&mut client, 0, ALL);
+        assert_eq!((before.code, before.records.len()), (0, usize::from(batch) * size));
+        assert_eq!(fetch(&mut client, batch.into(), ALL).code, STORAGE_ERROR);
+    };
+    file.set_len(6 * size as u64 - 1).unwrap();
+    assert_ends_at(5);
+    let magic = 3 * size as u64 + 16;
+    file.write_all_at(&[9], magic).unwrap();
+    assert_ends_at(3);
+}
+
+#[test]
+fn after_a_read_error_in_an_answer_records_are_read_before_they_are_promised() {
+    let (broker, faults) = with_faults();
+    let mut client = broker.connect();
+    let bytes = fill(&mut client, MANY) * MANY;
+    begin(&broker, &mut client);
+    faults.add(Rule::always(Operation::Read, ".log", Fault::Io));
+    assert!(client.ended().received.len() < bytes);
+    faults.lift();
+    let mut client = broker.connect();
+    client.send(12, &request(0, ALL));
+    await_held(&broker, bytes);
+    faults.add(Rule::always(Operation::Read, ".log", Fault::Io));
+    assert_eq!(fetch(&mut broker.connect(), 0, ALL).code, STORAGE_ERROR);
+}
+
+#[test]
+fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
+    let broker = TestBroker::start();
+    let bytes = fill(&mut broker.connect(), MANY) * MANY;
+    let config = Arc::new(broker.config().clone());
+    let ctx = Ctx { broker: Arc::clone(&broker.running().broker), config, advertised: Vec::new() };
+    let limits = Limits { stall: Duration::from_millis(20), ..Limits::default() };
+    let edge = Edge::new(Arc::new(Handlers::new(Arc::new(ctx))), Arc::new(Unobserved), limits);
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+    let mut client = Client::connect(listener.local_addr().unwrap());
+    let (_stop, stopping) = tokio::sync::watch::channel(false);
+    runtime.spawn(oncelog::net::serve(listener, ListenerName::External, Security::default(), edge, stopping));
+    begin(&broker, &mut client);
+    assert_eq!(broker.connect().delete_topic("t"), 0);
+    await_held(&broker, 0);
+    assert!(client.ended().received.len() < bytes);
+}
+
+#[test]
+fn beyond_256_transfers_records_are_copied() {
+    use oncelog::runtime::reading::{Selected, Span};
+
+    let test = TestBroker::start();
+    let size = fill(&mut test.connect(), 1);
+    let broker = &test.running().broker;
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let readable = broker.readable(broker.catalog().part_id("t", 0).unwrap()).await.unwrap();
+        let span = Span { from: 0, limit: 1, max_bytes: size, at_least_one: true, room: size };
+        let select = async || broker.select(&readable, span, &mut broker.reads().reserve(size).await).await.unwrap();
+        let mut all = Vec::new();
+        for _ in 0..257 {
+            all.push(select().await);
+        }
+        assert_eq!(all.iter().position(|selected| matches!(selected, Selected::Read(_))), Some(256));
+        all.clear();
+        assert!(matches!(select().await, Selected::File(..)));
+    });
+}
