@@ -7,7 +7,7 @@
 /// One bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// Markers are written while the decision is not on disk yet.
+    /// Markers enter the journal before their decision.
     MarkersBeforeDecision,
     /// Answers leave before the commit they rest on is on disk.
     AnswerBeforeStore,
@@ -27,10 +27,28 @@ pub enum Bug {
     OwedKeptAfterStart,
     /// The group's generation is checked when a request comes, and its offset staged a turn later.
     GenerationCheckedApart,
+    /// A marker is written early into a log whose end the journal does not know.
+    MarkerIntoUnknownLog,
+    /// A start keeps markers that lie beyond the journal's end.
+    UnprovenTailBelieved,
+    /// The journal is settled without flushing the logs.
+    HalfReusedBeforeFiles,
+    /// The journal relies on a segment whose name is not flushed.
+    HalfReusedBeforeNames,
+    /// The journal is settled without flushing the write-ahead log of `meta.db`.
+    HalfReusedBeforeRows,
+    /// The row of pending markers is removed before the markers are on disk.
+    DebtForgottenEarly,
+    /// A small append enters the journal while a large one before it is still being flushed.
+    SmallOvertakesLarge,
+    /// A start applies commits again that `meta.db` already has.
+    OldRowsOverNew,
+    /// A group of an earlier start is accepted because its checksum is right.
+    OldGenerationRead,
 }
 
 /// Every bug, and its name on the command line.
-pub const ALL: [(Bug, &str); 10] = [
+pub const ALL: [(Bug, &str); 19] = [
     (Bug::MarkersBeforeDecision, "markers-before-decision"),
     (Bug::AnswerBeforeStore, "answer-before-store"),
     (Bug::SnapshotNewerThanLog, "snapshot-newer-than-log"),
@@ -41,6 +59,15 @@ pub const ALL: [(Bug, &str); 10] = [
     (Bug::DecisionAtReceipt, "decision-at-receipt"),
     (Bug::OwedKeptAfterStart, "owed-kept-after-start"),
     (Bug::GenerationCheckedApart, "generation-checked-apart"),
+    (Bug::MarkerIntoUnknownLog, "marker-into-unknown-log"),
+    (Bug::UnprovenTailBelieved, "unproven-tail-believed"),
+    (Bug::HalfReusedBeforeFiles, "half-reused-early-files"),
+    (Bug::HalfReusedBeforeNames, "half-reused-early-names"),
+    (Bug::HalfReusedBeforeRows, "half-reused-early-rows"),
+    (Bug::DebtForgottenEarly, "debt-forgotten-early"),
+    (Bug::SmallOvertakesLarge, "small-overtakes-large"),
+    (Bug::OldRowsOverNew, "old-rows-over-new"),
+    (Bug::OldGenerationRead, "old-generation-read"),
 ];
 
 /// Whether this bug is in. Never, in the broker.

@@ -49,18 +49,22 @@ impl Broker {
         self.starts
     }
 
-    /// Starts the process and does not wait for what comes of it. Each second one answers ends before their markers
-    /// are flushed.
+    /// Starts the process and does not wait for what comes of it. Starts take turns with the journal's size.
     pub(crate) fn spawn(&mut self) {
         assert!(self.child.is_none(), "one broker at a time");
         self.starts += 1;
         let mut command = quiet(&self.program, &self.dir);
+        let journal_bytes = match self.starts % 5 {
+            0 => 0,
+            1 | 3 => 256 << 10,
+            _ => 64 << 20,
+        };
         let settings = [
             ("DATA_DIR", self.dir.join("data").display().to_string()),
             ("ADMIN__BIND", "127.0.0.1:0".to_owned()),
             ("LISTENERS__EXTERNAL__BIND", self.address().to_string()),
             ("LISTENERS__EXTERNAL__ADVERTISED", self.advertised.to_string()),
-            ("MARKER_SYNC", if self.starts.is_multiple_of(2) { "redo" } else { "answer" }.to_owned()),
+            ("STORAGE__JOURNAL_BYTES", journal_bytes.to_string()),
             ("TOPICS__SEGMENT_BYTES", (1 << 20).to_string()),
             // Batches made here carry an old timestamp, and a full disk has whatever has expired removed at once.
             ("TOPICS__RETENTION_MS", "-1".to_owned()),

@@ -41,6 +41,9 @@ at_rest:
     panel: Emergency disk space used
     reason: a failure, and none is made here
   - dashboard: broker
+    panel: Journal stalls
+    reason: the disk keeps up with this load
+  - dashboard: broker
     panel: Trace spans lost
     reason: a failure, and none is made here
   - dashboard: broker

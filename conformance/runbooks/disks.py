@@ -107,7 +107,8 @@ def start_slow(stage: Stage) -> None:
 
 def offline(stage: Stage) -> None:
     """A disk has changed a byte of what was committed. Once there is a copy of the file, and once there is none."""
-    service = stage.broker()
+    # A journal would still hold these records and repair them.
+    service = stage.broker(["storage.journal_bytes=0"])
     load.make_topic(service.bootstrap, TOPIC, 1)
     copy = stage.folder / "sound.log"
 

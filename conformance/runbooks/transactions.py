@@ -210,7 +210,8 @@ def timeouts(stage: Stage) -> None:
 
 def invariant(stage: Stage) -> None:
     """`meta.db` is overwritten with a copy that is older than a producer with an open transaction."""
-    service = stage.broker()
+    # With a journal the start would restore the missing rows, or refuse the older copy.
+    service = stage.broker(["storage.journal_bytes=0"])
     load.make_topic(service.bootstrap, TOPIC, 1)
     known = load.producer(service.bootstrap, WRITER)
     known.begin_transaction()

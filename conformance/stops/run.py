@@ -189,7 +189,7 @@ class Run:
         broker.spawn(fails=True)
         broker.serves()
         unfinished = broker.folder / "unfinished"
-        unfinished.write_text(self.dice.choice(["sync demo-verify-1/", "sync meta.db-wal"]))
+        unfinished.write_text(self.dice.choice(["sync journal-", "sync demo-verify-1/", "sync meta.db-wal"]))
         unfinished.rename(broker.switch)
         broker.says("starting over")
         broker.switch.unlink()

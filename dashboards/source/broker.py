@@ -251,8 +251,8 @@ REQUEST = [
 STORAGE = [
     series(
         "fsync latency",
-        "Duration of one fsync, for partition logs (log) and for meta.db (ledger). Producers with acks=all and "
-        "every commit wait for at least one.",
+        "Duration of one fsync, for the journal, partition logs (log) and meta.db (ledger). Commits and small "
+        "writes wait for the journal, large writes for their log.",
         [
             (quantile(0.5, SYNC, by="file, le"), "{{file}} p50"),
             (quantile(0.99, SYNC, by="file, le"), "{{file}} p99"),
@@ -263,7 +263,7 @@ STORAGE = [
     ),
     series(
         "fsync calls",
-        "fsync calls a second, for partition logs (log) and for meta.db (ledger).",
+        "fsync calls a second, for the journal, partition logs (log) and meta.db (ledger).",
         [(f"sum by (file) (rate({SYNC}_count{{@}}[~]))", "{{file}}")],
         unit="ops",
         width=6,
@@ -351,6 +351,14 @@ STORAGE = [
         decimals=0,
         width=6,
     ),
+    series(
+        "Journal stalls",
+        "Times a second that writes waited because the journal was full. A few are normal while it grows after a "
+        "start. If they continue, raise storage.journal_bytes or use a faster disk.",
+        [("sum by (instance) (rate(oncelog_journal_stalls_total{@}[~]))", "{{instance}}")],
+        unit="ops",
+        width=24,
+    ),
 ]
 
 MACHINE = [
@@ -394,8 +402,7 @@ MACHINE = [
     ),
     table(
         "Durability settings",
-        "durability = strict: an acknowledged record is on disk. marker_sync: whether a commit is acknowledged when "
-        "its markers are on disk (answer), or as soon as the commit itself is (redo).",
+        "durability = strict: an acknowledged record is on disk. marker_sync has no effect.",
         ["oncelog_durability_info{@}"],
         hidden=["Value", "Value #A", "job"],
         width=6,

@@ -140,8 +140,8 @@ COMMITTING = [
     ),
     series(
         "Commit and abort phases, average",
-        "prepare: until the commit or abort is stored. markers: until its markers are written as safely as "
-        "marker_sync asks for, and the client is answered. complete: until all markers are on disk.",
+        "prepare: until the commit or abort is written. markers: until it is on disk with its markers, and the "
+        "client is answered. complete: zero unless a marker is still pending after that.",
         [
             (
                 f"sum by (phase) (rate({PHASE}_sum{{@}}[~])) / sum by (phase) (rate({PHASE}_count{{@}}[~]))",
@@ -384,9 +384,10 @@ COORDINATOR = [
         width=6,
     ),
     series(
-        "fsync latency of meta.db",
-        "Duration of one fsync of meta.db, which holds the state of all transactions. No commit is faster than this.",
-        [(quantile(q, "oncelog_fsync_duration_seconds", matchers='@,file="ledger"'), name)
+        "fsync latency of commits",
+        "Duration of one fsync of the journal and of meta.db (ledger). A commit waits for the journal, or for meta.db "
+        "if there is no journal.",
+        [(quantile(q, "oncelog_fsync_duration_seconds", by="file, le", matchers='@,file!="log"'), "{{file}} " + name)
          for q, name in ((0.5, "p50"), (0.99, "p99"))],
         unit="s",
         width=6,

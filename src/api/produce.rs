@@ -62,6 +62,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     });
     let mut stored = pin!(together(stored.collect()));
     let stored = poll_fn(|context| {
+        let _one_flush = ctx.broker.router().partitions.commits().batching();
         let polled = stored.as_mut().poll(context);
         // Everything is in its mailbox now.
         turn = None;

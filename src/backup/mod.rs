@@ -23,6 +23,7 @@ use crate::clock::Clock;
 use crate::engine::log::segments::{FileKind, file_name};
 use crate::http::backup::{BackupHeld, Begun};
 use crate::store::disk::Disk;
+use crate::store::journal::is_kept_file;
 use crate::store::meta::accept_copy;
 use crate::store::os_disk::OsDisk;
 pub use lease::Admin;
@@ -52,6 +53,7 @@ pub fn backup(target: &Path, admin: &Admin, data_dir: Option<&Path>) -> Result<S
     let whose = (begun.release.clone(), begun.cluster_id.clone());
     let mut manifest = Manifest::new(whose, begun.moment_unix_ms, begun.partitions.len());
     manifest.files = copy_meta(&root, &made, (&begun, &lease))?;
+    manifest.files.append(&mut copy_kept(&root, &made, &lease)?);
     let mut said = clock.exact();
     for (done, files) in begun.partitions.iter().enumerate() {
         let mut journey = Journey::new(&root, made.root(), files)?;
@@ -109,6 +111,16 @@ fn copy_meta(root: &Path, made: &Target, (begun, lease): (&Begun, &Lease)) -> Re
     lease.let_meta_go()?;
     accept_copy(made.root()).map_err(|error| format!("the copy of {META} cannot be opened: {error}"))?;
     names.into_iter().filter_map(|name| copy::described(&made.disk, name).transpose()).collect()
+}
+
+/// The journal is not copied, because a running broker has written all of it to the other files too. The exception are
+/// entries kept for damaged partitions, and only a start changes those.
+fn copy_kept(root: &Path, made: &Target, lease: &Lease) -> Result<Vec<Copied>, String> {
+    let failed = |error: io::Error| format!("{}: {error}", root.display());
+    let from = OsDisk::to_read(root).map_err(failed)?;
+    let names = from.list(Path::new("")).map_err(failed)?;
+    let kept = names.iter().filter(|name| is_kept_file(name)).map(Path::new);
+    kept.map(|name| copy::copy((&from, &made.disk), (name, name), None, &|| lease.goes_on())).collect()
 }
 
 /// Cuts what the broker has cut: behind it lies what came after the moment.

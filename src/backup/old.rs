@@ -10,6 +10,7 @@ use super::{META, META_LOG, say};
 use crate::config::CERTS_DIR;
 use crate::engine::log::segments::{is_condemned, parse_file_name};
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
+use crate::store::journal::is_journal_file;
 use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, is_partition};
 use crate::store::meta::STOPPED;
 use crate::store::os_disk::OsDisk;
@@ -91,7 +92,8 @@ pub(super) fn clear(
 fn is_own(path: &Path, name: &str) -> io::Result<bool> {
     let kind = std::fs::symlink_metadata(path)?.file_type();
     if !kind.is_dir() {
-        return Ok(BESIDE.contains(&name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name)));
+        let name = name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name);
+        return Ok(BESIDE.contains(&name) || is_journal_file(name));
     }
     if !is_partition(name) && !is_condemned(name) {
         return Ok(false);
@@ -107,6 +109,9 @@ fn is_own(path: &Path, name: &str) -> io::Result<bool> {
 
 fn is_of_partition(name: &str) -> bool {
     let name = name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name);
-    let is_torn = || name.ends_with(".torn") && name.bytes().take(20).all(|byte| byte.is_ascii_digit());
-    [METADATA_FILE, EPOCHS_FILE, COUNTS_FILE].contains(&name) || parse_file_name(name).is_some() || is_torn()
+    let is_of_recovery = || {
+        (name.ends_with(".torn") || name.ends_with(".reached"))
+            && name.bytes().take(20).all(|byte| byte.is_ascii_digit())
+    };
+    [METADATA_FILE, EPOCHS_FILE, COUNTS_FILE].contains(&name) || parse_file_name(name).is_some() || is_of_recovery()
 }

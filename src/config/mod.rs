@@ -80,7 +80,7 @@ pub struct Config {
     pub remove_undeclared: bool,
     /// What an acknowledgement promises.
     pub durability: Durability,
-    /// When `EndTxn` is answered.
+    /// Has no effect.
     pub marker_sync: MarkerSync,
     /// What happens when the disk fails to sync.
     pub on_sync_failure: OnSyncFailure,
@@ -144,13 +144,13 @@ pub enum Durability {
     Relaxed,
 }
 
-/// When `EndTxn` is answered.
+/// Accepted so that existing configurations still load. `EndTxn` always waits for its markers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MarkerSync {
-    /// Once every marker is on disk.
+    /// The default.
     Answer,
-    /// Once every marker is appended: the stored decision suffices to write it again after a crash.
+    /// A start warns that it has no effect.
     Redo,
 }
 
@@ -170,6 +170,8 @@ pub enum OnSyncFailure {
 pub struct Storage {
     /// Bytes set aside for decisions and markers, never more than a hundredth of the disk; 0 for none.
     pub reserve_bytes: i64,
+    /// The size that the journal may grow to, never more than a fiftieth of the disk; 0 for no journal.
+    pub journal_bytes: i64,
     /// Free bytes below which records and new topics are refused; 0 never, -1 a twentieth of the disk, 256 MiB at most.
     pub low_free_bytes: i64,
     /// Free bytes from which they are taken again; -1 twice the low mark.

@@ -252,6 +252,8 @@ labels! {
         Log = "log",
         /// The ledger, `meta.db`.
         Ledger = "ledger",
+        /// The journal.
+        Journal = "journal",
     }
 }
 

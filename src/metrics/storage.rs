@@ -10,6 +10,7 @@ use super::{BUCKETS, Metrics, SyncedFile, count};
 #[derive(Debug)]
 pub(super) struct Storage {
     fsync: Histograms<SyncedFile>,
+    journal_stalls: IntCounter,
     partitions_offline: IntGauge,
     log_verified_bytes: IntCounter,
     segments_removed: IntCounter,
@@ -52,9 +53,16 @@ impl Storage {
     pub(super) fn new(table: &Table) -> Result<Self, Error> {
         Ok(Self {
             fsync: table.histograms(
-                ("fsync_duration_seconds", "Duration of fsync calls on partition logs (log) and on meta.db (ledger)"),
+                (
+                    "fsync_duration_seconds",
+                    "Duration of fsync calls on the journal, partition logs (log) and meta.db (ledger)",
+                ),
                 "file",
                 BUCKETS,
+            )?,
+            journal_stalls: table.counter(
+                "journal_stalls_total",
+                "Times writes waited because the journal was full until other files were flushed",
             )?,
             partitions_offline: table.int_gauge(
                 "partitions_offline",
@@ -102,6 +110,11 @@ impl Metrics {
     /// A sync came back.
     pub fn synced(&self, file: SyncedFile, took: Duration) {
         self.storage.fsync.observe(file, took.as_secs_f64());
+    }
+
+    /// The journal was full while somebody waited for it.
+    pub fn journal_stalled(&self) {
+        self.storage.journal_stalls.inc();
     }
 
     /// Sets how many partitions cannot be served.

@@ -5,8 +5,11 @@ use super::end::End;
 use super::frames::{self, Frames};
 use super::listener::Edge;
 use super::outlet::Outlet;
+use super::repoll::repolled;
 use super::session::Session;
 use crate::api::service::Peer;
+use std::ops::ControlFlow::{Break, Continue};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -60,11 +63,17 @@ where
     let reading = frames::read(Frames::new(read, &activity, edge.limits.linger), session, edge, ready, shutdown);
     let answering = answers::write(write, requests, peer, edge, &activity);
     tokio::pin!(reading, answering);
-    let end = tokio::select! {
-        biased;
-        end = &mut answering => return end,
-        end = &mut reading => end,
-        () = activity.idle(edge.limits.idle_timeout) => return End::Idle(edge.limits.idle_timeout),
+    let both = async {
+        tokio::select! {
+            biased;
+            end = &mut answering => Break(end),
+            end = &mut reading => Continue(end),
+            () = activity.idle(edge.limits.idle_timeout) => Break(End::Idle(edge.limits.idle_timeout)),
+        }
+    };
+    let end = match repolled(pin!(both)).await {
+        Break(end) => return end,
+        Continue(end) => end,
     };
     let patience = match end {
         End::Left => edge.limits.linger,

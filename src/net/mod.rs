@@ -20,6 +20,7 @@ mod listener;
 mod login;
 mod observer;
 mod outlet;
+mod repoll;
 mod secured;
 mod session;
 

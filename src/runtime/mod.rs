@@ -14,6 +14,7 @@ pub mod events;
 pub mod faults;
 pub mod fencing;
 pub mod figures;
+pub mod group_commit;
 pub mod history;
 mod inspect;
 pub mod ledger;

@@ -1,12 +1,13 @@
 //! Every partition: its mailbox, its owner, what it publishes; the threads that drive owners and syncs.
 //!
-//! An owner has no thread of its own. A letter puts its slot in line, once; a thread of the pool takes the slot, gives
-//! the owner all letters that have come, and carries out its turn. So a turn gathers by itself while the one before
-//! runs, and ten thousand idle partitions cost ten thousand small values.
+//! An owner has no thread of its own. A light turn is run by the sender if the owner is at rest, which saves two thread
+//! switches. For any other turn the slot is put in line once, and a thread of the pool gives the owner all letters that have
+//! come. So ten thousand idle partitions cost ten thousand small values.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 
@@ -14,9 +15,10 @@ use crate::clock::Clock;
 use crate::engine::ledger::rows::PartRow;
 use crate::engine::log::Starts;
 use crate::engine::partition::MarkOrder;
-use crate::engine::{PartId, Producer};
+use crate::engine::{Now, PartId, Producer};
 use crate::metrics::SyncedFile;
 use crate::runtime::backup::{Backups, Located, Look};
+use crate::runtime::group_commit::GroupCommit;
 use crate::runtime::line::Line;
 use crate::runtime::partition::load::Source;
 use crate::runtime::partition::place::{Place, answer_gone};
@@ -41,10 +43,6 @@ pub struct Slot {
 }
 
 impl Slot {
-    fn is_open(&self) -> bool {
-        self.shared.published().availability == Availability::Open
-    }
-
     /// All letters that have come.
     fn letters(&self) -> Vec<PartLetter> {
         self.mailbox.lock().letters.drain(..).collect()
@@ -58,6 +56,15 @@ impl Slot {
         }
     }
 
+    /// Ends a turn. The slot stays in line if letters have come meanwhile.
+    fn release(&self) -> InLine {
+        let mut mailbox = self.mailbox.lock();
+        if mailbox.letters.is_empty() {
+            mailbox.in_line = InLine::No;
+        }
+        mailbox.in_line
+    }
+
     /// Takes a letter in. Gives where the slot stood before; it is in line now.
     fn take_in(&self, letter: PartLetter) -> InLine {
         let mut mailbox = self.mailbox.lock();
@@ -66,25 +73,16 @@ impl Slot {
     }
 }
 
-/// Whether a letter only changes what its owner remembers.
-fn writes_nothing(letter: &PartLetter) -> bool {
-    match letter {
-        PartLetter::Grant(_) | PartLetter::Seal { .. } | PartLetter::Unseal { .. } | PartLetter::Missed(_) => true,
-        PartLetter::Append(_)
-        | PartLetter::Mark(_)
-        | PartLetter::AdminMark { .. }
-        | PartLetter::Describe(_)
-        | PartLetter::Keep(_)
-        | PartLetter::Retain
-        | PartLetter::DeleteRecords { .. }
-        | PartLetter::Trim(_)
-        | PartLetter::LogStartStored { .. }
-        | PartLetter::LogStartRefused { .. }
-        | PartLetter::Unlink
-        | PartLetter::Load
-        | PartLetter::Drop
-        | PartLetter::Close => false,
-    }
+/// A sender runs at most this many turns in a row, the later ones for letters that came meanwhile.
+const INLINE_TURNS: usize = 3;
+/// A write to the page cache can stall. After a turn of this many milliseconds, senders leave all turns to the pool for ten
+/// times as long.
+const STALL_MS: i64 = 20;
+
+/// What a thread of the pool does.
+enum Work {
+    Turn(Arc<Slot>),
+    Flush(Arc<Slot>, Box<Syncing>),
 }
 
 #[derive(Default)]
@@ -105,8 +103,11 @@ pub struct Partitions {
     slots: RwLock<BTreeMap<PartId, Arc<Slot>>>,
     settings: Settings,
     clock: Clock,
-    turns: Line<Arc<Slot>>,
-    syncs: Line<(Arc<Slot>, Syncing)>,
+    work: Line<Work>,
+    /// Partitions whose flush is under way, or whose posts after it are.
+    flushing: AtomicUsize,
+    /// See [`STALL_MS`].
+    inline_from_mono_ms: AtomicI64,
     /// Why partitions are not served: a list of its own, so that who asks need not wait for a turn.
     damages: Mutex<BTreeMap<PartId, String>>,
     /// Partitions that wait for room.
@@ -119,13 +120,13 @@ impl Partitions {
     /// No partition yet.
     #[must_use]
     pub fn new(settings: Settings, clock: Clock) -> Self {
-        let (turns, syncs) = (Line::default(), Line::default());
         Self {
             slots: RwLock::default(),
             settings,
             clock,
-            turns,
-            syncs,
+            work: Line::default(),
+            flushing: AtomicUsize::new(0),
+            inline_from_mono_ms: AtomicI64::new(i64::MIN),
             damages: Mutex::default(),
             without_room: Mutex::default(),
             leaving: Mutex::default(),
@@ -175,6 +176,12 @@ impl Partitions {
         let slots = self.slots.read();
         let located = |(part, slot): (&PartId, &Arc<Slot>)| slot.place.lock().located(unopened.get(part));
         slots.iter().filter_map(|slot| located(slot).transpose()).collect()
+    }
+
+    /// Brings appends and commits to disk.
+    #[must_use]
+    pub fn commits(&self) -> &GroupCommit {
+        &self.settings.commits
     }
 
     /// The disk's room.
@@ -260,12 +267,9 @@ impl Partitions {
     }
 
     /// Puts a letter into a partition's mailbox. Of a partition that is gone the letter's sender is told so.
-    ///
-    /// A letter that writes nothing is worked off by the sender itself if the owner is at rest: two threads need not
-    /// wake one another for a permission.
     pub fn send(&self, part: PartId, letter: PartLetter, router: &Router) {
         match self.slot(part) {
-            Some(slot) if writes_nothing(&letter) && slot.is_open() => self.work_off(&slot, letter, router),
+            Some(slot) if letter.light_bytes().is_some() => self.work_off(&slot, letter, router),
             Some(slot) => self.put(&slot, letter),
             None => answer_gone(part, letter).into_iter().for_each(|post| router.deliver(post)),
         }
@@ -273,29 +277,47 @@ impl Partitions {
 
     fn put(&self, slot: &Arc<Slot>, letter: PartLetter) {
         if slot.take_in(letter) == InLine::No {
-            self.turns.push(Arc::clone(slot));
+            self.work.push(Work::Turn(Arc::clone(slot)));
         }
+    }
+
+    /// Whether senders may run turns; see [`STALL_MS`].
+    pub(super) fn allows_inline(&self, now: Now) -> bool {
+        now.mono_ms >= self.inline_from_mono_ms.load(Ordering::Relaxed)
+    }
+
+    /// Notes the end of a sender's turn, and returns the time.
+    pub(super) fn ran_inline(&self, began: Now) -> Now {
+        let now = self.clock.now();
+        let took_ms = now.mono_ms - began.mono_ms;
+        if took_ms >= STALL_MS {
+            self.inline_from_mono_ms.store(now.mono_ms + 10 * took_ms.min(1_000), Ordering::Relaxed);
+        }
+        now
     }
 
     fn work_off(&self, slot: &Arc<Slot>, letter: PartLetter, router: &Router) {
         if slot.take_in(letter) == InLine::Yes {
             return;
         }
-        let letters = slot.letters();
-        // An owner that waits for room would read its partition anew first, and the sender must not wait for that.
-        if !letters.iter().all(writes_nothing) || slot.place.lock().waits_for_room() {
-            slot.put_back(letters);
-            self.turns.push(Arc::clone(slot));
-            return;
-        }
-        match self.step(slot, letters, router) {
-            Ok(None) => self.release(slot),
-            Ok(Some(syncing)) => {
-                self.syncs.push((Arc::clone(slot), syncing));
-                self.release(slot);
+        let mut now = self.clock.now();
+        for _ in 0..INLINE_TURNS {
+            let letters = slot.letters();
+            if !self.allows_inline(now) || !slot.place.try_lock().is_some_and(|place| place.is_light(&letters, now)) {
+                slot.put_back(letters);
+                break;
             }
-            Err(error) => router.broken(&error),
+            match self.step(slot, letters, now, router) {
+                Ok(None) => {}
+                Ok(Some(syncing)) => self.work.push(Work::Flush(Arc::clone(slot), Box::new(syncing))),
+                Err(error) => return router.broken(&error),
+            }
+            now = self.ran_inline(now);
+            if slot.release() == InLine::No {
+                return;
+            }
         }
+        self.work.push(Work::Turn(Arc::clone(slot)));
     }
 
     /// Where the files are of a partition that has not been opened since the start.
@@ -332,12 +354,11 @@ impl Partitions {
     /// Drives owners until the line is closed, and syncs what their turns wrote. To be run on several threads: each
     /// partition has one turn and one sync under way at a time, and a turn may run while the sync before it does.
     pub fn drive_owners(&self, router: &Router) {
-        while let Some(slot) = self.turns.take() {
-            let stepped = self.step(&slot, slot.letters(), router);
-            if stepped.is_ok() {
-                self.release(&slot);
-            }
-            let done = stepped.and_then(|syncing| syncing.map_or(Ok(()), |syncing| self.sync(&slot, syncing, router)));
+        while let Some(work) = self.work.take() {
+            let done = match work {
+                Work::Turn(slot) => self.turn_and_sync(&slot, router),
+                Work::Flush(slot, syncing) => self.sync(&slot, *syncing, router),
+            };
             if let Err(error) = done {
                 router.broken(&error);
                 return;
@@ -345,15 +366,29 @@ impl Partitions {
         }
     }
 
+    fn turn_and_sync(&self, slot: &Arc<Slot>, router: &Router) -> Result<(), StoreError> {
+        let syncing = self.step(slot, slot.letters(), self.clock.now(), router)?;
+        if slot.release() == InLine::Yes {
+            self.work.push(Work::Turn(Arc::clone(slot)));
+        }
+        syncing.map_or(Ok(()), |syncing| self.sync(slot, syncing, router))
+    }
+
     /// One turn with these letters. Gives the sync that it is for the caller to run.
-    fn step(&self, slot: &Arc<Slot>, letters: Vec<PartLetter>, router: &Router) -> Result<Option<Syncing>, StoreError> {
+    fn step(
+        &self,
+        slot: &Arc<Slot>,
+        letters: Vec<PartLetter>,
+        now: Now,
+        router: &Router,
+    ) -> Result<Option<Syncing>, StoreError> {
         let writing = self.settings.backups.writing();
         if slot.place.lock().is_unloaded() {
             self.finish_drops(&slot.dir)?;
         }
         let mut place = slot.place.lock();
         let was_damaged = place.why_damaged().is_some();
-        let turn = place.turn(letters, self.clock.now())?;
+        let mut turn = place.turn(letters, now)?;
         self.note_damage(&place, was_damaged);
         if place.waits_for_room() {
             self.without_room.lock().insert(place.part());
@@ -364,8 +399,12 @@ impl Partitions {
         drop(place);
         // Before anything is sent: the sender may have to carry out another turn.
         drop(writing);
-        turn.at_once.into_iter().for_each(|post| router.deliver(post));
-        Ok(turn.sync.and_then(|syncing| slot.shared.put_in_line(syncing)))
+        let flush = turn.sync.and_then(|written| self.commits().append(&slot.shared, written, &mut turn.at_once));
+        if flush.is_some() {
+            self.flushing.fetch_add(1, Ordering::SeqCst);
+        }
+        router.deliver_all(turn.at_once);
+        Ok(flush)
     }
 
     /// Before a partition is opened: an owner of the same name that is on its way out must be through with its last
@@ -395,58 +434,38 @@ impl Partitions {
         }
     }
 
-    /// The slot's turn is over: it goes back in line if letters have come meanwhile.
-    fn release(&self, slot: &Arc<Slot>) {
-        let mut mailbox = slot.mailbox.lock();
-        if mailbox.letters.is_empty() {
-            mailbox.in_line = InLine::No;
-            return;
-        }
-        drop(mailbox);
-        self.turns.push(Arc::clone(slot));
-    }
-
     /// Brings a partition's log to disk, again as long as more was written meanwhile.
     fn sync(&self, slot: &Arc<Slot>, first: Syncing, router: &Router) -> Result<(), StoreError> {
         let mut next = Some(first);
         while let Some(syncing) = next {
-            let began = self.clock.exact();
-            match syncing.run() {
+            match self.commits().timed(SyncedFile::Log, || syncing.job.run()) {
                 Ok(()) => {}
                 // Its directory is away under it, with the topic: nobody will read what it failed to bring to disk.
                 Err(_) if slot.shared.published().availability == Availability::Gone => {}
                 Err(error) => return Err(error),
             }
-            router.metrics().synced(SyncedFile::Log, self.clock.exact().saturating_sub(began));
-            let posts = slot.shared.synced(syncing.end(), syncing.then);
-            posts.into_iter().for_each(|post| router.deliver(post));
-            // Only now may the partition count as quiet: what was posted is in its mailbox.
-            next = slot.shared.next_sync();
+            let mut posts = Vec::new();
+            next = self.commits().flushed(&slot.shared, &syncing, &mut posts);
+            router.deliver_all(posts);
         }
+        self.flushing.fetch_sub(1, Ordering::SeqCst);
         Ok(())
-    }
-
-    /// Works off syncs that came of a turn on a thread that must not wait for the disk.
-    pub fn drive_syncs(&self, router: &Router) {
-        while let Some((slot, syncing)) = self.syncs.take() {
-            if let Err(error) = self.sync(&slot, syncing, router) {
-                router.broken(&error);
-                return;
-            }
-        }
     }
 
     /// No more turns and syncs: the threads come back when their lines are worked off.
     pub fn close(&self) {
-        self.turns.close();
-        self.syncs.close();
+        self.work.close();
     }
 
     /// Whether no letter waits and no sync is in flight.
     #[must_use]
     pub fn is_quiet(&self) -> bool {
-        let quiet = |slot: &Slot| slot.mailbox.lock().in_line == InLine::No && slot.shared.is_idle();
-        self.slots.read().values().all(|slot| quiet(slot))
+        // Work moves between mailboxes and the disk, so the disk must be at rest both before and after the look at them.
+        let at_rest = || (self.flushing.load(Ordering::SeqCst) == 0).then(|| self.commits().rests_at()).flatten();
+        let before = at_rest();
+        before.is_some()
+            && self.slots.read().values().all(|slot| slot.mailbox.lock().in_line == InLine::No)
+            && at_rest() == before
     }
 
     /// Asks every loaded partition for its recovery point, before a clean stop.

@@ -23,7 +23,7 @@ use crate::engine::{
 use crate::runtime::access::{AccessChange, AlteredUsers};
 use crate::runtime::figures::LedgerGauges;
 
-/// One thing to deliver. What must be on disk first is the sender's business (`store::tickets`).
+/// One thing to deliver. What must be on disk first is the sender's business (`group_commit`).
 #[derive(Debug)]
 pub enum Post {
     /// To whoever waits under this number.
@@ -121,8 +121,6 @@ pub enum SealState {
 /// How it went with a marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MarkResult {
-    /// Written and visible to readers, its decision being on disk (`marker_sync = "redo"`).
-    Appended,
     /// On disk and visible.
     Synced,
     /// The partition is gone: nothing is owed there.

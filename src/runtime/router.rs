@@ -1,6 +1,5 @@
 //! Carries posts. Knows every address and decides nothing.
 
-use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
@@ -9,6 +8,7 @@ use tokio::sync::watch;
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
 use crate::metrics::Metrics;
+use crate::runtime::ledger::thread::Inbox;
 use crate::runtime::mailroom::Mailroom;
 use crate::runtime::partitions::Partitions;
 use crate::runtime::post::{CatalogNews, LedgerLetter, Post};
@@ -24,7 +24,8 @@ pub type OnBroken = Box<dyn Fn(&StoreError) + Send + Sync>;
 pub struct Router {
     /// Who waits.
     pub mailroom: Mailroom,
-    ledger: Sender<LedgerLetter>,
+    /// The ledger's inbox.
+    pub ledger: Inbox,
     /// Partitions.
     pub partitions: Arc<Partitions>,
     catalog: watch::Sender<Arc<Catalog>>,
@@ -39,7 +40,7 @@ pub struct Router {
 /// What a router is made of, besides its partitions.
 pub struct Addresses {
     /// The ledger's inbox.
-    pub ledger: Sender<LedgerLetter>,
+    pub ledger: Inbox,
     /// Topics, as everyone sees them.
     pub catalog: watch::Sender<Arc<Catalog>>,
     /// The stored ACLs and credentials.
@@ -90,9 +91,26 @@ impl Router {
         }
     }
 
+    /// Delivers posts in order. The ledger gets all of its letters before it takes a turn.
+    pub fn deliver_all(&self, posts: Vec<Post>) {
+        let mut for_ledger = false;
+        for post in posts.into_iter().take_while(|_| self.broken.get().is_none()) {
+            if let Post::Ledger(letter) = post {
+                self.ledger.push(letter);
+                for_ledger = true;
+            } else {
+                self.deliver(post);
+            }
+        }
+        if for_ledger {
+            self.ledger.work_off(self);
+        }
+    }
+
     /// Sends a letter to the ledger. When its owner has stopped nobody is left to read it: the process ends.
     pub fn to_ledger(&self, letter: LedgerLetter) {
-        drop(self.ledger.send(letter));
+        self.ledger.push(letter);
+        self.ledger.work_off(self);
     }
 
     /// Topics, as they are on disk.

@@ -19,7 +19,8 @@ use crate::runtime::partition::published::{Availability, OldestOpen, Published, 
 use crate::runtime::partition::{PartitionOwner, Settings};
 use crate::runtime::partitions::{Owes, Partitions};
 use crate::runtime::post::PartLetter;
-use crate::store::StoreError;
+use crate::store::journal::Replayed;
+use crate::store::{StoreError, parallel};
 
 /// What a start works on.
 pub struct Start<'a> {
@@ -31,6 +32,8 @@ pub struct Start<'a> {
     pub clean: bool,
     /// Where a partition's files are.
     pub source: &'a dyn Fn(PartId, &PartRow) -> Option<Source>,
+    /// What the journal said of the logs.
+    pub replayed: &'a BTreeMap<PartId, Replayed>,
     /// Now.
     pub now: Now,
 }
@@ -96,16 +99,25 @@ impl Start<'_> {
         let witnesses = self.witnesses();
         let mut found = Found::default();
         let parts: Vec<(PartId, PartRow)> = self.ledger.all_parts().map(|(part, row)| (part, *row)).collect();
+        let mut sources = Vec::new();
         for (part, row) in parts {
             let Some(mut source) = (self.source)(part, &row) else { continue };
-            source.witness = witnesses.get(&part).copied().unwrap_or(0);
-            if !needed.contains(&part) {
+            let Replayed { end, damage } = self.replayed.get(&part).cloned().unwrap_or_default();
+            (source.witness, source.unreplayed) = (witnesses.get(&part).map_or(end, |own| end.max(*own)), damage);
+            if needed.contains(&part) || source.unreplayed.is_some() {
+                sources.push((part, source));
+            } else {
                 partitions.add(part, source);
-                continue;
             }
+        }
+        let (settings, now) = (self.settings, self.now);
+        let load = |(part, source): (PartId, Source)| {
             let shared = Arc::new(Shared::unloaded());
-            let settings = self.settings.clone();
-            match PartitionOwner::load(part, source.clone(), settings, Arc::clone(&shared), self.now) {
+            let owner = PartitionOwner::load(part, source.clone(), settings.clone(), Arc::clone(&shared), now);
+            (part, source, shared, owner)
+        };
+        for (part, source, shared, owner) in parallel::map(sources, load) {
+            match owner {
                 Ok(owner) => {
                     owner.show();
                     found.opened.insert(part, Opened { shared, owner, owes: Vec::new() });
@@ -176,8 +188,8 @@ impl Start<'_> {
                 let stage = found.mark((seq, *part), order, self.now, partitions)?;
                 self.ledger.set_stage(seq, *part, stage);
             }
-            // In either mode a marker that a start wrote is on disk now; only parked ones stay owed.
-            if self.ledger.release_if_over(seq, false, self.now) {
+            // A marker that a start wrote is on disk now; only parked ones stay owed.
+            if self.ledger.release_if_over(seq, self.now) {
                 let (outcome, reason) = (owed.outcome, EndReason::Failover);
                 self.settings.events.say(&Event::Completed { outcome, reason, took_ms: None });
             }
@@ -211,7 +223,7 @@ impl Start<'_> {
         let grants: Vec<(PartId, Grant)> = open
             .flat_map(|(id, txn, ongoing)| {
                 let (txn_no, started_wall_ms) = (ongoing.number, ongoing.started_wall_ms);
-                let grant = Grant { txn: id.clone(), producer: txn.producer, txn_no, row: 0, started_wall_ms };
+                let grant = Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms };
                 ongoing.parts.iter().map(move |part| (*part, grant.clone()))
             })
             .collect();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::{Parts, StartError, restart, stage, thread};
 use crate::clock::Clock;
-use crate::config::{Config, MarkerSync, Storage};
+use crate::config::{Config, Durability, Storage};
 use crate::engine::batch::check::Times;
 use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, Replication, TimestampType, Topic};
 use crate::engine::group;
@@ -27,13 +27,14 @@ use crate::metrics::Metrics;
 use crate::runtime::broker::{Broker, Identity};
 use crate::runtime::events::Events;
 use crate::runtime::faults::Faults;
+use crate::runtime::group_commit::{self, GroupCommit};
 use crate::runtime::history::History;
-use crate::runtime::ledger::thread::{Flushing, Written, drive, flush};
+use crate::runtime::ledger::thread::Inbox;
 use crate::runtime::ledger::{LedgerOwner, Settings as LedgerSettings};
 use crate::runtime::partition::load::Source;
 use crate::runtime::partition::{CHECKPOINT_BYTES, Settings as PartSettings};
 use crate::runtime::partitions::Partitions;
-use crate::runtime::post::{CatalogNews, Keeping, LedgerLetter, Post};
+use crate::runtime::post::{CatalogNews, Keeping, LedgerLetter};
 use crate::runtime::retention::{self, SweepLetter};
 use crate::runtime::room::RoomWatch;
 use crate::runtime::router::{Addresses, Router};
@@ -41,11 +42,11 @@ use crate::runtime::start::Start;
 use crate::runtime::tracks::Tracks;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::journal::{self, Started};
 use crate::store::log::remove_leftovers;
 use crate::store::meta::{Boot, CacheTrust, Found, LedgerStore, Meta, WalFile};
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Limits, Space, Spared};
-use crate::store::tickets::Lane;
 use crate::wire::Api;
 
 /// The one node there is.
@@ -61,10 +62,9 @@ const QUIET: Duration = Duration::from_secs(20);
 /// The threads behind the broker.
 pub(super) struct Engines {
     router: Arc<Router>,
-    flushing: Flushing,
     ledger: JoinHandle<()>,
     store: Arc<Mutex<Option<Box<dyn LedgerStore>>>>,
-    flusher: JoinHandle<()>,
+    journal: [JoinHandle<()>; 2],
     owners: Vec<JoinHandle<()>>,
     sweeper: JoinHandle<()>,
     sweeps: Sender<SweepLetter>,
@@ -84,7 +84,7 @@ pub(super) fn engines(
     let fresh_cluster_id = topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes()));
     let space = Arc::new(Space::new(Arc::clone(&disk), limits(config)));
     let open = || open_meta(&disk, config, (&fresh_cluster_id, clock.now().wall_ms), &space);
-    let (meta, boot, wal) = stage(traces.as_ref(), "open data directory").in_scope(open)?;
+    let (mut meta, boot, wal) = stage(traces.as_ref(), "open data directory").in_scope(open)?;
     say_opened(&boot, config, &disk);
     let apis: Vec<(i16, &'static str)> = Api::ALL.iter().map(|api| (api.key(), api.name())).collect();
     let metrics = Arc::new(Metrics::new(config, &apis).map_err(|error| StartError(format!("metrics: {error}")))?);
@@ -95,10 +95,10 @@ pub(super) fn engines(
     let connected = events.connected();
     defaults.levels.check().map_err(StartError)?;
     let settings = ledger_settings(config, boot.starts.this(), &defaults);
-    let mut ledger = Ledger::load(meta.load()?, &settings.groups, clock.now()).limited(ledger_limits(config));
-    let rows = Arc::new(Lane::new(0));
-    let shared = (Arc::clone(&rows), events.clone(), Arc::clone(&space));
-    let part_settings = part_settings(config, &boot.starts, shared);
+    let Started { journal, rows, logs } = recovery.in_scope(|| start_journal(config, &disk, &space, &mut meta))?;
+    let mut ledger = Ledger::load(rows, &settings.groups, clock.now()).limited(ledger_limits(config));
+    let commits = GroupCommit::new(journal, storage(config, &disk, &space, &wal), clock.clone(), Arc::clone(&metrics));
+    let part_settings = part_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space));
     let mut store = spared(wrap_store(Box::new(meta)), &part_settings);
     let partitions = Arc::new(Partitions::new(part_settings.clone(), clock.clone()));
     let catalog = Arc::clone(ledger.stored_catalog());
@@ -109,6 +109,7 @@ pub(super) fn engines(
         settings: &part_settings,
         clean: boot.clean,
         source: &|_, row| source.of(&catalog, row),
+        replayed: &logs,
         now: clock.now(),
     };
     recovery.in_scope(|| start.run(&partitions))?;
@@ -118,12 +119,11 @@ pub(super) fn engines(
         wal.sync()?;
     }
     ledger.commit();
-    rows.reached(store.written());
 
-    let (faults, (letters, inbox)) = (faults(config, &metrics), channel());
+    let faults = faults(config, &metrics);
     let made = Sources { clean: true, ..source };
     let addresses = Addresses {
-        ledger: letters,
+        ledger: Inbox::new(clock.clone()),
         catalog: watch::Sender::new(catalog),
         access: Arc::clone(ledger.access()),
         metrics,
@@ -132,13 +132,25 @@ pub(super) fn engines(
     };
     let router = Arc::new(Router::new(partitions, addresses));
     let owner = LedgerOwner::new(ledger, store, settings, events).with_faults(faults.clone());
-    let flushing = Flushing { rows, written: Arc::new(Written::default()) };
-    let mut engines = set_going((owner, inbox), (wal, config), flushing, (&clock, &router))?;
+    let mut engines = set_going(owner, config, &clock, &router)?;
     engines.watch_room(space, &clock)?;
     let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.this());
     let identity = Identity { cluster_id, node_id: NODE_ID, incarnation, auto_create: config.topics.auto_create };
     let broker = Broker::new(router, clock, (identity, defaults), &config.memory);
     Ok((engines, broker.with_faults(faults).with_connected(connected).with_authorizer(&config.acl)))
+}
+
+fn start_journal(config: &Config, disk: &Arc<dyn Disk>, space: &Space, meta: &mut Meta) -> Result<Started, StoreError> {
+    let bytes = match config.durability {
+        Durability::Strict => u64::try_from(config.storage.journal_bytes).unwrap_or(0),
+        Durability::Relaxed => 0,
+    };
+    journal::start(disk, space, meta, uuid::Uuid::new_v4().as_u64_pair().1, bytes)
+}
+
+fn storage(config: &Config, disk: &Arc<dyn Disk>, space: &Arc<Space>, wal: &WalFile) -> group_commit::Storage {
+    let (disk, space, wal) = (Arc::clone(disk), Arc::clone(space), wal.clone());
+    group_commit::Storage { disk, space, flush_rows: Box::new(move || wal.sync()), durability: config.durability }
 }
 
 /// Faults on demand, where they are switched on.
@@ -153,19 +165,20 @@ fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<Faults>> {
 fn part_settings(
     config: &Config,
     starts: &Starts,
-    (rows, events, space): (Arc<Lane<Post>>, Events, Arc<Space>),
+    commits: GroupCommit,
+    events: Events,
+    space: Arc<Space>,
 ) -> PartSettings {
     PartSettings {
         incarnation: starts.this(),
         starts: starts.clone(),
         durability: config.durability,
-        marker_sync: config.marker_sync,
         producer_expiration_ms: config.producers.id_expiration_ms,
         max_producer_ids: config.producers.max_ids,
         checks_ownership: config.acl.enabled,
         checkpoint_bytes: CHECKPOINT_BYTES,
         debts: Arc::default(),
-        rows,
+        commits: Arc::new(commits),
         events,
         space,
         backups: Arc::default(),
@@ -193,7 +206,7 @@ fn open_meta(
 
 /// Negative numbers leave it to the size of the disk.
 fn limits(config: &Config) -> Limits {
-    let Storage { reserve_bytes, low_free_bytes, high_free_bytes } = config.storage;
+    let Storage { reserve_bytes, low_free_bytes, high_free_bytes, .. } = config.storage;
     Limits {
         reserve_bytes: u64::try_from(reserve_bytes).unwrap_or(0),
         low_bytes: u64::try_from(low_free_bytes).ok(),
@@ -216,30 +229,25 @@ fn say_opened(boot: &Boot, config: &Config, disk: &Arc<dyn Disk>) {
     }
 }
 
-fn set_going(
-    (owner, inbox): (LedgerOwner, Receiver<LedgerLetter>),
-    (wal, config): (WalFile, &Config),
-    flushing: Flushing,
-    (clock, router): (&Clock, &Arc<Router>),
-) -> Result<Engines, StartError> {
+fn set_going(owner: LedgerOwner, config: &Config, clock: &Clock, router: &Arc<Router>) -> Result<Engines, StartError> {
     let store = Arc::new(Mutex::new(None));
     let ledger = {
-        let (flushing, clock, router, store) =
-            (flushing.clone(), clock.clone(), Arc::clone(router), Arc::clone(&store));
-        thread("ledger", move || *store.lock() = drive(owner, &inbox, &flushing, &clock, &router))?
+        let (router, store) = (Arc::clone(router), Arc::clone(&store));
+        thread("ledger", move || *store.lock() = router.ledger.drive(owner, &router))?
     };
-    let flusher = {
-        let (flushing, clock, router) = (flushing.clone(), clock.clone(), Arc::clone(router));
-        let durability = config.durability;
-        thread("ledger-flush", move || flush(&wal, durability, &flushing, (&clock, &router)))?
+    let spawn = |name, run: fn(&Router) -> Result<(), StoreError>| {
+        let router = Arc::clone(router);
+        thread(name, move || run(&router).unwrap_or_else(|error| router.broken(&error)))
     };
+    let journal = [
+        spawn("journal", |router| router.partitions.commits().run_writer(router))?,
+        spawn("settle", |router| router.partitions.commits().run_settler())?,
+    ];
     let mut owners = Vec::new();
     for n in 0..PARTITION_THREADS {
         let router = Arc::clone(router);
         owners.push(thread(&format!("partitions-{n}"), move || router.partitions.drive_owners(&router))?);
     }
-    let syncing = Arc::clone(router);
-    owners.push(thread("sync", move || syncing.partitions.drive_syncs(&syncing))?);
     let (sweeps, letters) = channel();
     let sweeper = {
         let (clock, router, levels) = (clock.clone(), Arc::clone(router), defaults(config).levels);
@@ -254,17 +262,7 @@ fn set_going(
         // Nobody reads it any more once the broker has ended.
         drop(woken.send(SweepLetter::Wake));
     }));
-    Ok(Engines {
-        router: Arc::clone(router),
-        flushing,
-        ledger,
-        store,
-        flusher,
-        owners,
-        sweeper,
-        sweeps,
-        watching: None,
-    })
+    Ok(Engines { router: Arc::clone(router), ledger, store, journal, owners, sweeper, sweeps, watching: None })
 }
 
 impl Engines {
@@ -307,8 +305,8 @@ impl Engines {
         let quiet = partitions.is_quiet();
         self.router.to_ledger(LedgerLetter::Stop);
         join(self.ledger)?;
-        self.flushing.written.close();
-        join(self.flusher)?;
+        partitions.commits().close();
+        self.journal.into_iter().try_for_each(join)?;
         partitions.close();
         for owner in self.owners {
             join(owner)?;
@@ -316,7 +314,7 @@ impl Engines {
         let store = self.store.lock().take();
         match (store, quiet, self.router.why_broken()) {
             (_, _, Some(why)) => Err(StartError(format!("storage failed: {why}"))),
-            (Some(store), true, None) => Ok(store.close()?),
+            (Some(store), true, None) => Ok(partitions.commits().settle().and_then(|()| store.close())?),
             (Some(_), false, None) => Err(StartError("partitions did not come to rest; not marked clean".to_owned())),
             (None, _, None) => Err(StartError("the ledger ended before its time".to_owned())),
         }
@@ -328,7 +326,7 @@ impl Engines {
         drop(self.sweeps.send(SweepLetter::Stop));
         self.router.partitions.close();
         self.router.to_ledger(LedgerLetter::Stop);
-        self.flushing.written.close();
+        self.router.partitions.commits().close();
     }
 }
 
@@ -382,6 +380,7 @@ impl Sources {
             times,
             retention,
             witness: 0,
+            unreplayed: None,
         })
     }
 
@@ -427,7 +426,6 @@ fn ledger_settings(config: &Config, incarnation: i32, defaults: &Defaults) -> Le
         id_expiration_ms: config.transactions.id_expiration_ms,
         offsets_retention_ms: i64::from(config.groups.offsets_retention_minutes).saturating_mul(60_000),
         upkeep_ms: config.groups.offsets_retention_check_interval_ms,
-        redo: config.marker_sync == MarkerSync::Redo,
         groups: group::Settings {
             min_session_timeout_ms: ms(config.groups.min_session_timeout_ms),
             max_session_timeout_ms: ms(config.groups.max_session_timeout_ms),

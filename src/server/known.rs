@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::Now;
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::store::disk::Disk;
+use crate::store::journal::{FILES, is_journal_file};
 use crate::store::log::is_partition;
 
 /// The data directory of this process.
@@ -56,14 +57,14 @@ const TICK_MS: i64 = 10;
 impl Known {
     /// Whether a copy was begun when nothing was written any more; its logs are held against ours by their bytes.
     pub(super) fn is_older_than(&self, copy: &dyn Disk) -> bool {
-        ["meta.db", "meta.db-wal"].iter().all(|name| match copy.born_ns(Path::new(name)) {
+        ["meta.db", "meta.db-wal"].iter().chain(&FILES).all(|name| match copy.born_ns(Path::new(name)) {
             Ok(Some(born_ns)) => born_ns / 1_000_000 >= self.left_ms.saturating_sub(TICK_MS),
             Ok(None) | Err(_) => true,
         })
     }
 }
 
-/// The files of partitions' records.
+/// The files that hold records: segments and the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Logs {
     /// A checksum of their names: of ten thousand partitions they are too long to be passed on.
@@ -93,7 +94,7 @@ impl Tree {
         let mut tree = Self::default();
         for name in disk.list(Path::new("")).ok()? {
             let path = Path::new(&name);
-            tree.note(disk, path, false);
+            tree.note(disk, path, is_journal_file(&name));
             // What cannot be listed is a file.
             for file in disk.list(path).unwrap_or_default() {
                 let is_log = is_partition(&name) && matches!(parse_file_name(&file), Some((_, FileKind::Log)));

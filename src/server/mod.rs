@@ -31,7 +31,7 @@ use tracing::{Instrument, Span};
 use crate::api::{self, Ctx, Handlers};
 use crate::backup::refuse_unfinished;
 use crate::clock::Clock;
-use crate::config::{Config, HostPort, ListenerName};
+use crate::config::{Config, HostPort, ListenerName, MarkerSync};
 use crate::net::{Edge, Limits};
 use crate::runtime::broker::Broker;
 use crate::runtime::post::LedgerLetter;
@@ -181,6 +181,9 @@ async fn open(config: Config, parts: Parts, is_listening: &AtomicBool) -> Result
     kafka_volume::refuse(&root)?;
     refuse_unfinished(&root).map_err(StartError)?;
     let lock = lock(&root)?;
+    if config.marker_sync == MarkerSync::Redo {
+        tracing::warn!("marker_sync = redo has no effect: EndTxn always waits for its markers. Remove the setting");
+    }
     declared_access::certificates(&config)?;
     let http_tls = HttpTls::open(&config)?;
     let keys = listener_security::Keys::open(&config, parts.clock.clone()).await?;

@@ -16,6 +16,15 @@ pub trait File: Send + Sync {
     /// The system's, `StorageFull` among them.
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()>;
 
+    /// Writes `blocks` so that they are on disk when it returns. It is fastest if address, length and `pos` are multiples
+    /// of 4,096.
+    ///
+    /// # Errors
+    /// The system's. A failed flush is never reported as `StorageFull`.
+    fn write_through(&self, blocks: &[u8], pos: u64) -> io::Result<()> {
+        write_and_sync(self, blocks, pos)
+    }
+
     /// Reads from `pos` until `buf` is full or the file ends; gives the number of bytes read.
     ///
     /// # Errors
@@ -71,6 +80,12 @@ pub trait File: Send + Sync {
     /// # Errors
     /// The system's.
     fn drop_cache(&self) -> io::Result<()>;
+}
+
+/// [`File::write_through`] by way of the page cache.
+pub(super) fn write_and_sync(file: &(impl File + ?Sized), bytes: &[u8], pos: u64) -> io::Result<()> {
+    file.write_at(&[IoSlice::new(bytes)], pos)?;
+    file.sync_data().map_err(io::Error::other)
 }
 
 /// A data directory.
@@ -165,6 +180,11 @@ pub trait Disk: Send + Sync {
     /// # Errors
     /// The system's.
     fn sync_all(&self) -> io::Result<()>;
+
+    /// Whether [`sync_all`](Self::sync_all) is known to flush every file and to report every failure.
+    fn trusts_sync_all(&self) -> bool {
+        false
+    }
 
     /// Whether the directory that was opened is still in its place. All of the above concerns that one, wherever it is now.
     ///

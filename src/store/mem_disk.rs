@@ -8,7 +8,8 @@
 //! * Bytes written since the file's last completed sync are kept or lost, sector by sector of [`SECTOR_BYTES`], in any
 //!   combination: so writes reach the disk torn and in any order. A lost sector has its old content, or zeros where
 //!   there was none. A sector is never half old, and bytes beside a write are left alone.
-//! * A size may be there without its data, data without its size, or any size in between.
+//! * A size may be there without its data, data without its size, or any size in between. Bytes that were cut off
+//!   since the last sync may be back.
 //! * The write at which the power goes, and a sync under way then, count as not synced.
 //! * Names made, changed or removed since the directory's last sync are kept or lost, each on its own; a rename is
 //!   whole, and no name leads to another file's content.
@@ -428,6 +429,7 @@ impl FileNode {
 
     fn after_cut(&self, choice: &mut Choice) -> Self {
         let mut image = self.on_disk();
+        image.resize(self.live.len().max(self.durable.len()), 0);
         for sector in &self.dirty {
             if choice.loses() {
                 restore(&mut image, &self.durable, *sector);

@@ -5,11 +5,13 @@ pub mod dir_lock;
 pub mod disk;
 pub mod error;
 pub mod faults;
+pub mod journal;
+pub mod lane;
 pub mod log;
 pub mod mem_disk;
 pub mod meta;
 pub mod os_disk;
+pub mod parallel;
 pub mod space;
-pub mod tickets;
 
 pub use error::StoreError;

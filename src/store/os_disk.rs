@@ -3,12 +3,12 @@
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 
-use crate::store::disk::{Disk, File};
+use crate::store::disk::{Disk, File, write_and_sync};
 
 /// Slices that one system call may carry (`IOV_MAX`).
 const MAX_SLICES: usize = 1024;
@@ -125,7 +125,12 @@ impl OsDisk {
             Err(Errno::PERM) => open(flags)?,
             opened => opened?,
         };
-        Ok(Arc::new(OsFile { fd, root_fd: Arc::clone(&self.root_fd), path: path.to_path_buf() }))
+        Ok(Arc::new(OsFile {
+            fd,
+            direct: OnceLock::new(),
+            root_fd: Arc::clone(&self.root_fd),
+            path: path.to_path_buf(),
+        }))
     }
 }
 
@@ -214,6 +219,17 @@ impl Disk for OsDisk {
         Ok(rustix::fs::syncfs(&self.root_fd)?)
     }
 
+    /// Linux reports a failed write-back to `syncfs` since 5.8, and a failure of the file system since 5.17. FUSE and others may
+    /// ignore the call.
+    fn trusts_sync_all(&self) -> bool {
+        const EXT4_AND_XFS: [i128; 2] = [0xEF53, 0x5846_5342];
+        let system = rustix::system::uname();
+        let release = system.release().to_string_lossy();
+        let version = release.split(['.', '-']).take(2).map(|number| number.parse().unwrap_or(0_u32));
+        version.ge([5, 17])
+            && rustix::fs::fstatfs(&self.root_fd).is_ok_and(|found| EXT4_AND_XFS.contains(&found.f_type.into()))
+    }
+
     fn is_in_place(&self) -> io::Result<bool> {
         let opened = rustix::fs::fstat(&self.root_fd)?;
         match rustix::fs::stat(&self.root) {
@@ -246,6 +262,8 @@ fn within(path: &Path) -> &Path {
 
 struct OsFile {
     fd: OwnedFd,
+    /// A second descriptor whose writes go straight to the device, where the file system allows that.
+    direct: OnceLock<Option<OwnedFd>>,
     root_fd: Arc<OwnedFd>,
     path: PathBuf,
 }
@@ -299,6 +317,19 @@ impl File for OsFile {
             IoSlice::advance_slices(&mut left, written);
         }
         Ok(())
+    }
+
+    fn write_through(&self, blocks: &[u8], pos: u64) -> io::Result<()> {
+        let flags = OFlags::WRONLY | OFlags::CLOEXEC | OFlags::DIRECT;
+        let direct =
+            self.direct.get_or_init(|| rustix::fs::openat(&self.root_fd, &self.path, flags, Mode::empty()).ok());
+        match direct.as_ref().map(|fd| rustix::io::pwritev2(fd, &[IoSlice::new(blocks)], pos, ReadWriteFlags::DSYNC)) {
+            Some(Ok(written)) if written == blocks.len() => Ok(()),
+            None | Some(Ok(_) | Err(Errno::INVAL | Errno::OPNOTSUPP | Errno::NOSYS | Errno::INTR)) => {
+                write_and_sync(self, blocks, pos)
+            }
+            Some(Err(error)) => Err(error.into()),
+        }
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {

@@ -374,6 +374,10 @@ impl LedgerStore for Spared {
         self.store.reuse_log()
     }
 
+    fn take_redo(&mut self) -> Option<Vec<u8>> {
+        self.store.take_redo()
+    }
+
     fn written(&self) -> u64 {
         self.store.written()
     }

@@ -70,8 +70,8 @@ struct Decided {
     debt: Option<u64>,
     outcome: Outcome,
     cause: Cause,
-    /// The first marker was asked for, so the decision was on disk.
-    on_disk: Option<SystemTime>,
+    /// When the first marker was ordered. The decision may reach the disk later, with the markers.
+    first_order: Option<SystemTime>,
     markers: BTreeMap<PartId, Marker>,
     /// Partitions in all, those without a marker's span included.
     partitions: usize,
@@ -145,7 +145,7 @@ impl Transactions {
                 self.decide(number, decided);
             }
             Moment::Ordered { debt, part } => self.mark(debt, part, |decided, part| {
-                decided.on_disk.get_or_insert(at);
+                decided.first_order.get_or_insert(at);
                 decided.change(part, |marker| marker.ordered = marker.ordered.or(Some(at)));
             }),
             Moment::Appended { debt, part } => self.mark(debt, part, |decided, part| {
@@ -281,7 +281,7 @@ impl Decided {
     ) -> Self {
         let shown = places.iter().take(MARKERS);
         let markers = shown.map(|place| (place.part, Marker::at(place.clone()))).collect();
-        Self { at, debt, outcome, cause, on_disk: None, markers, partitions }
+        Self { at, debt, outcome, cause, first_order: None, markers, partitions }
     }
 
     fn change(&mut self, part: PartId, change: impl FnOnce(&mut Marker)) {
@@ -298,7 +298,6 @@ impl Marker {
 
     fn heard(&mut self, at: SystemTime, result: MarkResult) {
         match result {
-            MarkResult::Appended => self.appended = self.appended.or(Some(at)),
             MarkResult::Synced | MarkResult::Gone | MarkResult::Parked => self.ended = Some((at, result)),
             MarkResult::Failed(refusal) => {
                 // Not in the file after all; the next try is another order.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
+use crate::store::journal::is_journal_file;
 use crate::store::log::is_partition;
 
 /// What is read beside the partitions' directories.
@@ -12,7 +13,8 @@ const FILES: [&str; 4] = [".lock", "meta.db", "meta.db-wal", "backup.json"];
 
 /// The first file or directory of the data at `root` that may not be read.
 pub(super) fn denied(root: &Path) -> Option<PathBuf> {
-    let files = FILES.iter().map(|name| root.join(name));
+    let is_journal = |path: &PathBuf| path.file_name().is_some_and(|name| is_journal_file(&name.to_string_lossy()));
+    let files = FILES.iter().map(|name| root.join(name)).chain(entries(root).filter(is_journal));
     std::iter::once(root.to_path_buf()).chain(files).find(|path| is_denied(path)).or_else(|| {
         let is_dir = |path: &PathBuf| path.file_name().is_some_and(|name| is_partition(&name.to_string_lossy()));
         let with_files = |dir: PathBuf| std::iter::once(dir.clone()).chain(entries(&dir));

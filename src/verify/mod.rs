@@ -1,6 +1,7 @@
 //! `oncelog verify`: reads a data directory whole, changes nothing in it, and says what is sound.
 
 mod access;
+mod overlay;
 mod report;
 mod transactions;
 
@@ -19,11 +20,13 @@ use crate::engine::log::segments::partition_dir;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
+use crate::store::journal::{self, Recorded, Replayed};
 use crate::store::log::{
     Belongs, Finding, OpenHow, Verified, Weight, belongs_to, dirs_with_records, is_younger, verify,
 };
 use crate::store::meta::{Inspected, accept_copy, inspect};
 use crate::store::os_disk::OsDisk;
+use overlay::Overlay;
 use report::{Progress, Report};
 use transactions::Transactions;
 
@@ -71,9 +74,21 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Unsou
     })?;
     let clock = Clock::system();
     let mut report = Report::default();
-    let started = match inspect(root, &[std::env::temp_dir(), PathBuf::from(SHARED_MEMORY)], clock.now().wall_ms) {
+    let overlay = Arc::new(Overlay::new(OsDisk::to_read(root)?));
+    let scratch = [std::env::temp_dir(), PathBuf::from(SHARED_MEMORY)];
+    let mut is_journal_in_the_way = false;
+    let started = match inspect(root, &*overlay, &scratch, clock.now().wall_ms) {
         Ok(found) => {
-            read(root, &found, &clock, &mut report)?;
+            report.refused.clone_from(&found.refused);
+            match &found.journal {
+                Ok(_) => {}
+                Err(why) if journal::FILES.iter().any(|name| root.join(name).exists()) => {
+                    report.add([Finding::damage(PathBuf::from("journal"), None, why)]);
+                    is_journal_in_the_way = true;
+                }
+                Err(why) => report.refused = Some(why.clone()),
+            }
+            read(&overlay, &found, &clock, &mut report)?;
             found.started
         }
         Err(StoreError::Damaged(why)) => {
@@ -83,7 +98,7 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Unsou
         Err(error) => return Err(error.into()),
     };
     report.add(compared(root, started)?);
-    let accepts = flags.accept_copy && (report.damaged == 0 || flags.even_damaged);
+    let accepts = flags.accept_copy && !is_journal_in_the_way && (report.damaged == 0 || flags.even_damaged);
     if report.refused.is_some() && accepts {
         accept_copy(root)?;
         report.accepted = true;
@@ -98,10 +113,13 @@ struct Part<'a> {
     topic: &'a Topic,
     row: Option<&'a PartRow>,
     dir: PathBuf,
+    replayed: Replayed,
 }
 
-fn read(root: &Path, found: &Inspected, clock: &Clock, report: &mut Report) -> Result<(), Unsound> {
-    let disk: Arc<dyn Disk> = Arc::new(OsDisk::to_read(root)?);
+/// Reads the logs as they will be when a start has replayed the journal.
+fn read(overlay: &Arc<Overlay>, found: &Inspected, clock: &Clock, report: &mut Report) -> Result<(), Unsound> {
+    let disk = Arc::clone(overlay) as Arc<dyn Disk>;
+    let mut replayed = journal::apply_all(&disk, found.journal.as_ref().unwrap_or(&Recorded::default()), &found.rows)?;
     let rows: BTreeMap<PartId, &PartRow> = found.rows.parts.iter().map(|(part, row)| (*part, row)).collect();
     let parts: Vec<Part<'_>> = (found.rows.topics.iter())
         .flat_map(|topic| topic.parts.iter().zip(0..).map(move |(id, index)| (topic, *id, index)))
@@ -110,9 +128,9 @@ fn read(root: &Path, found: &Inspected, clock: &Clock, report: &mut Report) -> R
             topic,
             row: rows.get(&id).copied(),
             dir: PathBuf::from(partition_dir(topic.name.as_str(), index)),
+            replayed: replayed.remove(&id).unwrap_or_default(),
         })
         .collect();
-    report.refused.clone_from(&found.refused);
     report.stopped_in_order = found.boot.clean;
     report.partitions = parts.len();
     report.add(found.flaws.iter().map(|flaw| Finding::damage(PathBuf::from("meta.db"), None, flaw.clone())));
@@ -120,6 +138,13 @@ fn read(root: &Path, found: &Inspected, clock: &Clock, report: &mut Report) -> R
     let mut progress = Progress::new(clock, parts.iter().map(|part| size_of(&*disk, &part.dir)).sum());
     for part in &parts {
         let mut log = read_part(&disk, part, (found, &transactions), &mut progress)?;
+        if let Some(why) = &part.replayed.damage {
+            log.findings.push(Finding::damage(
+                part.dir.clone(),
+                None,
+                format!("the journal cannot be replayed: {why}"),
+            ));
+        }
         for open in &log.open {
             log.findings.extend(transactions.judge(part.id, &part.dir, open));
         }
@@ -128,6 +153,7 @@ fn read(root: &Path, found: &Inspected, clock: &Clock, report: &mut Report) -> R
         report.add(log.findings);
     }
     report.add(strangers(&*disk, found, &parts)?);
+    report.add(overlay.findings());
     Ok(())
 }
 
@@ -142,9 +168,10 @@ fn read_part(
         Ok(Verified { findings, ..Verified::default() })
     };
     let Some(row) = part.row else { return damaged("meta.db does not know how far this partition had come") };
+    let witness = transactions.reached(part.id).max(part.replayed.end);
     match belongs_to(&**disk, &part.dir)? {
         // A partition has none until it is first used.
-        Belongs::Absent if row.point.is_none() && transactions.reached(part.id).max(row.log_start) == 0 => {
+        Belongs::Absent if row.point.is_none() && witness.max(row.log_start) == 0 => {
             return Ok(Verified::default());
         }
         Belongs::Absent => return damaged("the directory is missing"),
@@ -155,7 +182,7 @@ fn read_part(
         point: row.point,
         log_start: row.log_start,
         clean: found.boot.clean,
-        witness: transactions.reached(part.id),
+        witness,
         starts: &found.boot.starts,
     };
     Ok(verify(disk, &part.dir, &how, &mut |bytes| progress.read(bytes))?)

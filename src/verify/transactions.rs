@@ -34,7 +34,7 @@ impl<'a> Transactions<'a> {
             by_producer: found.rows.txns.iter().map(|(id, txn)| (txn.producer.id, (id, txn))).collect(),
             owed,
             reached,
-            may_lack_rows: !found.boot.clean && found.refused.is_none(),
+            may_lack_rows: !found.boot.clean && found.refused.is_none() && found.journal.is_ok(),
         }
     }
 

@@ -15,6 +15,7 @@ mod acls;
 mod batches;
 mod config;
 mod frames;
+mod journal;
 mod meta;
 mod names;
 mod requests;
@@ -45,6 +46,7 @@ const TARGETS: &[Target] = &[
     Target { name: "acls", seeds: acls::seeds, check: acls::check },
     Target { name: "segments", seeds: segments::seeds, check: segments::check },
     Target { name: "meta", seeds: meta::seeds, check: meta::check },
+    Target { name: "journal", seeds: journal::seeds, check: journal::check },
     Target { name: "config", seeds: config::seeds, check: config::check },
 ];
 

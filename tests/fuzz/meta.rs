@@ -47,12 +47,12 @@ static KILLED: LazyLock<Killed> = LazyLock::new(|| {
     Killed { dir, db, wal, states }
 });
 
-fn open(root: &Path) -> Result<Meta, StoreError> {
+pub(crate) fn open(root: &Path) -> Result<Meta, StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
     Meta::open(&disk, root, ("cluster", NOW.wall_ms)).map(|(meta, ..)| meta)
 }
 
-fn state(meta: &Meta) -> String {
+pub(crate) fn state(meta: &Meta) -> String {
     format!("{:?}", meta.load().unwrap())
 }
 
@@ -97,7 +97,7 @@ fn check_row(table: &str, body: &[u8]) {
     std::hint::black_box(Ledger::load(loaded, &groups, NOW));
 }
 
-fn every_row() -> Vec<(RowKey, RowValue)> {
+pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
     let (part, producer) = (PartId(1), Producer { id: 1, epoch: 2 });
     let settings = TopicSettings::decode(b"\x01\0\0\0\x01\0\0\0\x0cretention.ms\0\0\0\x015").unwrap();
     let topic = Topic { id: TopicId([7; 16]), name: "t".into(), parts: vec![part], settings };

@@ -17,8 +17,8 @@ use oncelog::store::mem_disk::{Cut, MemDisk};
 use crate::batches::{payload, samples};
 use crate::{Choices, Seeds, random_choices};
 
-const DIR: &str = "t-0";
-const SETTINGS: LogSettings =
+pub(crate) const DIR: &str = "t-0";
+pub(crate) const SETTINGS: LogSettings =
     LogSettings { segment_bytes: 800, segment_index_bytes: 1 << 20, index_interval_bytes: 150, segment_ms: i64::MAX };
 
 struct State(Partition);
@@ -126,7 +126,7 @@ fn write(choices: &mut Choices<'_>, how: &mut OpenHow<'_>) -> (MemDisk, History)
     (disk, history)
 }
 
-fn batch(choice: u8, base_offset: i64) -> Vec<u8> {
+pub(crate) fn batch(choice: u8, base_offset: i64) -> Vec<u8> {
     let (producer, count) = (Producer { id: i64::from(choice % 2), epoch: 0 }, i32::from(choice / 16 % 3) + 1);
     let end = |outcome| marker::write(&Marker { producer, outcome, coordinator_epoch: 1 }, base_offset, 1, 0, false);
     let (base_timestamp, max_timestamp) = (base_offset, base_offset + i64::from(count) - 1);

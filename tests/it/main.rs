@@ -24,6 +24,7 @@ mod faults;
 mod full_disk;
 mod groups;
 mod hostile;
+mod journal;
 #[path = "../../conformance/kill9/history/mod.rs"]
 #[allow(dead_code, reason = "what the loop of kills tells its history and asks of it; here it is tested")]
 mod kill9_history;

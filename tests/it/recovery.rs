@@ -50,7 +50,10 @@ fn values(batches: std::ops::Range<i32>) -> Vec<String> {
 
 /// A topic with five batches of two records by an idempotent producer.
 fn filled() -> (TestBroker, Pid) {
-    let broker = TestBroker::start();
+    fill(TestBroker::start())
+}
+
+fn fill(broker: TestBroker) -> (TestBroker, Pid) {
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     let (code, producer) = client.init_producer(None, 60_000);
@@ -76,8 +79,10 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
             bytes[at] ^= 1;
         }),
     ];
-    for (what, left, tear) in cases {
-        let (mut broker, producer) = filled();
+    for ((what, whole, tear), journal_bytes) in cases.into_iter().flat_map(|case| [(case, 0), (case, 64 << 20)]) {
+        let (mut broker, producer) = fill(TestBroker::with(|config| config.storage.journal_bytes = journal_bytes));
+        // A journal restores the last batch, so only what lies behind it is cut.
+        let left = if journal_bytes > 0 { 5 } else { whole };
         let path = log_of(&broker, "t-0");
         broker.crash();
         change(&path, |bytes| {
@@ -100,7 +105,7 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
         assert_eq!(client.produce("t", 0, None, &batch(producer, left)).base_offset, i64::from(2 * left), "{what}");
         let torn = fs::read_dir(path.parent().unwrap()).unwrap();
         let kept = torn.filter(|entry| entry.as_ref().unwrap().file_name().to_string_lossy().contains("torn")).count();
-        assert_eq!(kept, 1, "2.4, kept aside: {what}");
+        assert_eq!(kept, usize::from(left == whole), "2.4, kept aside: {what}");
     }
 }
 

@@ -158,7 +158,7 @@ fn check_requests(spans: &[Span], port: u16) {
 
 #[test]
 fn every_span_of_a_transaction_arrives() {
-    for settings in [&[][..], &["marker_sync=redo"]] {
+    for settings in [&[][..], &["storage.journal_bytes=0"]] {
         let collector = Collector::listen(Manners::Takes);
         // No batch leaves by itself while the test runs: what arrives was sent at the end.
         let slow = [(ENDPOINT, &*collector.endpoint()), ("OTEL_BSP_SCHEDULE_DELAY", "600000")];

@@ -43,12 +43,12 @@ fn with_transactions() -> (Server, PathBuf) {
     (server, data)
 }
 
-fn verify(dir: &Path, more: &[&str]) -> Said {
+pub(crate) fn verify(dir: &Path, more: &[&str]) -> Said {
     run(oncelog(dir.parent().unwrap()).arg("verify").arg(dir).args(more))
 }
 
 /// Names, sizes and times of all files.
-fn state(dir: &Path) -> BTreeMap<PathBuf, (u64, SystemTime)> {
+pub(crate) fn state(dir: &Path) -> BTreeMap<PathBuf, (u64, SystemTime)> {
     let mut found = BTreeMap::new();
     for entry in std::fs::read_dir(dir).unwrap().map(Result::unwrap) {
         let about = entry.metadata().unwrap();

@@ -320,6 +320,8 @@ spec:
           value: redo
         - name: ONCELOG_NET__MAX_CONNECTIONS
           value: '500'
+        - name: ONCELOG_STORAGE__JOURNAL_BYTES
+          value: '134217728'
         - name: ONCELOG_TRACING__ENDPOINT
           value: http://collector.observability:4318
         - name: ONCELOG_TRACING__SAMPLE_RATIO

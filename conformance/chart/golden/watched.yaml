@@ -624,15 +624,15 @@ spec:
     \    \"collapsed\": false,\n      \"gridPos\": {\n        \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"\
     y\": 71\n      },\n      \"id\": 30,\n      \"panels\": [],\n      \"title\": \"Storage\",\n      \"type\": \"row\"\n\
     \    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n     \
-    \ },\n      \"description\": \"Duration of one fsync, for partition logs (log) and for meta.db (ledger). Producers with\
-    \ acks=all and every commit wait for at least one.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"\
-    color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\"\
-    : \"line\",\n            \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\"\
-    : 2,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n       \
-    \       \"group\": \"A\",\n              \"mode\": \"none\"\n            },\n            \"thresholdsStyle\": {\n    \
-    \          \"mode\": \"area\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n     \
-    \     \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\":\
-    \ [\n              {\n                \"color\": \"green\",\n                \"value\": null\n              },\n     \
+    \ },\n      \"description\": \"Duration of one fsync, for the journal, partition logs (log) and meta.db (ledger). Commits\
+    \ and small writes wait for the journal, large writes for their log.\",\n      \"fieldConfig\": {\n        \"defaults\"\
+    : {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n      \
+    \      \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n   \
+    \         \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"\
+    stacking\": {\n              \"group\": \"A\",\n              \"mode\": \"none\"\n            },\n            \"thresholdsStyle\"\
+    : {\n              \"mode\": \"area\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n\
+    \          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\"\
+    : [\n              {\n                \"color\": \"green\",\n                \"value\": null\n              },\n     \
     \         {\n                \"color\": \"yellow\",\n                \"value\": 0.1\n              },\n              {\n\
     \                \"color\": \"red\",\n                \"value\": 1\n              }\n            ]\n          },\n   \
     \       \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n  \
@@ -650,29 +650,29 @@ spec:
     ,\n          \"format\": \"time_series\",\n          \"instant\": false,\n          \"legendFormat\": \"{{file}} p99\"\
     ,\n          \"range\": true,\n          \"refId\": \"B\"\n        }\n      ],\n      \"title\": \"fsync latency\",\n\
     \      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"\
-    uid\": \"${datasource}\"\n      },\n      \"description\": \"fsync calls a second, for partition logs (log) and for meta.db\
-    \ (ledger).\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\
-    \n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n     \
-    \       \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n  \
-    \          \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\"\
-    : \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n     \
-    \     },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\"\
-    : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
-    ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"ops\"\n      \
-    \  },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\"\
-    : 6,\n        \"y\": 72\n      },\n      \"id\": 32,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
-    : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
-    \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
-    : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
-    : {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\"\
-    : \"code\",\n          \"expr\": \"sum by (file) (rate(oncelog_fsync_duration_seconds_count{job=~\\\"$job\\\",instance=~\\\
-    \"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n     \
-    \     \"legendFormat\": \"{{file}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n \
-    \     \"title\": \"fsync calls\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\": {\n        \"\
-    type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Free and total disk space,\
-    \ and the free space below which the broker refuses records (storage.low_free_bytes).\",\n      \"fieldConfig\": {\n \
-    \       \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"\
-    custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n            \"lineInterpolation\"\
+    uid\": \"${datasource}\"\n      },\n      \"description\": \"fsync calls a second, for the journal, partition logs (log)\
+    \ and meta.db (ledger).\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"\
+    mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n           \
+    \ \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\"\
+    : \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n      \
+    \        \"mode\": \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n   \
+    \         }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n     \
+    \     \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n            \
+    \    \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n          },\n          \"\
+    unit\": \"ops\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"\
+    w\": 6,\n        \"x\": 6,\n        \"y\": 72\n      },\n      \"id\": 32,\n      \"options\": {\n        \"legend\":\
+    \ {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\"\
+    : \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n\
+    \          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n\
+    \          \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n        \
+    \  },\n          \"editorMode\": \"code\",\n          \"expr\": \"sum by (file) (rate(oncelog_fsync_duration_seconds_count{job=~\\\
+    \"$job\\\",instance=~\\\"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\"\
+    : false,\n          \"legendFormat\": \"{{file}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n\
+    \      ],\n      \"title\": \"fsync calls\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\": {\n\
+    \        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Free and total\
+    \ disk space, and the free space below which the broker refuses records (storage.low_free_bytes).\",\n      \"fieldConfig\"\
+    : {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n          },\n      \
+    \    \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n            \"lineInterpolation\"\
     : \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n\
     \            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\": \"none\"\n            },\n    \
     \        \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n          },\n          \"mappings\"\
@@ -869,20 +869,40 @@ spec:
     : \"code\",\n          \"expr\": \"sum(increase(oncelog_disk_reserve_spent_total{job=~\\\"$job\\\",instance=~\\\"$instance\\\
     \"}[$__range]))\",\n          \"format\": \"time_series\",\n          \"instant\": true,\n          \"legendFormat\":\
     \ \"__auto\",\n          \"range\": false,\n          \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Emergency\
-    \ disk space used\",\n      \"type\": \"stat\"\n    },\n    {\n      \"collapsed\": false,\n      \"gridPos\": {\n   \
-    \     \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"y\": 92\n      },\n      \"id\": 43,\n      \"panels\"\
-    : [],\n      \"title\": \"Process\",\n      \"type\": \"row\"\n    },\n    {\n      \"datasource\": {\n        \"type\"\
-    : \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"CPU cores in use.\",\n     \
-    \ \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n   \
-    \       },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n         \
-    \   \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n      \
-    \      \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\": \"\
-    none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n         \
-    \ },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n\
-    \            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
+    \ disk space used\",\n      \"type\": \"stat\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\"\
+    ,\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Times a second that writes waited because the\
+    \ journal was full. A few are normal while it grows after a start. If they continue, raise storage.journal_bytes or use\
+    \ a faster disk.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\":\
+    \ \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\"\
+    : 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\"\
+    ,\n            \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\"\
+    : \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n     \
+    \     },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\"\
+    : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
+    ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"ops\"\n      \
+    \  },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 24,\n        \"x\"\
+    : 0,\n        \"y\": 92\n      },\n      \"id\": 43,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
+    : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
+    \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
+    : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
+    : {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\"\
+    : \"code\",\n          \"expr\": \"sum by (instance) (rate(oncelog_journal_stalls_total{job=~\\\"$job\\\",instance=~\\\
+    \"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n     \
+    \     \"legendFormat\": \"{{instance}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n\
+    \      \"title\": \"Journal stalls\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"collapsed\": false,\n  \
+    \    \"gridPos\": {\n        \"h\": 1,\n        \"w\": 24,\n        \"x\": 0,\n        \"y\": 100\n      },\n      \"\
+    id\": 44,\n      \"panels\": [],\n      \"title\": \"Process\",\n      \"type\": \"row\"\n    },\n    {\n      \"datasource\"\
+    : {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"CPU cores\
+    \ in use.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\
+    \n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n     \
+    \       \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n  \
+    \          \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\"\
+    : \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n     \
+    \     },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\"\
+    : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"short\"\n    \
     \    },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\"\
-    : 0,\n        \"y\": 93\n      },\n      \"id\": 44,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
+    : 0,\n        \"y\": 101\n      },\n      \"id\": 45,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
     : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
     \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
     : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
@@ -901,7 +921,7 @@ spec:
     \    \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n\
     \              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n          \
     \  ]\n          },\n          \"unit\": \"bytes\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\"\
-    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 93\n      },\n      \"id\": 45,\n      \"\
+    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 101\n      },\n      \"id\": 46,\n      \"\
     options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n     \
     \     ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n\
     \        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n\
@@ -926,8 +946,8 @@ spec:
     \              },\n              {\n                \"color\": \"yellow\",\n                \"value\": 0.6\n         \
     \     },\n              {\n                \"color\": \"red\",\n                \"value\": 0.8\n              }\n    \
     \        ]\n          },\n          \"unit\": \"percentunit\"\n        },\n        \"overrides\": []\n      },\n     \
-    \ \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 93\n      },\n      \"id\"\
-    : 46,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n           \
+    \ \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n        \"y\": 101\n      },\n      \"id\"\
+    : 47,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n           \
     \ \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\"\
     : true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n\
     \      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n     \
@@ -945,8 +965,8 @@ spec:
     : [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\"\
     ,\n            \"steps\": [\n              {\n                \"color\": \"green\",\n                \"value\": null\n\
     \              }\n            ]\n          },\n          \"unit\": \"short\"\n        },\n        \"overrides\": []\n\
-    \      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 93\n      },\n\
-    \      \"id\": 47,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
+    \      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 101\n      },\n\
+    \      \"id\": 48,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n\
     \            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n    \
     \      \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"\
     desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\"\
@@ -961,8 +981,8 @@ spec:
     \   },\n          \"mappings\": [],\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\"\
     : \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"text\",\n                \"value\"\
     : null\n              }\n            ]\n          },\n          \"unit\": \"none\"\n        },\n        \"overrides\"\
-    : []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 101\n \
-    \     },\n      \"id\": 48,\n      \"options\": {\n        \"cellHeight\": \"sm\",\n        \"showHeader\": true\n   \
+    : []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 12,\n        \"x\": 0,\n        \"y\": 109\n \
+    \     },\n      \"id\": 49,\n      \"options\": {\n        \"cellHeight\": \"sm\",\n        \"showHeader\": true\n   \
     \   },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n        \
     \    \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"oncelog_build_info{job=~\\\
     \"$job\\\",instance=~\\\"$instance\\\"}\",\n          \"format\": \"table\",\n          \"instant\": true,\n         \
@@ -972,43 +992,42 @@ spec:
     Value #A\": true,\n              \"__name__\": true,\n              \"job\": true\n            },\n            \"indexByName\"\
     : {},\n            \"renameByName\": {}\n          }\n        }\n      ],\n      \"type\": \"table\"\n    },\n    {\n\
     \      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\"\
-    : \"durability = strict: an acknowledged record is on disk. marker_sync: whether a commit is acknowledged when its markers\
-    \ are on disk (answer), or as soon as the commit itself is (redo).\",\n      \"fieldConfig\": {\n        \"defaults\"\
-    : {\n          \"color\": {\n            \"mode\": \"thresholds\"\n          },\n          \"custom\": {\n           \
-    \ \"align\": \"auto\",\n            \"cellOptions\": {\n              \"type\": \"auto\"\n            },\n           \
-    \ \"inspect\": false\n          },\n          \"mappings\": [],\n          \"noValue\": \"N/A\",\n          \"thresholds\"\
-    : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"text\"\
-    ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"none\"\n     \
-    \   },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\"\
-    : 12,\n        \"y\": 101\n      },\n      \"id\": 49,\n      \"options\": {\n        \"cellHeight\": \"sm\",\n      \
-    \  \"showHeader\": true\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\"\
-    : \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n       \
-    \   \"expr\": \"oncelog_durability_info{job=~\\\"$job\\\",instance=~\\\"$instance\\\"}\",\n          \"format\": \"table\"\
-    ,\n          \"instant\": true,\n          \"legendFormat\": \"__auto\",\n          \"range\": false,\n          \"refId\"\
-    : \"A\"\n        }\n      ],\n      \"title\": \"Durability settings\",\n      \"transformations\": [\n        {\n   \
-    \       \"id\": \"organize\",\n          \"options\": {\n            \"excludeByName\": {\n              \"Time\": true,\n\
-    \              \"Value\": true,\n              \"Value #A\": true,\n              \"__name__\": true,\n              \"\
-    job\": true\n            },\n            \"indexByName\": {},\n            \"renameByName\": {}\n          }\n       \
-    \ }\n      ],\n      \"type\": \"table\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n\
-    \        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"How often, in the range shown, a topic or group\
-    \ was counted under \\\"(other)\\\" because 200 others already have time series of their own.\",\n      \"fieldConfig\"\
-    : {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"thresholds\"\n          },\n          \"\
-    decimals\": 0,\n          \"mappings\": [],\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n          \
-    \  \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\",\n       \
-    \         \"value\": null\n              },\n              {\n                \"color\": \"yellow\",\n               \
-    \ \"value\": 1\n              }\n            ]\n          },\n          \"unit\": \"short\"\n        },\n        \"overrides\"\
-    : []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 18,\n        \"y\": 101\n \
-    \     },\n      \"id\": 50,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\": \"none\"\
-    ,\n        \"justifyMode\": \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\": \"standard\"\
-    ,\n        \"reduceOptions\": {\n          \"calcs\": [\n            \"lastNotNull\"\n          ],\n          \"fields\"\
-    : \"\",\n          \"values\": false\n        },\n        \"showPercentChange\": false,\n        \"textMode\": \"auto\"\
-    ,\n        \"wideLayout\": true\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n            \"\
-    type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n \
-    \         \"expr\": \"sum(increase(oncelog_metrics_series_dropped_total{job=~\\\"$job\\\",instance=~\\\"$instance\\\"\
-    }[$__range]))\",\n          \"format\": \"time_series\",\n          \"instant\": true,\n          \"legendFormat\": \"\
-    __auto\",\n          \"range\": false,\n          \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Topics and\
-    \ groups without own metrics\",\n      \"type\": \"stat\"\n    }\n  ],\n  \"refresh\": \"10s\",\n  \"schemaVersion\":\
-    \ 39,\n  \"tags\": [\n    \"oncelog\",\n    \"kafka\"\n  ],\n  \"templating\": {\n    \"list\": [\n      {\n        \"\
+    : \"durability = strict: an acknowledged record is on disk. marker_sync has no effect.\",\n      \"fieldConfig\": {\n\
+    \        \"defaults\": {\n          \"color\": {\n            \"mode\": \"thresholds\"\n          },\n          \"custom\"\
+    : {\n            \"align\": \"auto\",\n            \"cellOptions\": {\n              \"type\": \"auto\"\n            },\n\
+    \            \"inspect\": false\n          },\n          \"mappings\": [],\n          \"noValue\": \"N/A\",\n        \
+    \  \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n               \
+    \ \"color\": \"text\",\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\"\
+    : \"none\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n\
+    \        \"x\": 12,\n        \"y\": 109\n      },\n      \"id\": 50,\n      \"options\": {\n        \"cellHeight\": \"\
+    sm\",\n        \"showHeader\": true\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n        \
+    \    \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\": \"code\"\
+    ,\n          \"expr\": \"oncelog_durability_info{job=~\\\"$job\\\",instance=~\\\"$instance\\\"}\",\n          \"format\"\
+    : \"table\",\n          \"instant\": true,\n          \"legendFormat\": \"__auto\",\n          \"range\": false,\n   \
+    \       \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Durability settings\",\n      \"transformations\": [\n\
+    \        {\n          \"id\": \"organize\",\n          \"options\": {\n            \"excludeByName\": {\n            \
+    \  \"Time\": true,\n              \"Value\": true,\n              \"Value #A\": true,\n              \"__name__\": true,\n\
+    \              \"job\": true\n            },\n            \"indexByName\": {},\n            \"renameByName\": {}\n   \
+    \       }\n        }\n      ],\n      \"type\": \"table\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"\
+    prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"How often, in the range shown, a\
+    \ topic or group was counted under \\\"(other)\\\" because 200 others already have time series of their own.\",\n    \
+    \  \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"thresholds\"\n       \
+    \   },\n          \"decimals\": 0,\n          \"mappings\": [],\n          \"noValue\": \"N/A\",\n          \"thresholds\"\
+    : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
+    ,\n                \"value\": null\n              },\n              {\n                \"color\": \"yellow\",\n      \
+    \          \"value\": 1\n              }\n            ]\n          },\n          \"unit\": \"short\"\n        },\n   \
+    \     \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 4,\n        \"w\": 6,\n        \"x\": 18,\n  \
+    \      \"y\": 109\n      },\n      \"id\": 51,\n      \"options\": {\n        \"colorMode\": \"value\",\n        \"graphMode\"\
+    : \"none\",\n        \"justifyMode\": \"auto\",\n        \"orientation\": \"auto\",\n        \"percentChangeColorMode\"\
+    : \"standard\",\n        \"reduceOptions\": {\n          \"calcs\": [\n            \"lastNotNull\"\n          ],\n   \
+    \       \"fields\": \"\",\n          \"values\": false\n        },\n        \"showPercentChange\": false,\n        \"\
+    textMode\": \"auto\",\n        \"wideLayout\": true\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
+    : {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\"\
+    : \"code\",\n          \"expr\": \"sum(increase(oncelog_metrics_series_dropped_total{job=~\\\"$job\\\",instance=~\\\"\
+    $instance\\\"}[$__range]))\",\n          \"format\": \"time_series\",\n          \"instant\": true,\n          \"legendFormat\"\
+    : \"__auto\",\n          \"range\": false,\n          \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Topics\
+    \ and groups without own metrics\",\n      \"type\": \"stat\"\n    }\n  ],\n  \"refresh\": \"10s\",\n  \"schemaVersion\"\
+    : 39,\n  \"tags\": [\n    \"oncelog\",\n    \"kafka\"\n  ],\n  \"templating\": {\n    \"list\": [\n      {\n        \"\
     current\": {\n          \"selected\": false,\n          \"text\": \"default\",\n          \"value\": \"default\"\n   \
     \     },\n        \"hide\": 0,\n        \"includeAll\": false,\n        \"label\": \"Data source\",\n        \"multi\"\
     : false,\n        \"name\": \"datasource\",\n        \"options\": [],\n        \"query\": \"prometheus\",\n        \"\
@@ -1854,14 +1873,14 @@ spec:
     \   \"legendFormat\": \"p99.9\",\n          \"range\": true,\n          \"refId\": \"C\"\n        }\n      ],\n      \"\
     title\": \"Duration of committed transactions\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\"\
     : {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"prepare:\
-    \ until the commit or abort is stored. markers: until its markers are written as safely as marker_sync asks for, and the\
-    \ client is answered. complete: until all markers are on disk.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n\
-    \          \"color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n          \
-    \  \"drawStyle\": \"line\",\n            \"fillOpacity\": 30,\n            \"lineInterpolation\": \"linear\",\n      \
-    \      \"lineWidth\": 1,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"stacking\"\
-    : {\n              \"group\": \"A\",\n              \"mode\": \"normal\"\n            },\n            \"thresholdsStyle\"\
-    : {\n              \"mode\": \"off\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n\
-    \          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\"\
+    \ until the commit or abort is written. markers: until it is on disk with its markers, and the client is answered. complete:\
+    \ zero unless a marker is still pending after that.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"\
+    color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\"\
+    : \"line\",\n            \"fillOpacity\": 30,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\"\
+    : 1,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n       \
+    \       \"group\": \"A\",\n              \"mode\": \"normal\"\n            },\n            \"thresholdsStyle\": {\n  \
+    \            \"mode\": \"off\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n    \
+    \      \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\"\
     : [\n              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n      \
     \      ]\n          },\n          \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\"\
     : {\n        \"h\": 8,\n        \"w\": 8,\n        \"x\": 8,\n        \"y\": 23\n      },\n      \"id\": 17,\n      \"\
@@ -2409,52 +2428,33 @@ spec:
     ,\n          \"format\": \"time_series\",\n          \"instant\": true,\n          \"legendFormat\": \"__auto\",\n   \
     \       \"range\": false,\n          \"refId\": \"A\"\n        }\n      ],\n      \"title\": \"Aborted or fenced by operators\"\
     ,\n      \"type\": \"stat\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"uid\"\
-    : \"${datasource}\"\n      },\n      \"description\": \"Duration of one fsync of meta.db, which holds the state of all\
-    \ transactions. No commit is faster than this.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\"\
-    : {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\": \"line\"\
-    ,\n            \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n  \
-    \          \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n              \"\
-    group\": \"A\",\n              \"mode\": \"none\"\n            },\n            \"thresholdsStyle\": {\n              \"\
-    mode\": \"off\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n          \"noValue\"\
-    : \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n             \
-    \ {\n                \"color\": \"green\",\n                \"value\": null\n              }\n            ]\n        \
-    \  },\n          \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\"\
-    : 8,\n        \"w\": 6,\n        \"x\": 0,\n        \"y\": 83\n      },\n      \"id\": 49,\n      \"options\": {\n   \
-    \     \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n       \
-    \   \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n  \
-    \      \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\"\
-    : [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\
-    \n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"histogram_quantile(0.5, sum by (le) (rate(oncelog_fsync_duration_seconds_bucket{job=~\\\
-    \"$job\\\",instance=~\\\"$instance\\\",file=\\\"ledger\\\"}[$__rate_interval])))\",\n          \"format\": \"time_series\"\
-    ,\n          \"instant\": false,\n          \"legendFormat\": \"p50\",\n          \"range\": true,\n          \"refId\"\
-    : \"A\"\n        },\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\"\
-    : \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"histogram_quantile(0.99,\
-    \ sum by (le) (rate(oncelog_fsync_duration_seconds_bucket{job=~\\\"$job\\\",instance=~\\\"$instance\\\",file=\\\"ledger\\\
-    \"}[$__rate_interval])))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n          \"legendFormat\"\
-    : \"p99\",\n          \"range\": true,\n          \"refId\": \"B\"\n        }\n      ],\n      \"title\": \"fsync latency\
-    \ of meta.db\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\"\
-    ,\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Failed attempts a second to store the state\
-    \ of transactions or groups because the disk is full.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n        \
-    \  \"color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n            \"drawStyle\"\
-    : \"line\",\n            \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n            \"lineWidth\"\
-    : 2,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"stacking\": {\n       \
-    \       \"group\": \"A\",\n              \"mode\": \"none\"\n            },\n            \"thresholdsStyle\": {\n    \
-    \          \"mode\": \"off\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n      \
-    \    \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\": [\n\
-    \              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n          \
-    \  ]\n          },\n          \"unit\": \"ops\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n\
-    \        \"h\": 8,\n        \"w\": 6,\n        \"x\": 6,\n        \"y\": 83\n      },\n      \"id\": 50,\n      \"options\"\
-    : {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n          ],\n\
-    \          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n       \
-    \ },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n    \
-    \  \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\"\
-    : \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"sum(rate(oncelog_transaction_log_append_retries_total{job=~\\\
-    \"$job\\\",instance=~\\\"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\"\
-    : false,\n          \"legendFormat\": \"failed\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n\
-    \      ],\n      \"title\": \"Writes to meta.db refused: disk full\",\n      \"type\": \"timeseries\"\n    },\n    {\n\
-    \      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\"\
-    : \"Batches a second for which a partition had to ask the coordinator whether the producer has an open transaction.\"\
-    ,\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\
+    : \"${datasource}\"\n      },\n      \"description\": \"Duration of one fsync of the journal and of meta.db (ledger).\
+    \ A commit waits for the journal, or for meta.db if there is no journal.\",\n      \"fieldConfig\": {\n        \"defaults\"\
+    : {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n          },\n          \"custom\": {\n      \
+    \      \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n            \"lineInterpolation\": \"linear\",\n   \
+    \         \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n            \"spanNulls\": false,\n            \"\
+    stacking\": {\n              \"group\": \"A\",\n              \"mode\": \"none\"\n            },\n            \"thresholdsStyle\"\
+    : {\n              \"mode\": \"off\"\n            }\n          },\n          \"mappings\": [],\n          \"min\": 0,\n\
+    \          \"noValue\": \"N/A\",\n          \"thresholds\": {\n            \"mode\": \"absolute\",\n            \"steps\"\
+    : [\n              {\n                \"color\": \"green\",\n                \"value\": null\n              }\n      \
+    \      ]\n          },\n          \"unit\": \"s\"\n        },\n        \"overrides\": []\n      },\n      \"gridPos\"\
+    : {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 0,\n        \"y\": 83\n      },\n      \"id\": 49,\n      \"\
+    options\": {\n        \"legend\": {\n          \"calcs\": [\n            \"lastNotNull\",\n            \"max\"\n     \
+    \     ],\n          \"displayMode\": \"table\",\n          \"placement\": \"bottom\",\n          \"showLegend\": true\n\
+    \        },\n        \"tooltip\": {\n          \"mode\": \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n\
+    \      \"targets\": [\n        {\n          \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\"\
+    : \"${datasource}\"\n          },\n          \"editorMode\": \"code\",\n          \"expr\": \"histogram_quantile(0.5,\
+    \ sum by (file, le) (rate(oncelog_fsync_duration_seconds_bucket{job=~\\\"$job\\\",instance=~\\\"$instance\\\",file!=\\\
+    \"log\\\"}[$__rate_interval])))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n          \"\
+    legendFormat\": \"{{file}} p50\",\n          \"range\": true,\n          \"refId\": \"A\"\n        },\n        {\n   \
+    \       \"datasource\": {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n\
+    \          \"editorMode\": \"code\",\n          \"expr\": \"histogram_quantile(0.99, sum by (file, le) (rate(oncelog_fsync_duration_seconds_bucket{job=~\\\
+    \"$job\\\",instance=~\\\"$instance\\\",file!=\\\"log\\\"}[$__rate_interval])))\",\n          \"format\": \"time_series\"\
+    ,\n          \"instant\": false,\n          \"legendFormat\": \"{{file}} p99\",\n          \"range\": true,\n        \
+    \  \"refId\": \"B\"\n        }\n      ],\n      \"title\": \"fsync latency of commits\",\n      \"type\": \"timeseries\"\
+    \n    },\n    {\n      \"datasource\": {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n    \
+    \  },\n      \"description\": \"Failed attempts a second to store the state of transactions or groups because the disk\
+    \ is full.\",\n      \"fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\
     \n          },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n     \
     \       \"lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n  \
     \          \"spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\"\
@@ -2463,11 +2463,31 @@ spec:
     : {\n            \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\"\
     ,\n                \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"ops\"\n      \
     \  },\n        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\"\
-    : 12,\n        \"y\": 83\n      },\n      \"id\": 51,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
+    : 6,\n        \"y\": 83\n      },\n      \"id\": 50,\n      \"options\": {\n        \"legend\": {\n          \"calcs\"\
     : [\n            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n        \
     \  \"placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\"\
     : \"multi\",\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\"\
     : {\n            \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\"\
+    : \"code\",\n          \"expr\": \"sum(rate(oncelog_transaction_log_append_retries_total{job=~\\\"$job\\\",instance=~\\\
+    \"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n     \
+    \     \"legendFormat\": \"failed\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n   \
+    \   \"title\": \"Writes to meta.db refused: disk full\",\n      \"type\": \"timeseries\"\n    },\n    {\n      \"datasource\"\
+    : {\n        \"type\": \"prometheus\",\n        \"uid\": \"${datasource}\"\n      },\n      \"description\": \"Batches\
+    \ a second for which a partition had to ask the coordinator whether the producer has an open transaction.\",\n      \"\
+    fieldConfig\": {\n        \"defaults\": {\n          \"color\": {\n            \"mode\": \"palette-classic\"\n       \
+    \   },\n          \"custom\": {\n            \"drawStyle\": \"line\",\n            \"fillOpacity\": 8,\n            \"\
+    lineInterpolation\": \"linear\",\n            \"lineWidth\": 2,\n            \"showPoints\": \"never\",\n            \"\
+    spanNulls\": false,\n            \"stacking\": {\n              \"group\": \"A\",\n              \"mode\": \"none\"\n\
+    \            },\n            \"thresholdsStyle\": {\n              \"mode\": \"off\"\n            }\n          },\n  \
+    \        \"mappings\": [],\n          \"min\": 0,\n          \"noValue\": \"N/A\",\n          \"thresholds\": {\n    \
+    \        \"mode\": \"absolute\",\n            \"steps\": [\n              {\n                \"color\": \"green\",\n \
+    \               \"value\": null\n              }\n            ]\n          },\n          \"unit\": \"ops\"\n        },\n\
+    \        \"overrides\": []\n      },\n      \"gridPos\": {\n        \"h\": 8,\n        \"w\": 6,\n        \"x\": 12,\n\
+    \        \"y\": 83\n      },\n      \"id\": 51,\n      \"options\": {\n        \"legend\": {\n          \"calcs\": [\n\
+    \            \"lastNotNull\",\n            \"max\"\n          ],\n          \"displayMode\": \"table\",\n          \"\
+    placement\": \"bottom\",\n          \"showLegend\": true\n        },\n        \"tooltip\": {\n          \"mode\": \"multi\"\
+    ,\n          \"sort\": \"desc\"\n        }\n      },\n      \"targets\": [\n        {\n          \"datasource\": {\n \
+    \           \"type\": \"prometheus\",\n            \"uid\": \"${datasource}\"\n          },\n          \"editorMode\"\
     : \"code\",\n          \"expr\": \"sum by (result) (rate(oncelog_transaction_verifications_total{job=~\\\"$job\\\",instance=~\\\
     \"$instance\\\"}[$__rate_interval]))\",\n          \"format\": \"time_series\",\n          \"instant\": false,\n     \
     \     \"legendFormat\": \"{{result}}\",\n          \"range\": true,\n          \"refId\": \"A\"\n        }\n      ],\n\

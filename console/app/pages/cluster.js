@@ -45,7 +45,7 @@ export function Cluster() {
       <div class="columns"><section><h2 class="section">Storage</h2>${broker.storage ? html`<${Storage} ...${broker.storage} />` : lacking('Describe')}</section>
       <section><h2 class="section">Durability</h2>${broker.durability === null ? lacking('DescribeConfigs') : html`<${Facts} items=${[
         ['Acknowledged means', broker.durability === 'strict' ? 'on disk' : 'in the page cache', broker.durability === 'strict' ? 'it survives a power cut' : 'it survives a crash of the process, not a power cut'],
-        ['A commit is answered', broker.marker_sync === 'answer' ? 'when readers can see it' : 'when the decision is on disk'], ['Copies', 'one', 'there is no replication'],
+        ['A commit is answered', 'when readers can see it'], ['Copies', 'one', 'there is no replication'],
       ]} />`}</section>
       <section><h2 class="section">Software</h2><${Facts} items=${[['oncelog', broker.version, `${broker.revision === 'unknown' ? '' : `${broker.revision}, `}Rust ${broker.rustc}`], ['Cluster id', html`<span class="figure">${broker.cluster_id}</span>`], ['Security', SECURITY[broker.security], html`<${Link} to=${['access']}>Who may do what</${Link}>`]]} /></section></div>
       <h2 class="section">Fenced producers</h2>${fencings.answer && html`<${Fencings} ...${fencings.answer} />`}

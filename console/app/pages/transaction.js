@@ -25,7 +25,7 @@ const MOMENTS = {
 };
 
 /** @type {[keyof T.Phases, string][]} */
-const PHASES = [['work', 'the application'], ['seal', 'sealing: records to disk'], ['decide', 'the decision to disk'], ['markers', 'markers to disk']];
+const PHASES = [['work', 'the application'], ['seal', 'sealing: records to disk'], ['decide', 'the decision and first marker to disk'], ['markers', 'other markers to disk']];
 
 /** @param {{ txn: T.ProducerDetail }} props */
 function Timeline({ txn }) {

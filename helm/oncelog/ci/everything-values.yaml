@@ -32,6 +32,8 @@ service:
 config:
   durability: strict
   marker_sync: redo
+  storage:
+    journal_bytes: 134217728
   transactions:
     max_timeout_ms: 60000
   net:

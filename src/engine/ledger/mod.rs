@@ -40,6 +40,8 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// The one state.
 #[derive(Debug, Default)]
 pub struct Ledger {
+    /// How many of the stored transactions are open.
+    open_count: usize,
     pub(crate) txns: Layered<TransactionalId, Txn>,
     /// Transactional id by its current producer id.
     owners: Layered<i64, TransactionalId>,
@@ -111,6 +113,8 @@ impl Ledger {
         self.rows.clear();
         for change in self.txns.commit() {
             let at = self.txns.get(&change.key).and_then(Txn::deadline_mono_ms);
+            let was_open = change.before.as_ref().and_then(Txn::deadline_mono_ms).is_some();
+            self.open_count = self.open_count.saturating_add(at.is_some().into()).saturating_sub(was_open.into());
             self.set_deadline(Waits::Txn(change.key), at);
         }
         for change in self.owed.commit() {
@@ -153,6 +157,12 @@ impl Ledger {
         self.marks.discard();
         self.next_catalog = None;
         self.next_access = None;
+    }
+
+    /// How many transactions are open or wait for their markers.
+    #[must_use]
+    pub fn transactions_under_way(&self) -> usize {
+        self.open_count.saturating_add(self.owing.len())
     }
 
     /// An end that fences is under way: the timeout has nothing more to say.

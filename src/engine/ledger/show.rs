@@ -173,6 +173,6 @@ impl Ledger {
     fn parts_lacking_markers(&self, id: &TransactionalId) -> Vec<PartId> {
         let owed = self.owing.get(id).and_then(|seq| self.owed.get(seq));
         let parts = owed.into_iter().flat_map(|owed| owed.parts.iter());
-        parts.filter(|(_, part)| part.stage < Stage::Appended).map(|(part, _)| *part).collect()
+        parts.filter(|(_, part)| part.stage < Stage::Synced).map(|(part, _)| *part).collect()
     }
 }

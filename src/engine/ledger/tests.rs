@@ -143,7 +143,7 @@ impl Bench {
         for part in parts {
             self.ledger.set_stage(seq, part, Stage::Synced);
         }
-        assert!(self.ledger.release_if_over(seq, false, now(self.ms)));
+        assert!(self.ledger.release_if_over(seq, now(self.ms)));
         self.ledger.forget_owed(seq);
         self.ledger.commit();
     }

@@ -67,14 +67,14 @@ impl Ledger {
 
     /// The decision about a transaction of this producer whose marker the partition does not have yet.
     fn decided_there(&self, mark: &AdminMark, part: PartId) -> Option<Result<ToolMark, Refusal>> {
-        let owes = |owed: &OwedPart| owed.stage < Stage::Appended;
+        let owes = |owed: &OwedPart| owed.stage < Stage::Synced;
         let (owed, there) = self.debts().find_map(|(_, owed)| {
             let there = owed.parts.get(&part).filter(|there| owes(there))?;
             (owed.marker.id == mark.producer.id).then_some((owed, there))
         })?;
         Some(match there.stage {
             Stage::Parked | Stage::Left => Err(Refusal::KafkaStorageError),
-            Stage::Due { .. } | Stage::Asked { .. } | Stage::Appended | Stage::Synced => {
+            Stage::Due { .. } | Stage::Asked { .. } | Stage::Synced => {
                 if owed.outcome != mark.outcome {
                     Err(Refusal::InvalidTxnState)
                 } else if mark.producer.epoch > owed.marker.epoch {

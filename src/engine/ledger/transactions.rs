@@ -242,12 +242,12 @@ impl Ledger {
 
     /// Lets go of an id whose decision is over, and shows its offsets. True if that happened now. Markers parked long
     /// enough hold nothing up any more, each by itself.
-    pub fn release_if_over(&mut self, seq: u64, redo: bool, now: Now) -> bool {
+    pub fn release_if_over(&mut self, seq: u64, now: Now) -> bool {
         let Some(mut owed) = self.owed.get(&seq).cloned() else { return false };
         if owed.leave_parked(now.mono_ms) {
             self.owed.put(seq, owed.clone());
         }
-        if !owed.is_over(redo) || self.owing.get(&owed.id) != Some(&seq) {
+        if !owed.is_over() || self.owing.get(&owed.id) != Some(&seq) {
             return false;
         }
         for (key, committed) in &owed.offsets {

@@ -13,9 +13,6 @@ pub struct Grant {
     pub producer: Producer,
     /// Which transaction of the producer; rises with each.
     pub txn_no: u64,
-    /// Number of the commit whose flush makes the add durable. The transaction's first Produce is acknowledged only
-    /// after it.
-    pub row: u64,
     /// When the transaction began, wall clock: the coordinator's word, which a restart does not change.
     pub started_wall_ms: i64,
 }

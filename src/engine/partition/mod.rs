@@ -264,10 +264,11 @@ impl Partition {
         self.grants.set_state(producer_id, txn_no, PermissionState::Given);
     }
 
-    /// Number of the commit that must be flushed before a batch of the producer's transaction is acknowledged.
+    /// Whether all that the producer's open transaction has written here lies below `offset`.
     #[must_use]
-    pub fn grant_row(&self, producer_id: i64) -> Option<u64> {
-        self.grants.get(producer_id).map(|known| known.grant.row)
+    pub fn is_transaction_below(&self, producer_id: i64, offset: Offset) -> bool {
+        let open = self.producers.get(&producer_id).filter(|entry| entry.open.is_some());
+        open.is_none_or(|entry| entry.recent.newest().is_some_and(|batch| batch.last_offset < offset))
     }
 
     /// First offset that is not decided, at least the log start (T-501, T-541 R). The last stable offset is the lesser

@@ -96,7 +96,7 @@ fn trace(partition: &Partition) -> (Vec<u8>, Offset, Vec<OpenTransaction>) {
 }
 
 pub(super) fn give(epoch: Epoch, txn_no: u64) -> Grant {
-    Grant { txn: TXN.into(), producer: Producer { id: P, epoch }, txn_no, row: txn_no * 10, started_wall_ms: i64::MAX }
+    Grant { txn: TXN.into(), producer: Producer { id: P, epoch }, txn_no, started_wall_ms: i64::MAX }
 }
 
 fn check(story: &str, steps: &[Step]) {
@@ -367,7 +367,7 @@ const OWNER: Producer = Producer { id: P, epoch: 3 };
 fn two_open() -> Partition {
     let mut partition = Partition::new(0, 10);
     partition.grant(give(3, 1));
-    partition.grant(Grant { txn: "b".into(), producer: OTHER, txn_no: 1, row: 99, started_wall_ms: i64::MAX });
+    partition.grant(Grant { txn: "b".into(), producer: OTHER, txn_no: 1, started_wall_ms: i64::MAX });
     let sent = Sent { id: Q, epoch: 0, sequence: 0, count: 2, txn: Some("b") };
     partition.admit(&header(&sent), Some(&"b".into()), now(5)).unwrap();
     partition.admit(&header(&txn(3, 0, 4)), Some(&TXN.into()), now(6)).unwrap();
@@ -380,7 +380,7 @@ fn two_open() -> Partition {
 fn first_unstable() {
     assert_eq!(Partition::new(0, 10).first_unstable(), None);
     let mut partition = two_open();
-    assert_eq!((partition.grant_row(P), partition.grant_row(Q), partition.grant_row(7)), (Some(10), Some(99), None));
+    assert_eq!([P, Q, 7].map(|id| partition.grants.get(id).is_some()), [true, true, false]);
     let begun =
         |producer, first_offset, ms| OpenTransaction { producer, first_offset, started_wall_ms: now(ms).wall_ms };
     let open: Vec<_> = partition.open_transactions().collect();
@@ -403,7 +403,7 @@ fn markers() {
     let step = partition.mark(&order(OTHER, Outcome::Abort), now(8));
     let aborted = Aborted { producer_id: Q, first_offset: 10, last_offset: 20, last_stable_offset: 12 };
     assert_eq!(step, MarkStep::Write(Written { offset: 20, closes: Some(10), aborted: Some(aborted) }), "T-505, T-506");
-    assert_eq!((partition.first_unstable(), partition.grant_row(Q)), (Some(12), None));
+    assert_eq!((partition.first_unstable(), partition.grants.get(Q).is_some()), (Some(12), false));
     let fence = Producer { epoch: 4, ..OWNER };
     let step = partition.mark(&order(fence, Outcome::Commit), now(9));
     assert_eq!(step, MarkStep::Write(Written { offset: 21, closes: Some(12), aborted: None }));

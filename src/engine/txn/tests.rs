@@ -304,7 +304,7 @@ fn pauses_double_up_to_a_second() {
     assert_eq!((pauses[0], pauses[9]), (RETRY_FIRST_MS, RETRY_MAX_MS));
     let at_last = after_failure(Stage::Due { at_mono_ms: 0, tries: u32::MAX }, i64::MAX);
     assert_eq!(at_last, Stage::Due { at_mono_ms: i64::MAX, tries: u32::MAX });
-    for over in [Stage::Parked, Stage::Left, Stage::Appended, Stage::Synced] {
+    for over in [Stage::Parked, Stage::Left, Stage::Synced] {
         assert_eq!(after_failure(over, 0), over);
     }
 }
@@ -312,19 +312,18 @@ fn pauses_double_up_to_a_second() {
 #[test]
 fn when_a_debt_is_over_done_and_due() {
     let due = |at_mono_ms| Stage::Due { at_mono_ms, tries: 1 };
-    // Stages; over under answer, over under redo, done, next moment.
-    let table: &[(&[Stage], bool, bool, bool, Option<i64>)] = &[
-        (&[Stage::Synced, Stage::Synced], true, true, true, None),
-        (&[Stage::Synced, Stage::Appended], false, true, false, None),
-        (&[Stage::Synced, Stage::Asked { tries: 0 }], false, false, false, None),
-        (&[Stage::Synced, due(130)], false, false, false, Some(130)),
-        (&[due(150), due(130)], false, false, false, Some(130)),
-        (&[Stage::Synced, Stage::Parked], false, false, false, Some(100 + PARKED_FREE_MS)),
-        (&[Stage::Synced, Stage::Left], true, true, false, None),
+    // Stages; over, done, next moment.
+    let table: &[(&[Stage], bool, bool, Option<i64>)] = &[
+        (&[Stage::Synced, Stage::Synced], true, true, None),
+        (&[Stage::Synced, Stage::Asked { tries: 0 }], false, false, None),
+        (&[Stage::Synced, due(130)], false, false, Some(130)),
+        (&[due(150), due(130)], false, false, Some(130)),
+        (&[Stage::Synced, Stage::Parked], false, false, Some(100 + PARKED_FREE_MS)),
+        (&[Stage::Synced, Stage::Left], true, false, None),
     ];
-    for (stages, over, redone, done, deadline) in table {
+    for (stages, over, done, deadline) in table {
         let debt = owed(stages);
-        assert_eq!((debt.is_over(false), debt.is_over(true)), (*over, *redone), "{stages:?}");
+        assert_eq!(debt.is_over(), *over, "{stages:?}");
         assert_eq!((debt.is_done(), debt.deadline_mono_ms()), (*done, *deadline), "{stages:?}");
     }
     let mut parked = owed(&[Stage::Parked, due(9_000)]);

@@ -66,8 +66,6 @@ pub enum Stage {
     Parked,
     /// Parked so long that its id is free again.
     Left,
-    /// Written and visible; not yet known to be on disk.
-    Appended,
     /// On disk, or the partition is gone.
     Synced,
 }
@@ -94,13 +92,12 @@ impl Owed {
         parked.map(|part| part.stage = Stage::Left).count() > 0
     }
 
-    /// Whether the transaction is over for its producer: every marker is on disk (or, under `redo`, written), but for
+    /// Whether the transaction is over for its producer: every marker is on disk, but for
     /// those of damaged partitions that were given up.
     #[must_use]
-    pub fn is_over(&self, redo: bool) -> bool {
+    pub fn is_over(&self) -> bool {
         self.parts.values().all(|part| match part.stage {
             Stage::Synced | Stage::Left => true,
-            Stage::Appended => redo,
             Stage::Parked | Stage::Due { .. } | Stage::Asked { .. } => false,
         })
     }
@@ -109,9 +106,7 @@ impl Owed {
     pub fn due(&self, now_mono_ms: i64) -> impl Iterator<Item = (PartId, OwedPart)> + '_ {
         self.parts.iter().filter_map(move |(part, owed)| match owed.stage {
             Stage::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms => Some((*part, *owed)),
-            Stage::Due { .. } | Stage::Asked { .. } | Stage::Parked | Stage::Left | Stage::Appended | Stage::Synced => {
-                None
-            }
+            Stage::Due { .. } | Stage::Asked { .. } | Stage::Parked | Stage::Left | Stage::Synced => None,
         })
     }
 
@@ -134,7 +129,7 @@ impl Owed {
         let retries = self.parts.values().filter_map(|part| match part.stage {
             Stage::Due { at_mono_ms, .. } => Some(at_mono_ms),
             Stage::Parked => Some(self.since_mono_ms.saturating_add(PARKED_FREE_MS)),
-            Stage::Asked { .. } | Stage::Left | Stage::Appended | Stage::Synced => None,
+            Stage::Asked { .. } | Stage::Left | Stage::Synced => None,
         });
         retries.min()
     }
@@ -145,7 +140,7 @@ impl Owed {
 pub fn after_failure(stage: Stage, now_mono_ms: i64) -> Stage {
     let tries = match stage {
         Stage::Due { tries, .. } | Stage::Asked { tries } => tries.saturating_add(1),
-        Stage::Parked | Stage::Left | Stage::Appended | Stage::Synced => return stage,
+        Stage::Parked | Stage::Left | Stage::Synced => return stage,
     };
     let pause = RETRY_FIRST_MS.saturating_mul(1_i64.checked_shl(tries.saturating_sub(1).min(10)).unwrap_or(1));
     Stage::Due { at_mono_ms: now_mono_ms.saturating_add(pause.min(RETRY_MAX_MS)), tries }

@@ -144,10 +144,13 @@ impl History {
             Moment::Decided { number, debt: seq, outcome, cause, partitions, .. } => {
                 Report::Decided { number, seq, outcome, cause, partitions }
             }
-            Moment::Ordered { debt: seq, .. } => Report::Ordered { seq },
             Moment::Marked { debt: seq, part, result } => Report::Marked { seq, part, result },
             Moment::Over { debt: seq } => Report::Over { seq },
-            Moment::Begun { .. } | Moment::Undone { .. } | Moment::Appended { .. } | Moment::Fenced { .. } => return,
+            Moment::Begun { .. }
+            | Moment::Ordered { .. }
+            | Moment::Undone { .. }
+            | Moment::Appended { .. }
+            | Moment::Fenced { .. } => return,
         });
     }
 

@@ -33,7 +33,7 @@ pub struct Timeline {
     pub decided: Option<End>,
     /// How many partitions it had at the decision.
     pub partitions: usize,
-    /// When the first marker was ordered, which is when the decision was on disk.
+    /// When the first marker was on disk, and the decision with it.
     pub flushed_us: Option<i64>,
     /// When the last marker was on disk.
     pub over_us: Option<i64>,

@@ -17,7 +17,6 @@ pub(super) enum Report {
     Asked { number: u64, outcome: Outcome, cause: Cause },
     Sealed { number: u64, part: PartId },
     Decided { number: u64, seq: Option<u64>, outcome: Outcome, cause: Cause, partitions: usize },
-    Ordered { seq: u64 },
     Marked { seq: u64, part: PartId, result: MarkResult },
     Over { seq: u64 },
 }
@@ -78,10 +77,8 @@ impl Timelines {
                     None => self.finish(number, now_us),
                 }
             }
-            Report::Ordered { seq } => {
-                self.change(Key::Decision(seq), now_us, |own, at_us| own.flushed_us = own.flushed_us.or(Some(at_us)));
-            }
             Report::Marked { seq, part, result } => self.change(Key::Decision(seq), now_us, |own, at_us| {
+                own.flushed_us = own.flushed_us.or((result == MarkResult::Synced).then_some(at_us));
                 own.part(part).into_iter().for_each(|part| part.marker = Some((at_us, result)));
             }),
             Report::Over { seq } => {

@@ -27,7 +27,7 @@ use crate::engine::group;
 use crate::engine::ledger::reset::Emptied;
 use crate::engine::ledger::rows::{PartRow, RecoveryPoint};
 use crate::engine::ledger::{Ledger, Waits};
-use crate::engine::partition::Grant;
+use crate::engine::partition::MarkOrder;
 use crate::engine::txn::Addition;
 use crate::engine::txn::end::Cause;
 use crate::engine::{GroupId, Now, Offset, Outcome, PartId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
@@ -55,8 +55,6 @@ pub struct Settings {
     pub offsets_retention_ms: i64,
     /// How often idle ids and offsets are looked at, in milliseconds.
     pub upkeep_ms: i64,
-    /// Whether EndTxn is answered when its markers are written, not yet synced (`marker_sync = "redo"`).
-    pub redo: bool,
     /// Limits of groups.
     pub groups: group::Settings,
     /// What a topic gets that does not say.
@@ -108,11 +106,15 @@ pub enum Needs {
 pub struct Turn {
     /// Leaves now.
     pub at_once: Vec<Post>,
-    /// Leaves when commit `upto` is flushed.
+    /// Leaves when all commits so far are on disk.
     pub held: Vec<Post>,
-    /// The commit that `held` waits for.
-    pub upto: u64,
-    /// What `upto` must be for `held` to leave.
+    /// The markers to be written, which must not become durable before those commits.
+    pub markers: BTreeMap<PartId, Vec<(u64, MarkOrder)>>,
+    /// How many commits the turn made. It is more than one only on a full disk.
+    pub commits: u64,
+    /// The last of them, encoded for the journal.
+    pub redo: Option<Vec<u8>>,
+    /// How far the commits must have come for `held` to leave.
     pub needs: Needs,
 }
 
@@ -232,7 +234,7 @@ impl LedgerOwner {
     /// `Broken` or `Damaged`: it is not known what is stored; the process starts over, nobody is answered.
     pub fn turn(&mut self, letters: Vec<LedgerLetter>, now: Now) -> Result<Turn, StoreError> {
         self.events.catch_up(now);
-        let mut turn = Turn::default();
+        let (mut turn, written_before) = (Turn::default(), self.store.written());
         let mut steps = Vec::with_capacity(letters.len());
         for letter in letters {
             self.take_in(letter, now, &mut turn, &mut steps);
@@ -263,7 +265,7 @@ impl LedgerOwner {
         self.begun.clear();
         self.send_markers(now, &mut turn);
         self.ledger.commit();
-        turn.upto = self.store.written();
+        (turn.commits, turn.redo) = (self.store.written() - written_before, self.store.take_redo());
         if is_in(Bug::AnswerBeforeStore) {
             let (answers, held) = turn.held.into_iter().partition(|post| matches!(post, Post::Answer(..)));
             turn.held = held;
@@ -440,8 +442,7 @@ impl LedgerOwner {
     }
 
     fn carry_out(&mut self, effects: Effects, now: Now, changes: &mut Option<CatalogChange>, turn: &mut Turn) {
-        let row = self.store.written();
-        turn.at_once.extend(effects.at_once.into_iter().map(|post| with_row(post, row)));
+        turn.at_once.extend(effects.at_once);
         turn.held.extend(effects.held);
         for then in effects.then {
             match then {
@@ -471,14 +472,6 @@ impl LedgerOwner {
                 Then::Say(event) => self.events.say(&event),
             }
         }
-    }
-}
-
-/// A grant says which commit holds the row it rests on: the last one written, which is that one or a later one.
-fn with_row(post: Post, row: u64) -> Post {
-    match post {
-        Post::Part(part, PartLetter::Grant(grant)) => Post::Part(part, PartLetter::Grant(Grant { row, ..grant })),
-        post @ (Post::Answer(..) | Post::Ledger(_) | Post::Part(..) | Post::Catalog(_) | Post::Access(_)) => post,
     }
 }
 

@@ -92,10 +92,10 @@ impl LedgerOwner {
         let Some(before) = owed.parts.get(&part).map(|part| part.stage) else { return };
         let metrics = self.events.metrics();
         match result {
-            MarkResult::Appended | MarkResult::Synced if before < Stage::Appended => {
+            MarkResult::Synced if before < Stage::Synced => {
                 metrics.marker_written(owed.outcome, MarkerResult::Ok);
             }
-            MarkResult::Appended | MarkResult::Synced | MarkResult::Gone => {}
+            MarkResult::Synced | MarkResult::Gone => {}
             MarkResult::Failed(_) => metrics.marker_written(owed.outcome, MarkerResult::Error),
             MarkResult::Parked => {
                 metrics.marker_written(owed.outcome, MarkerResult::Error);

@@ -292,11 +292,11 @@ impl LedgerOwner {
         effects.then.push(Then::Begin { id: id.clone(), number, want });
     }
 
-    /// The permission that a partition needs; the commit that holds its row is filled in when there is one.
+    /// The permission that a partition needs.
     fn grant(&self, Claimed { id, producer }: Claimed<'_>, txn_no: u64, part: PartId, now: Now) -> Post {
         let open = self.ledger.txns.get(id).and_then(Txn::ongoing);
         let started_wall_ms = open.map_or(now.wall_ms, |open| open.started_wall_ms);
-        Post::Part(part, PartLetter::Grant(Grant { txn: id.clone(), producer, txn_no, row: 0, started_wall_ms }))
+        Post::Part(part, PartLetter::Grant(Grant { txn: id.clone(), producer, txn_no, started_wall_ms }))
     }
 
     /// The request waits a short bounded time for the id's decision, then is judged anew.

@@ -1,17 +1,13 @@
 //! What a decision owes, carried out: markers asked for, looked after, forgotten.
 
-use std::collections::BTreeMap;
-
 use super::ending::{Ending, Want};
 use super::wait::{Until, Waiting, patience_ms};
 use super::{Answer, LedgerOwner, Step, Turn};
-use crate::engine::partition::MarkOrder;
 use crate::engine::txn::end::Cause;
 use crate::engine::txn::work::{Stage, after_failure};
 use crate::engine::{Now, Outcome, PartId, TransactionalId};
-use crate::known_bugs::{Bug, is_in};
 use crate::runtime::events::Event;
-use crate::runtime::post::{LedgerLetter, MarkResult, PartLetter, Post};
+use crate::runtime::post::{LedgerLetter, MarkResult, Post};
 use crate::runtime::tracks::{Moment, PLACES, Place};
 
 impl LedgerOwner {
@@ -84,7 +80,6 @@ impl LedgerOwner {
             self.count_marker((*seq, part), result);
             self.events.note(&Moment::Marked { debt: *seq, part, result });
             let stage = match result {
-                MarkResult::Appended => Stage::Appended,
                 MarkResult::Synced | MarkResult::Gone => Stage::Synced,
                 MarkResult::Parked => Stage::Parked,
                 MarkResult::Failed(refusal) => {
@@ -109,12 +104,12 @@ impl LedgerOwner {
         for seq in std::mem::take(&mut self.moved) {
             let Some(owed) = self.ledger.owed.get(&seq) else { continue };
             let (id, outcome, done) = (owed.id.clone(), owed.outcome, owed.is_done());
-            let released = self.ledger.release_if_over(seq, self.settings.redo, now);
+            let released = self.ledger.release_if_over(seq, now);
             if released {
                 self.phases_over(seq, now);
                 self.end_waiting(&id, outcome, turn, steps);
             }
-            // Under `redo` the id is free before the last marker is on disk; what was given up never comes to an end.
+            // What was given up never comes to an end.
             if done || released && self.has_left(seq) {
                 self.events.note(&Moment::Over { debt: seq });
             }
@@ -130,9 +125,8 @@ impl LedgerOwner {
         owed.is_some_and(|owed| owed.parts.values().any(|part| part.stage == Stage::Left))
     }
 
-    /// Asks each partition for the markers that are due there: one letter a partition, after the decision is flushed.
+    /// Asks each partition for the markers that are due there.
     pub(super) fn send_markers(&mut self, now: Now, turn: &mut Turn) {
-        let mut letters: BTreeMap<PartId, Vec<(u64, MarkOrder)>> = BTreeMap::new();
         let due: Vec<u64> = (self.ledger.due(now.mono_ms).into_iter())
             .filter_map(|who| match who {
                 crate::engine::ledger::Waits::Owed(seq) => Some(seq),
@@ -144,14 +138,12 @@ impl LedgerOwner {
             for (part, state) in owed.due(now.mono_ms) {
                 let tries = match state.stage {
                     Stage::Due { tries, .. } => tries,
-                    Stage::Asked { .. } | Stage::Parked | Stage::Left | Stage::Appended | Stage::Synced => 0,
+                    Stage::Asked { .. } | Stage::Parked | Stage::Left | Stage::Synced => 0,
                 };
                 let order = owed.order(&state, self.settings.incarnation, tries > 0);
-                letters.entry(part).or_default().push((seq, order));
+                turn.markers.entry(part).or_default().push((seq, order));
                 self.ledger.set_stage(seq, part, Stage::Asked { tries });
             }
         }
-        let leaves = if is_in(Bug::MarkersBeforeDecision) { &mut turn.at_once } else { &mut turn.held };
-        leaves.extend(letters.into_iter().map(|(part, orders)| Post::Part(part, PartLetter::Mark(orders))));
     }
 }

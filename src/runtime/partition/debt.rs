@@ -1,13 +1,14 @@
 //! What a start after an unclean end would have to verify, and the recovery points that keep it small.
 //!
 //! A point costs a few flushes of small files, so it is made when a partition owes much; or when all partitions
-//! together do, by those that owe their share. Lazily, between two syncs, since nobody waits for it; a partition that never
-//! comes to rest makes it all the same, or its debt would grow for as long as it is busy.
+//! together do, by those that owe their share. The producers' snapshot is taken first, and written in a later turn when the
+//! log is on disk up to there: it must not know of a marker that a start could cut.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{PartitionOwner, Turn};
+use crate::engine::Offset;
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::post::{LedgerLetter, Post};
 use crate::store::StoreError;
@@ -16,7 +17,7 @@ use crate::store::StoreError;
 const ALL_TIMES: u64 = 16;
 /// However many there are, none makes a point for less than this part of what one may owe.
 const LEAST_PART: u64 = 64;
-/// A partition that is never at rest makes a point when it owes so many times what is due.
+/// A partition whose flushes fall behind waits for the disk when it owes so many times what is due.
 const PATIENCE_TIMES: u64 = 2;
 
 /// What all partitions owe.
@@ -71,39 +72,39 @@ impl Drop for Debt {
 }
 
 impl PartitionOwner {
+    pub(super) fn is_checkpoint_due(&self) -> bool {
+        self.next_point.is_some() || self.log.debt() >= self.settings.debts.due_from(self.settings.checkpoint_bytes)
+    }
+
     pub(super) fn checkpoint_if_due(&mut self, turn: &mut Turn) -> Result<(), StoreError> {
-        self.log.note_synced(i64::try_from(self.shared.lane.is_at()).unwrap_or(i64::MAX));
-        let owed = self.log.debt();
-        self.debt.set(owed);
-        let due = self.settings.debts.due_from(self.settings.checkpoint_bytes);
-        if owed < due {
+        let (synced, is_due) = (self.shared.synced_end(), self.is_checkpoint_due());
+        self.log.note_synced(synced);
+        self.debt.set(self.log.debt());
+        if !is_due {
             return Ok(());
         }
         if is_in(Bug::SnapshotNewerThanLog) {
-            let synced = i64::try_from(self.shared.lane.is_at()).unwrap_or(0);
-            return match self.log.checkpoint(&self.engine.snapshot(), synced) {
-                Err(error @ StoreError::Broken(_)) => Err(error),
-                Ok(_) | Err(StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_)) => Ok(()),
-            };
+            return self.checkpoint(&self.engine.snapshot(), synced, turn);
         }
-        if !self.shared.is_idle() {
-            if owed < due.saturating_mul(PATIENCE_TIMES) {
-                return Ok(());
-            }
-            self.log.sync_everything()?;
-            self.show_synced(turn);
+        self.next_point.get_or_insert_with(|| (self.engine.log_end(), self.engine.snapshot()));
+        match self.next_point.take_if(|(at, _)| *at <= synced) {
+            Some((at, snapshot)) => self.checkpoint(&snapshot, at, turn),
+            None if self.log.debt() / PATIENCE_TIMES >= self.settings.checkpoint_bytes => self.log.sync_active(),
+            None => Ok(()),
         }
-        self.checkpoint(turn)
     }
 
-    /// Writes a recovery point over what is on disk. Lazy: nobody waits for the row.
-    pub(super) fn checkpoint(&mut self, turn: &mut Turn) -> Result<(), StoreError> {
-        if let Some(job) = self.log.take_unsynced() {
-            job.run()?;
-            self.show_synced(turn);
-        }
-        self.log.note_synced(self.engine.log_end());
-        let result = self.log.checkpoint(&self.engine.snapshot(), self.engine.log_end());
+    /// A recovery point relies on the log's own files, not on the journal.
+    pub(super) fn flush_for_point(&mut self) -> Result<(), StoreError> {
+        self.log.note_synced(self.shared.synced_end());
+        if self.settings.is_strict() { self.log.sync_active() } else { self.sync_written() }
+    }
+
+    /// Writes a recovery point with the producers as they were at offset `at`. Nobody waits for its row.
+    pub(super) fn checkpoint(&mut self, snapshot: &[u8], at: Offset, turn: &mut Turn) -> Result<(), StoreError> {
+        self.next_point = None;
+        self.flush_for_point()?;
+        let result = self.log.checkpoint(snapshot, at);
         self.debt.set(self.log.debt());
         match result {
             Ok(Some(point)) => {
@@ -121,12 +122,6 @@ impl PartitionOwner {
                 Ok(())
             }
         }
-    }
-
-    /// All that was written is on disk: readers may know, and whoever waited for it is answered.
-    fn show_synced(&self, turn: &mut Turn) {
-        self.shared.publish(self.view());
-        turn.at_once.extend(self.shared.lane.reached(u64::try_from(self.engine.log_end()).unwrap_or(0)));
     }
 }
 

@@ -48,6 +48,8 @@ pub struct Source {
     pub retention: Option<Retention>,
     /// A log end that is known to have been on disk: what is missing below it is damage, not a torn tail.
     pub witness: i64,
+    /// Why the journal could not be applied to the log, which is then not served beyond `witness`.
+    pub unreplayed: Option<String>,
 }
 
 /// Feeds a partition's engine from its log.
@@ -102,7 +104,8 @@ impl PartitionOwner {
             sealed: BTreeSet::new(),
             moving: None,
             memory: Memory::AsFiles,
-            unpaid: false,
+            marker_end: 0,
+            next_point: None,
             debt,
             tally,
             last_turn: now,
@@ -184,6 +187,7 @@ pub(super) fn salvage(
         Ok(salvaged) if salvaged.end > start => {
             let mut engine = rebuild.engine;
             engine.set_log_end(salvaged.end);
+            let synced = synced.or(source.unreplayed.as_ref().map(|_| source.witness));
             let end = synced.map_or(salvaged.end, |synced| synced.clamp(start, salvaged.end));
             let last_stable = engine.first_unstable().unwrap_or(end).min(end);
             let open = Published::open(start, end, last_stable, None);
@@ -251,6 +255,9 @@ impl PartitionOwner {
 
 fn open(source: &Source, settings: &Settings, now: Now) -> Result<(Log, Partition), StoreError> {
     let start = source.row.log_start;
+    if let Some(why) = &source.unreplayed {
+        return Err(StoreError::Damaged(why.clone()));
+    }
     if !is_made(source)? {
         let log =
             Log::create(Arc::clone(&source.disk), &source.dir, source.topic.id, settings.incarnation, source.log)?;

@@ -1,7 +1,7 @@
 //! A partition's owner: takes letters in order, admits batches and markers, writes once, answers when it is on disk.
 //!
 //! A plain value that its thread drives; nothing in it waits. What a turn wrote is *published* (watermark, last stable
-//! offset) only when synced, and only after that do tickets let answers go: a reader who asks after an answer finds
+//! offset) only when synced, and only after that do answers leave: a reader who asks after an answer finds
 //! what it promised.
 
 mod debt;
@@ -16,17 +16,18 @@ pub mod turn;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::config::{Durability, MarkerSync};
+use crate::config::Durability;
 use crate::engine::log::Starts;
 use crate::engine::partition::{Grant, Partition};
 use crate::engine::{Now, Offset, PartId};
 use crate::runtime::backup::Backups;
 use crate::runtime::events::Events;
+use crate::runtime::group_commit::GroupCommit;
 use crate::runtime::post::{Keeping, Post};
 use crate::store::StoreError;
+use crate::store::journal::SMALL_BYTES;
 use crate::store::log::{Log, SyncJob};
 use crate::store::space::Space;
-use crate::store::tickets::{Lane, Ticket};
 use debt::Debt;
 pub use debt::Debts;
 use published::{OldestOpen, Published, Shared};
@@ -50,8 +51,6 @@ pub struct Settings {
     pub starts: Starts,
     /// Whether answers wait for the disk.
     pub durability: Durability,
-    /// Whether markers count when written, their decision being on disk.
-    pub marker_sync: MarkerSync,
     /// Producers idle for this long, in milliseconds, are forgotten (T-611).
     pub producer_expiration_ms: i64,
     /// A partition that knows this many producers refuses new idempotent ones. 0 means no limit.
@@ -62,8 +61,8 @@ pub struct Settings {
     pub checkpoint_bytes: u64,
     /// What all partitions have written after their recovery points.
     pub debts: Arc<Debts>,
-    /// How far `meta.db` is on disk: a transaction's first batch waits for the row that let it write.
-    pub rows: Arc<Lane<Post>>,
+    /// Brings appends to disk.
+    pub commits: Arc<GroupCommit>,
     /// Where events go.
     pub events: Events,
     /// The disk's room, and what of it is set aside for markers.
@@ -87,8 +86,10 @@ pub struct PartitionOwner {
     /// The log start that is on its way to be stored.
     moving: Option<Offset>,
     memory: Memory,
-    /// A marker that is owed longer than those to come could not be written yet.
-    unpaid: bool,
+    /// The offset after the last marker that this process has written.
+    marker_end: Offset,
+    /// A producer snapshot that becomes a recovery point when the log is on disk up to its offset.
+    next_point: Option<(Offset, Vec<u8>)>,
     debt: Debt,
     tally: Tally,
     last_turn: Now,
@@ -106,33 +107,33 @@ pub struct Turn {
     pub damaged: Option<String>,
 }
 
-/// One sync: files to flush, and what is true for readers once they are.
+/// Appends on their way to the disk.
 pub struct Syncing {
-    /// The files, oldest first.
-    pub jobs: Vec<SyncJob>,
-    /// The view of the log's end at the moment the job was made.
+    /// Their partition.
+    pub part: PartId,
+    /// Flushes their file.
+    pub job: SyncJob,
+    /// A copy for the journal, if they are small and within one segment.
+    pub batches: Option<Vec<u8>>,
+    /// Whether a marker or a transaction's batch is among them. Those rest on rows of `meta.db`.
+    pub is_transactional: bool,
+    /// What readers may see when they are on disk.
     pub then: Published,
 }
 
 impl Syncing {
-    /// Flushes. Blocks.
-    ///
-    /// # Errors
-    /// `Broken`: never to be tried again.
-    pub fn run(&self) -> Result<(), StoreError> {
-        self.jobs.iter().try_for_each(SyncJob::run)
-    }
-
-    /// The offset below which all is on disk then.
-    #[must_use]
-    pub fn end(&self) -> Offset {
-        self.jobs.last().map_or(0, SyncJob::end)
-    }
-
-    /// Both in one.
-    fn and(mut self, later: Self) -> Self {
-        self.jobs.extend(later.jobs);
-        Self { jobs: self.jobs, then: later.then }
+    /// These appends and the next ones as one.
+    pub(super) fn and(self, later: Self) -> Self {
+        let both = self.batches.zip(later.batches).filter(|(first, second)| first.len() + second.len() <= SMALL_BYTES);
+        Self {
+            batches: both.map(|(mut first, second)| {
+                first.extend(second);
+                first
+            }),
+            job: self.job.and(later.job),
+            is_transactional: self.is_transactional || later.is_transactional,
+            ..later
+        }
     }
 }
 
@@ -144,18 +145,17 @@ struct Held {
 
 /// How far the turn's bytes, and what they rest on, must be.
 enum Until {
-    /// In the file.
+    /// In the file, and behind no marker at which a start could cut the log.
     Written,
-    /// On disk, and the row of `meta.db` that let the transaction write as well.
-    Synced {
-        /// The commit that holds the row.
-        row: Option<u64>,
-    },
+    /// On disk.
+    Synced,
+    /// The post does not rest on them.
+    Nothing,
 }
 
 impl Held {
     fn until_synced(post: Post) -> Self {
-        Self { post, until: Until::Synced { row: None } }
+        Self { post, until: Until::Synced }
     }
 }
 
@@ -175,22 +175,16 @@ impl PartitionOwner {
         Published::open(self.engine.log_start(), log_end, last_stable, oldest)
     }
 
-    /// Lets a post go when the log is on disk up to its present end, and the row with it.
+    /// Lets a post go when the log is on disk as far as it needs.
     fn hold(&self, held: Held, turn: &mut Turn) {
         // Memory that is ahead of the file says nothing about where it ends.
         let end = if self.waits_for_room() { self.log.next_offset() } else { self.engine.log_end() };
-        let end = u64::try_from(end).unwrap_or(0);
-        let row = match held.until {
-            Until::Written => {
-                turn.at_once.push(held.post);
-                return;
-            }
-            Until::Synced { row } => row,
+        let end = match held.until {
+            Until::Nothing => 0,
+            Until::Written => self.marker_end,
+            Until::Synced => end,
         };
-        let ticket = Ticket::new(held.post, if row.is_some() { 2 } else { 1 });
-        let by_row = row.and_then(|row| self.settings.rows.wait(row, &ticket));
-        let by_log = self.shared.lane.wait(end, &ticket);
-        turn.at_once.extend(by_row.into_iter().chain(by_log));
+        turn.at_once.extend(self.shared.lane.wait(u64::try_from(end).unwrap_or(0), held.post));
     }
 
     /// Brings to disk what was written and is in no sync's hands: where answers do not wait for the disk, all of it.
@@ -206,11 +200,6 @@ impl PartitionOwner {
             }
             None => Ok(()),
         }
-    }
-
-    /// Says whether a marker could not be written when it was asked for, and still is owed.
-    pub fn set_unpaid(&mut self, unpaid: bool) {
-        self.unpaid = unpaid;
     }
 
     /// Keeps the log otherwise, from the next append on.

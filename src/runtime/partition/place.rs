@@ -1,7 +1,6 @@
 //! A partition's place: the owner if there is one, and what is said in its stead if there is none. Opens the partition
 //! at its first letter, takes it out of service when it is damaged, drops its files with its topic.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -29,8 +28,6 @@ pub struct Place {
     /// Whose transactions the ledger held open here when a start had no room to open the partition: any other that its log
     /// holds open is nobody's, and closed before anybody is served (storage rule O). `None` once that was compared.
     uncompared: Option<Vec<Producer>>,
-    /// Debts whose markers could not be written when they came: a restart writes them before any later one.
-    unpaid: BTreeSet<u64>,
     /// What came while there was no room to open the partition.
     missed: Missed,
 }
@@ -72,7 +69,6 @@ impl Place {
             owned: Owned::Unloaded(Box::new(source)),
             owes: Vec::new(),
             uncompared: None,
-            unpaid: BTreeSet::new(),
             missed: Missed::default(),
         }
     }
@@ -81,16 +77,7 @@ impl Place {
     #[must_use]
     pub fn loaded(owner: PartitionOwner, (settings, shared): (Settings, Arc<Shared>)) -> Self {
         let (part, owned) = (owner.part(), Owned::Loaded(Box::new(owner)));
-        Self {
-            part,
-            shared,
-            settings,
-            owned,
-            owes: Vec::new(),
-            uncompared: None,
-            unpaid: BTreeSet::new(),
-            missed: Missed::default(),
-        }
+        Self { part, shared, settings, owned, owes: Vec::new(), uncompared: None, missed: Missed::default() }
     }
 
     /// The partition, not served before these markers are written.
@@ -171,6 +158,12 @@ impl Place {
         }
     }
 
+    /// Whether a turn with these letters is short and waits for no disk, so that any thread may run it.
+    #[must_use]
+    pub fn is_light(&self, letters: &[PartLetter], now: Now) -> bool {
+        matches!(&self.owned, Owned::Loaded(owner) if !self.waits_for_room() && owner.is_light(letters, now))
+    }
+
     /// Whether the partition has an owner.
     #[must_use]
     pub fn is_loaded(&self) -> bool {
@@ -234,12 +227,9 @@ impl Place {
             return Ok(Turn::default());
         }
         self.open(now)?;
-        let asked = debts(&letters);
         let (letters, paying) = self.pay(letters, now)?;
         let mut turn = self.turn_open(letters, now)?;
         turn.at_once.splice(0..0, paying);
-        self.unpaid.retain(|debt| !asked.contains(debt));
-        self.unpaid.extend(failed(&turn.at_once));
         Ok(turn)
     }
 
@@ -329,7 +319,6 @@ impl Place {
         let part = self.part;
         let answer: fn(PartId, PartLetter) -> Option<Post> = match &mut self.owned {
             Owned::Loaded(owner) => {
-                owner.set_unpaid(!self.unpaid.is_empty());
                 let turn = owner.turn(letters, now)?;
                 if let Some(why) = &turn.damaged {
                     self.quarantine(why.clone(), now);
@@ -397,6 +386,7 @@ impl Place {
         };
         self.shared.publish(Published::not(Availability::Gone));
         let Some(source) = source else { return };
+        self.settings.commits.forget(self.part);
         let removed = match condemn_dir_of(&*source.disk, &source.dir, source.topic.id) {
             Ok(Some(condemned)) => self.settings.backups.remove_dir(&source.disk, condemned),
             Ok(None) => Ok(()),
@@ -406,22 +396,6 @@ impl Place {
             tracing::warn!(part = self.part.0, %error, "files of a deleted partition left behind");
         }
     }
-}
-
-/// The markers that letters ask for.
-fn debts(letters: &[PartLetter]) -> BTreeSet<u64> {
-    let orders =
-        letters.iter().filter_map(|letter| if let PartLetter::Mark(orders) = letter { Some(orders) } else { None });
-    orders.flatten().map(|(debt, _)| *debt).collect()
-}
-
-/// Those of them that are to be asked for again.
-fn failed(posts: &[Post]) -> impl Iterator<Item = u64> {
-    let failed = posts.iter().filter_map(|post| {
-        let Post::Ledger(LedgerLetter::Marked(_, debts, MarkResult::Failed(_))) = post else { return None };
-        Some(debts)
-    });
-    failed.flatten().copied()
 }
 
 /// What became of markers.

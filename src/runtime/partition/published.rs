@@ -8,8 +8,8 @@ use tokio::sync::watch;
 use super::Syncing;
 use crate::engine::{Offset, Producer};
 use crate::runtime::post::Post;
+use crate::store::lane::Lane;
 use crate::store::log::LogReader;
-use crate::store::tickets::Lane;
 
 /// Whether a partition can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,16 +80,17 @@ pub struct Shared {
     pub lane: Lane<Post>,
     published: watch::Sender<Published>,
     reader: Mutex<Option<LogReader>>,
-    syncs: Mutex<Syncs>,
+    pub(in crate::runtime) flushes: Mutex<Flushes>,
     producers: AtomicUsize,
 }
 
 /// At most one sync of a partition is in flight; what is written meanwhile goes into the next.
 #[derive(Default)]
-enum Syncs {
-    #[default]
-    Idle,
-    InFlight(Option<Syncing>),
+pub(in crate::runtime) struct Flushes {
+    pub(in crate::runtime) is_in_flight: bool,
+    pub(in crate::runtime) waiting: Option<Syncing>,
+    /// The last entry of the journal that the partition's appends depend on.
+    pub(in crate::runtime) last_entry: u64,
 }
 
 impl Shared {
@@ -100,7 +101,7 @@ impl Shared {
             lane: Lane::new(0),
             published: watch::Sender::new(Published::not(Availability::Unloaded)),
             reader: Mutex::new(None),
-            syncs: Mutex::new(Syncs::Idle),
+            flushes: Mutex::default(),
             producers: AtomicUsize::new(0),
         }
     }
@@ -185,52 +186,17 @@ impl Shared {
         });
     }
 
-    /// Puts a sync in line. Gives it back if none is in flight: the caller starts it.
+    /// The log is on disk up to the view's watermark: publishes the view, then returns the posts that may leave.
     #[must_use]
-    pub fn put_in_line(&self, next: Syncing) -> Option<Syncing> {
-        let mut syncs = self.syncs.lock();
-        match &mut *syncs {
-            Syncs::Idle => {
-                *syncs = Syncs::InFlight(None);
-                Some(next)
-            }
-            Syncs::InFlight(waiting) => {
-                let merged = match waiting.take() {
-                    Some(before) => before.and(next),
-                    None => next,
-                };
-                *waiting = Some(merged);
-                None
-            }
-        }
+    pub fn synced(&self, view: Published) -> Vec<Post> {
+        self.publish(view);
+        self.lane.reached(u64::try_from(view.watermark).unwrap_or(0))
     }
 
-    /// A sync came back: publishes what it proved, then gives what may leave. The partition counts as busy until
-    /// [`Shared::next_sync`].
+    /// The offset below which the log is as safe as `durability` asks.
     #[must_use]
-    pub fn synced(&self, end: Offset, then: Published) -> Vec<Post> {
-        self.publish(then);
-        self.lane.reached(u64::try_from(end).unwrap_or(0))
-    }
-
-    /// The sync that waited for the one that came back, if there is one.
-    #[must_use]
-    pub fn next_sync(&self) -> Option<Syncing> {
-        let mut syncs = self.syncs.lock();
-        let next = match &mut *syncs {
-            Syncs::Idle => None,
-            Syncs::InFlight(waiting) => waiting.take(),
-        };
-        if next.is_none() {
-            *syncs = Syncs::Idle;
-        }
-        next
-    }
-
-    /// Whether nothing is on its way to the disk.
-    #[must_use]
-    pub fn is_idle(&self) -> bool {
-        matches!(*self.syncs.lock(), Syncs::Idle)
+    pub fn synced_end(&self) -> Offset {
+        Offset::try_from(self.lane.is_at()).unwrap_or(0)
     }
 }
 

@@ -99,12 +99,10 @@ impl PartitionOwner {
         let mut turn = self.turn(letters, now)?;
         // What a start wrote is on disk before the debt is forgotten, however little is promised later.
         self.sync_written()?;
-        let shared = std::sync::Arc::clone(&self.shared);
-        let mut next = turn.sync.take().and_then(|syncing| shared.put_in_line(syncing));
-        while let Some(syncing) = next {
-            syncing.run()?;
-            turn.at_once.extend(shared.synced(syncing.end(), syncing.then));
-            next = shared.next_sync();
+        // The journal does not know a log that has not been served yet, so no start will cut these markers.
+        if let Some(syncing) = turn.sync.take() {
+            syncing.job.run()?;
+            turn.at_once.extend(self.shared.synced(syncing.then));
         }
         Ok(turn)
     }

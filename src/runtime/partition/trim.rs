@@ -116,10 +116,9 @@ impl PartitionOwner {
     /// Writes the snapshot, and asks for the new start to be stored.
     pub(super) fn trim(&mut self, trim: Trim, turn: &mut Turn) -> Result<(), StoreError> {
         let Trim { log_start, snapshot, at, to } = trim;
-        self.log.note_synced(Offset::try_from(self.shared.lane.is_at()).unwrap_or(Offset::MAX));
-        if !self.settings.is_strict() {
-            self.sync_written()?;
-        }
+        // An older snapshot must not become the recovery point after this one.
+        self.next_point = None;
+        self.flush_for_point()?;
         let point = match self.log.checkpoint(&snapshot, at) {
             // It is to make room.
             Err(StoreError::Full(_)) if self.settings.space.spend_reserve()? => self.log.checkpoint(&snapshot, at),

@@ -5,9 +5,8 @@ use bytes::Bytes;
 use super::room::CaughtUp;
 use super::tally::Counted;
 use super::{Held, PartitionOwner, Syncing, Turn, Until};
-use crate::config::MarkerSync;
 use crate::engine::batch::check::Times;
-use crate::engine::batch::{Header, Placed, marker};
+use crate::engine::batch::{Header, Pieces, Placed, marker};
 use crate::engine::partition::{Aborted, AdminMark, Admission, MarkOrder, MarkStep, NotAdmitted, Written};
 use crate::engine::{Now, Offset, Refusal, ReplyTo};
 use crate::known_bugs::{Bug, is_in};
@@ -15,6 +14,7 @@ use crate::runtime::events::Event;
 use crate::runtime::post::{Answer, Append, LedgerLetter, MarkResult, PartLetter, Post, Produced, SealState, Sealed};
 use crate::runtime::tracks::Moment;
 use crate::store::StoreError;
+use crate::store::journal::SMALL_BYTES;
 use crate::store::log::Appended;
 
 /// How a transaction stands in a partition whose files are not what they should be: nobody reads it.
@@ -31,10 +31,10 @@ pub(super) struct Gathered {
     pub(super) refusable: Vec<Post>,
     /// Debts whose markers are among the bytes, or are there already.
     marked: Vec<u64>,
-    /// Permissions closed, each with the log end at that place of the mailbox.
+    /// Permissions closed, each with an offset that all of its transaction lies below.
     seals: Vec<(Sealed, Offset)>,
-    /// Something other than a marker that closes a transaction is among the bytes.
-    mixed: bool,
+    /// The offset after the last marker among the bytes.
+    marker_end: Option<Offset>,
     /// What the bytes are, for the metrics.
     counted: Vec<Counted>,
     /// Batches of producers among the bytes, with their offsets.
@@ -64,7 +64,6 @@ impl PartitionOwner {
         self.expire_producers(now);
         self.last_turn = now;
         let mut gathered = Gathered::default();
-        let end_before = self.engine.log_end();
         for letter in letters {
             self.take(letter, now, &mut gathered, &mut turn)?;
         }
@@ -73,13 +72,26 @@ impl PartitionOwner {
             return Ok(turn);
         }
         match self.write(&gathered, now) {
-            Ok(_) => self.written(gathered, end_before, &mut turn)?,
+            Ok(appended) => self.written(gathered, appended, &mut turn),
             Err(error @ StoreError::Broken(_)) => return Err(error),
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
                 self.not_written(gathered, &error, &mut turn)?
             }
         }
         Ok(turn)
+    }
+
+    /// Whether a turn with these letters does no more than one small write to the page cache.
+    pub(super) fn is_light(&self, letters: &[PartLetter], now: Now) -> bool {
+        let Some(bytes) = letters.iter().map(PartLetter::light_bytes).sum::<Option<usize>>() else { return false };
+        let last = letters
+            .iter()
+            .rev()
+            .find_map(|letter| if let PartLetter::Append(append) = letter { Some(&append.header) } else { None });
+        bytes == 0
+            || bytes <= SMALL_BYTES
+                && !self.is_checkpoint_due()
+                && self.log.appends_at_once(last, bytes as u64, now.wall_ms)
     }
 
     /// Appends what was gathered. A marker that finds no room gets what was set aside: its decision stands already.
@@ -120,6 +132,9 @@ impl PartitionOwner {
                     self.engine.seal(producer_id, number)
                 };
                 let asked = Sealed { id, number, round, part: self.part, state: SealState::Asked };
+                // The transaction need not wait for what other producers have appended behind it.
+                let synced = self.shared.synced_end();
+                let end = if self.engine.is_transaction_below(producer_id, synced) { synced } else { end };
                 gathered.seals.push((asked, end));
             }
             PartLetter::Unseal { producer_id, number } => {
@@ -162,32 +177,32 @@ impl PartitionOwner {
             }
             self.engine.admit(&append.header, append.id.as_ref(), now)
         });
-        let (answer, durable) = match admitted {
+        let (answer, until) = match admitted {
             Ok(Admission::Append { base_offset, .. }) => {
                 gathered.batches.push(self.placed(&append, base_offset, now));
                 gathered.counted.push(Counted::batch(&append.header, append.batch.len()));
                 gathered.sequenced.extend(append.header.producer().map(|_| Header { base_offset, ..append.header }));
-                gathered.mixed = true;
                 let append_time_ms = if append.times == Times::LogAppendTime { now.wall_ms } else { -1 };
                 let log_start = self.engine.log_start();
                 let produced = Answer::Produced(Produced { base_offset, append_time_ms, log_start });
-                (produced, append.durable || append.header.is_transactional())
+                (
+                    produced,
+                    if append.durable || append.header.is_transactional() { Until::Synced } else { Until::Written },
+                )
             }
             Ok(Admission::Duplicate { base_offset, .. }) => {
                 self.settings.events.metrics().duplicate_batch();
                 let log_start = self.engine.log_start();
-                (Answer::Produced(Produced { base_offset, append_time_ms: -1, log_start }), true)
+                (Answer::Produced(Produced { base_offset, append_time_ms: -1, log_start }), Until::Synced)
             }
             Err(NotAdmitted::Refused(refusal)) => {
                 self.settings.events.refused_sequence(refusal);
-                (Answer::RefusedAt(refusal, self.engine.log_start()), true)
+                (Answer::RefusedAt(refusal, self.engine.log_start()), Until::Synced)
             }
-            Err(NotAdmitted::Unverified) => (Answer::Unverified, false),
-            Err(NotAdmitted::Deciding) => (Answer::Refused(Refusal::ConcurrentTransactions), false),
+            Err(NotAdmitted::Unverified) => (Answer::Unverified, Until::Nothing),
+            Err(NotAdmitted::Deciding) => (Answer::Refused(Refusal::ConcurrentTransactions), Until::Nothing),
         };
         let Some(to) = append.to else { return };
-        let row = append.header.producer().filter(|_| append.header.is_transactional());
-        let row = row.and_then(|producer| self.engine.grant_row(producer.id));
         // What the coordinator is asked about holds whether or not the turn's bytes reach the file; all else may rest on
         // them, a sequence that is refused as well.
         let unwritten = match admitted {
@@ -197,7 +212,6 @@ impl PartitionOwner {
         };
         gathered.refusable.push(Post::Answer(to, unwritten));
         let post = Post::Answer(to, answer);
-        let until = if durable { Until::Synced { row } } else { Until::Written };
         gathered.held.push(Held { post, until });
     }
 
@@ -222,7 +236,6 @@ impl PartitionOwner {
             coordinator_epoch: self.settings.incarnation,
         };
         self.gather_marker(&marker, &written, now, gathered);
-        gathered.mixed |= written.closes.is_none();
     }
 
     /// A marker without a decision: no restart would write it again, so it is shown and answered when it is on disk.
@@ -232,7 +245,6 @@ impl PartitionOwner {
                 let AdminMark { producer, outcome, coordinator_epoch, .. } = *mark;
                 let marker = marker::Marker { producer, outcome, coordinator_epoch };
                 self.gather_marker(&marker, &written, now, gathered);
-                gathered.mixed = true;
                 if written.closes.is_some() {
                     self.settings.events.say(&Event::EndedByTool { producer, part: self.part });
                 }
@@ -258,10 +270,11 @@ impl PartitionOwner {
         gathered.batches.push(Placed::new(&bytes, written.offset, self.settings.incarnation));
         gathered.counted.push(Counted::marker(marker.producer, marker.outcome));
         gathered.aborted.extend(written.aborted);
+        gathered.marker_end = Some(self.engine.log_end());
     }
 
     /// The bytes are in the file: what becomes of the turn.
-    fn written(&mut self, mut gathered: Gathered, end_before: i64, turn: &mut Turn) -> Result<(), StoreError> {
+    fn written(&mut self, mut gathered: Gathered, appended: Appended, turn: &mut Turn) {
         for aborted in std::mem::take(&mut gathered.aborted) {
             self.log.note_aborted(aborted);
         }
@@ -271,30 +284,19 @@ impl PartitionOwner {
         for debt in &gathered.marked {
             self.settings.events.note(&Moment::Appended { debt: *debt, part: self.part });
         }
-        let view = self.view();
-        // Rule L: a run of closing markers that starts where everything is published may be shown before its own
-        // sync, because its decisions are on disk and a restart writes the same markers at the same offsets: unless one
-        // that is owed longer could not be written yet, which a restart would write first.
-        let redone = self.settings.marker_sync == MarkerSync::Redo
-            && !gathered.mixed
-            && !self.unpaid
-            && self.shared.published().watermark == end_before;
-        if redone || !self.settings.is_strict() {
-            self.shared.publish(view);
-        }
-        if redone && !gathered.marked.is_empty() {
-            let appended = LedgerLetter::Marked(self.part, gathered.marked.clone(), MarkResult::Appended);
-            turn.at_once.push(Post::Ledger(appended));
-        }
+        self.marker_end = gathered.marker_end.unwrap_or(self.marker_end);
+        let then = self.view();
         if !self.settings.is_strict() {
-            let end = u64::try_from(self.engine.log_end()).unwrap_or(0);
-            turn.at_once.extend(self.shared.lane.reached(end));
+            turn.at_once.extend(self.shared.synced(then));
+        } else if let Some(job) = self.log.take_unsynced() {
+            let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
+            let batches =
+                is_small.then(|| gathered.batches.iter().flat_map(Pieces::pieces).collect::<Vec<_>>().concat());
+            let is_transactional =
+                gathered.marker_end.is_some() || gathered.sequenced.iter().any(Header::is_transactional);
+            turn.sync = Some(Syncing { part: self.part, job, batches, is_transactional, then });
         }
         self.finish(gathered, turn);
-        if self.settings.is_strict() {
-            turn.sync = self.log.take_unsynced().map(|job| Syncing { jobs: vec![job], then: view });
-        }
-        Ok(())
     }
 
     /// Says what storage refuses, not more often than one can read.
@@ -337,12 +339,14 @@ impl PartitionOwner {
         Ok(())
     }
 
-    /// The same letter twice: closed, and on disk. Whichever comes first, the later one takes nothing back.
+    /// A transaction that is not on disk yet is reported twice, because an abort need not wait for the disk.
     pub(super) fn answer_seals(&self, seals: Vec<(Sealed, Offset)>, turn: &mut Turn) {
         for (seal, end) in seals {
-            turn.at_once.push(sealed(seal.clone(), SealState::Closed(end)));
+            if end > self.shared.synced_end() {
+                turn.at_once.push(sealed(seal.clone(), SealState::Closed(end)));
+            }
             let durable = sealed(seal, SealState::Durable(end));
-            self.hold(Held::until_synced(durable), turn);
+            turn.at_once.extend(self.shared.lane.wait(u64::try_from(end).unwrap_or(0), durable));
         }
     }
 
@@ -361,10 +365,10 @@ impl PartitionOwner {
     /// A clean stop's recovery point, over what is on disk: while bytes are on their way there, it is asked for again
     /// when they have arrived.
     fn close(&mut self, gathered: &mut Gathered, turn: &mut Turn) -> Result<(), StoreError> {
-        if gathered.batches.is_empty() && self.shared.is_idle() {
+        if gathered.batches.is_empty() && self.shared.synced_end() >= self.engine.log_end() {
             // After a clean stop the indexes alone say which timestamp is the largest.
             self.log.seal();
-            return self.checkpoint(turn);
+            return self.checkpoint(&self.engine.snapshot(), self.engine.log_end(), turn);
         }
         gathered.held.push(Held::until_synced(Post::Part(self.part, PartLetter::Close)));
         Ok(())

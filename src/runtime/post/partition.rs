@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::engine::batch::Header;
 use crate::engine::batch::check::Times;
+use crate::engine::batch::{Header, marker};
 use crate::engine::log::{LogSettings, Retention};
 use crate::engine::partition::{AdminMark, Grant, MarkOrder};
 use crate::engine::{Offset, ReplyTo, TransactionalId};
@@ -79,6 +79,30 @@ pub enum PartLetter {
     Drop,
     /// Write what a clean stop writes.
     Close,
+}
+
+impl PartLetter {
+    /// The bytes that it appends, if it asks nothing else of the disk.
+    #[must_use]
+    pub fn light_bytes(&self) -> Option<usize> {
+        match self {
+            Self::Grant(_) | Self::Seal { .. } | Self::Unseal { .. } | Self::Missed(_) => Some(0),
+            Self::Append(append) => Some(append.batch.len()),
+            Self::Mark(orders) => Some(orders.len() * marker::MARKER_BYTES),
+            Self::AdminMark { .. }
+            | Self::Describe(_)
+            | Self::Keep(_)
+            | Self::Retain
+            | Self::DeleteRecords { .. }
+            | Self::Trim(_)
+            | Self::LogStartStored { .. }
+            | Self::LogStartRefused { .. }
+            | Self::Unlink
+            | Self::Load
+            | Self::Drop
+            | Self::Close => None,
+        }
+    }
 }
 
 /// How a topic wants its partitions' logs kept.

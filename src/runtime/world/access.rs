@@ -30,7 +30,7 @@ fn a_change_is_flushed_then_published_then_answered() {
         to
     });
     assert!(!world.happened("access") && !world.happened("answer"));
-    world.flush_rows();
+    world.write_queued();
     for to in asked {
         assert!(world.when("access: 1 ACLs") < world.when(&format!("answer {}", to.0)));
     }

@@ -3,20 +3,21 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::store::{Buggy, FakeDb};
 use super::{Db, Part, World};
 use crate::clock::Clock;
-use crate::config::{Config, Durability, MarkerSync};
+use crate::config::{Config, Durability};
 use crate::engine::batch::check::Times;
 use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, Replication, Topic};
 use crate::engine::ledger::Ledger;
-use crate::engine::ledger::recover::Loaded;
 use crate::engine::ledger::rows::PartRow;
 use crate::engine::log::{LogSettings, Retention, Starts};
 use crate::engine::{Now, PartId, TopicId, group};
 use crate::metrics::Metrics;
 use crate::runtime::events::Events;
+use crate::runtime::group_commit::{FlushRows, GroupCommit, Storage};
 use crate::runtime::ledger::{LedgerOwner, Settings as LedgerSettings};
 use crate::runtime::partition::load::Source;
 use crate::runtime::partition::{CHECKPOINT_BYTES, Settings};
@@ -25,19 +26,20 @@ use crate::runtime::post::{Keeping, LedgerLetter, PartLetter, Post};
 use crate::runtime::start::Start;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::journal::{self, Journal, JournaledRows, Started};
 use crate::store::log::remove_leftovers;
 use crate::store::mem_disk::MemDisk;
 use crate::store::meta::{Boot, CacheTrust, Found, LedgerStore, Meta, WalFile};
 #[cfg(test)]
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Limits, Space};
-use crate::store::tickets::Lane;
 
 /// How a world is made.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct How {
     pub(crate) durability: Durability,
-    pub(crate) marker_sync: MarkerSync,
+    /// With 0 the journal has no files.
+    pub(crate) journal_bytes: u64,
     pub(crate) id_expiration_ms: i64,
     pub(crate) segment_bytes: u32,
     pub(crate) checkpoint_bytes: u64,
@@ -48,7 +50,7 @@ impl Default for How {
     fn default() -> Self {
         Self {
             durability: Durability::Strict,
-            marker_sync: MarkerSync::Answer,
+            journal_bytes: 1 << 20,
             id_expiration_ms: 604_800_000,
             segment_bytes: 1 << 20,
             checkpoint_bytes: CHECKPOINT_BYTES,
@@ -77,16 +79,15 @@ impl World {
 
     /// A world that starts from what is on a disk.
     pub(crate) fn on_disk(how: How, db: Db, disk: MemDisk) -> Self {
-        let rows = Arc::new(Lane::new(0));
         let mut world = Self {
             now: Now { mono_ms: 0, wall_ms: 1_700_000_000_000 },
             how,
             incarnation: -1,
-            part_settings: part_settings(&how, &Starts::up_to(0), Arc::clone(&rows), &disk),
+            part_settings: part_settings(&how, &Starts::up_to(0), &disk),
             disk,
             db,
             owner: None,
-            rows,
+            group: None,
             written: 0,
             parts: BTreeMap::new(),
             catalog: Arc::new(Catalog::of(Vec::new())),
@@ -112,7 +113,7 @@ impl World {
         self.owner = None;
         self.inbox.clear();
         self.parts.clear();
-        self.rows = Arc::new(Lane::new(0));
+        self.group = None;
         self.written = 0;
         if let Err(error) = self.try_start(clean) {
             self.breaks(&error.to_string());
@@ -120,12 +121,15 @@ impl World {
     }
 
     fn try_start(&mut self, clean: bool) -> Result<(), StoreError> {
-        let (mut store, loaded, boot) = self.open_store(clean)?;
+        let space = Arc::new(Space::new(Arc::new(self.disk.clone()), self.how.limits));
+        let (mut store, Started { journal, rows, logs }, boot) = self.open_store(clean, &space)?;
         let (starts, clean) = (boot.starts, boot.clean);
         self.incarnation = starts.this();
         let settings = ledger_settings(&self.how, self.incarnation);
-        let mut ledger = Ledger::load(loaded, &settings.groups, self.now);
-        self.part_settings = part_settings(&self.how, &starts, Arc::clone(&self.rows), &self.disk);
+        let mut ledger = Ledger::load(rows, &settings.groups, self.now);
+        let (disk, durability) = (Arc::new(self.disk.clone()), self.how.durability);
+        let storage = Storage { disk, space, flush_rows: self.rows_flusher(), durability };
+        self.part_settings = settings_with(&self.how, &starts, journal, storage);
         self.catalog = Arc::clone(ledger.stored_catalog());
         let dirs = |topic: &Arc<Topic>| {
             let (name, id, count) = (topic.name.clone(), topic.id, topic.parts.len());
@@ -136,15 +140,21 @@ impl World {
         let partitions = Partitions::new(self.part_settings.clone(), Clock::manual(self.now.wall_ms));
         let (disk, how, catalog) = (self.disk.clone(), self.how, Arc::clone(&self.catalog));
         let of = |_: PartId, row: &PartRow| source(&disk, &how, &catalog, row).map(|source| Source { clean, ..source });
-        Start { ledger: &mut ledger, settings: &self.part_settings, clean, source: &of, now: self.now }
-            .run(&partitions)?;
+        Start {
+            ledger: &mut ledger,
+            settings: &self.part_settings,
+            clean,
+            source: &of,
+            replayed: &logs,
+            now: self.now,
+        }
+        .run(&partitions)?;
         if !ledger.rows().is_empty() {
             store.commit(ledger.rows())?;
+            self.sync_rows()?;
         }
-        self.sync_rows()?;
         ledger.commit();
         self.written = store.written();
-        assert!(self.rows.reached(self.written).is_empty(), "nobody waits before a start is over");
         let part = |(part, (shared, place))| (part, Part { place, shared, mail: VecDeque::new(), sync: None });
         self.parts = partitions.into_places().into_iter().map(part).collect();
         let events = self.part_settings.events.clone();
@@ -152,47 +162,58 @@ impl World {
         Ok(())
     }
 
-    /// The ledger's store, its rows, and what is known of this start and the end before.
-    fn open_store(&mut self, clean: bool) -> Result<(Box<dyn LedgerStore>, Loaded, Boot), StoreError> {
+    /// The ledger's store, what the replay found, and what is known of this start and the end before.
+    fn open_store(&mut self, clean: bool, space: &Space) -> Result<(Box<dyn LedgerStore>, Started, Boot), StoreError> {
         let starts = Starts::up_to(self.incarnation);
         let boot = Boot { starts, clean, found: Found::Data, cluster_id: String::new(), cache: CacheTrust::Proved };
         let wall_ms = self.now.wall_ms;
+        let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
+        let bytes = if self.how.durability == Durability::Strict { self.how.journal_bytes } else { 0 };
+        let replay = |store: &mut dyn JournaledRows| journal::start(&disk, space, store, new_journal_id(), bytes);
         Ok(match &mut self.db {
-            Db::Fake(db) => (Box::new(db.clone()), db.load(), boot),
+            Db::Fake(db) => (Box::new(db.clone()), replay(db)?, boot),
             #[cfg(test)]
             Db::Real { root, wal } => {
-                let (meta, _, fresh) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), wall_ms)?;
+                let (mut meta, _, fresh) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), wall_ms)?;
                 *wal = fresh;
-                let loaded = meta.load()?;
-                (Box::new(meta), loaded, boot)
+                let started = replay(&mut meta)?;
+                (Box::new(meta), started, boot)
             }
             Db::Simulated { mount, wal } => {
                 let root = mount(&self.disk);
-                let (meta, boot, fresh) = open_meta(self.disk.clone(), &root, wall_ms)?;
+                let (mut meta, boot, fresh) = open_meta(self.disk.clone(), &root, wall_ms)?;
                 *wal = Some(fresh);
-                let loaded = meta.load()?;
-                (Buggy::or_sound(Box::new(meta)), loaded, boot)
+                let started = replay(&mut meta)?;
+                (Buggy::or_sound(Box::new(meta)), started, boot)
             }
         })
     }
 
     /// Debts in the store, as the next start would find them. For a world that was stopped.
     pub(crate) fn stored_debts(&mut self) -> Result<usize, StoreError> {
-        let (_, loaded, _) = self.open_store(true)?;
-        Ok(loaded.owed.len())
+        let (_, started, _) = self.open_store(true, &Arc::clone(&self.part_settings.space))?;
+        Ok(started.rows.owed.len())
     }
 
-    /// Everything the ledger has committed reaches the disk.
+    /// The store's own files are flushed, and nobody is told.
     pub(crate) fn sync_rows(&self) -> Result<(), StoreError> {
-        match &self.db {
+        self.rows_flusher()()
+    }
+
+    fn rows_flusher(&self) -> FlushRows {
+        let wal = match &self.db {
             Db::Fake(db) => {
-                db.flush();
-                Ok(())
+                let db = db.clone();
+                return Box::new(move || {
+                    db.flush();
+                    Ok(())
+                });
             }
             #[cfg(test)]
-            Db::Real { wal, .. } => wal.sync(),
-            Db::Simulated { wal, .. } => wal.as_ref().map_or(Ok(()), WalFile::sync),
-        }
+            Db::Real { wal, .. } => wal.clone(),
+            Db::Simulated { wal, .. } => wal.clone().expect("an open store"),
+        };
+        Box::new(move || wal.sync())
     }
 
     /// Stops as the server does: whoever waits is sent away, logs are closed, the store is marked clean.
@@ -208,14 +229,26 @@ impl World {
         self.run_to_rest();
         self.deliver(Post::Ledger(LedgerLetter::Stop));
         self.run_to_rest();
+        self.write_queued();
+        self.settle();
         if self.broken.is_some() {
             return;
         }
         let closed = self.owner.take().map(|owner| owner.into_store().close());
-        if let Some(Err(error)) = closed {
+        // A store that is not on the world's disk cannot remove the journal's files itself.
+        let remove =
+            |()| if matches!(self.db, Db::Simulated { .. }) { Ok(()) } else { journal::remove_files(&self.disk) };
+        if let Some(Err(error)) = closed.map(|closed| closed.and_then(remove)) {
             self.breaks(&error.to_string());
         }
     }
+}
+
+/// The number of a start would not do, because starts within one second share it. All ids take the same room in SQLite, so a
+/// run does not depend on which ones it gets.
+fn new_journal_id() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(1 << 62);
+    NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
 fn open_meta(disk: impl Disk + 'static, root: &Path, wall_ms: i64) -> Result<(Meta, Boot, WalFile), StoreError> {
@@ -249,22 +282,30 @@ pub(crate) fn source(disk: &MemDisk, how: &How, catalog: &Catalog, row: &PartRow
         times: Times::CreateTime,
         retention: None,
         witness: 0,
+        unreplayed: None,
     })
 }
 
-pub(crate) fn part_settings(how: &How, starts: &Starts, rows: Arc<Lane<Post>>, disk: &MemDisk) -> Settings {
-    let space = Arc::new(Space::new(Arc::new(disk.clone()), how.limits));
+/// Settings for partitions that have neither a journal nor a ledger.
+pub(crate) fn part_settings(how: &How, starts: &Starts, disk: &MemDisk) -> Settings {
+    let disk: Arc<dyn Disk> = Arc::new(disk.clone());
+    let space = Arc::new(Space::new(Arc::clone(&disk), how.limits));
+    let storage = Storage { disk, space, flush_rows: Box::new(|| Ok(())), durability: how.durability };
+    settings_with(how, starts, Journal::default(), storage)
+}
+
+fn settings_with(how: &How, starts: &Starts, journal: Journal, storage: Storage) -> Settings {
+    let space = Arc::clone(&storage.space);
     Settings {
         incarnation: starts.this(),
         starts: starts.clone(),
         durability: how.durability,
-        marker_sync: how.marker_sync,
         producer_expiration_ms: 86_400_000,
         max_producer_ids: 0,
         checks_ownership: false,
         checkpoint_bytes: how.checkpoint_bytes,
         debts: Arc::default(),
-        rows,
+        commits: Arc::new(GroupCommit::new(journal, storage, Clock::manual(0), METRICS.with(Arc::clone))),
         events: Events::new(METRICS.with(Arc::clone)),
         space,
         backups: Arc::default(),
@@ -283,7 +324,6 @@ pub(crate) fn ledger_settings(how: &How, incarnation: i32) -> LedgerSettings {
         id_expiration_ms: how.id_expiration_ms,
         offsets_retention_ms: 604_800_000,
         upkeep_ms: 60_000,
-        redo: how.marker_sync == MarkerSync::Redo,
         groups: group::Settings {
             min_session_timeout_ms: 6_000,
             max_session_timeout_ms: 1_800_000,

@@ -3,7 +3,7 @@
 use super::World;
 use super::ask::id;
 use super::build::How;
-use crate::engine::Outcome;
+use crate::engine::{Outcome, PartId};
 use crate::store::mem_disk::Cut;
 
 /// What one partition may owe, in bytes; a batch here has about eighty.
@@ -12,6 +12,19 @@ const A_BATCH: u64 = 100;
 
 fn world() -> World {
     World::new(How { checkpoint_bytes: ONE_MAY, ..How::default() })
+}
+
+impl World {
+    /// The disk is always one turn behind the partition.
+    fn turn_behind_a_group(&mut self, part: PartId) {
+        self.settle();
+        let is_writing = self.take_group();
+        self.turn_part(part);
+        if is_writing {
+            self.write_group();
+        }
+        assert!(self.watermark(part) < self.log_end(part));
+    }
 }
 
 fn owed(world: &World) -> u64 {
@@ -26,8 +39,7 @@ fn a_partition_that_is_never_at_rest_makes_recovery_points() {
     let mut asked = Vec::new();
     for n in 0..100 {
         asked.push((n, world.ask_plain(&format!("v{n}"), p)));
-        // The first of its syncs is under way all the time.
-        world.turn_part(p);
+        world.turn_behind_a_group(p);
         assert!(owed(&world) <= 2 * ONE_MAY + A_BATCH, "2.2: {} owed after {n}", owed(&world));
     }
     let synced = world.watermark(p);
@@ -71,9 +83,9 @@ fn a_transaction_outlives_a_recovery_point_in_the_middle_of_syncs() {
         world.add("a", a, &[p]);
         for n in 0..40 {
             world.ask_produce("a", (a, n), p);
-            world.turn_part(p);
+            world.turn_behind_a_group(p);
         }
-        assert!(world.watermark(p) > 0, "a point was made");
+        assert!(world.happened("to ledger Checkpoint"), "a point was made");
         world.run_to_rest();
         world.cut_and_restart(Cut::LoseAll, 0);
         assert_eq!(world.end("a", a, outcome), Ok(()));

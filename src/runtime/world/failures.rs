@@ -3,6 +3,7 @@
 use super::World;
 use super::ask::id;
 use super::build::How;
+use super::journal::{JOURNALS, with};
 use super::ordering::ready;
 use super::store::Mood;
 use crate::engine::ledger::show::Shown;
@@ -71,41 +72,45 @@ fn a_seal_in_a_turn_that_found_no_room_notes_where_the_log_ends() {
     world.run_to_rest();
     assert_eq!(world.produced(lost), Err(Refusal::KafkaStorageError));
     assert_eq!(world.verdict(ended), Ok(()));
-    assert!(world.happened(&format!("sealed at {} Closed(1)", p.0)), "{:#?}", world.trace);
+    assert!(world.happened(&format!("sealed at {} Durable(1)", p.0)), "{:#?}", world.trace);
     assert!(!world.happened(&format!("sealed at {} Closed(2)", p.0)));
 }
 
 #[test]
 fn a_failed_sync_ends_the_process_and_answers_nobody() {
-    let (mut world, p, _, a) = ready(How::default());
-    world.add("a", a, &[p]);
-    let produced = world.ask_produce("a", (a, 0), p);
-    strike(&world, Operation::Sync, p, Fault::Io);
-    world.run_to_rest();
-    assert!(world.broken.is_some());
-    assert!(!world.is_answered(produced));
-    assert_eq!(world.watermark(p), 0, "nothing of it was shown");
-    world.cut_and_restart(Cut::LoseAll, usize::MAX);
-    assert_eq!(world.read(p, false).len(), 0);
-    world.produce("a", (a, 0), p);
-    assert_eq!(world.end("a", a, Outcome::Commit), Ok(()));
+    for journal_bytes in JOURNALS {
+        let (mut world, p, _, a) = ready(with(journal_bytes));
+        world.add("a", a, &[p]);
+        let produced = world.ask_produce("a", (a, 0), p);
+        world.disk.faults().add(Rule::always(Operation::Sync, "", Fault::Io));
+        world.run_to_rest();
+        assert!(world.broken.is_some());
+        assert!(!world.is_answered(produced));
+        assert_eq!(world.watermark(p), 0, "nothing of it was shown");
+        world.cut_and_restart(Cut::LoseAll, usize::MAX);
+        assert_eq!(world.read(p, false).len(), 0);
+        world.produce("a", (a, 0), p);
+        assert_eq!(world.end("a", a, Outcome::Commit), Ok(()));
+    }
 }
 
 #[test]
 fn a_failed_sync_of_a_marker_ends_the_process_and_the_next_one_writes_it() {
-    let (mut world, p, _, a) = ready(How::default());
-    world.add("a", a, &[p]);
-    world.produce("a", (a, 0), p);
-    let ended = world.ask_end("a", a, Outcome::Commit);
-    while !world.happened("mark at") {
-        world.step_anything();
+    for journal_bytes in JOURNALS {
+        let (mut world, p, _, a) = ready(with(journal_bytes));
+        world.add("a", a, &[p]);
+        world.produce("a", (a, 0), p);
+        let ended = world.ask_end("a", a, Outcome::Commit);
+        while !world.happened("mark at") {
+            world.step_anything();
+        }
+        world.disk.faults().add(Rule::always(Operation::Sync, "", Fault::Io));
+        world.run_to_rest();
+        assert!(world.broken.is_some() && !world.is_answered(ended));
+        world.cut_and_restart(Cut::LoseAll, 0);
+        assert_eq!(world.end("a", a, Outcome::Commit), Ok(()));
+        assert_eq!(world.read_committed(p).len(), 1);
     }
-    strike(&world, Operation::Sync, p, Fault::Io);
-    world.run_to_rest();
-    assert!(world.broken.is_some() && !world.is_answered(ended));
-    world.cut_and_restart(Cut::LoseAll, 0);
-    assert_eq!(world.end("a", a, Outcome::Commit), Ok(()));
-    assert_eq!(world.read_committed(p).len(), 1);
 }
 
 /// Damages the log of a partition below what is synced, so that its next load finds it.
@@ -122,6 +127,8 @@ fn a_marker_owed_to_a_damaged_partition_is_parked_and_the_id_is_free_after_five_
     world.produce("a", (a, 1), p);
     world.produce("a", (a, 0), q);
     world.stage("a", a, "g", (q, 1));
+    // Otherwise a start would repair the damage from the journal.
+    world.settle();
     let ended = world.ask_end("a", a, Outcome::Commit);
     while !world.happened("mark at") {
         world.step_anything();

@@ -2,10 +2,10 @@
 
 use super::World;
 use super::build::How;
+use super::journal::{JOURNALS, with};
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
 use super::store::Mood;
-use crate::config::MarkerSync;
 use crate::engine::ledger::show::Shown;
 use crate::engine::{Outcome, PartId, Producer, Refusal};
 use crate::runtime::partition::published::Availability;
@@ -14,12 +14,10 @@ use crate::store::faults::{Fault, Operation, Rule};
 use crate::store::mem_disk::Cut;
 use crate::store::space::{Limits, Renewed};
 
-const MODES: [MarkerSync; 2] = [MarkerSync::Answer, MarkerSync::Redo];
-
 /// A world that sets aside room for markers.
-fn spared(marker_sync: MarkerSync) -> (World, PartId, PartId, Producer) {
+fn spared(journal_bytes: u64) -> (World, PartId, PartId, Producer) {
     let limits = Limits { reserve_bytes: 4096, ..Limits::OFF };
-    ready(How { marker_sync, limits, ..How::default() })
+    ready(How { journal_bytes, limits, ..How::default() })
 }
 
 impl World {
@@ -47,16 +45,16 @@ impl World {
 
 #[test]
 fn a_marker_gets_what_was_set_aside_and_records_do_not_c_66() {
-    for mode in MODES {
-        let (mut world, p, q, a) = spared(mode);
+    for journal_bytes in JOURNALS {
+        let (mut world, p, q, a) = spared(journal_bytes);
         world.add("a", a, &[p, q]);
         world.produce("a", (a, 0), p);
         world.produce("a", (a, 0), q);
         world.set_aside();
         world.fill_disk();
-        assert_eq!(world.plain("x", p), Err(Refusal::KafkaStorageError), "{mode:?}");
+        assert_eq!(world.plain("x", p), Err(Refusal::KafkaStorageError), "{journal_bytes}");
         assert_eq!(world.part_settings.space.times_spent(), 0, "8.2: not for records");
-        assert_eq!(world.end("a", a, Outcome::Commit), Ok(()), "{mode:?}");
+        assert_eq!(world.end("a", a, Outcome::Commit), Ok(()), "{journal_bytes}");
         assert_eq!((world.part_settings.space.times_spent(), world.markers(p).len()), (1, 1));
         assert_eq!(world.read_committed(q).len(), 1);
         world.make_room();
@@ -66,8 +64,8 @@ fn a_marker_gets_what_was_set_aside_and_records_do_not_c_66() {
 
 #[test]
 fn a_marker_without_any_room_is_written_when_there_is_some_c_66() {
-    for mode in MODES {
-        let (mut world, p, _, a) = ready(How { marker_sync: mode, ..How::default() });
+    for journal_bytes in JOURNALS {
+        let (mut world, p, _, a) = ready(with(journal_bytes));
         world.add("a", a, &[p]);
         world.produce("a", (a, 0), p);
         world.fill_disk();
@@ -85,9 +83,9 @@ fn a_marker_without_any_room_is_written_when_there_is_some_c_66() {
 
 #[test]
 fn a_start_that_has_no_room_for_a_marker_keeps_the_debt_and_serves_nobody_there_before_it_is_paid_c_66() {
-    for mode in MODES {
+    for journal_bytes in JOURNALS {
         for cut in [Cut::LoseAll, Cut::LoseNothing] {
-            let (mut world, p, q, a) = ready(How { marker_sync: mode, ..How::default() });
+            let (mut world, p, q, a) = ready(with(journal_bytes));
             world.plain("other", q).unwrap();
             world.add("a", a, &[p]);
             world.produce("a", (a, 0), p);
@@ -96,7 +94,7 @@ fn a_start_that_has_no_room_for_a_marker_keeps_the_debt_and_serves_nobody_there_
             world.until_marked();
             world.fill_disk();
             world.cut_and_restart(cut, usize::MAX);
-            let what = format!("{mode:?} {cut:?}");
+            let what = format!("{journal_bytes} {cut:?}");
             for _ in 0..3 {
                 assert_eq!(world.published(p).availability, Availability::Unloaded, "storage rule O: {what}");
                 assert_eq!(world.plain("x", p), Err(Refusal::KafkaStorageError), "{what}");
@@ -123,8 +121,8 @@ fn a_start_that_has_no_room_for_a_marker_keeps_the_debt_and_serves_nobody_there_
 
 #[test]
 fn a_start_on_a_full_disk_gives_up_what_was_set_aside_for_what_is_owed() {
-    for mode in MODES {
-        let (mut world, p, _, a) = spared(mode);
+    for journal_bytes in JOURNALS {
+        let (mut world, p, _, a) = spared(journal_bytes);
         world.add("a", a, &[p]);
         world.produce("a", (a, 0), p);
         world.set_aside();
@@ -132,9 +130,9 @@ fn a_start_on_a_full_disk_gives_up_what_was_set_aside_for_what_is_owed() {
         world.until_marked();
         world.fill_disk();
         world.cut_and_restart(Cut::LoseNothing, usize::MAX);
-        assert_eq!(world.published(p).availability, Availability::Open, "{mode:?}");
-        assert_eq!(world.markers(p), [(a, Outcome::Abort, 1)], "{mode:?}");
-        assert_eq!(world.part_settings.space.times_spent(), 1, "{mode:?}");
+        assert_eq!(world.published(p).availability, Availability::Open, "{journal_bytes}");
+        assert_eq!(world.markers(p), [(a, Outcome::Abort, 1)], "{journal_bytes}");
+        assert_eq!(world.part_settings.space.times_spent(), 1, "{journal_bytes}");
     }
 }
 

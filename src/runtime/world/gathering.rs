@@ -63,10 +63,11 @@ fn the_two_letters_of_a_seal_may_overtake_each_other() {
     for outcome in [Outcome::Commit, Outcome::Abort] {
         let (mut world, p, _, a) = ready(How::default());
         world.add("a", a, &[p]);
-        world.produce("a", (a, 0), p);
+        world.ask_produce("a", (a, 0), p);
         let ended = world.ask_end("a", a, outcome);
         world.turn_ledger();
         world.turn_part(p);
+        world.flush(p);
         assert_eq!(world.inbox.len(), 2, "closed, and on disk");
         world.inbox.make_contiguous().reverse();
         world.turn_ledger_with(1);
@@ -80,10 +81,12 @@ fn the_two_letters_of_a_seal_may_overtake_each_other() {
 fn the_earlier_letter_of_a_seal_takes_nothing_back_when_it_comes_later() {
     let (mut world, p, q, a) = ready(How::default());
     world.add("a", a, &[p, q]);
-    world.produce("a", (a, 0), p);
+    world.ask_produce("a", (a, 0), p);
     let ended = world.ask_end("a", a, Outcome::Commit);
     world.turn_ledger();
     world.turn_part(p);
+    world.flush(p);
+    assert_eq!(world.inbox.len(), 2, "closed, and on disk");
     world.inbox.make_contiguous().reverse();
     world.turn_ledger();
     world.run_to_rest();

@@ -67,7 +67,7 @@ pub(crate) fn nothing_hangs(world: &World) {
                 let owed = ledger.debts().any(|(_, owed)| {
                     owed.id == *id
                         && owed.marker.id == open.id
-                        && owed.parts.get(part).is_some_and(|part| part.stage < Stage::Appended)
+                        && owed.parts.get(part).is_some_and(|part| part.stage < Stage::Synced)
                 });
                 txn.producer.id == open.id && (ongoing || owed)
             });

@@ -15,6 +15,7 @@ use crate::runtime::partitions::Partitions;
 use crate::runtime::post::{PartLetter, Post};
 use crate::store::disk::Disk;
 use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::journal::FILES;
 use crate::store::mem_disk::Cut;
 
 /// Not the id that a world gives a topic of its own accord.
@@ -113,7 +114,7 @@ fn a_partition_that_was_never_used_makes_no_files_when_its_topic_is_deleted() {
     let (mut world, _) = world_with(&["t"]);
     world.delete("t");
     assert!(!world.has("t-0"));
-    assert!(world.disk.list(Path::new("")).unwrap().is_empty());
+    assert_eq!(world.disk.list(Path::new("")).unwrap(), FILES);
 }
 
 #[test]
@@ -186,9 +187,10 @@ fn rows_that_were_lost_take_no_logs_with_them() {
 #[test]
 fn rows_older_than_the_log_are_told() {
     let (mut world, parts) = world_with(&["t"]);
+    let older = world.fake().after_cut(world.fake().may_keep().1);
     world.kill_and_restart();
     assert_eq!(world.plain("a", parts[0]), Ok(0));
-    world.incarnation = -1;
+    (world.db, world.incarnation) = (super::Db::Fake(older), -1);
     world.kill_and_restart();
     assert_eq!(world.availability(parts[0]), Availability::Damaged);
     let place = &world.parts.get(&parts[0]).unwrap().place;
@@ -233,8 +235,7 @@ fn a_reload_begins_at_the_latest_recovery_point() {
 #[test]
 fn reasons_are_listed_without_a_look_at_the_partitions() {
     let (world, parts) = world_with(&["t"]);
-    let rows = std::sync::Arc::clone(&world.rows);
-    let partitions = Partitions::new(part_settings(&world.how, &Starts::up_to(0), rows, &world.disk), Clock::manual(0));
+    let partitions = Partitions::new(part_settings(&world.how, &Starts::up_to(0), &world.disk), Clock::manual(0));
     let row = *world.owner.as_ref().unwrap().ledger.part(parts[0]).unwrap();
     let source = source(&world.disk, &world.how, &world.catalog, &row).unwrap();
     assert_eq!(source.dir, PathBuf::from("t-0"));
@@ -248,8 +249,7 @@ fn reasons_are_listed_without_a_look_at_the_partitions() {
 fn a_partition_on_its_way_out_is_away_before_another_is_opened() {
     let (mut world, parts) = world_with(&["t"]);
     assert_eq!(world.plain("a", parts[0]), Ok(0));
-    let rows = std::sync::Arc::clone(&world.rows);
-    let partitions = Partitions::new(part_settings(&world.how, &Starts::up_to(0), rows, &world.disk), Clock::manual(0));
+    let partitions = Partitions::new(part_settings(&world.how, &Starts::up_to(0), &world.disk), Clock::manual(0));
     let row = *world.owner.as_ref().unwrap().ledger.part(parts[0]).unwrap();
     partitions.add(parts[0], source(&world.disk, &world.how, &world.catalog, &row).unwrap());
     partitions.finish_drops(Path::new("t-0")).unwrap();

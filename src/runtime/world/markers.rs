@@ -3,8 +3,8 @@
 use super::World;
 use super::ask::at;
 use super::build::How;
+use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::config::MarkerSync;
 use crate::engine::ledger::offsets::Seen;
 use crate::engine::{Outcome, PartId, Refusal};
 use crate::store::faults::{Fault, Operation, Rule};
@@ -16,8 +16,8 @@ fn no_room(world: &World, part: PartId) {
 
 #[test]
 fn a_marker_without_room_is_tried_again_with_doubling_pauses_and_completes_by_itself() {
-    for marker_sync in [MarkerSync::Answer, MarkerSync::Redo] {
-        let (mut world, p, q, a) = ready(How { marker_sync, ..How::default() });
+    for journal_bytes in JOURNALS {
+        let (mut world, p, q, a) = ready(with(journal_bytes));
         world.add("a", a, &[p, q]);
         world.produce("a", (a, 0), p);
         world.produce("a", (a, 0), q);
@@ -33,7 +33,7 @@ fn a_marker_without_room_is_tried_again_with_doubling_pauses_and_completes_by_it
         world.run_for(2);
         assert_eq!(world.verdict(ended), Err(Refusal::ConcurrentTransactions));
         // 10, 20, 40, 80, 160, 320 ms: the seventh try begins at 630.
-        assert_eq!(marks(&world), 6, "{marker_sync:?}");
+        assert_eq!(marks(&world), 6, "{journal_bytes}");
         world.run_for(60_000);
         let tries = marks(&world);
         assert!((60..75).contains(&tries), "about one a second: {tries}");
@@ -62,6 +62,7 @@ fn a_decision_without_its_marker_survives_the_power_and_is_carried_out_by_the_ne
         no_room(&world, p);
         world.ask_end("a", a, outcome);
         world.run_to_rest();
+        world.write_queued();
         world.cut_and_restart(crate::store::mem_disk::Cut::LoseAll, 0);
         assert_eq!(world.markers(p).len(), 1);
         assert_eq!(world.markers(q).len(), 1);
@@ -83,28 +84,4 @@ fn one_partition_without_room_holds_up_no_other_id() {
     let stuck = world.ask_end("a", a, Outcome::Commit);
     assert_eq!(world.end("b", b, Outcome::Commit), Ok(()));
     assert!(!world.is_answered(stuck));
-}
-
-#[test]
-fn under_redo_a_marker_is_not_shown_unsynced_while_an_earlier_one_is_owed() {
-    let (mut world, p, _, a) = ready(How { marker_sync: MarkerSync::Redo, ..How::default() });
-    let b = world.init("b");
-    world.add("a", a, &[p]);
-    world.produce("a", (a, 0), p);
-    world.add("b", b, &[p]);
-    world.produce("b", (b, 0), p);
-    no_room(&world, p);
-    let first = world.ask_end("a", a, Outcome::Commit);
-    world.run_to_rest();
-    world.disk.faults().lift();
-    let second = world.ask_end("b", b, Outcome::Commit);
-    while world.log_end(p) == 2 {
-        assert!(world.step_anything());
-    }
-    assert_eq!(world.watermark(p), 2, "a restart writes the earlier marker there");
-    world.turn_ledger();
-    assert!(!world.is_answered(second), "nor answered");
-    world.cut_and_restart(crate::store::mem_disk::Cut::LoseAll, 0);
-    assert_eq!(world.markers(p).iter().map(|(producer, ..)| *producer).collect::<Vec<_>>(), [a, b]);
-    assert!(!world.is_answered(first));
 }

@@ -1,11 +1,12 @@
 //! The owners without threads: the very machines that ship, driven by hand, one step at a time, in any order.
 //!
-//! Nothing happens unless it is called for: a turn of the ledger, a turn of a partition, a flush, a sync, time. So a
+//! Nothing happens unless it is called for: a turn of the ledger, a turn of a partition, a group, a sync, time. So a
 //! test can stop the world between any two steps, look, cut the power, and go on; what it proves holds for the shell of
 //! threads too, which only carries and waits.
 
 pub(crate) mod ask;
 pub(crate) mod build;
+pub(crate) mod flushes;
 pub(crate) mod store;
 
 #[cfg(test)]
@@ -23,6 +24,8 @@ mod fullness;
 #[cfg(test)]
 mod gathering;
 pub(crate) mod invariants;
+#[cfg(test)]
+mod journal;
 #[cfg(test)]
 mod leftovers;
 #[cfg(test)]
@@ -50,14 +53,15 @@ use std::sync::Arc;
 
 use crate::engine::catalog::Catalog;
 use crate::engine::{Now, Offset, PartId, ReplyTo};
+use crate::known_bugs::{Bug, is_in};
 use crate::runtime::ledger::LedgerOwner;
 use crate::runtime::partition::place::{Place, answer_gone};
 use crate::runtime::partition::published::{Published, Shared};
 use crate::runtime::partition::{PartitionOwner, Settings, Syncing};
 use crate::runtime::post::{Answer, CatalogNews, LedgerLetter, PartLetter, Post};
+use crate::store::journal::Group;
 use crate::store::mem_disk::{Cut, MemDisk};
 use crate::store::meta::WalFile;
-use crate::store::tickets::{Lane, Ticket};
 use build::How;
 use store::FakeDb;
 
@@ -91,7 +95,9 @@ pub(crate) struct World {
     pub(crate) disk: MemDisk,
     pub(crate) db: Db,
     pub(crate) owner: Option<LedgerOwner>,
-    pub(crate) rows: Arc<Lane<Post>>,
+    /// The group that the journal's writer has taken and not written yet.
+    pub(crate) group: Option<Group>,
+    /// The number of the ledger's last commit.
     pub(crate) written: u64,
     pub(crate) part_settings: Settings,
     pub(crate) parts: BTreeMap<PartId, Part>,
@@ -141,39 +147,26 @@ impl World {
         let count = letters.min(self.inbox.len());
         let letters: Vec<LedgerLetter> = self.inbox.drain(..count).collect();
         let owner = self.owner.as_mut().expect("an owner");
-        let turn = match owner.turn(letters, self.now) {
+        let mut turn = match owner.turn(letters, self.now) {
             Ok(turn) => turn,
             Err(error) => return self.breaks(&error.to_string()),
         };
         if self.lost_power() {
             return;
         }
-        if turn.upto > self.written {
-            self.note(|| format!("commit {}", turn.upto));
+        if turn.commits > 0 {
+            self.written += turn.commits;
+            let written = self.written;
+            self.note(|| format!("commit {written}"));
         }
-        self.written = turn.upto;
-        for post in turn.held {
-            if let Some(post) = self.rows.wait(turn.upto, &Ticket::new(post, 1)) {
-                self.deliver(post);
+        if is_in(Bug::MarkersBeforeDecision) {
+            for (part, orders) in std::mem::take(&mut turn.markers) {
+                self.deliver(Post::Part(part, PartLetter::Mark(orders)));
+                self.turn_part(part);
+                self.take_group();
             }
         }
-        turn.at_once.into_iter().for_each(|post| self.deliver(post));
-    }
-
-    /// Everything the ledger has committed reaches the disk.
-    pub(crate) fn flush_rows(&mut self) {
-        if self.broken.is_some() {
-            return;
-        }
-        if let Err(error) = self.sync_rows() {
-            return self.breaks(&error.to_string());
-        }
-        if self.lost_power() {
-            return;
-        }
-        let written = self.written;
-        self.note(|| format!("flush {written}"));
-        self.rows.reached(self.written).into_iter().for_each(|post| self.deliver(post));
+        self.commits().commit(turn).into_iter().for_each(|post| self.deliver(post));
     }
 
     /// A partition takes everything in its mailbox.
@@ -184,7 +177,7 @@ impl World {
         let now = self.now;
         let Some(entry) = self.parts.get_mut(&part) else { return };
         let letters: Vec<PartLetter> = entry.mail.drain(..).collect();
-        let turn = match entry.place.turn(letters, now) {
+        let mut turn = match entry.place.turn(letters, now) {
             Ok(turn) => turn,
             Err(error) => return self.breaks(&error.to_string()),
         };
@@ -192,35 +185,13 @@ impl World {
             return;
         }
         self.note(|| format!("turn {}", part.0));
-        turn.at_once.into_iter().for_each(|post| self.deliver(post));
         if let Some(entry) = self.parts.get_mut(&part)
-            && let Some(syncing) = turn.sync.and_then(|syncing| entry.shared.put_in_line(syncing))
+            && let Some(written) = turn.sync
+            && let Some(flush) = self.part_settings.commits.append(&entry.shared, written, &mut turn.at_once)
         {
-            entry.sync = Some(syncing);
+            entry.sync = Some(flush);
         }
-    }
-
-    /// What a partition wrote reaches the disk.
-    pub(crate) fn sync_part(&mut self, part: PartId) {
-        if self.broken.is_some() {
-            return;
-        }
-        let Some(entry) = self.parts.get_mut(&part) else { return };
-        let Some(syncing) = entry.sync.take() else { return };
-        if let Err(error) = syncing.run() {
-            return self.breaks(&error.to_string());
-        }
-        if self.disk.power().is_off() {
-            return self.breaks("the power is off");
-        }
-        let shared = Arc::clone(&entry.shared);
-        let posts = shared.synced(syncing.end(), syncing.then);
-        self.note(|| format!("sync {} published {:?}", part.0, shared.published()));
-        posts.into_iter().for_each(|post| self.deliver(post));
-        let next = shared.next_sync();
-        if let Some(entry) = self.parts.get_mut(&part) {
-            entry.sync = next;
-        }
+        turn.at_once.into_iter().for_each(|post| self.deliver(post));
     }
 
     /// The ledger's work for quiet moments.
@@ -258,8 +229,8 @@ impl World {
             self.check_no_spin();
             return true;
         }
-        if self.rows.is_at() < self.written {
-            self.flush_rows();
+        if self.owes_group() {
+            self.write_group();
             return true;
         }
         if let Some(part) = self.find(|entry| !entry.mail.is_empty()) {
@@ -289,7 +260,7 @@ impl World {
         deadline.is_some_and(|at| at <= self.now.mono_ms)
     }
 
-    /// Time passes, and at every moment at which something is due it happens.
+    /// Time passes, and at every moment at which something is due it happens. Entries that nobody waits for are written.
     pub(crate) fn run_for(&mut self, ms: i64) {
         let end = self.now.mono_ms + ms;
         loop {
@@ -298,6 +269,7 @@ impl World {
             if self.broken.is_some() || self.now.mono_ms >= end {
                 return;
             }
+            self.write_queued();
             self.advance((next - self.now.mono_ms).max(1));
         }
     }
@@ -351,6 +323,11 @@ impl World {
     }
 
     // ---- looking ----
+
+    #[cfg(simulator)]
+    pub(crate) fn ledger(&self) -> &crate::engine::ledger::Ledger {
+        &self.owner.as_ref().expect("an owner").ledger
+    }
 
     pub(crate) fn published(&self, part: PartId) -> Published {
         self.parts.get(&part).expect("a partition").shared.published()
@@ -427,7 +404,7 @@ impl World {
 fn shown(post: &Post) -> String {
     match post {
         Post::Answer(to, answer) => format!("answer {} {answer:?}", to.0),
-        Post::Part(part, PartLetter::Grant(grant)) => format!("grant {} to {} row {}", grant.txn_no, part.0, grant.row),
+        Post::Part(part, PartLetter::Grant(grant)) => format!("grant {} to {}", grant.txn_no, part.0),
         Post::Part(part, PartLetter::Seal { number, .. }) => format!("seal {number} at {}", part.0),
         Post::Part(part, PartLetter::Unseal { number, .. }) => format!("unseal {number} at {}", part.0),
         Post::Part(part, PartLetter::Mark(orders)) => format!("mark at {} {orders:?}", part.0),

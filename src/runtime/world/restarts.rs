@@ -3,8 +3,9 @@
 use super::World;
 use super::ask::{at, group};
 use super::build::How;
+use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use crate::config::{Durability, MarkerSync};
+use crate::config::Durability;
 use crate::engine::group::GroupAnswer;
 use crate::engine::ledger::offsets::Seen;
 use crate::engine::ledger::show::Shown;
@@ -14,8 +15,8 @@ use crate::store::mem_disk::Cut;
 
 #[test]
 fn owed_markers_are_there_before_anybody_is_served() {
-    for marker_sync in [MarkerSync::Answer, MarkerSync::Redo] {
-        let (mut world, p, q, a) = ready(How { marker_sync, ..How::default() });
+    for journal_bytes in JOURNALS {
+        let (mut world, p, q, a) = ready(with(journal_bytes));
         world.add("a", a, &[p, q]);
         world.produce("a", (a, 0), p);
         world.produce("a", (a, 0), q);
@@ -24,6 +25,7 @@ fn owed_markers_are_there_before_anybody_is_served() {
         while !world.happened("mark at") {
             world.step_anything();
         }
+        world.write_queued();
         world.turn_part(p);
         world.cut_and_restart(Cut::LoseAll, 0);
         let committed = [(a, Outcome::Commit, 1)];
@@ -35,76 +37,57 @@ fn owed_markers_are_there_before_anybody_is_served() {
 }
 
 #[test]
-fn a_marker_published_under_redo_comes_back_at_its_offset() {
-    let (mut world, p, _, a) = ready(How { marker_sync: MarkerSync::Redo, ..How::default() });
-    world.add("a", a, &[p]);
-    world.produce("a", (a, 0), p);
-    let ended = world.ask_end("a", a, Outcome::Commit);
-    while !world.is_answered(ended) {
-        // Everything but the sync of the marker.
-        if !world.happened("mark at") {
-            world.step_anything();
-        } else {
-            world.turn_part(p);
-            world.turn_ledger();
-            world.flush_rows();
-        }
-    }
-    let seen = world.read(p, true);
-    world.cut_and_restart(Cut::LoseAll, 0);
-    let again = world.read(p, true);
-    assert_eq!(seen.len(), again.len());
-    assert_eq!((seen[1].header.base_offset, seen[1].marker), (again[1].header.base_offset, again[1].marker));
-}
-
-#[test]
 fn the_trap_of_the_equal_epoch() {
-    // Transaction n is decided and its marker written; n+1, of the same epoch, has data; n's debt is not yet
-    // forgotten. n's marker must not close n+1 (storage 4.3).
-    for first in [Outcome::Commit, Outcome::Abort] {
-        let (mut world, p, _, a) = ready(How::default());
-        world.add("a", a, &[p]);
-        world.produce("a", (a, 0), p);
-        let ended = world.ask_end("a", a, first);
-        world.until_answered(ended).expect("ended");
-        let added = world.ask_add("a", a, &[p]);
-        world.turn_ledger_with(1);
-        world.verdict(added).expect("added");
-        let produced = world.ask_produce("a", (a, 1), p);
-        world.turn_part(p);
-        world.sync_part(p);
-        let owed = world.fake().load().owed.len();
-        // Of the rows nothing more than what was flushed at the first answer.
-        world.cut_and_restart(Cut::LoseNothing, 0);
-        assert_eq!(owed, 0, "the add took the debt along, unflushed");
-        let _ = produced;
-        assert_eq!(world.markers(p).len(), 1, "{first:?}");
-        assert_eq!(world.last_stable(p), 2, "n+1 is open");
-        assert_eq!(world.described("a").state, Shown::Ongoing, "and taken up again, its row was lost");
-        assert_eq!(world.end("a", a, Outcome::Abort), Ok(()));
-        let visible = usize::from(first == Outcome::Commit);
-        assert_eq!(world.read_committed(p).len(), visible, "n as decided, n+1 aborted");
+    for journal_bytes in JOURNALS {
+        // Transaction n is decided and its marker written; n+1, of the same epoch, has data; n's debt is not yet
+        // forgotten. n's marker must not close n+1 (storage 4.3).
+        for first in [Outcome::Commit, Outcome::Abort] {
+            let (mut world, p, _, a) = ready(with(journal_bytes));
+            world.add("a", a, &[p]);
+            world.produce("a", (a, 0), p);
+            let ended = world.ask_end("a", a, first);
+            world.until_answered(ended).expect("ended");
+            let added = world.ask_add("a", a, &[p]);
+            world.turn_ledger_with(1);
+            world.verdict(added).expect("added");
+            let produced = world.ask_produce("a", (a, 1), p);
+            world.turn_part(p);
+            world.sync_part(p);
+            let owed = world.fake().load().owed.len();
+            // Of the rows nothing more than what was flushed at the first answer.
+            world.cut_and_restart(Cut::LoseNothing, 0);
+            assert_eq!(owed, 0, "the add took the debt along, unflushed");
+            let _ = produced;
+            assert_eq!(world.markers(p).len(), 1, "{first:?}");
+            assert_eq!(world.last_stable(p), 2, "n+1 is open");
+            assert_eq!(world.described("a").state, Shown::Ongoing, "and taken up again, its row was lost");
+            assert_eq!(world.end("a", a, Outcome::Abort), Ok(()));
+            let visible = usize::from(first == Outcome::Commit);
+            assert_eq!(world.read_committed(p).len(), visible, "n as decided, n+1 aborted");
+        }
     }
 }
 
 #[test]
 fn a_transaction_whose_row_was_lost_is_taken_up_again() {
-    let (mut world, p, q, a) = ready(How::default());
-    let added = world.ask_add("a", a, &[p, q]);
-    world.turn_ledger();
-    world.verdict(added).expect("added");
-    let produced = [world.ask_produce("a", (a, 0), p), world.ask_produce("a", (a, 0), q)];
-    world.turn_part(p);
-    world.turn_part(q);
-    world.sync_part(p);
-    world.sync_part(q);
-    assert!(produced.iter().all(|to| !world.is_answered(*to)), "the row is not flushed");
-    world.cut_and_restart(Cut::LoseAll, 0);
-    let described = world.described("a");
-    assert_eq!((described.state, described.parts), (Shown::Ongoing, vec![p, q]));
-    world.produce("a", (a, 1), p);
-    assert_eq!(world.end("a", a, Outcome::Commit), Ok(()));
-    assert_eq!((world.read_committed(p).len(), world.read_committed(q).len()), (2, 1));
+    for journal_bytes in JOURNALS {
+        let (mut world, p, q, a) = ready(with(journal_bytes));
+        let added = world.ask_add("a", a, &[p, q]);
+        world.turn_ledger();
+        world.verdict(added).expect("added");
+        let produced = [world.ask_produce("a", (a, 0), p), world.ask_produce("a", (a, 0), q)];
+        world.turn_part(p);
+        world.turn_part(q);
+        world.sync_part(p);
+        world.sync_part(q);
+        assert!(produced.iter().all(|to| !world.is_answered(*to)), "the row is not flushed");
+        world.cut_and_restart(Cut::LoseNothing, 0);
+        let described = world.described("a");
+        assert_eq!((described.state, described.parts), (Shown::Ongoing, vec![p, q]));
+        world.produce("a", (a, 1), p);
+        assert_eq!(world.end("a", a, Outcome::Commit), Ok(()));
+        assert_eq!((world.read_committed(p).len(), world.read_committed(q).len()), (2, 1));
+    }
 }
 
 #[test]
@@ -116,7 +99,7 @@ fn the_first_permission_ever_of_a_partition_waits_until_a_start_would_look_there
     world.turn_ledger();
     assert!(!world.is_answered(added) && !world.happened(&format!("grant 1 to {}", p.0)));
     // The grant comes behind the seal, and opens nothing.
-    world.flush_rows();
+    world.write_queued();
     let late = world.ask_produce("a", (a, 0), p);
     world.turn_part(p);
     assert_eq!(world.produced(late), Err(Refusal::ConcurrentTransactions));
@@ -140,7 +123,7 @@ fn nobody_writes_to_a_partition_before_its_first_permission_is_on_disk() {
         world.turn_ledger();
         let waiting = [first, second, verified];
         assert!(waiting.iter().all(|to| !world.is_answered(*to)), "same turn: {same_turn}");
-        world.flush_rows();
+        world.write_queued();
         assert!(waiting.iter().all(|to| world.verdict(*to) == Ok(())), "same turn: {same_turn}");
         let later = world.ask_add("c", c, &[p]);
         world.turn_ledger();

@@ -134,7 +134,7 @@ fn nothing_goes_before_the_new_log_start_is_on_disk() {
     assert!(world.bases(p, |kind| kind == FileKind::Snapshot).contains(&10), "T-542");
     world.turn_ledger();
     stands(&world, "the row is written");
-    world.flush_rows();
+    world.write_queued();
     stands(&world, "the row is on disk");
     world.turn_part(p);
     assert_eq!((world.log_start(p), world.stored_log_start(p)), (10, 10));
@@ -400,7 +400,7 @@ fn many_segments_go_a_few_at_a_time() {
     assert!(world.bases(p, |kind| kind == FileKind::Log).len() > 20, "files go after the new start is shown");
     let produced = world.ask_idempotent(30, p);
     world.turn_part(p);
-    world.sync_part(p);
+    world.flush(p);
     assert!(world.produced(produced).is_ok());
     assert!(world.bases(p, |kind| kind == FileKind::Log).len() > 10, "and others have their turn in between");
     world.run_to_rest();

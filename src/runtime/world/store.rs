@@ -13,6 +13,7 @@ use crate::engine::txn::work::Owed;
 use crate::engine::txn::{Ongoing, State, Txn};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
+use crate::store::journal::{JournaledRows, Recorded};
 use crate::store::meta::LedgerStore;
 
 /// How commits go.
@@ -40,6 +41,7 @@ struct Commits {
     /// Commits since.
     commits: Vec<Rows>,
     flushed: usize,
+    journal_id: Option<u64>,
     mood: Mood,
     /// Commits that were tried, taken or not.
     tried: usize,
@@ -70,7 +72,7 @@ impl FakeDb {
         let inner = self.0.lock();
         assert!(kept >= inner.flushed, "a flushed commit cannot be lost");
         let base = rows_after(&inner, kept);
-        Self(Arc::new(Mutex::new(Commits { base, ..Commits::default() })))
+        Self(Arc::new(Mutex::new(Commits { base, journal_id: inner.journal_id, ..Commits::default() })))
     }
 
     /// Every row, as the next start reads it.
@@ -145,7 +147,9 @@ pub(crate) struct Buggy {
 impl Buggy {
     /// `store`, with the bug that was put back if it is one of stores.
     pub(crate) fn or_sound(store: Box<dyn LedgerStore>) -> Box<dyn LedgerStore> {
-        let bug = [Bug::OffsetsOutsideDecision, Bug::OwedKeptAfterStart].into_iter().find(|bug| is_in(*bug));
+        let bug = [Bug::OffsetsOutsideDecision, Bug::OwedKeptAfterStart, Bug::DebtForgottenEarly]
+            .into_iter()
+            .find(|bug| is_in(*bug));
         match bug {
             Some(bug) => Box::new(Self { store, bug, late: Rows::default() }),
             None => store,
@@ -162,6 +166,9 @@ impl Buggy {
             let late = self.bug == Bug::OffsetsOutsideDecision && decides && matches!(key, RowKey::Offset(..));
             let kept =
                 self.bug == Bug::OwedKeptAfterStart && first && matches!(key, RowKey::Owed(_)) && value.is_none();
+            if self.bug == Bug::DebtForgottenEarly && matches!(key, RowKey::Owed(_)) {
+                self.late.put(key.clone(), None);
+            }
             match (late, kept) {
                 (true, _) => self.late.put(key.clone(), value.cloned()),
                 (false, true) => {}
@@ -180,6 +187,10 @@ impl LedgerStore for Buggy {
 
     fn tidy(&mut self, idle: bool) -> Result<(), StoreError> {
         self.store.tidy(idle)
+    }
+
+    fn take_redo(&mut self) -> Option<Vec<u8>> {
+        self.store.take_redo()
     }
 
     fn written(&self) -> u64 {
@@ -214,7 +225,24 @@ impl LedgerStore for FakeDb {
         u64::try_from(self.0.lock().commits.len()).unwrap()
     }
 
-    fn close(self: Box<Self>) -> Result<(), StoreError> {
+    fn close(mut self: Box<Self>) -> Result<(), StoreError> {
+        self.set_journal_id(None)
+    }
+}
+
+/// Its commits never enter the journal: the writer flushes them before it writes their group.
+impl JournaledRows for FakeDb {
+    fn journal_id(&self) -> Result<Option<u64>, StoreError> {
+        Ok(self.0.lock().journal_id)
+    }
+
+    fn catch_up(&mut self, _recorded: &Recorded) -> Result<Loaded, StoreError> {
+        Ok(self.load())
+    }
+
+    fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError> {
+        self.0.lock().journal_id = id;
+        self.flush();
         Ok(())
     }
 }

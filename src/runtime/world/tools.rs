@@ -3,9 +3,10 @@
 use super::World;
 use super::build::How;
 use super::invariants::{all_at_rest, nothing_hangs};
+use super::journal::{JOURNALS, with};
 use super::ordering::ready;
 use super::store::Mood;
-use crate::config::{Durability, MarkerSync};
+use crate::config::Durability;
 use crate::engine::ledger::offsets::Seen;
 use crate::engine::ledger::show::Shown;
 use crate::engine::partition::{AdminMark, Grant, MarkOrder, Protocol};
@@ -37,7 +38,7 @@ impl World {
 
     /// Leaves a transaction open in a log that no coordinator knows of: one record, which must be the producer's next.
     fn hang(&mut self, (producer, sequence): (Producer, i32), part: PartId) -> Offset {
-        let grant = Grant { txn: "lost".into(), producer, txn_no: 1 << 40, row: 0, started_wall_ms: i64::MAX };
+        let grant = Grant { txn: "lost".into(), producer, txn_no: 1 << 40, started_wall_ms: i64::MAX };
         let number = grant.txn_no;
         self.deliver(Post::Part(part, PartLetter::Grant(grant)));
         let first = self.produce("lost", (producer, sequence), part);
@@ -59,8 +60,8 @@ impl World {
 
 #[test]
 fn a_transaction_that_the_ledger_knows_is_aborted_as_a_whole() {
-    for marker_sync in [MarkerSync::Answer, MarkerSync::Redo] {
-        let (mut world, p, q, a) = ready(How { marker_sync, ..How::default() });
+    for journal_bytes in JOURNALS {
+        let (mut world, p, q, a) = ready(with(journal_bytes));
         world.add("a", a, &[p, q]);
         world.produce("a", (a, 0), p);
         world.produce("a", (a, 0), q);
@@ -71,9 +72,7 @@ fn a_transaction_that_the_ledger_knows_is_aborted_as_a_whole() {
         }
         world.turn_part(p);
         world.turn_part(q);
-        if marker_sync == MarkerSync::Answer {
-            assert!(!world.is_answered(asked), "T-409: its markers are not on disk");
-        }
+        assert!(!world.is_answered(asked), "T-409: its markers are not on disk");
         world.run_to_rest();
         assert_eq!(world.verdict(asked), Ok(()), "T-846 R");
         let fence = Producer { epoch: a.epoch + 1, ..a };
@@ -111,10 +110,10 @@ fn many_partitions_of_one_request_are_judged_on_one_state() {
 #[test]
 fn a_tool_tears_no_transaction_whenever_it_comes() {
     let mut met = std::collections::BTreeSet::new();
-    for marker_sync in [MarkerSync::Answer, MarkerSync::Redo] {
-        for (before, after) in (0..14).flat_map(|before| [1, 2, 3, 5, 8, 13, 99].map(|after| (before, after))) {
+    for journal_bytes in JOURNALS {
+        for (before, after) in (0..18).flat_map(|before| [1, 2, 3, 5, 8, 13, 99].map(|after| (before, after))) {
             for cut in [None, Some(Cut::LoseAll), Some(Cut::LoseNothing), Some(Cut::Seed(before + 31 * after))] {
-                let (mut world, p, q, a) = ready(How { marker_sync, ..How::default() });
+                let (mut world, p, q, a) = ready(with(journal_bytes));
                 world.add("a", a, &[p, q]);
                 world.ask_produce("a", (a, 0), p);
                 world.ask_produce("a", (a, 0), q);
@@ -128,7 +127,7 @@ fn a_tool_tears_no_transaction_whenever_it_comes() {
                 }
                 let told = |world: &mut World, to| world.is_answered(to).then(|| world.verdict(to));
                 let told = (told(&mut world, committed), told(&mut world, aborted));
-                let line = format!("{marker_sync:?} {before} {after} {cut:?}: {told:?}");
+                let line = format!("{journal_bytes} {before} {after} {cut:?}: {told:?}");
                 if let Some(cut) = cut {
                     world.cut_and_restart(cut, 0);
                     world.load(p);
@@ -280,8 +279,8 @@ fn where_nothing_can_be_written_a_tool_is_told_so() {
 
 #[test]
 fn an_operators_abort_is_answered_when_the_markers_are_on_disk() {
-    for marker_sync in [MarkerSync::Answer, MarkerSync::Redo] {
-        let (mut world, p, _, a) = ready(How { marker_sync, ..How::default() });
+    for journal_bytes in JOURNALS {
+        let (mut world, p, _, a) = ready(with(journal_bytes));
         world.add("a", a, &[p]);
         world.produce("a", (a, 0), p);
         let asked = world.ask(Command::AbortTxn { id: "a".into() });
@@ -290,9 +289,7 @@ fn an_operators_abort_is_answered_when_the_markers_are_on_disk() {
             world.step_anything();
         }
         world.turn_part(p);
-        if marker_sync == MarkerSync::Answer {
-            assert!(!world.is_answered(asked), "its marker is not on disk");
-        }
+        assert!(!world.is_answered(asked), "its marker is not on disk");
         world.run_to_rest();
         assert_eq!(world.verdict(asked), Ok(()));
         assert_eq!(world.markers(p), [(Producer { epoch: a.epoch + 1, ..a }, Outcome::Abort, 1)]);

@@ -8,7 +8,7 @@ use super::build::How;
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
 use super::store::Mood;
-use crate::config::{Durability, MarkerSync};
+use crate::config::Durability;
 use crate::engine::log::segments::FileKind;
 use crate::engine::{Outcome, PartId, Refusal, TopicId};
 use crate::runtime::partition::published::Availability;
@@ -174,7 +174,7 @@ fn a_topic_deleted_on_the_way_takes_everything_along() {
         world.load(again);
         assert_eq!(world.offsets(again), (0..10).collect::<Vec<_>>(), "C-76 after {steps} steps");
         let left = world.disk.list(Path::new("")).unwrap();
-        assert_eq!(left, ["t-0"], "C-76: no files of the old one");
+        assert_eq!(left, ["journal-0", "journal-1", "t-0"], "C-76: no files of the old one");
     }
 }
 
@@ -212,7 +212,7 @@ fn a_segment_below_the_log_start_stays_until_a_snapshot_stands_for_its_producers
     }
 }
 
-/// Readers are shown more than is on disk in these modes. A log start stored above that would be above the log's end
+/// Readers are shown more than the log's file has on disk. A log start stored above that would be above the log's end
 /// after a power cut: damage, or a log that takes nothing any more.
 #[test]
 fn a_log_start_is_not_stored_above_what_is_on_disk() {
@@ -226,27 +226,14 @@ fn a_log_start_is_not_stored_above_what_is_on_disk() {
     assert_eq!((world.log_start(p), world.watermark(p)), (3, 3), "relaxed");
     assert_eq!(world.plain("after", p), Ok(3), "relaxed");
 
-    let (mut world, p, _, a) = ready(How { marker_sync: MarkerSync::Redo, ..How::default() });
+    let (mut world, p, _, a) = ready(How::default());
     world.add("a", a, &[p]);
     world.produce("a", (a, 0), p);
     world.ask_end("a", a, Outcome::Commit);
-    while world.watermark(p) < 2 {
-        world.turn_ledger();
-        world.flush_rows();
-        world.turn_part(p);
-    }
-    world.ask_delete_records(p, -1);
-    for _ in 0..3 {
-        world.turn_part(p);
-        world.turn_ledger();
-        world.flush_rows();
-    }
-    assert_eq!(world.stored_log_start(p), 0, "redo: the marker is shown, and not on disk");
+    world.run_to_rest();
+    assert_eq!(world.delete_records(p, -1), Ok(2), "both batches are on disk only in the journal");
     world.cut_and_restart(Cut::LoseAll, usize::MAX);
     world.load(p);
-    assert_eq!(world.published(p).availability, Availability::Open, "redo");
-    assert_eq!(world.plain("after", p), Ok(2), "redo");
-
-    // Once the marker is on disk, it is stored.
-    assert_eq!(world.delete_records(p, -1), Ok(3));
+    assert_eq!(world.published(p).availability, Availability::Open);
+    assert_eq!((world.log_start(p), world.plain("after", p)), (2, Ok(2)));
 }

@@ -24,7 +24,7 @@ fn ledger_for(world: &mut World, ms: i64) {
     for _ in 0..ms {
         world.advance(1);
         world.turn_ledger();
-        world.flush_rows();
+        world.write_queued();
     }
 }
 
@@ -77,7 +77,7 @@ fn the_other_decision_is_concurrent_while_one_is_carried_out_and_invalid_when_it
         let wrong = world.ask_end("a", a, other);
         let right = world.ask_end("a", a, outcome);
         world.turn_ledger();
-        world.flush_rows();
+        world.write_queued();
         assert_eq!(world.verdict(wrong), Err(Refusal::ConcurrentTransactions));
         world.run_to_rest();
         assert_eq!((world.verdict(ended), world.verdict(right)), (Ok(()), Ok(())));
@@ -93,7 +93,7 @@ fn a_new_owner_that_meets_an_open_transaction_is_told_at_once_and_raises_the_epo
     world.produce("a", (a, 0), p);
     let taken = world.ask_init("a", 60_000);
     world.turn_ledger();
-    world.flush_rows();
+    world.write_queued();
     assert_eq!(world.owner_answered(taken), Err(Refusal::ConcurrentTransactions), "T-147");
     world.run_to_rest();
     assert_eq!(world.init("a"), Producer { epoch: 2, ..a });
@@ -144,7 +144,7 @@ fn states_are_shown_by_kafkas_names() {
     let (mut world, p, a, _) = owing(Outcome::Commit);
     let to = world.ask(crate::runtime::post::Command::Show(crate::runtime::post::Show::AllTxns));
     world.turn_ledger();
-    world.flush_rows();
+    world.write_queued();
     let crate::runtime::post::Answer::Txns(txns) = world.answer(to) else { panic!("not transactions") };
     let shown = txns[0].as_ref().unwrap();
     assert_eq!((shown.state, shown.parts.as_slice()), (Shown::PrepareCommit, [p].as_slice()), "T-802");
@@ -169,6 +169,6 @@ fn nobody_waits_for_a_process_that_stops_g_484() {
     world.turn_ledger();
     let later = world.ask_join("g", "fourth");
     world.turn_ledger();
-    world.flush_rows();
+    world.write_queued();
     assert!([before, after, later].iter().all(|to| world.is_answered(*to)));
 }

@@ -61,6 +61,17 @@ impl Log {
         Ok(self.commit(plan, fresh))
     }
 
+    /// Whether `bytes` that end with this batch can be appended without reading, creating or flushing a file.
+    #[must_use]
+    pub fn appends_at_once(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
+        self.growth.is_some_and(|growth| match last {
+            Some(last) => {
+                !growth.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
+            }
+            None => growth.bytes.saturating_add(bytes) <= u64::from(self.settings.segment_bytes),
+        })
+    }
+
     fn plan<B: Pieces>(&self, growth: Growth, batches: &[B], now_ms: i64) -> Result<Plan, StoreError> {
         let epoch = self.leader_epoch().unwrap_or(0);
         let mut expected = Expected { next_offset: self.next_offset, leader_epoch: epoch };

@@ -15,6 +15,7 @@ mod leftovers;
 mod open;
 mod reader;
 mod recover;
+mod redo;
 mod replay;
 mod retain;
 mod salvage;
@@ -24,6 +25,7 @@ mod sync;
 mod times;
 mod verify;
 mod window;
+mod witness;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -44,6 +46,7 @@ pub use leftovers::{
 };
 pub use open::{AbortedLists, EPOCHS_FILE, METADATA_FILE, OpenHow, Opened, Torn, delete_dir, remove_condemned};
 pub use reader::{LogReader, ReadOutcome, ReadWish};
+pub use redo::Redo;
 pub use replay::Replay;
 pub use retain::{Dropped, Left, bytes_of, end_of, may_expire};
 pub use salvage::Salvaged;
@@ -64,12 +67,15 @@ pub enum ReadHow {
     Block,
 }
 
-/// A place in the log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Mark {
-    base: Offset,
-    pos: u64,
-    offset: Offset,
+/// A place between two batches of a log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Mark {
+    /// The first offset of the segment.
+    pub base: Offset,
+    /// The position in the segment's file.
+    pub pos: u64,
+    /// The offset of the batch that follows.
+    pub offset: Offset,
 }
 
 /// What owner and readers share.

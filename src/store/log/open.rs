@@ -23,7 +23,7 @@ use crate::store::log::recover::{Recovered, recover};
 use crate::store::log::replay::{Replay, replay};
 use crate::store::log::segment::{Indexes, Place, Segment, WALK_BYTES, remove_if_there, shown};
 use crate::store::log::window::{Walked, as_u64};
-use crate::store::log::{Keeps, Log, Mark, Names, RecoveryPoint, Shared};
+use crate::store::log::{Keeps, Log, Mark, Names, RecoveryPoint, Shared, witness};
 
 /// File of the leader epochs.
 pub const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
@@ -143,18 +143,20 @@ impl Log {
     ) -> Result<(Self, Opened), StoreError> {
         let place = Place { disk, dir: dir.to_path_buf() };
         let listing = Listing::of(&place, &how)?;
-        let segments = find_segments(&place, &listing, &how)?;
-        let mut found = Found { place, segments, next_offset: 0 };
-        let trusted = trusted_end(&found, &how)?;
+        let how = OpenHow { witness: how.witness.max(listing.witness), ..how };
+        let refused = |error| witness::keep(&place, &how, error);
+        let segments = find_segments(&place, &listing, &how).map_err(refused)?;
+        let mut found = Found { place: place.clone(), segments, next_offset: 0 };
+        let trusted = trusted_end(&found, &how)?.filter(|end| *end >= listing.witness);
         if trusted.is_none() || how.point.is_none() {
             // Its creation may have been interrupted, by a crash or for want of room, before its names were durable.
             found.place.sync_dir()?;
             sync_parent(&*found.place.disk, dir)?;
         }
-        check_sealed(&found.segments, &how, trusted)?;
+        check_sealed(&found.segments, &how, trusted).map_err(refused)?;
         let recovered = match trusted {
             Some(next_offset) => Recovered::untouched(next_offset),
-            None => recover(&found.segments, &how, &settings)?,
+            None => recover(&found.segments, &how, &settings).map_err(refused)?,
         };
         listing.tidy(&found.place)?;
         found.next_offset = recovered.next_offset;
@@ -264,7 +266,7 @@ fn sync_parent(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
     disk.sync_dir(parent).map_err(|error| StoreError::from_sync(&shown(parent), &error))
 }
 
-fn list(place: &Place) -> Result<Vec<String>, StoreError> {
+pub(super) fn list(place: &Place) -> Result<Vec<String>, StoreError> {
     place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&shown(&place.dir), &error))
 }
 
@@ -289,6 +291,8 @@ pub(super) struct Listing {
     /// Segments wholly below the log start.
     below: Vec<Offset>,
     temporaries: Vec<String>,
+    /// The end that an earlier start knew of when it found damage.
+    witness: Offset,
 }
 
 impl Listing {
@@ -306,7 +310,12 @@ impl Listing {
                 }
                 Some((_, FileKind::Snapshot)) => {}
                 None if name.ends_with(TEMPORARY_SUFFIX) => found.temporaries.push(name),
-                None => {}
+                None => {
+                    if let Some(reached) = witness::parse(&name) {
+                        found.witness = found.witness.max(reached);
+                        found.temporaries.push(name);
+                    }
+                }
             }
         }
         let covered = how.log_start.min(how.point.map_or(0, |point| point.snapshot_at));

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::engine::Offset;
+use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::log::segment::{Place, Segment};
 use crate::store::log::{Log, Mark, Names};
@@ -11,7 +12,7 @@ use crate::store::log::{Log, Mark, Names};
 pub struct SyncJob {
     segment: Arc<Segment>,
     dir: Option<Place>,
-    end: Offset,
+    end: Mark,
 }
 
 impl SyncJob {
@@ -20,14 +21,36 @@ impl SyncJob {
     /// # Errors
     /// [`StoreError::Broken`]: it is not known what is on disk; never to be tried again.
     pub fn run(&self) -> Result<(), StoreError> {
-        self.segment.sync()?;
-        self.dir.as_ref().map_or(Ok(()), Place::sync_dir)
+        // Only a segment that is on disk is ever closed, and retention may have removed it since.
+        if self.segment.is_open() {
+            self.segment.sync()?;
+        }
+        self.dir.as_ref().filter(|_| !is_in(Bug::HalfReusedBeforeNames)).map_or(Ok(()), Place::sync_dir)
     }
 
     /// The offset below which all is on disk when this job is done.
     #[must_use]
     pub fn end(&self) -> Offset {
+        self.end.offset
+    }
+
+    /// The same end with its place in the files.
+    #[must_use]
+    pub fn mark(&self) -> Mark {
         self.end
+    }
+
+    /// Whether a new segment's name has to be flushed too.
+    #[must_use]
+    pub fn has_new_segment(&self) -> bool {
+        self.dir.is_some()
+    }
+
+    /// One job for this one and the next of the same log. If they differ in their segment, the older one was flushed
+    /// when it was replaced.
+    #[must_use]
+    pub fn and(self, later: Self) -> Self {
+        Self { dir: later.dir.or(self.dir), ..later }
     }
 }
 
@@ -45,24 +68,18 @@ impl Log {
             Names::Durable => None,
         };
         self.dir = Names::Durable;
-        Some(SyncJob { segment: Arc::clone(&self.active), dir, end: self.next_offset })
+        Some(SyncJob { segment: Arc::clone(&self.active), dir, end: self.end_mark() })
     }
 
-    /// Brings to disk all that was written, what jobs hold that are under way or still to be run included.
+    /// Flushes the active segment, parts of which may be safe only in the journal.
     ///
     /// # Errors
     /// As [`SyncJob::run`].
-    pub fn sync_everything(&mut self) -> Result<(), StoreError> {
-        // One sync of a segment at a time: if the one under way fails, so does this.
-        self.active.sync()?;
-        self.shared.place.sync_dir()?;
-        self.dir = Names::Durable;
-        self.syncing.clear();
-        self.synced = self.end_mark();
-        Ok(())
+    pub fn sync_active(&self) -> Result<(), StoreError> {
+        self.active.sync()
     }
 
-    /// Notes that the job with this end, and so every earlier one, is done.
+    /// Notes that the bytes of the job with this end, and of every earlier one, are on disk: in their file or in the journal.
     pub fn note_synced(&mut self, end: Offset) {
         while let Some(mark) = self.syncing.pop_front_if(|mark| mark.offset <= end) {
             self.synced = mark;

@@ -92,6 +92,8 @@ pub fn verify(
 ) -> Result<Verified, StoreError> {
     let place = Place { disk: Arc::clone(disk), dir: dir.to_path_buf() };
     let names = disk.list(dir).map_err(|error| StoreError::from_read(&dir.display().to_string(), &error))?;
+    let stored = names.iter().filter_map(|name| super::witness::parse(name));
+    let how = &OpenHow { witness: stored.fold(how.witness, Offset::max), ..*how };
     let files: Vec<(Offset, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
     let of = |kind| files.iter().filter(move |(_, found)| *found == kind).map(|(base, _)| *base);
     let bases: Vec<Offset> = of(FileKind::Log).collect();

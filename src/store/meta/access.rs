@@ -12,7 +12,7 @@ use crate::engine::access::{
     Acl, Operation, PatternType, Permission, ResourceType, SaltSecret, ScramCredential, ScramMechanism,
 };
 use crate::engine::ledger::recover::Loaded;
-use crate::engine::ledger::rows::{RowKey, Rows};
+use crate::engine::ledger::rows::{RowKey, RowValue, Rows};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
@@ -24,16 +24,34 @@ const TABLES: &str = "
         stored_key BLOB NOT NULL, server_key BLOB NOT NULL, PRIMARY KEY (user, mechanism)) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS salt_secret (one INTEGER PRIMARY KEY CHECK (one = 1), secret BLOB NOT NULL);";
 
-/// Prepares the database for these rows, inside their transaction and before any of them is written.
-pub(super) fn prepare(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<(), rusqlite::Error> {
+/// Writes the ACLs and credentials among these rows, inside their transaction. True if there were any.
+pub(super) fn write(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<bool, rusqlite::Error> {
     let is_secret = |key: &RowKey| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret);
     if !rows.changes().any(|(key, _)| is_secret(key) || matches!(key, RowKey::Acl(_))) {
-        return Ok(());
+        return Ok(false);
     }
     if rows.changes().any(|(key, _)| is_secret(key)) {
         make_private(disk);
     }
-    db.execute_batch(TABLES)
+    db.execute_batch(TABLES)?;
+    for change in rows.changes() {
+        match change {
+            (RowKey::Acl(acl), Some(_)) => insert_acl(db, acl),
+            (RowKey::Acl(acl), None) => delete_acl(db, acl),
+            (RowKey::Credential(user, mechanism), Some(RowValue::Credential(credential))) => {
+                upsert_credential(db, user, *mechanism, credential)
+            }
+            (RowKey::Credential(user, mechanism), None) => {
+                db.execute("DELETE FROM credential WHERE user = ?1 AND mechanism = ?2", params![user, mechanism.code()])
+            }
+            (RowKey::SaltSecret, Some(RowValue::SaltSecret(secret))) => {
+                db.execute("INSERT OR REPLACE INTO salt_secret VALUES (1, ?1)", [secret.0])
+            }
+            (RowKey::SaltSecret, None) => db.execute("DELETE FROM salt_secret", []),
+            _ => Ok(0),
+        }?;
+    }
+    Ok(true)
 }
 
 /// A stored credential lets its reader guess the password offline. Some volumes have no file modes, or belong to
@@ -46,11 +64,11 @@ fn make_private(disk: &dyn Disk) {
     }
 }
 
-pub(super) fn insert_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
+fn insert_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
     execute_with(db, "INSERT OR REPLACE INTO acl VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)", acl)
 }
 
-pub(super) fn delete_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
+fn delete_acl(db: &Connection, acl: &Acl) -> Result<usize, rusqlite::Error> {
     let sql = "DELETE FROM acl WHERE resource_type = ?1 AND pattern = ?2 AND name = ?3 AND principal = ?4 AND host = ?5
                AND operation = ?6 AND permission = ?7";
     execute_with(db, sql, acl)
@@ -62,7 +80,7 @@ fn execute_with(db: &Connection, sql: &str, acl: &Acl) -> Result<usize, rusqlite
     db.prepare_cached(sql)?.execute(columns)
 }
 
-pub(super) fn upsert_credential(
+fn upsert_credential(
     db: &Connection,
     user: &str,
     mechanism: ScramMechanism,

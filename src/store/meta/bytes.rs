@@ -5,7 +5,9 @@ pub(super) struct Out(Vec<u8>);
 
 impl Out {
     pub(super) fn new(version: u8) -> Self {
-        Self(vec![version])
+        let mut bytes = Vec::with_capacity(128);
+        bytes.push(version);
+        Self(bytes)
     }
 
     pub(super) fn byte(&mut self, value: u8) -> &mut Self {
@@ -38,8 +40,12 @@ impl Out {
     }
 
     pub(super) fn text(&mut self, value: &str) -> &mut Self {
+        self.blob(value.as_bytes())
+    }
+
+    pub(super) fn blob(&mut self, value: &[u8]) -> &mut Self {
         self.count(value.len());
-        self.0.extend(value.as_bytes());
+        self.0.extend(value);
         self
     }
 
@@ -98,7 +104,11 @@ impl<'a> In<'a> {
     }
 
     pub(super) fn text(&mut self) -> Option<String> {
+        String::from_utf8(self.blob()?.to_vec()).ok()
+    }
+
+    pub(super) fn blob(&mut self) -> Option<&'a [u8]> {
         let bytes = self.count()?;
-        String::from_utf8(self.take(bytes)?.to_vec()).ok()
+        self.take(bytes)
     }
 }

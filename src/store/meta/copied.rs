@@ -15,7 +15,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 
 use super::boot::open_as_it_is;
 use super::failure::write_error;
-use super::{checkpoint, sql_error};
+use super::{checkpoint, journal, sql_error};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, replace_file};
 use crate::store::os_disk::OsDisk;
@@ -164,6 +164,11 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     let has_log = std::fs::metadata(root.join("meta.db-wal")).is_ok_and(|log| log.len() > 0);
     let Some(db) = open_as_it_is(root)? else { return Ok(()) };
     forget_stop(&OsDisk::existing(root).map_err(|error| StoreError::from_read("data directory", &error))?)?;
+    // A backup has no journal and needs none: whatever is in the journal was written to its own file first.
+    let has_journal = crate::store::journal::FILES.iter().any(|name| root.join(name).exists());
+    if !has_journal && journal::id(&db).map_err(failed)?.is_some() {
+        journal::retire(&db).map_err(failed)?;
+    }
     let known = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'birth')";
     if !db.query_row(known, [], |row| row.get::<_, bool>(0)).map_err(failed)? {
         return Ok(());

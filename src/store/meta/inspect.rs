@@ -11,6 +11,7 @@ use super::{Boot, Meta, accept_copy, copied, sql_error};
 use crate::engine::ledger::recover::Loaded;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::journal::{FILES, JournaledRows, Recorded};
 use crate::store::os_disk::OsDisk;
 
 /// Lines of SQLite's own report that are read.
@@ -18,8 +19,10 @@ const MOST_LINES: u32 = 20;
 
 /// What was found.
 pub struct Inspected {
-    /// Every row.
+    /// Every row, including those that are only in the journal.
     pub rows: Loaded,
+    /// The journal that the next start replays, or why it cannot.
+    pub journal: Result<Recorded, String>,
     /// What the next start will find of the last one.
     pub boot: Boot,
     /// Why the next start refuses the directory, if it was copied while it was in use.
@@ -31,11 +34,11 @@ pub struct Inspected {
 }
 
 /// Reads `meta.db` and its write-ahead log in `root` from a copy, which is made in the first of the `scratch`
-/// directories that can be written to, and removed again.
+/// directories that can be written to, and removed again. The journal is read from `data`.
 ///
 /// # Errors
 /// `Damaged` where the file cannot be read at all, or is not ours.
-pub fn inspect(root: &Path, scratch: &[PathBuf], wall_ms: i64) -> Result<Inspected, StoreError> {
+pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) -> Result<Inspected, StoreError> {
     let copy = Scratch::make(scratch, wall_ms)?;
     for name in ["meta.db", "meta.db-wal"] {
         match std::fs::File::open(root.join(name)) {
@@ -53,14 +56,21 @@ pub fn inspect(root: &Path, scratch: &[PathBuf], wall_ms: i64) -> Result<Inspect
         },
         None => (None, false),
     };
+    // A copy without any of the journal's files would forget the journal when it is accepted.
+    copy.take(&mut io::empty(), FILES[0])?;
     accept_copy(&copy.0)?;
     let disk: Arc<dyn Disk> =
         Arc::new(OsDisk::existing(&copy.0).map_err(|error| StoreError::from_read("copy of meta.db", &error))?);
-    let (meta, boot, _) = Meta::open(&disk, &copy.0, ("", wall_ms))?;
+    let (mut meta, boot, _) = Meta::open(&disk, &copy.0, ("", wall_ms))?;
     let flaws = meta.flaws()?;
     // A backup is of a broker that runs.
     let started = is_noted || boot.clean;
-    Ok(Inspected { rows: meta.load()?, boot, refused, started, flaws })
+    let recorded = meta.journal_id()?.map_or_else(|| Ok(Recorded::default()), |id| Recorded::read(data, id));
+    let (rows, journal) = match recorded.and_then(|recorded| Ok((meta.catch_up(&recorded)?, Ok(recorded)))) {
+        Err(StoreError::Damaged(why)) => (meta.load()?, Err(why)),
+        caught_up => caught_up?,
+    };
+    Ok(Inspected { rows, journal, boot, refused, started, flaws })
 }
 
 impl Meta {
@@ -92,7 +102,7 @@ impl Scratch {
         Err(StoreError::Busy(why))
     }
 
-    fn take(&self, from: &mut std::fs::File, name: &str) -> Result<(), StoreError> {
+    fn take(&self, from: &mut impl io::Read, name: &str) -> Result<(), StoreError> {
         let what = format!("{}: a copy of {name}, for which TMPDIR can name another place", self.0.display());
         let failed = |error| StoreError::from_write(&what, &error);
         let mut to = std::fs::File::create_new(self.0.join(name)).map_err(failed)?;

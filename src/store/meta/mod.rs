@@ -1,10 +1,8 @@
-//! `meta.db`: transactions, offsets, groups, catalog in SQLite; the only write-ahead log there is.
+//! `meta.db`: transactions, offsets, groups and the catalog in SQLite.
 //!
-//! One connection writes, one commit a turn. A commit is *written* when SQLite has it in its write-ahead log, and
-//! *flushed* when that log's bytes are on disk. The connection runs with `synchronous=NORMAL` while it serves, so that
-//! a commit only writes; [`WalFile::sync`] flushes, which makes the pair what `FULL` does in one call, with the
-//! difference that the next commit need not wait for the flush of the one before. Opening, migrating, checkpointing and
-//! closing run with `FULL`.
+//! One connection writes, one commit a turn. While it serves it runs with `synchronous=NORMAL`, so a commit only writes to
+//! SQLite's write-ahead log. It is on disk when its copy in the journal is, or after [`WalFile::sync`]. Opening, migrating
+//! and closing run with `FULL`.
 
 mod access;
 mod body;
@@ -13,7 +11,9 @@ mod bytes;
 mod copied;
 mod failure;
 mod inspect;
+mod journal;
 mod load;
+mod redo;
 mod schema;
 
 pub use boot::cluster_in;
@@ -25,22 +25,23 @@ pub use inspect::{Inspected, inspect};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+use rusqlite::Connection;
 use rusqlite::config::DbConfig;
-use rusqlite::{Connection, params};
 
 use super::cache::{Source, drop_cache, reads_same};
 use super::disk::{Disk, File};
-use crate::engine::ledger::rows::{PartRow, RowKey, RowValue, Rows};
+use crate::engine::ledger::rows::Rows;
 use crate::engine::log::Starts;
 use crate::store::StoreError;
 
 /// Commits in the write-ahead log from which a checkpoint is made when nothing else is to do; few in the simulator, whose
 /// histories are short.
 const CHECKPOINT_IDLE_COMMITS: u64 = if cfg!(simulator) { 8 } else { 64 };
-/// Commits in the write-ahead log from which a checkpoint is made whatever is to do. It keeps the file at some ten MiB that
-/// are written over again and again: such bytes reach the disk with one flush where bytes that make a file longer take
-/// two. The file itself never shrinks, so its size says nothing about what is in it.
-const CHECKPOINT_FORCED_COMMITS: u64 = 1_024;
+/// Commits in the write-ahead log from which a checkpoint is made even under load. Everybody waits a few milliseconds for
+/// a checkpoint, but a longer log takes more room and slows a start after a crash. The file never shrinks, so its size says
+/// nothing about what is in it.
+const CHECKPOINT_FORCED_COMMITS: u64 = 4_096;
 
 /// Bytes before the first frame of the write-ahead log, and before the page in each, by SQLite's file format.
 const WAL_HEADER: i64 = 32;
@@ -70,6 +71,11 @@ pub trait LedgerStore: Send {
         Ok(false)
     }
 
+    /// The last commit, encoded for the journal. With `None` the write-ahead log itself has to be flushed.
+    fn take_redo(&mut self) -> Option<Vec<u8>> {
+        None
+    }
+
     /// The last commit's number.
     fn written(&self) -> u64;
 
@@ -82,7 +88,7 @@ pub trait LedgerStore: Send {
         Ok(0)
     }
 
-    /// Marks the directory as cleanly stopped and closes the file. Every log is synced before.
+    /// Marks the directory as cleanly stopped and closes the file. The journal must be settled; its files are removed.
     ///
     /// # Errors
     /// As `commit`.
@@ -129,11 +135,18 @@ pub struct Meta {
     written: u64,
     /// The last commit that a checkpoint has moved into the database.
     moved: u64,
+    wal: WalFile,
+    is_journaled: bool,
+    redo: Option<Vec<u8>>,
 }
 
 /// The write-ahead log's file, to flush it from another thread.
 #[derive(Clone)]
-pub struct WalFile(Arc<dyn File>);
+pub struct WalFile {
+    file: Arc<dyn File>,
+    /// The system reports a failed flush to one caller only, and every later one must fail too.
+    has_failed: Arc<Mutex<bool>>,
+}
 
 impl WalFile {
     /// Flushes every commit written so far.
@@ -141,7 +154,11 @@ impl WalFile {
     /// # Errors
     /// `Broken`: never try again (storage rule 3.5).
     pub fn sync(&self) -> Result<(), StoreError> {
-        self.0.sync_data().map_err(|error| StoreError::from_sync("meta.db-wal", &error))
+        let mut has_failed = self.has_failed.lock();
+        let synced =
+            if *has_failed { Err(std::io::Error::other("an earlier sync failed")) } else { self.file.sync_data() };
+        *has_failed = synced.is_err();
+        synced.map_err(|error| StoreError::from_sync("meta.db-wal", &error))
     }
 }
 
@@ -168,8 +185,9 @@ impl Meta {
         }
         let mut db = Connection::open(root.join(&path)).map_err(|e| sql_error("open meta.db", &e))?;
         db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).map_err(|e| sql_error("configure", &e))?;
-        db.execute_batch(
-            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
+        // A commit changes a few short rows and writes each of their pages whole. An existing file keeps its page size.
+        db.pragma_update(None, "page_size", 1024).map_err(|e| sql_error("configure", &e))?;
+        db.execute_batch("PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
              PRAGMA journal_size_limit = -1; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON;
              PRAGMA mmap_size = 0; PRAGMA foreign_keys = OFF;",
         )
@@ -194,28 +212,40 @@ impl Meta {
         let wal_file = disk.open(&wal).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
         disk.sync_dir(Path::new("")).map_err(|e| StoreError::from_sync("data directory", &e))?;
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
-        Ok((Self { db, disk: Arc::clone(disk), written: 0, moved: 0 }, boot, WalFile(wal_file)))
+        let wal = WalFile { file: wal_file, has_failed: Arc::default() };
+        let disk = Arc::clone(disk);
+        Ok((Self { db, disk, written: 0, moved: 0, wal: wal.clone(), is_journaled: false, redo: None }, boot, wal))
     }
 
+    /// Leaves the transaction open if it fails.
     fn apply(&mut self, rows: &Rows) -> Result<(), rusqlite::Error> {
-        let commit = self.db.transaction()?;
-        access::prepare(&commit, &*self.disk, rows)?;
-        for id in rows.unstaged() {
-            commit.prepare_cached("DELETE FROM pending WHERE txn = ?1")?.execute([id.as_str()])?;
+        let number = self.written.saturating_add(1);
+        let commit = redo::encode(number, rows)?;
+        self.db.prepare_cached("BEGIN")?.raw_execute()?;
+        let has_access = access::write(&self.db, &*self.disk, rows)?;
+        redo::execute(&self.db, &commit)?;
+        if self.is_journaled {
+            journal::set_applied(&self.db, number)?;
         }
-        for (key, value) in rows.changes() {
-            match value {
-                Some(value) => upsert(&commit, key, value)?,
-                None => remove(&commit, key)?,
-            }
-        }
-        commit.commit()
+        self.db.prepare_cached("COMMIT")?.raw_execute()?;
+        self.redo = (self.is_journaled && !has_access).then_some(commit);
+        Ok(())
     }
 }
 
 impl LedgerStore for Meta {
+    fn take_redo(&mut self) -> Option<Vec<u8>> {
+        self.redo.take()
+    }
+
     fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
-        self.apply(rows).map_err(|error| write_error(&*self.disk, "commit", &error))?;
+        let applied = self.apply(rows).map_err(|error| write_error(&*self.disk, "commit", &error));
+        if !self.db.is_autocommit() {
+            self.db
+                .execute_batch("ROLLBACK")
+                .map_err(|error| StoreError::Broken(format!("meta.db: rollback: {error}")))?;
+        }
+        applied?;
         self.written = self.written.saturating_add(1);
         Ok(self.written)
     }
@@ -266,7 +296,9 @@ impl LedgerStore for Meta {
     fn close(self: Box<Self>) -> Result<(), StoreError> {
         let Self { db, disk, .. } = *self;
         let failed = |error: rusqlite::Error| write_error(&*disk, "close", &error);
-        db.execute_batch("PRAGMA synchronous = FULL; UPDATE boot SET clean = 1;").map_err(failed)?;
+        db.execute_batch("PRAGMA synchronous = FULL; BEGIN; UPDATE boot SET clean = 1;").map_err(failed)?;
+        journal::retire(&db).and_then(|()| db.execute_batch("COMMIT")).map_err(failed)?;
+        crate::store::journal::remove_files(&*disk)?;
         let incarnation = db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).map_err(failed)?;
         checkpoint(&db, &*disk, "TRUNCATE")?;
         db.close().map_err(|(_, e)| sql_error("close", &e))?;
@@ -296,86 +328,6 @@ fn distrust_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, Store
 fn checkpoint(db: &Connection, disk: &dyn Disk, mode: &str) -> Result<(), StoreError> {
     let done = db.query_row(&format!("PRAGMA wal_checkpoint({mode})"), [], |_| Ok(()));
     done.map_err(|error| write_error(disk, "checkpoint", &error))
-}
-
-fn upsert(db: &Connection, key: &RowKey, value: &RowValue) -> Result<(), rusqlite::Error> {
-    match (key, value) {
-        (RowKey::Marks, RowValue::Marks(marks)) => db
-            .prepare_cached("UPDATE mark SET producer_ids_end = ?1, next_part = ?2")?
-            .execute(params![marks.producer_ids_end, marks.next_part]),
-        (RowKey::Topic(id), RowValue::Topic(body)) => {
-            db.prepare_cached("INSERT OR REPLACE INTO topic VALUES (?1, ?2)")?.execute(params![id.0, body])
-        }
-        (RowKey::Part(part), RowValue::Part(row)) => return upsert_part(db, part.0, row),
-        (RowKey::Group(id), RowValue::Group(body)) => {
-            db.prepare_cached("INSERT OR REPLACE INTO grp VALUES (?1, ?2)")?.execute(params![id.as_str(), body])
-        }
-        (RowKey::Offset(group, part), RowValue::Offset(committed)) => db
-            .prepare_cached("INSERT OR REPLACE INTO offset VALUES (?1, ?2, ?3)")?
-            .execute(params![group.as_str(), part.0, body::committed_bytes(committed)]),
-        (RowKey::Txn(id), RowValue::Txn(txn)) => db
-            .prepare_cached("INSERT OR REPLACE INTO txn VALUES (?1, ?2)")?
-            .execute(params![id.as_str(), body::txn_bytes(txn)]),
-        (RowKey::Client(id), RowValue::Client(client)) => db
-            .prepare_cached("INSERT OR REPLACE INTO client VALUES (?1, ?2)")?
-            .execute(params![id.as_str(), body::client_bytes(client)]),
-        (RowKey::Pending(txn, group, part), RowValue::Pending(staged)) => db
-            .prepare_cached("INSERT OR REPLACE INTO pending VALUES (?1, ?2, ?3, ?4)")?
-            .execute(params![txn.as_str(), group.as_str(), part.0, body::staged_bytes(staged)]),
-        (RowKey::Owed(seq), RowValue::Owed(owed)) => db
-            .prepare_cached("INSERT OR REPLACE INTO owed VALUES (?1, ?2)")?
-            .execute(params![seq.cast_signed(), body::owed_bytes(owed)]),
-        (RowKey::Acl(acl), RowValue::Acl) => access::insert_acl(db, acl),
-        (RowKey::Credential(user, mechanism), RowValue::Credential(credential)) => {
-            access::upsert_credential(db, user, *mechanism, credential)
-        }
-        (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => {
-            db.execute("INSERT OR REPLACE INTO salt_secret VALUES (1, ?1)", [secret.0])
-        }
-        (key, _) => return Err(rusqlite::Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
-    }
-    .map(drop)
-}
-
-fn upsert_part(db: &Connection, part: i64, row: &PartRow) -> Result<(), rusqlite::Error> {
-    let point = row.point;
-    db.prepare_cached("INSERT OR REPLACE INTO part VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)")?
-        .execute(params![
-            part,
-            row.topic.0,
-            row.index,
-            row.log_start,
-            row.transactional,
-            point.map(|point| point.active_base),
-            point.map(|point| point.synced_pos.cast_signed()),
-            point.map(|point| point.synced_offset),
-            point.map(|point| point.snapshot_at),
-        ])
-        .map(drop)
-}
-
-fn remove(db: &Connection, key: &RowKey) -> Result<(), rusqlite::Error> {
-    match key {
-        RowKey::Marks => Ok(0),
-        RowKey::Topic(id) => db.prepare_cached("DELETE FROM topic WHERE id = ?1")?.execute([&id.0[..]]),
-        RowKey::Part(part) => db.prepare_cached("DELETE FROM part WHERE part = ?1")?.execute([part.0]),
-        RowKey::Group(id) => db.prepare_cached("DELETE FROM grp WHERE id = ?1")?.execute([id.as_str()]),
-        RowKey::Offset(group, part) => db
-            .prepare_cached("DELETE FROM offset WHERE grp = ?1 AND part = ?2")?
-            .execute(params![group.as_str(), part.0]),
-        RowKey::Txn(id) => db.prepare_cached("DELETE FROM txn WHERE id = ?1")?.execute([id.as_str()]),
-        RowKey::Client(id) => db.prepare_cached("DELETE FROM client WHERE txn = ?1")?.execute([id.as_str()]),
-        RowKey::Pending(txn, group, part) => db
-            .prepare_cached("DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3")?
-            .execute(params![txn.as_str(), group.as_str(), part.0]),
-        RowKey::Owed(seq) => db.prepare_cached("DELETE FROM owed WHERE seq = ?1")?.execute([seq.cast_signed()]),
-        RowKey::Acl(acl) => access::delete_acl(db, acl),
-        RowKey::Credential(user, mechanism) => db
-            .prepare_cached("DELETE FROM credential WHERE user = ?1 AND mechanism = ?2")?
-            .execute(params![user, mechanism.code()]),
-        RowKey::SaltSecret => db.execute("DELETE FROM salt_secret", []),
-    }
-    .map(drop)
 }
 
 #[cfg(test)]

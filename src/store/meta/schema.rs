@@ -2,7 +2,7 @@
 
 use rusqlite::Connection;
 
-use super::sql_error;
+use super::{journal, sql_error};
 use crate::store::StoreError;
 
 /// "oncelog" as SQLite's application id: `OnCe`.
@@ -42,10 +42,10 @@ pub(super) fn migrate(db: &mut Connection) -> Result<(), StoreError> {
         return Err(StoreError::Damaged("meta.db belongs to another program".to_owned()));
     }
     let done = usize::try_from(version).unwrap_or(usize::MAX);
-    if done > MIGRATIONS.len() {
+    if !(0..=journal::VERSION).contains(&version) {
         return Err(StoreError::Damaged(format!(
             "meta.db has version {version} and this release knows {}; start the newer release that wrote it",
-            MIGRATIONS.len()
+            journal::VERSION
         )));
     }
     for (number, script) in MIGRATIONS.iter().enumerate().skip(done) {

@@ -6,15 +6,18 @@ use std::os::unix::fs::PermissionsExt;
 use super::*;
 use crate::engine::access::tests::{acl, credential};
 use crate::engine::access::{SaltSecret, ScramMechanism};
+use crate::engine::catalog::{Topic, TopicSettings};
 use crate::engine::group::{Group, GroupRow};
 use crate::engine::ledger::clients::{Client, Kept, LastClient, Taken};
 use crate::engine::ledger::offsets::Committed;
 use crate::engine::ledger::recover::Loaded;
-use crate::engine::ledger::rows::{Marks, RecoveryPoint};
+use crate::engine::ledger::rows::{Marks, PartRow, RecoveryPoint, RowKey, RowValue};
 use crate::engine::txn::work::{Owed, OwedPart, Stage};
 use crate::engine::txn::{Ongoing, Position, Staged, State, Txn};
 use crate::engine::{GroupId, Now, Outcome, PartId, Producer, TopicId, TransactionalId};
+use crate::store::journal::{FILES, Journal, Started};
 use crate::store::os_disk::OsDisk;
+use crate::store::space::{Limits, Space};
 
 /// The beginning of 2026, and the number of a start in its first second.
 const WALL_MS: i64 = 1_767_225_600_000;
@@ -513,5 +516,121 @@ fn an_unreadable_acl_or_credential_is_never_skipped() {
         meta.commit(&put(access_rows())).unwrap();
         meta.db.execute_batch(damage).unwrap();
         assert!(matches!(meta.load(), Err(StoreError::Damaged(_))), "{damage}");
+    }
+}
+
+/// A store with a journal of `bytes`, after the replay of the one before.
+fn start(root: &Path, bytes: u64) -> Result<(Meta, Started), StoreError> {
+    let (mut meta, boot, _) = open(root)?;
+    let (disk, id) = (Arc::clone(&meta.disk), u64::try_from(boot.starts.this()).unwrap());
+    let started =
+        crate::store::journal::start(&disk, &Space::new(Arc::clone(&disk), Limits::OFF), &mut meta, id, bytes)?;
+    Ok((meta, started))
+}
+
+/// Commits through the journal, and says whether the write-ahead log has to be flushed instead.
+fn commit_through(journal: &mut Journal, meta: &mut Meta, rows: &Rows) -> bool {
+    meta.commit(rows).unwrap();
+    journal.add_rows(meta.take_redo());
+    let group = journal.next_group().unwrap();
+    group.write(&mut Vec::new()).unwrap();
+    journal.written(&group);
+    group.flushes_rows
+}
+
+fn lose_tail(meta: Meta, kept_bytes: u64) {
+    let disk = Arc::clone(&meta.disk);
+    drop(meta);
+    disk.open(Path::new("meta.db-wal")).unwrap().truncate(kept_bytes).unwrap();
+}
+
+#[test]
+fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
+    let topic =
+        Topic { id: TopicId([1; 16]), name: "t".into(), parts: vec![PartId(0)], settings: TopicSettings::default() };
+    let mut rows = every_row();
+    rows.retain(|key, _| access_rows().iter().all(|(access, _)| access != key));
+    rows.insert(RowKey::Topic(topic.id), RowValue::Topic(topic.encode()));
+    let (mut removed, mut unstaged) = (Rows::default(), Rows::default());
+    rows.keys().for_each(|key| removed.put(key.clone(), None));
+    unstaged.unstage(&"open".into());
+    for (last, kept) in [(Rows::default(), 0), (unstaged, 5), (removed, rows.len())] {
+        let root = tempfile::tempdir().unwrap();
+        let (mut meta, mut started) = start(root.path(), 1 << 20).unwrap();
+        let mut lengths = Vec::new();
+        for commit in rows.clone().into_iter().map(|row| put([row])).chain([last]) {
+            lengths.push(meta.log_bytes().unwrap());
+            assert!(!commit_through(&mut started.journal, &mut meta, &commit));
+        }
+        let shown = |rows: Loaded| (rows.topics.len(), rows_of(rows));
+        let expected = shown(meta.load().unwrap());
+        lose_tail(meta, lengths[kept]);
+        assert!(shown(open(root.path()).unwrap().0.load().unwrap()) != expected, "{kept}: nothing was lost");
+        assert!(shown(start(root.path(), 1 << 20).unwrap().1.rows) == expected, "{kept}");
+    }
+}
+
+fn debt(outcome: Outcome) -> Rows {
+    put([(RowKey::Owed(1), RowValue::Owed(owed(&[], outcome)))])
+}
+
+#[test]
+fn the_journal_puts_no_older_row_over_a_newer_one() {
+    let root = tempfile::tempdir().unwrap();
+    let (mut meta, mut started) = start(root.path(), 1 << 20).unwrap();
+    commit_through(&mut started.journal, &mut meta, &debt(Outcome::Abort));
+    meta.commit(&debt(Outcome::Commit)).unwrap();
+    drop(meta);
+    assert_eq!(start(root.path(), 1 << 20).unwrap().1.rows.owed[0].1.outcome, Outcome::Commit);
+}
+
+#[test]
+fn credentials_stay_out_of_the_journal_and_their_loss_is_noticed() {
+    let root = tempfile::tempdir().unwrap();
+    let (mut meta, mut started) = start(root.path(), 1 << 20).unwrap();
+    let before = meta.log_bytes().unwrap();
+    for (key, value) in access_rows() {
+        for value in [Some(value), None] {
+            let mut rows = debt(Outcome::Abort);
+            rows.put(key.clone(), value);
+            assert!(commit_through(&mut started.journal, &mut meta, &rows), "{key:?}");
+        }
+    }
+    assert!(
+        FILES
+            .iter()
+            .flat_map(|name| std::fs::read_to_string(root.path().join(name)).unwrap().into_bytes())
+            .all(|byte| byte == 0)
+    );
+    commit_through(&mut started.journal, &mut meta, &debt(Outcome::Commit));
+    lose_tail(meta, before);
+    assert!(matches!(start(root.path(), 1 << 20), Err(StoreError::Damaged(why)) if why.contains("does not continue")));
+}
+
+#[test]
+fn the_version_is_2_exactly_while_a_journal_is_in_use() {
+    let ends: [fn(Meta, &Path); 3] = [
+        |meta, _| Box::new(meta).close().unwrap(),
+        |meta, root| {
+            drop(meta);
+            start(root, 0).unwrap();
+        },
+        |meta, root| {
+            crate::store::journal::remove_files(&*meta.disk).unwrap();
+            drop(meta);
+            assert!(matches!(start(root, 0), Err(StoreError::Damaged(why)) if why.contains("journal-0 is missing")));
+            accept_copy(root).unwrap();
+        },
+    ];
+    for end in ends {
+        let root = tempfile::tempdir().unwrap();
+        let state = |meta: &Meta| {
+            let version: i64 = meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)).unwrap();
+            (version, FILES.map(|name| root.path().join(name).exists()))
+        };
+        let (meta, _) = start(root.path(), 1 << 20).unwrap();
+        assert_eq!(state(&meta), (2, [true; 2]));
+        end(meta, root.path());
+        assert_eq!(state(&open(root.path()).unwrap().0), (1, [false; 2]));
     }
 }

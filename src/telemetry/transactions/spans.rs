@@ -90,20 +90,20 @@ fn phases(
     (asked, over): (SystemTime, SystemTime),
     (decided, mut events): (Decided, Vec<Event>),
 ) {
-    let on_disk = decided.on_disk.unwrap_or(decided.at);
+    let first_order = decided.first_order.unwrap_or(decided.at);
     events.push(Event::new("decision stored", decided.at, Vec::new(), 0));
     let mut prepare = begin(tracer, within, "prepare", asked);
     events.into_iter().for_each(|event| add(&mut prepare, event));
-    prepare.end_with_timestamp(on_disk);
+    prepare.end_with_timestamp(first_order);
     if decided.debt.is_none() {
         return;
     }
     let last = |marker: &Marker| marker.appended.or(marker.ended.map(|(at, _)| at));
     let written = decided.markers.values().filter_map(last).max().unwrap_or(over);
-    let mut markers = begin(tracer, within, "markers", on_disk);
+    let mut markers = begin(tracer, within, "markers", first_order);
     let in_markers = within.with_remote_span_context(markers.span_context().clone());
     for marker in decided.markers.values() {
-        send_marker(tracer, &in_markers, marker, (on_disk, over));
+        send_marker(tracer, &in_markers, marker, (first_order, over));
     }
     markers.end_with_timestamp(written);
     let mut complete = begin(tracer, within, "complete", written);
@@ -116,12 +116,12 @@ fn phases(
 }
 
 /// From the order for a marker to its bytes in the log's file; that they are on disk is told with the last phase.
-fn send_marker(tracer: &SdkTracer, within: &Context, marker: &Marker, (on_disk, over): (SystemTime, SystemTime)) {
-    let mut span = begin(tracer, within, "marker", marker.ordered.unwrap_or(on_disk));
+fn send_marker(tracer: &SdkTracer, within: &Context, marker: &Marker, (first_order, over): (SystemTime, SystemTime)) {
+    let mut span = begin(tracer, within, "marker", marker.ordered.unwrap_or(first_order));
     span.set_attributes(named(&marker.place.topic, marker.place.index));
     marker.failures.iter().cloned().for_each(|event| add(&mut span, event));
     match marker.ended {
-        Some((_, MarkResult::Synced | MarkResult::Appended)) => {}
+        Some((_, MarkResult::Synced)) => {}
         Some((_, result)) => span.set_status(Status::error(how(result))),
         None => span.set_status(Status::error("not heard of again")),
     }
@@ -131,7 +131,6 @@ fn send_marker(tracer: &SdkTracer, within: &Context, marker: &Marker, (on_disk, 
 const fn how(result: MarkResult) -> &'static str {
     match result {
         MarkResult::Synced => "marker on disk",
-        MarkResult::Appended => "marker written",
         MarkResult::Gone => "partition deleted",
         MarkResult::Parked => "partition damaged",
         MarkResult::Failed(_) => "marker not written",

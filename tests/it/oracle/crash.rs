@@ -1,7 +1,5 @@
 //! Kills between the steps of a transaction (T-718, C-16).
 
-use oncelog::config::MarkerSync;
-
 use super::{FREE, HELD, Scene, until};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
@@ -11,13 +9,13 @@ use crate::raw::txn::Member;
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const TOPICS: [&str; 2] = [HELD, FREE];
 
-/// Whether EndTxn is answered when the markers are on disk or when they are written makes no difference to a kill.
-fn both(check: fn(MarkerSync)) {
-    [MarkerSync::Answer, MarkerSync::Redo].into_iter().for_each(check);
+/// With a journal and without one.
+fn both(check: fn(i64)) {
+    [64 << 20, 0].into_iter().for_each(check);
 }
 
-fn scene(sync: MarkerSync) -> Scene {
-    Scene::on(|config| config.marker_sync = sync, |_| {})
+fn scene(journal_bytes: i64) -> Scene {
+    Scene::on(|config| config.storage.journal_bytes = journal_bytes, |_| {})
 }
 
 fn begin(client: &mut Client, id: &str) -> Pid {
@@ -57,8 +55,8 @@ fn before_the_end() {
     both(check_before_the_end);
 }
 
-fn check_before_the_end(sync: MarkerSync) {
-    let mut scene = scene(sync);
+fn check_before_the_end(journal_bytes: i64) {
+    let mut scene = scene(journal_bytes);
     let mut client = scene.connect();
     let owner = begin(&mut client, "id");
     scene.crash_and_start(|_| {});
@@ -83,9 +81,9 @@ fn between_the_decision_and_the_last_marker() {
     both(check_between_the_decision_and_the_last_marker);
 }
 
-fn check_between_the_decision_and_the_last_marker(sync: MarkerSync) {
+fn check_between_the_decision_and_the_last_marker(journal_bytes: i64) {
     for commit in [true, false] {
-        let mut scene = scene(sync);
+        let mut scene = scene(journal_bytes);
         let mut client = scene.connect();
         let owner = begin(&mut client, "id");
         scene.hold();
@@ -107,8 +105,8 @@ fn a_kill_while_a_marker_is_retried_again_and_again() {
     both(check_a_kill_while_a_marker_is_retried_again_and_again);
 }
 
-fn check_a_kill_while_a_marker_is_retried_again_and_again(sync: MarkerSync) {
-    let mut scene = scene(sync);
+fn check_a_kill_while_a_marker_is_retried_again_and_again(journal_bytes: i64) {
+    let mut scene = scene(journal_bytes);
     let mut client = scene.connect();
     let owner = begin(&mut client, "id");
     scene.hold();
@@ -126,9 +124,9 @@ fn right_after_the_answer() {
     both(check_right_after_the_answer);
 }
 
-fn check_right_after_the_answer(sync: MarkerSync) {
+fn check_right_after_the_answer(journal_bytes: i64) {
     for commit in [true, false] {
-        let mut scene = scene(sync);
+        let mut scene = scene(journal_bytes);
         let mut client = scene.connect();
         let owner = begin(&mut client, "id");
         assert_eq!(client.end_txn("id", owner, commit), 0);
@@ -148,8 +146,8 @@ fn right_after_the_answer_and_into_the_next_transaction() {
     both(check_right_after_the_answer_and_into_the_next_transaction);
 }
 
-fn check_right_after_the_answer_and_into_the_next_transaction(sync: MarkerSync) {
-    let mut scene = scene(sync);
+fn check_right_after_the_answer_and_into_the_next_transaction(journal_bytes: i64) {
+    let mut scene = scene(journal_bytes);
     let mut client = scene.connect();
     let owner = begin(&mut client, "id");
     assert_eq!(client.end_txn("id", owner, false), 0);
@@ -175,8 +173,8 @@ fn after_an_owner_was_made() {
     both(check_after_an_owner_was_made);
 }
 
-fn check_after_an_owner_was_made(sync: MarkerSync) {
-    let mut scene = scene(sync);
+fn check_after_an_owner_was_made(journal_bytes: i64) {
+    let mut scene = scene(journal_bytes);
     let mut client = scene.connect();
     let first = client.owner("id");
     let second = Pid { epoch: 1, ..first };
@@ -203,8 +201,8 @@ fn while_an_owner_is_fenced() {
     both(check_while_an_owner_is_fenced);
 }
 
-fn check_while_an_owner_is_fenced(sync: MarkerSync) {
-    let mut scene = scene(sync);
+fn check_while_an_owner_is_fenced(journal_bytes: i64) {
+    let mut scene = scene(journal_bytes);
     let mut client = scene.connect();
     let was = begin(&mut client, "id");
     scene.hold();

@@ -23,6 +23,9 @@ const DIR: &str = "TEST_SYNC_FAILURE_DIR";
 const PORT: &str = "TEST_SYNC_FAILURE_PORT";
 const ADMIN: &str = "TEST_SYNC_FAILURE_ADMIN";
 const POLICY: &str = "TEST_SYNC_FAILURE_POLICY";
+const JOURNAL_BYTES: &str = "TEST_SYNC_FAILURE_JOURNAL_BYTES";
+/// A journal that never grows, so that each of its flushes is that of a group.
+const SMALLEST: i64 = 1;
 /// A file of this name holds a part of a path: the next sync of a file with such a path fails. It is removed when the
 /// fault is in place, so that a process that has started itself over finds none.
 const ARM: &str = "arm";
@@ -38,6 +41,7 @@ fn a_broker_on_a_faulty_disk() {
     config.data_dir = Path::new(&dir).join("data");
     config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", var(PORT).parse().unwrap());
     config.admin.bind = HostPort::new("127.0.0.1", var(ADMIN).parse().unwrap());
+    config.storage.journal_bytes = var(JOURNAL_BYTES).parse().unwrap();
     if var(POLICY) == "exit" {
         config.on_sync_failure = OnSyncFailure::Exit;
     }
@@ -73,16 +77,21 @@ fn arm_when_told(file: &Path, faults: &Faults, stop: &AtomicBool) {
 }
 
 /// A broker whose disk fails when it is told to.
-fn serve(policy: &str) -> Server {
-    serve_with_admin(policy, 0)
+fn serve(policy: &str, journal_bytes: i64) -> Server {
+    spawn(policy, 0, journal_bytes)
 }
 
 /// The same with its admin port at this one, also after it started itself over.
 pub(super) fn serve_with_admin(policy: &str, admin: u16) -> Server {
+    spawn(policy, admin, SMALLEST)
+}
+
+fn spawn(policy: &str, admin: u16, journal_bytes: i64) -> Server {
     let (dir, port) = (TempDir::new().unwrap(), free_port());
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "process::sync_failure::a_broker_on_a_faulty_disk", "--ignored", "--nocapture"]);
     command.env(DIR, dir.path()).env(PORT, port.to_string()).env(POLICY, policy).env(ADMIN, admin.to_string());
+    command.env(JOURNAL_BYTES, journal_bytes.to_string());
     Server::run(command, dir, port)
 }
 
@@ -159,12 +168,43 @@ fn restarts(server: &Server) -> usize {
     server.log().matches("starting over error=").count()
 }
 
-/// The end of a transaction, with the sync of a log and of the ledger's journal failing under it.
+/// The end of a transaction, without a journal: the sync of a log or of `meta.db` fails under it.
 #[test]
 fn the_process_starts_itself_over_and_loses_nothing() {
-    let server = serve("restart");
+    check_restarts(0, &["out-0/", "meta.db-wal", "out-1/", "meta.db-wal"]);
+}
+
+#[test]
+fn a_failed_flush_of_the_journal_loses_nothing() {
+    check_restarts(SMALLEST, &["journal-", "journal-"]);
+}
+
+/// Nobody waits for these flushes, but the journal must not let go of what they were to bring to disk.
+#[test]
+fn a_failed_flush_behind_the_journal_loses_nothing() {
+    for path in ["spare-0/", "meta.db-wal"] {
+        let server = serve("restart", SMALLEST);
+        let mut client = prepare(&server);
+        let producer = open(&mut client, 1);
+        client.end_txn_surely("id", producer, true);
+        assert_eq!(client.create_topic("spare", 1), 0);
+        let producer = client.owner("other");
+        assert_eq!(client.produce("spare", 0, None, &Batch::plain(1).values("spare", 1)).code, 0);
+        let mut second = server.connect();
+        arm(&server, path);
+        client.send(9, &crate::raw::data::produce_request("spare", 0, None, Batch::plain(1).bytes()));
+        second.send(3, &crate::raw::txn::add_offsets_request("other", producer, "other"));
+        eventually("a restart", || (restarts(&server) == 1).then_some(()));
+        client.ended();
+        assert_eq!(server.connect_again().read_all("spare", 0, COMMITTED)[0], "spare-0");
+        check_all(&server, 1);
+    }
+}
+
+fn check_restarts(journal_bytes: i64, paths: &[&str]) {
+    let server = serve("restart", journal_bytes);
     let (mut client, pid) = (prepare(&server), server.pid());
-    for (n, path) in [(1, "out-0/"), (2, "meta.db-wal"), (3, "out-1/"), (4, "meta.db-wal")] {
+    for (n, path) in (1..).zip(paths) {
         let producer = open(&mut client, n);
         arm(&server, path);
         send_and_lose(client, 3, &end_txn(producer));
@@ -179,13 +219,18 @@ fn the_process_starts_itself_over_and_loses_nothing() {
 /// A Produce whose sync fails is not acknowledged; sent again, it is stored once (P5).
 #[test]
 fn a_produce_whose_sync_fails_is_sent_again() {
-    let server = serve("restart");
+    check_sent_again(0, "out-0/");
+    check_sent_again(SMALLEST, "journal-");
+}
+
+fn check_sent_again(journal_bytes: i64, path: &str) {
+    let server = serve("restart", journal_bytes);
     let mut client = prepare(&server);
     let (code, producer) = client.init_producer(None, 60_000);
     assert_eq!(code, 0);
     let batch = |n: i32| Batch::idempotent(producer, n, 1).values(&format!("batch{n}"), 1);
     assert_eq!(client.produce("out", 0, None, &batch(0)).code, 0);
-    arm(&server, "out-0/");
+    arm(&server, path);
     let request = crate::raw::data::produce_request("out", 0, None, batch(1).bytes());
     send_and_lose(client, 9, &request);
     let mut client = server.connect_again();
@@ -197,8 +242,8 @@ fn a_produce_whose_sync_fails_is_sent_again() {
 
 #[test]
 fn the_end_can_be_left_to_a_supervisor() {
-    for path in ["out-0/", "meta.db-wal"] {
-        let mut server = serve("exit");
+    for (journal_bytes, path) in [(0, "out-0/"), (0, "meta.db-wal"), (SMALLEST, "journal-")] {
+        let mut server = serve("exit", journal_bytes);
         let mut client = prepare(&server);
         let producer = open(&mut client, 1);
         arm(&server, path);

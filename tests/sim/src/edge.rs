@@ -22,6 +22,7 @@ use crate::runtime::post::{
     Answer, Append, Command, CommitOffsets, LedgerLetter, PartLetter, Post, StageOffsets, TopicKey,
 };
 use crate::runtime::world::World;
+use crate::store::journal::SMALL_BYTES;
 use crate::swarm::Swarm;
 
 /// What a client asks.
@@ -339,7 +340,8 @@ fn append(
     (sequence, records): (i32, i32),
     number: u64,
 ) -> Append {
-    let entry = |n: i32| Entry { value: Some(format!("#{number}#{n}#").into_bytes()), ..Entry::default() };
+    let filler = |n: i32| "x".repeat(if n == 0 && is_large(number) { SMALL_BYTES } else { 0 });
+    let entry = |n: i32| Entry { value: Some(format!("#{number}#{n}#{}", filler(n)).into_bytes()), ..Entry::default() };
     let entries: Vec<Entry> = (0..records).map(entry).collect();
     let plain = header(records);
     let header = Header {
@@ -355,9 +357,21 @@ fn append(
         header: Header::read(&batch).expect("a batch"),
         batch: Bytes::from(batch),
         id: id.map(TransactionalId::from),
-        durable: true,
+        durable: !is_acks_one(number, producer),
         times: Times::CreateTime,
     }
+}
+
+/// Whether the batch with this number is too large for the journal.
+#[must_use]
+pub fn is_large(number: u64) -> bool {
+    number % 7 == 3
+}
+
+/// Whether it is answered as soon as it is written.
+#[must_use]
+pub fn is_acks_one(number: u64, producer: Option<Producer>) -> bool {
+    producer.is_none() && number.is_multiple_of(2)
 }
 
 /// The number of the batch whose records these are.

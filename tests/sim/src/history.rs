@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::edge::is_acks_one;
 use crate::engine::{Offset, Outcome, PartId, Producer};
 
 /// One batch that some client made. Its number stands in its records.
@@ -95,6 +96,13 @@ impl History {
             assert_eq!(before, at, "P5: batch {number} is answered with two offsets: {batch:?}");
         }
         batch.acked = batch.acked.or(Some(at));
+    }
+
+    /// The power went or a flush failed. A batch with `acks=1` was only promised to survive a kill.
+    pub fn may_lose_written(&mut self) {
+        for (_, batch) in (0..).zip(&mut self.batches).filter(|(number, batch)| is_acks_one(*number, batch.producer)) {
+            batch.acked = None;
+        }
     }
 
     /// An end was answered with success.

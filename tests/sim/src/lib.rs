@@ -1,7 +1,7 @@
 //! The broker's own engine, store and owners, driven letter by letter over a simulated disk.
 //!
 //! The modules of the broker below `runtime` are compiled into this crate from their own files, with `cfg(simulator)`.
-//! Nothing of them is changed by that, but for `known_bugs`, where one of ten old acquaintances can be switched on.
+//! That makes the journal's sizes small, and lets one of the `known_bugs` be switched on.
 
 #![allow(dead_code, reason = "the simulator needs a part of what the broker has")]
 #![allow(private_interfaces, reason = "the world is no part of the broker, and of no use outside this crate")]

@@ -20,11 +20,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::config::MarkerSync;
 use crate::engine::Outcome;
 use crate::known_bugs::{Bug, put_in};
 use crate::runtime::world::build::How;
-use crate::store::faults::Change;
+use crate::store::faults::{Change, Operation};
+use crate::store::journal::FILES;
 use crate::store::mem_disk::{Cut, MemDisk};
 use play::{Order, Play};
 use script::Chapter;
@@ -73,31 +73,34 @@ const FINDINGS_MAX: usize = 10;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Breadth {
     /// Every change of every history. Of the starts after a kill or a cut, some of the histories in which most is at
-    /// stake; and `marker_sync = "redo"` where a producer ends its transaction.
+    /// stake; and one commit without a journal.
     Test,
     /// Starts in all histories and both settings too.
     All,
 }
 
-/// A history, in which setting and order, and every how many changes a start after a kill or a cut there is tried change
+/// A history, with which size of journal and in which order, and every how many changes a start after a kill or a cut there is tried change
 /// by change.
-type Wanted = (Chapter, MarkerSync, Order, Option<usize>);
+type Wanted = (Chapter, u64, Order, Option<usize>);
+
+/// Each half grows once.
+const JOURNAL: u64 = 10 << 10;
 
 const TESTED: [Wanted; 7] = [
-    (Chapter::Birth, MarkerSync::Answer, Order::Rows, None),
-    (Chapter::Ends(Outcome::Commit), MarkerSync::Answer, Order::Rows, Some(61)),
-    (Chapter::Ends(Outcome::Commit), MarkerSync::Redo, Order::Logs, None),
-    (Chapter::Ends(Outcome::Abort), MarkerSync::Answer, Order::Logs, None),
-    (Chapter::Abandoned, MarkerSync::Answer, Order::Logs, None),
-    (Chapter::TimesOut, MarkerSync::Answer, Order::Rows, None),
-    (Chapter::NewOwner, MarkerSync::Answer, Order::Logs, None),
+    (Chapter::Birth, JOURNAL, Order::Rows, None),
+    (Chapter::Ends(Outcome::Commit), JOURNAL, Order::Logs, Some(97)),
+    (Chapter::Ends(Outcome::Commit), 0, Order::Rows, None),
+    (Chapter::Ends(Outcome::Abort), JOURNAL, Order::Rows, None),
+    (Chapter::Abandoned, JOURNAL, Order::Logs, None),
+    (Chapter::TimesOut, JOURNAL, Order::Rows, None),
+    (Chapter::NewOwner, JOURNAL, Order::Logs, None),
 ];
 
 impl Breadth {
     fn wanted(self) -> Vec<Wanted> {
-        let all = TESTED.iter().filter(|(_, sync, ..)| *sync == MarkerSync::Answer).flat_map(|(chapter, ..)| {
-            let both = |sync| [Order::Rows, Order::Logs].map(|order| (*chapter, sync, order, Some(17)));
-            [MarkerSync::Answer, MarkerSync::Redo].into_iter().flat_map(both)
+        let all = TESTED.iter().filter(|(_, bytes, ..)| *bytes == JOURNAL).flat_map(|(chapter, ..)| {
+            let both = |bytes| [Order::Rows, Order::Logs].map(|order| (*chapter, bytes, order, Some(17)));
+            [JOURNAL, 0].into_iter().flat_map(both)
         });
         match self {
             Self::Test => TESTED.into(),
@@ -113,12 +116,15 @@ pub fn run(breadth: Breadth, threads: usize, bug: Option<Bug>) -> Report {
     let mut points = Vec::new();
     play::name_thread(0);
     let used = used_disk();
-    for (chapter, marker_sync, order, apart) in breadth.wanted() {
+    for (chapter, journal_bytes, order, apart) in breadth.wanted() {
         let disk = if chapter == Chapter::Birth { MemDisk::default() } else { used.clone() };
-        let stage = Arc::new(Stage { chapter, how: how(marker_sync), order, disk });
+        let stage = Arc::new(Stage { chapter, how: how(journal_bytes), order, disk });
         let changes = stage.play((None, None), false).map(|played| played.changes);
         let changes = changes.unwrap_or_else(|why| panic!("{chapter:?} in peace: {why}"));
-        report.changes.push((format!("{chapter:?}, {marker_sync:?}, {order:?}"), changes.len()));
+        if journal_bytes > 0 && chapter != Chapter::Birth {
+            assert!(reuses_a_half(&changes), "{chapter:?} is too short to reuse a half of the journal");
+        }
+        report.changes.push((format!("{chapter:?}, journal {journal_bytes}, {order:?}"), changes.len()));
         points.extend(points_of(&stage, apart, &changes));
     }
     let (next, shared) = (AtomicUsize::new(0), Mutex::new(report));
@@ -155,13 +161,13 @@ fn work(number: usize, (next, points): (&AtomicUsize, &[Point]), shared: &Mutex<
     }
 }
 
-fn how(marker_sync: MarkerSync) -> How {
-    How { marker_sync, segment_bytes: 1_400, ..How::default() }
+fn how(journal_bytes: u64) -> How {
+    How { journal_bytes, segment_bytes: 1_400, ..How::default() }
 }
 
 /// A disk with the topic on it, and a process that ended in order.
 fn used_disk() -> MemDisk {
-    let mut play = Play::on((how(MarkerSync::Answer), Order::Rows), MemDisk::default(), (None, None), false);
+    let mut play = Play::on((how(JOURNAL), Order::Rows), MemDisk::default(), (None, None), false);
     play.create();
     play.world.stop();
     assert_eq!(play.world.broken, None);
@@ -180,7 +186,37 @@ fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[Change]) -> Ve
             points.extend(after.into_iter().flat_map(|after| recovery_points(stage, at, after, changes)));
         }
     }
+    if apart.is_some() && stage.how.journal_bytes > 0 && stage.chapter != Chapter::Birth {
+        points.extend(replay_points(stage, After::Cut(Cut::LoseAll), Operation::Write, changes));
+        if stage.order == Order::Logs {
+            points.extend(replay_points(stage, After::Kill, Operation::Truncate, changes));
+        }
+    }
     points
+}
+
+/// Whether there are three runs of groups in alternating halves. A single write may be one that grows a file.
+fn reuses_a_half(changes: &[Change]) -> bool {
+    let writes = changes.iter().filter(|(operation, _)| *operation == Operation::Write);
+    let halves: Vec<usize> =
+        writes.filter_map(|(_, path)| FILES.iter().position(|name| path.ends_with(name))).collect();
+    let mut runs: Vec<usize> = halves.chunk_by(usize::eq).filter(|run| run.len() > 1).map(|run| run[0]).collect();
+    runs.dedup();
+    runs.len() >= 3
+}
+
+/// The points of the start that does most of `operation` to segments: writes put batches back, truncations remove markers.
+fn replay_points(stage: &Arc<Stage>, after: After, operation: Operation, changes: &[Change]) -> Vec<Point> {
+    let is_of_log =
+        |change: &Change, wanted| change.0 == wanted && change.1.extension().is_some_and(|end| end == "log");
+    let count = |at: usize| {
+        let played = stage.play((Some(Strike::new(at, What::Gone(after), changes)), None), false);
+        played.map_or(0, |played| played.recovery.iter().filter(|change| is_of_log(change, operation)).count())
+    };
+    let appends = (1..=changes.len()).filter(|at| is_of_log(&changes[at - 1], Operation::Write));
+    let (most, at) = appends.map(|at| (count(at), at)).max().unwrap_or_default();
+    assert!(most > 0, "no start in {:?} does a {operation:?} of a segment", stage.chapter);
+    recovery_points(stage, at, after, changes)
 }
 
 fn recovery_points(stage: &Arc<Stage>, at: usize, after: After, changes: &[Change]) -> Vec<Point> {
@@ -222,8 +258,8 @@ impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:?}, {:?}, {:?}: {}",
-            self.stage.chapter, self.stage.how.marker_sync, self.stage.order, self.first
+            "{:?}, journal {}, {:?}: {}",
+            self.stage.chapter, self.stage.how.journal_bytes, self.stage.order, self.first
         )?;
         self.second.as_ref().map_or(Ok(()), |second| write!(f, "; then, at the start after it, {second}"))
     }

@@ -1,5 +1,6 @@
 //! One seed, one run: a world, its clients, its troubles, and the calm in the end in which everything is looked at.
 
+mod steps;
 mod troubles;
 
 use std::path::PathBuf;
@@ -25,6 +26,8 @@ use crate::vfs;
 
 /// Virtual milliseconds that everything may need to come to rest once nothing is wrong.
 const CALM_MS: i64 = 60_000;
+/// Turns within which a run must have used all of the journal.
+const TURNS_MAX: u64 = 100_000;
 /// Groups, each with one input partition.
 const GROUPS: [&str; 2] = ["g0", "g1"];
 /// Transactional ids, each with the group it works for.
@@ -43,6 +46,7 @@ pub struct Run {
     history: History,
     readers: Readers,
     unseen: Unseen,
+    coverage: steps::Coverage,
     processes: Vec<Process>,
     plains: Vec<Plain>,
     outputs: Vec<PartId>,
@@ -51,6 +55,8 @@ pub struct Run {
     whos: usize,
     /// A fault that ends the process may have struck since the start.
     fatal: bool,
+    /// The last turn was a risky moment; see [`Swarm::aimed`].
+    is_at_risk: bool,
 }
 
 /// Gives SQLite the way to a disk. Each thread has one world at a time.
@@ -84,6 +90,7 @@ impl Run {
             edge: Edge::default(),
             history: History::default(),
             readers: Readers::default(),
+            coverage: steps::Coverage::default(),
             unseen: Unseen::default(),
             processes: Vec::new(),
             plains: Vec::new(),
@@ -92,6 +99,7 @@ impl Run {
             now_ms: 0,
             whos: 0,
             fatal: false,
+            is_at_risk: false,
         };
         for (id, group) in IDS {
             let process = run.process(id, group);
@@ -104,6 +112,7 @@ impl Run {
             Plain::idempotent(others[0]),
             Plain::idempotent(others[1]),
             Plain::writes(others[2]),
+            Plain::writes(run.who()),
             Plain::topics(others[3]),
             Plain::aborts(others[4]),
         ];
@@ -130,7 +139,8 @@ impl Run {
 
     /// Runs to the end. Panics where something does not hold.
     pub fn go(&mut self) {
-        while self.turns < self.swarm.turns {
+        while self.turns < self.swarm.turns || !self.is_covered() {
+            assert!(self.turns < TURNS_MAX, "the run does not exercise the journal: {:?}", self.coverage);
             let before = self.turns;
             self.step();
             if self.turns > before {
@@ -172,52 +182,9 @@ impl Run {
     /// Whether somebody could go on without time going by.
     fn is_anything_now(&self) -> bool {
         let world = &self.world;
-        let letters = !world.inbox.is_empty() || world.is_due() || world.rows.is_at() < world.written;
+        let letters = !world.inbox.is_empty() || world.is_due() || world.owes_group();
         let parts = world.parts.values().any(|entry| !entry.mail.is_empty() || entry.sync.is_some());
         letters || parts || self.edge.next_ms().is_some_and(|at| at <= self.now_ms)
-    }
-
-    fn broker_step(&mut self) {
-        let world = &mut self.world;
-        let due = !world.inbox.is_empty() || world.is_due();
-        let mailed: Vec<PartId> =
-            world.parts.iter().filter(|(_, entry)| !entry.mail.is_empty()).map(|(part, _)| *part).collect();
-        let syncing: Vec<PartId> =
-            world.parts.iter().filter(|(_, entry)| entry.sync.is_some()).map(|(part, _)| *part).collect();
-        let behind = world.rows.is_at() < world.written;
-        let mut choices: Vec<u8> = Vec::new();
-        choices.extend(due.then_some(0));
-        choices.extend((!mailed.is_empty()).then_some(1));
-        // What is slow is seldom chosen, also when there is nothing else.
-        if !syncing.is_empty() && (self.dice.once_in(self.swarm.slow_syncs)) {
-            choices.push(2);
-        }
-        if behind && self.dice.once_in(self.swarm.slow_rows) {
-            choices.push(3);
-        }
-        if choices.is_empty() {
-            self.client_step();
-            if self.dice.once_in(self.swarm.tidy) {
-                self.world.tidy();
-            }
-            return;
-        }
-        self.turns += 1;
-        match self.dice.pick(&choices) {
-            0 => {
-                let letters = 1 + self.dice.index(4);
-                self.world.turn_ledger_with(letters);
-            }
-            1 => {
-                let part = self.dice.pick(&mailed);
-                self.world.turn_part(part);
-            }
-            2 => {
-                let part = self.dice.pick(&syncing);
-                self.world.sync_part(part);
-            }
-            _ => self.world.flush_rows(),
-        }
     }
 
     fn time_passes(&mut self) {
@@ -276,7 +243,6 @@ impl Run {
     }
 
     fn client_step(&mut self) {
-        let parts = self.writable();
         let many = self.processes.len() + self.plains.len();
         // Whoever works in transactions is asked more often.
         let chosen = if self.dice.once_in(3) { self.dice.index(many) } else { self.dice.index(self.processes.len()) };
@@ -291,6 +257,7 @@ impl Run {
             Some(process) => process.act(&mut around),
             None => {
                 let world = &self.world;
+                let parts = Self::writable(world, &self.outputs);
                 let plain = &mut self.plains[chosen - self.processes.len()];
                 plain.forget(|part| !world.parts.contains_key(&part));
                 plain.act(&parts, &mut around);
@@ -300,9 +267,9 @@ impl Run {
     }
 
     /// Partitions that clients without transactions write to.
-    fn writable(&self) -> Vec<PartId> {
-        let passing = PASSING.iter().filter_map(|name| self.world.catalog.topic(name));
-        self.outputs.iter().copied().chain(passing.flat_map(|topic| topic.parts.clone())).collect()
+    fn writable(world: &World, outputs: &[PartId]) -> Vec<PartId> {
+        let passing = PASSING.iter().filter_map(|name| world.catalog.topic(name));
+        outputs.iter().copied().chain(passing.flat_map(|topic| topic.parts.clone())).collect()
     }
 
     /// Who is over is followed by another; now and then by another that comes too early.
@@ -361,6 +328,7 @@ impl Run {
                 let over = attempt.is_some_and(|attempt| self.history.attempts[attempt].told.is_some());
                 if !over {
                     self.history.acked(*batch, *at);
+                    self.note_acked(*batch);
                 }
             }
             (Request::End { outcome, .. }, Reply::Done) => {

@@ -1,9 +1,12 @@
 //! What a run is like. Each run has some faults and habits and lacks the others: a fault that is always on hides what
 //! only happens without it.
 
-use crate::config::{Durability, MarkerSync};
+use crate::config::Durability;
 use crate::dice::Dice;
 use crate::runtime::world::build::How;
+
+/// Sizes of the journal: none, halves that never grow, and halves that grow in one step or in several.
+pub const JOURNAL_BYTES: [u64; 8] = [0, 8 << 10, 8 << 10, 16 << 10, 16 << 10, 32 << 10, 32 << 10, 96 << 10];
 
 /// Chances are "once in so many turns"; 0 is never.
 #[derive(Debug, Clone)]
@@ -16,6 +19,8 @@ pub struct Swarm {
     pub kill: u64,
     /// Power cuts.
     pub cut: u64,
+    /// Of how many risky moments one is followed by an end: a marker ahead of its group, or a group beside a flush.
+    pub aimed: u64,
     /// Stops in order.
     pub stop: u64,
     /// Whether bits may flip in what was not synced.
@@ -30,10 +35,14 @@ pub struct Swarm {
     pub write_error: u64,
     /// A sync that fails.
     pub sync_error: u64,
-    /// How much more often other things happen than a flush of `meta.db`, and than a sync of a log.
-    pub slow_rows: u64,
-    /// As `slow_rows`.
+    /// How much more often other things happen than a step of the journal's writer.
+    pub slow_writer: u64,
+    /// The same for a flush of a log's own file.
     pub slow_syncs: u64,
+    /// The same for settling and growing the journal.
+    pub slow_settler: u64,
+    /// Whether each start draws another size for the journal.
+    pub switches_journal: bool,
     /// The transactions' timeout, in milliseconds.
     pub timeout_ms: i32,
     /// Requests that arrive twice.
@@ -76,7 +85,7 @@ impl Swarm {
         Self {
             how: How {
                 durability: Durability::Strict,
-                marker_sync: dice.pick(&[MarkerSync::Answer, MarkerSync::Redo]),
+                journal_bytes: dice.pick(&JOURNAL_BYTES),
                 segment_bytes: dice.pick(&[400, 1_500, 6_000, 1 << 20]),
                 checkpoint_bytes: dice.pick(&[300, 2_000, 64 << 20]),
                 ..How::default()
@@ -84,6 +93,7 @@ impl Swarm {
             turns: dice.pick(&[300, 1_000, 3_000]),
             kill,
             cut,
+            aimed: if cut > 0 { dice.pick(&[0, 5, 15]) } else { 0 },
             stop,
             flips: dice.once_in(3),
             inside: dice.once_in(2),
@@ -91,8 +101,10 @@ impl Swarm {
             no_space,
             write_error,
             sync_error,
-            slow_rows: dice.pick(&[1, 1, 6, 20]),
+            slow_writer: dice.pick(&[1, 1, 6, 20]),
             slow_syncs: dice.pick(&[1, 1, 6, 20]),
+            slow_settler: dice.pick(&[1, 10, 60, 200]),
+            switches_journal: dice.once_in(4),
             timeout_ms: dice.pick(&[2_000, 3_000, 10_000]),
             twice,
             lost,
@@ -117,6 +129,7 @@ impl Swarm {
             turns: 0,
             kill: 0,
             cut: 0,
+            aimed: 0,
             stop: 0,
             flips: false,
             inside: false,
@@ -124,8 +137,10 @@ impl Swarm {
             no_space: 0,
             write_error: 0,
             sync_error: 0,
-            slow_rows: 1,
+            slow_writer: 1,
             slow_syncs: 1,
+            slow_settler: 1,
+            switches_journal: false,
             timeout_ms: 3_000,
             twice: 0,
             lost: 0,

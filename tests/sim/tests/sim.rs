@@ -68,11 +68,17 @@ fn kept_seeds_then_fresh_ones() {
 /// A simulator that sees nothing proves nothing.
 #[test]
 fn every_known_bug_is_seen() {
+    let mut unseen = Vec::new();
     for (bug, name) in ALL {
-        let seen = (1..=SEEN_WITHIN).find(|seed| run(*seed, Some(bug), false).violation.is_some());
-        say(&format!("{name}: seed {seen:?}"));
-        assert!(seen.is_some(), "{name} is put back and not seen within {SEEN_WITHIN} seeds");
+        match (1..=SEEN_WITHIN).find_map(|seed| Some((seed, run(seed, Some(bug), false).violation?))) {
+            Some((seed, violation)) => {
+                say(&format!("{name}: seed {seed}: {:.120}", violation.lines().nth(1).unwrap_or_default()));
+                assert_eq!(shown(&run(seed, None, false)), None, "the seed fails without {name} too");
+            }
+            None => unseen.push(name),
+        }
     }
+    assert!(unseen.is_empty(), "{unseen:?} are put back and not seen within {SEEN_WITHIN} seeds");
 }
 
 /// One seed is one run: the same happens again, word for word.

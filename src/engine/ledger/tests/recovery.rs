@@ -82,7 +82,7 @@ fn what_is_pending_is_counted_anew() {
     let mut ledger = Ledger::load(rows, &settings(), now(0));
     assert!(ledger.is_pending(&key));
     ledger.set_stage(80, P, Stage::Synced);
-    assert!(ledger.release_if_over(80, false, now(0)));
+    assert!(ledger.release_if_over(80, now(0)));
     ledger.commit();
     assert!(ledger.is_pending(&key), "the open transaction still carries one");
     ledger.forget_offset(&key);
@@ -157,7 +157,7 @@ fn a_decision_that_its_id_has_left_behind_holds_no_offset_after_a_start() {
     let first = bench.decide("a", one, Outcome::Commit).unwrap();
     bench.ledger.set_stage(first, Q, Stage::Synced);
     bench.ledger.set_stage(first, P, Stage::Parked);
-    assert!(bench.ledger.release_if_over(first, false, now(10_000)));
+    assert!(bench.ledger.release_if_over(first, now(10_000)));
     bench.ledger.commit();
     assert!(!bench.is_unstable("g", Q));
     bench.ms = 10_000;
@@ -172,7 +172,7 @@ fn a_decision_that_its_id_has_left_behind_holds_no_offset_after_a_start() {
         for part in [P, Q] {
             again.set_stage(seq, part, Stage::Synced);
         }
-        again.release_if_over(seq, false, now(0));
+        again.release_if_over(seq, now(0));
         again.forget_owed(seq);
     }
     again.commit();

@@ -86,7 +86,7 @@ fn a_decision_is_carried_out_as_it_was_taken() {
             assert_eq!(abort(&bench, a, P), Err(Refusal::KafkaStorageError), "{decided:?} {stage:?}");
         }
         assert_eq!(abort(&bench, a, Q), expected, "{decided:?}: each partition by itself");
-        bench.ledger.set_stage(seq, Q, Stage::Appended);
+        bench.ledger.set_stage(seq, Q, Stage::Synced);
         assert_eq!(abort(&bench, a, Q), ALONE, "{decided:?}: what comes lies behind the marker");
         bench.ledger.set_stage(seq, P, Stage::Synced);
         assert_eq!(abort(&bench, a, P), ALONE, "{decided:?}");

@@ -125,7 +125,7 @@ fn tools_are_shown_kafkas_states() {
     bench.ms = 9;
     let seq = bench.decide("a", number, Outcome::Commit).unwrap();
     assert_eq!(shown(&bench), (Shown::PrepareCommit, start, vec![P, Q]), "T-802");
-    bench.ledger.set_stage(seq, P, Stage::Appended);
+    bench.ledger.set_stage(seq, P, Stage::Synced);
     bench.ledger.commit();
     assert_eq!(shown(&bench), (Shown::PrepareCommit, start, vec![Q]), "T-802: those that lack a marker");
     bench.pay(seq);
@@ -172,7 +172,7 @@ fn stages_do_not_go_back_when_letters_overtake_each_other() {
     let number = bench.add("a", a, &[P], &[]);
     let seq = bench.decide("a", number, Outcome::Commit).unwrap();
     bench.ledger.set_stage(seq, P, Stage::Synced);
-    bench.ledger.set_stage(seq, P, Stage::Appended);
+    bench.ledger.set_stage(seq, P, Stage::Parked);
     assert_eq!(bench.ledger.owed.get(&seq).unwrap().parts[&P].stage, Stage::Synced);
     bench.ledger.set_stage(999, P, Stage::Synced);
     bench.ledger.set_stage(seq, PartId(99), Stage::Synced);

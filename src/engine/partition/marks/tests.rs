@@ -199,7 +199,7 @@ fn equal_epoch() {
     let again = MarkOrder { redo: true, ..order };
     assert_eq!(partition.mark(&again, now(4)), MarkStep::AlreadyDone);
     assert_eq!(partition.first_unstable(), Some(6));
-    assert!(partition.grant_row(P).is_some(), "the second's grant stands");
+    assert!(partition.grants.get(P).is_some(), "the second's grant stands");
     let second = MarkOrder { sealed_end: partition.seal(P, 2), txn_no: Some(2), redo: true, ..order };
     assert!(matches!(partition.mark(&second, now(5)), MarkStep::Write(Written { closes: Some(6), .. })));
 }

@@ -190,8 +190,7 @@ impl World {
                 if !client.added {
                     (client.added, client.txn_no) = (true, client.txn_no + 1);
                     let producer = Producer { id, epoch: client.epoch };
-                    let grant =
-                        Grant { txn: "t".into(), producer, txn_no: client.txn_no, row: 0, started_wall_ms: i64::MAX };
+                    let grant = Grant { txn: "t".into(), producer, txn_no: client.txn_no, started_wall_ms: i64::MAX };
                     self.partition.grant(grant);
                 }
             }

@@ -26,7 +26,7 @@ fn a_sync_in_flight_does_not_bring_a_damaged_partition_back() {
     let shared = Shared::unloaded();
     shared.publish(Published::open(0, 5, 5, None));
     shared.publish(Published::not(Availability::Damaged));
-    assert!(shared.synced(9, Published::open(0, 9, 9, None)).is_empty());
+    assert!(shared.synced(Published::open(0, 9, 9, None)).is_empty());
     assert_eq!(shared.published().availability, Availability::Damaged);
 }
 

@@ -154,7 +154,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Momen
         let kind = match result {
             MarkResult::Failed(_) => Kind::MarkerRetry { why: "the disk refused it" },
             MarkResult::Parked => Kind::MarkerRetry { why: "the partition is damaged" },
-            MarkResult::Appended | MarkResult::Synced | MarkResult::Gone => {
+            MarkResult::Synced | MarkResult::Gone => {
                 done += 1;
                 Kind::Marker { done, of: partitions }
             }

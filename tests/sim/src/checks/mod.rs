@@ -2,8 +2,9 @@
 //! what cannot be; both are violations.
 //!
 //! What must hold while a run goes on is looked at where it happens: `history` (answers), `reader` (records), `p4_fenced`
-//! (requests of former owners), `p7_memory` (after each start). The others are looked at when everything has come to rest.
+//! (requests of former owners), `p7_memory` and `after_start` (after each start). The others are looked at when everything has come to rest.
 
+pub mod after_start;
 pub mod end_to_end;
 pub mod p1_durable;
 pub mod p2_atomic;

@@ -42,9 +42,9 @@ pub(super) enum Phase {
 /// Which files reach the disk first, where both have something to bring there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
-    /// The ledger's rows.
+    /// The journal's groups. A half is settled as soon as it is left.
     Rows,
-    /// The partitions' logs.
+    /// The partitions' logs, so markers are written before their decision. A half is settled only when it is needed.
     Logs,
 }
 
@@ -149,6 +149,7 @@ impl Play {
             if self.world.broken.is_some() || now >= end {
                 return;
             }
+            self.world.write_queued();
             let due = self.world.owner.as_ref().and_then(LedgerOwner::deadline_mono_ms);
             self.world.advance((due.unwrap_or(end).min(end) - now).max(1));
         }
@@ -156,6 +157,10 @@ impl Play {
 
     fn step(&mut self) -> bool {
         let world = &mut self.world;
+        if self.order == Order::Rows && world.commits().is_settlement_due() {
+            world.settle();
+        }
+        world.extend();
         let ledger_first = !world.inbox.is_empty() || world.is_due();
         if self.order == Order::Rows || world.broken.is_some() || ledger_first {
             return world.step_anything();

@@ -140,16 +140,16 @@ impl Play {
         Owner { producer, next: BTreeMap::new() }
     }
 
-    /// A transaction over three partitions: batches together, a segment that rolls, a recovery point on the way, an
-    /// offset.
+    /// A transaction over three partitions: batches together, a large one, a segment that rolls, a recovery point on the
+    /// way, an offset.
     fn work(&mut self, owner: &mut Owner, parts: &[PartId]) -> Result<(), Refusal> {
         let (producer, [p, q, r]) = (owner.producer, [parts[0], parts[1], parts[2]]);
         self.begin(producer);
         self.done(|world| world.ask_add(ID, producer, &[p, q]))?;
         self.produce_together(owner, p, 3)?;
         self.done(|world| world.ask_add(ID, producer, &[r]))?;
-        for _ in 0..3 {
-            self.produce(owner, q, 500)?;
+        for bytes in [500, 700, 500] {
+            self.produce(owner, q, bytes)?;
         }
         self.produce(owner, r, 10)?;
         self.plain(r);

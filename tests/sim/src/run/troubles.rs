@@ -1,9 +1,14 @@
 //! What goes wrong: faults of the disk, ends of the process, and starts after them.
 
 use super::Run;
+use crate::checks::after_start;
+use crate::engine::PartId;
+use crate::runtime::post::{PartLetter, Post};
+use crate::runtime::world::flushes::is_journal_full;
 use crate::runtime::world::invariants;
 use crate::store::faults::{Fault, Operation, Rule};
 use crate::store::mem_disk::{Cut, MemDisk};
+use crate::swarm::JOURNAL_BYTES;
 
 impl Run {
     pub(super) fn trouble(&mut self) {
@@ -25,7 +30,9 @@ impl Run {
             self.fatal = true;
             self.arm(Rule::once(Operation::Sync, "", Fault::Io));
         }
-        if self.dice.once_in(swarm.stop) && self.world.broken.is_none() {
+        if std::mem::take(&mut self.is_at_risk) && self.dice.once_in(swarm.aimed) {
+            self.end();
+        } else if self.dice.once_in(swarm.stop) && self.world.broken.is_none() {
             self.stop();
         } else if self.dice.once_in(swarm.kill) || self.dice.once_in(swarm.cut) {
             if swarm.inside && self.dice.once_in(2) {
@@ -38,7 +45,7 @@ impl Run {
 
     /// A fault that strikes anything, or only one kind of file.
     fn arm(&mut self, rule: Rule) {
-        let path = self.dice.pick(&["", "meta.db", "out-", "out-0/", ".log", "index", "snapshot"]);
+        let path = self.dice.pick(&["", "meta.db", "out-", "out-0/", ".log", "index", "snapshot", "journal-"]);
         let after = u32::try_from(self.dice.roll(6)).unwrap();
         self.world.disk.faults().add(Rule { path: path.to_owned(), after, ..rule });
     }
@@ -47,18 +54,21 @@ impl Run {
     pub(super) fn mend(&mut self) {
         let Some(why) = self.world.broken.clone() else { return };
         let power = self.world.disk.power().is_off();
-        assert!(power || self.fatal, "P8: the process ends: {why}");
+        assert!(power || self.fatal || is_journal_full(&why), "P8: the process ends: {why}");
         self.end();
     }
 
     /// The process ends, by a kill or with the power, and starts again: as often as it takes.
     fn end(&mut self) {
-        let cuts = self.swarm.cut > 0 && (self.swarm.kill == 0 || self.dice.once_in(2));
         loop {
+            let cuts = self.swarm.cut > 0 && (self.swarm.kill == 0 || self.dice.once_in(2));
+            if cuts || self.fatal {
+                self.history.may_lose_written();
+            }
             let cut = self.cut();
             let disk = if cuts { self.world.disk.crash(cut) } else { self.world.disk.killed() };
             if self.swarm.while_starting && self.dice.once_in(3) {
-                disk.power().off_after(1 + self.dice.roll(60));
+                disk.power().off_after(1 + self.dice.roll(120));
             }
             self.begin_again(disk);
             if self.world.broken.is_none() {
@@ -94,6 +104,9 @@ impl Run {
     }
 
     fn begin_again(&mut self, disk: MemDisk) {
+        if self.swarm.switches_journal {
+            self.world.how.journal_bytes = self.dice.pick(&JOURNAL_BYTES);
+        }
         self.world.restart(disk, usize::MAX);
         self.fatal = false;
         self.edge.broker_gone(&mut self.dice);
@@ -104,9 +117,17 @@ impl Run {
             process.dead |= !process.closing && self.dice.once_in(4);
         }
         self.turns += 1;
+        // Not always, because a partition that stays closed until the next end is a case of its own.
+        if self.world.broken.is_none() && self.dice.once_in(3) {
+            for part in self.world.parts.keys().copied().collect::<Vec<PartId>>() {
+                self.world.deliver(Post::Part(part, PartLetter::Load));
+                self.world.turn_part(part);
+            }
+        }
         if self.world.broken.is_none() {
             self.unseen.all(&self.world);
             invariants::nothing_hangs(&self.world);
+            after_start::check(&self.world, &self.history, self.swarm.operator > 0);
             self.read();
         }
     }

@@ -1,0 +1,129 @@
+//! Groups and entries as bytes.
+
+use bytes::{Buf, BufMut};
+
+use crate::engine::PartId;
+use crate::store::log::Mark;
+
+/// Groups are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
+pub const BLOCK_BYTES: usize = if cfg!(simulator) { 512 } else { 4096 };
+pub(super) const HEADER_BYTES: usize = 44;
+/// Bytes of a log's entry without its batches.
+pub(super) const END_BYTES: usize = ENTRY_HEADER_BYTES + 32;
+
+const MAGIC: &[u8; 4] = b"OnJn";
+const ENTRY_HEADER_BYTES: usize = 5;
+const ROWS: u8 = 1;
+const LOG: u8 = 2;
+
+/// What one turn adds to the journal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Entry<B> {
+    /// Commits of `meta.db`, in the store's own encoding.
+    Rows(B),
+    /// A log is safe up to `end`.
+    Log {
+        /// The log's partition.
+        part: PartId,
+        /// The place after its last batch.
+        end: Mark,
+        /// The bytes right before `end`, unless their own file was flushed.
+        batches: B,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Header {
+    /// Drawn at each start and known only to `meta.db`. Neither a group of an earlier start, nor a record that a client
+    /// has shaped like a group, can have it.
+    pub(super) id: u64,
+    /// Counts the groups of one start, from 1.
+    pub(super) number: u64,
+    /// The number of the first group in this half.
+    pub(super) first: u64,
+    /// Groups up to this number were settled when this one was written.
+    pub(super) settled: u64,
+}
+
+impl<B: AsRef<[u8]>> Entry<B> {
+    pub(super) fn size(&self) -> usize {
+        match self {
+            Self::Rows(redo) => ENTRY_HEADER_BYTES + redo.as_ref().len(),
+            Self::Log { batches, .. } => END_BYTES + batches.as_ref().len(),
+        }
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.put_u8(if matches!(self, Self::Rows(_)) { ROWS } else { LOG });
+        out.put_u32(u32::try_from(self.size() - ENTRY_HEADER_BYTES).unwrap_or(u32::MAX));
+        match self {
+            Self::Rows(redo) => out.put_slice(redo.as_ref()),
+            Self::Log { part, end, batches } => {
+                out.put_i64(part.0);
+                out.put_i64(end.base);
+                out.put_u64(end.pos);
+                out.put_i64(end.offset);
+                out.put_slice(batches.as_ref());
+            }
+        }
+    }
+}
+
+/// Takes one entry from the front of a group's content.
+pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<Entry<&'a [u8]>> {
+    let (kind, length) = (content.try_get_u8().ok()?, content.try_get_u32().ok()?);
+    let mut body = content.split_off(..length as usize)?;
+    match kind {
+        ROWS => Some(Entry::Rows(body)),
+        LOG => {
+            let (part, base) = (PartId(body.try_get_i64().ok()?), body.try_get_i64().ok()?);
+            let end = Mark { base, pos: body.try_get_u64().ok()?, offset: body.try_get_i64().ok()? };
+            (body.len() as u64 <= end.pos).then_some(Entry::Log { part, end, batches: body })
+        }
+        _ => None,
+    }
+}
+
+pub(super) fn content_bytes<B: AsRef<[u8]>>(entries: &[Entry<B>]) -> usize {
+    entries.iter().map(Entry::size).sum()
+}
+
+/// The bytes that a group with this much content takes in its file.
+pub(super) fn group_bytes(content_bytes: usize) -> usize {
+    (HEADER_BYTES + content_bytes).next_multiple_of(BLOCK_BYTES)
+}
+
+/// Encodes a group at an address in `buffer` that suits direct I/O.
+pub(super) fn encode<'a, B: AsRef<[u8]>>(header: Header, entries: &[Entry<B>], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+    let content_bytes = content_bytes(entries);
+    let start = align(buffer, group_bytes(content_bytes));
+    buffer.put_slice(MAGIC);
+    buffer.put_u32(0);
+    [header.id, header.number, header.first, header.settled].into_iter().for_each(|field| buffer.put_u64(field));
+    buffer.put_u32(u32::try_from(content_bytes).unwrap_or(u32::MAX));
+    entries.iter().for_each(|entry| entry.encode(buffer));
+    let (front, summed) = buffer.split_at_mut(start + 8);
+    front.split_at_mut(start + 4).1.put_u32(crc32c::crc32c(summed));
+    buffer.resize(start + group_bytes(content_bytes), 0);
+    buffer.split_at(start).1
+}
+
+/// Makes room for `bytes` and fills the buffer up to the first aligned address, whose index it returns.
+pub(super) fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
+    buffer.clear();
+    buffer.reserve(bytes + BLOCK_BYTES);
+    buffer.resize(buffer.as_ptr().align_offset(BLOCK_BYTES), 0);
+    buffer.len()
+}
+
+/// The header at the front of `bytes` and the length of its content, neither of them verified yet.
+pub(super) fn decode_header(bytes: &[u8]) -> Option<(Header, usize)> {
+    let mut fields = bytes.get(..HEADER_BYTES)?.strip_prefix(MAGIC)?.get(4..)?;
+    let [id, number, first, settled] = std::array::from_fn(|_| fields.get_u64());
+    Some((Header { id, number, first, settled }, fields.get_u32() as usize))
+}
+
+/// Whether a header and exactly its content match their checksum.
+pub(super) fn is_sound(group: &[u8]) -> bool {
+    group.split_at_checked(8).is_some_and(|(front, summed)| front.ends_with(&crc32c::crc32c(summed).to_be_bytes()))
+}

@@ -1,0 +1,243 @@
+//! The journal: small appends of all partitions and the commits of `meta.db` reach the disk with one shared flush.
+//!
+//! Bytes are first written to their own file without a flush, and then queued here as an *entry*. Entries are numbered and
+//! written in that order. A *group* is all entries that came while the write before ran. The journal has two files, the
+//! *halves*, which are written in turn. A half is reused only when it is *settled*: the files that its entries belong to
+//! have been flushed. docs/format.md has the bytes.
+//!
+//! [`Journal`] is a plain value that hands out jobs and never touches the disk, so its lock is never held during I/O.
+
+mod format;
+mod halves;
+mod recorded;
+mod replay;
+mod start;
+
+use std::collections::{BTreeMap, VecDeque};
+
+pub use format::{BLOCK_BYTES, Entry};
+pub use halves::{Extension, FILES, remove_files};
+pub use recorded::Recorded;
+pub use replay::{Replayed, apply_all, is_kept_file};
+pub use start::{JournaledRows, Started, start};
+
+use crate::engine::PartId;
+use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
+use crate::store::log::{Mark, SyncJob};
+use halves::{Halves, Slot};
+
+/// The most bytes of one entry. Writing more twice costs more than a flush of their own file.
+pub const SMALL_BYTES: usize = if cfg!(simulator) { 600 } else { 64 << 10 };
+/// The most bytes that wait in memory. Beyond it files are flushed directly, so a slow disk cannot make the queue grow.
+const QUEUE_BYTES: usize = 32 * SMALL_BYTES;
+/// Files are settled after this many bytes of journal, because a long flush delays the journal's own writes.
+const SETTLE_BYTES: u64 = if cfg!(simulator) { 8 << 10 } else { 4 << 20 };
+/// With many files to flush, settling waits for this many bytes for each of them.
+const SETTLE_BYTES_PER_FILE: u64 = SETTLE_BYTES / 8;
+
+/// Whether a name in the data directory is that of a half or of a kept file.
+#[must_use]
+pub fn is_journal_file(name: &str) -> bool {
+    FILES.contains(&name) || is_kept_file(name)
+}
+
+/// The queue of entries and the state of the two files. The default has no files: it only orders flushes of other files.
+#[derive(Default)]
+pub struct Journal {
+    halves: Option<Halves>,
+    queue: VecDeque<Queued>,
+    queued_bytes: usize,
+    last_entry: u64,
+    /// The files with bytes that are safe only in the journal.
+    unsettled_logs: BTreeMap<PartId, SyncJob>,
+    unsettled_rows: bool,
+}
+
+enum Queued {
+    Entry(Entry<Vec<u8>>),
+    /// Stands for commits that are not copied into the journal.
+    FlushRows,
+    /// The partition was deleted, so its end is no longer carried from half to half.
+    Forget(PartId),
+}
+
+/// Entries that reach the disk together.
+pub struct Group {
+    /// Whether the write-ahead log of `meta.db` must be flushed before the group is written.
+    pub flushes_rows: bool,
+    /// The number of its last entry.
+    pub last_entry: u64,
+    slot: Option<Slot>,
+    entries: Vec<Entry<Vec<u8>>>,
+    forgotten: Vec<PartId>,
+}
+
+/// The flushes after which the groups written so far are no longer needed.
+pub struct Settlement {
+    /// One job for each log.
+    pub logs: Vec<SyncJob>,
+    /// Whether the write-ahead log of `meta.db` is among the files.
+    pub flushes_rows: bool,
+    last_group: u64,
+}
+
+impl Queued {
+    fn size(&self) -> usize {
+        match self {
+            Self::Entry(entry) => entry.size(),
+            Self::FlushRows | Self::Forget(_) => 0,
+        }
+    }
+}
+
+impl Group {
+    /// Whether there is a file to write it to.
+    #[must_use]
+    pub fn has_file(&self) -> bool {
+        self.slot.is_some()
+    }
+
+    /// Writes the group, which is on disk when this returns. `buffer` is reused between calls.
+    ///
+    /// # Errors
+    /// `Full` on a copy-on-write file system, and the same group may be written again. Otherwise `Broken`.
+    pub fn write(&self, buffer: &mut Vec<u8>) -> Result<(), StoreError> {
+        self.slot.as_ref().map_or(Ok(()), |slot| slot.write(&self.entries, buffer))
+    }
+}
+
+impl Journal {
+    /// Whether an entry with this many bytes is taken now.
+    #[must_use]
+    pub fn takes(&self, bytes: usize) -> bool {
+        self.halves.is_some() && bytes <= SMALL_BYTES && self.queued_bytes < QUEUE_BYTES
+    }
+
+    /// Queues commits that SQLite has written, and returns the entry's number. Without `redo` their own log is flushed.
+    pub fn add_rows(&mut self, redo: Option<Vec<u8>>) -> u64 {
+        let redo = redo.filter(|redo| self.takes(redo.len()));
+        self.unsettled_rows |= redo.is_some();
+        self.push(redo.map_or(Queued::FlushRows, |redo| Queued::Entry(Entry::Rows(redo))))
+    }
+
+    /// Queues the batches that end where `job` does. Everything before them must be flushed or queued already.
+    pub fn add_batches(&mut self, part: PartId, job: SyncJob, batches: Vec<u8>) -> u64 {
+        let end = job.mark();
+        // The job that this replaces is for the same file, or for one that a roll or a reload has flushed.
+        self.unsettled_logs.insert(part, job);
+        self.push(Queued::Entry(Entry::Log { part, end, batches }))
+    }
+
+    /// Queues the fact that a log's own file is flushed up to `end`.
+    pub fn add_end(&mut self, part: PartId, end: Mark) -> u64 {
+        self.push(Queued::Entry(Entry::Log { part, end, batches: Vec::new() }))
+    }
+
+    /// Lets go of a partition whose deletion is on disk. The caller drops its file, which can take a while.
+    pub fn forget(&mut self, part: PartId) -> Option<SyncJob> {
+        self.push(Queued::Forget(part));
+        self.unsettled_logs.remove(&part)
+    }
+
+    fn push(&mut self, queued: Queued) -> u64 {
+        self.queued_bytes += queued.size();
+        self.queue.push_back(queued);
+        self.last_entry += 1;
+        self.last_entry
+    }
+
+    /// The number of the newest entry.
+    #[must_use]
+    pub fn last_entry(&self) -> u64 {
+        self.last_entry
+    }
+
+    /// The number of the last entry that has left the queue.
+    #[must_use]
+    pub fn last_taken(&self) -> u64 {
+        self.last_entry - self.queue.len() as u64
+    }
+
+    /// Whether a start would find the end of this log in the journal, and so would remove markers beyond it.
+    #[must_use]
+    pub fn knows(&self, part: PartId) -> bool {
+        self.halves.as_ref().is_some_and(|halves| halves.ends.contains_key(&part))
+    }
+
+    /// The next group; the one before must be [`written`](Self::written). `None` if the queue is empty, or if the journal
+    /// is full until more is settled.
+    pub fn next_group(&mut self) -> Option<Group> {
+        let first_bytes = self.queue.front()?.size();
+        let mut entries = Vec::with_capacity(self.queue.len());
+        let slot = match &mut self.halves {
+            Some(halves) => Some(halves.next_slot(first_bytes, &mut entries)?),
+            None => None,
+        };
+        let mut room = slot.as_ref().map_or(usize::MAX, |slot| slot.room);
+        let (mut flushes_rows, mut forgotten) = (false, Vec::new());
+        while let Some(queued) = self.queue.pop_front_if(|queued| queued.size() <= room) {
+            room -= queued.size();
+            self.queued_bytes -= queued.size();
+            match queued {
+                Queued::Entry(entry) => entries.push(entry),
+                Queued::FlushRows => flushes_rows = true,
+                Queued::Forget(part) => forgotten.push(part),
+            }
+        }
+        let slot = slot.filter(|slot| !entries.is_empty() || slot.frees_other_half);
+        Some(Group { flushes_rows, last_entry: self.last_taken(), slot, entries, forgotten })
+    }
+
+    /// Notes that the group is on disk.
+    pub fn written(&mut self, group: &Group) {
+        let Some(halves) = &mut self.halves else { return };
+        if let Some(slot) = &group.slot {
+            halves.written(slot, &group.entries);
+        }
+        for part in &group.forgotten {
+            halves.ends.remove(part);
+        }
+    }
+
+    /// Whether enough has been written to settle, or the other half waits for it.
+    #[must_use]
+    pub fn is_settlement_due(&self) -> bool {
+        let enough = SETTLE_BYTES.max(SETTLE_BYTES_PER_FILE * self.unsettled_logs.len() as u64);
+        self.halves.as_ref().is_some_and(|halves| halves.unsettled_bytes >= enough || !halves.is_other_settled())
+    }
+
+    /// What there is to settle; the settlement before must be [`settled`](Self::settled).
+    pub fn next_settlement(&mut self) -> Option<Settlement> {
+        let halves = self.halves.as_mut().filter(|halves| halves.settled < halves.last_group)?;
+        halves.unsettled_bytes = 0;
+        let logs = std::mem::take(&mut self.unsettled_logs).into_values();
+        Some(Settlement {
+            logs: logs.filter(|_| !is_in(Bug::HalfReusedBeforeFiles)).collect(),
+            flushes_rows: std::mem::take(&mut self.unsettled_rows) && !is_in(Bug::HalfReusedBeforeRows),
+            last_group: halves.last_group,
+        })
+    }
+
+    /// Notes that all files of the settlement are flushed.
+    pub fn settled(&mut self, settlement: &Settlement) {
+        if let Some(halves) = &mut self.halves {
+            halves.settled = settlement.last_group;
+        }
+    }
+
+    /// The next step by which the idle half grows, if it should.
+    pub fn next_extension(&mut self) -> Option<Extension> {
+        self.halves.as_mut()?.next_extension()
+    }
+
+    /// Ends that step. With `None` there was no room for it, and the half stays shorter.
+    pub fn extended(&mut self, written: Option<&Extension>) {
+        if let Some(halves) = &mut self.halves {
+            halves.extended(written);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,180 @@
+//! Finds the groups that an unclean stop left in the journal.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::format::{self, BLOCK_BYTES, Entry, HEADER_BYTES, Header};
+use super::halves::{FILES, FIRST_BYTES};
+use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
+use crate::store::cache::{Source, drop_cache};
+use crate::store::disk::{Disk, File};
+
+/// Bytes that are read at a time while groups are searched.
+const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
+
+/// The verified groups that a start needs. Their content is read again on demand, so memory stays small.
+#[derive(Default)]
+pub struct Recorded {
+    groups: Vec<Located>,
+    settled: u64,
+}
+
+struct Located {
+    source: Arc<Input>,
+    position: u64,
+    header: Header,
+    content_bytes: usize,
+}
+
+struct Input {
+    name: String,
+    file: Arc<dyn File>,
+    bytes: u64,
+}
+
+/// What [`Recorded::each`] calls.
+type Visitor<'a> = dyn FnMut(Entry<&[u8]>) -> Result<(), StoreError> + 'a;
+
+impl Recorded {
+    /// Reads the journal with this id from the device, and changes nothing.
+    ///
+    /// # Errors
+    /// `Damaged` if a file is missing, or a group before the newest one. Only one write is ever in flight, so only the
+    /// last group can be torn.
+    pub fn read(disk: &dyn Disk, id: u64) -> Result<Self, StoreError> {
+        let mut halves = Vec::new();
+        for name in FILES {
+            if !disk.size(Path::new(name)).is_ok_and(|bytes| bytes >= FIRST_BYTES as u64) {
+                return Err(lost(&format!("{name} is missing or cut short, and the last stop was not clean")));
+            }
+            let input = Input::open(disk, name)?;
+            halves.push((input.groups(id, 1)?.first().map(|group| group.header.number), input));
+        }
+        halves.sort_by_key(|(first, _)| std::cmp::Reverse(*first));
+        let mut found: BTreeMap<u64, Located> = BTreeMap::new();
+        for (first, input) in halves {
+            let is_complete = found.values().next_back().is_some_and(|last| last.header.settled >= last.header.first);
+            if first.is_none() || !is_complete {
+                found.extend(input.groups(id, input.bytes)?.into_iter().map(|group| (group.header.number, group)));
+            }
+        }
+        let Some(newest) = found.values().next_back().map(|group| group.header) else { return Ok(Self::default()) };
+        let oldest = newest.first.min(newest.settled.saturating_add(1));
+        let groups: Vec<Located> = found.split_off(&oldest).into_values().collect();
+        if let Some((next, missing)) =
+            groups.iter().zip(oldest..=u64::MAX).find(|(group, number)| group.header.number != *number)
+        {
+            let (name, position) = (&next.source.name, next.position);
+            return Err(lost(&format!(
+                "{name} at byte {position}: group {missing}, which was flushed before this one, is damaged"
+            )));
+        }
+        Ok(Self { groups, settled: newest.settled })
+    }
+
+    /// Reads a file that holds nothing but groups with this id.
+    pub(super) fn read_file(disk: &dyn Disk, name: &str, id: u64) -> Result<Self, StoreError> {
+        let input = Input::open(disk, name)?;
+        let groups = input.groups(id, input.bytes)?;
+        if groups.iter().map(|group| format::group_bytes(group.content_bytes) as u64).sum::<u64>() != input.bytes {
+            return Err(StoreError::Damaged(format!("{name}: a checksum does not match")));
+        }
+        Ok(Self { groups, settled: 0 })
+    }
+
+    pub(super) fn id(&self) -> u64 {
+        self.groups.first().map_or(0, |group| group.header.id)
+    }
+
+    /// Visits the entries in order. Of settled groups only the ends of logs are left.
+    ///
+    /// # Errors
+    /// `Damaged` if a group cannot be read, and what `visit` returns.
+    pub fn each(&self, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
+        self.each_from(0, visit)
+    }
+
+    /// Visits the commits of `meta.db` that may be missing from its own files.
+    ///
+    /// # Errors
+    /// As [`each`](Self::each).
+    pub fn each_redo(&self, mut visit: impl FnMut(&[u8]) -> Result<(), StoreError>) -> Result<(), StoreError> {
+        self.each_from(self.settled, &mut |entry| match entry {
+            Entry::Rows(redo) => visit(redo),
+            Entry::Log { .. } => Ok(()),
+        })
+    }
+
+    fn each_from(&self, first: u64, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
+        let mut buffer = Vec::new();
+        for group in self.groups.iter().filter(|group| group.header.number >= first) {
+            let Located { source, position, header, content_bytes } = group;
+            source.read(&mut buffer, position + HEADER_BYTES as u64, *content_bytes)?;
+            let mut content = buffer.as_slice();
+            while !content.is_empty() {
+                match format::decode_entry(&mut content) {
+                    None => return Err(lost(&format!("{} at byte {position}: an entry cannot be read", source.name))),
+                    Some(entry) if header.number > self.settled => visit(entry)?,
+                    Some(Entry::Log { part, end, .. }) => visit(Entry::Log { part, end, batches: &[] })?,
+                    Some(Entry::Rows(_)) => {}
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Input {
+    /// After a failed flush the page cache may hold a group that the device does not, so the cache is not used.
+    fn open(disk: &dyn Disk, name: &str) -> Result<Arc<Self>, StoreError> {
+        let failed = |error: io::Error| StoreError::from_read(name, &error);
+        let file = disk.open(Path::new(name)).map_err(failed)?;
+        file.sync_data().map_err(|error| StoreError::from_sync(name, &error))?;
+        let file = match drop_cache(&file).map_err(failed)? {
+            Source::Past(past) => past,
+            Source::Dropped | Source::Cached => file,
+        };
+        Ok(Arc::new(Self { name: name.to_owned(), bytes: file.size().map_err(failed)?, file }))
+    }
+
+    /// Fills `buffer` with `bytes` from `position` on, or with fewer where the file ends.
+    fn read(&self, buffer: &mut Vec<u8>, position: u64, bytes: usize) -> Result<(), StoreError> {
+        buffer.resize(usize::try_from(self.bytes.saturating_sub(position)).map_or(bytes, |left| left.min(bytes)), 0);
+        let read = self.file.read_at(buffer, position).map_err(|error| StoreError::from_read(&self.name, &error))?;
+        buffer.truncate(read);
+        Ok(())
+    }
+
+    /// All sound groups that begin before byte `end`.
+    fn groups(self: &Arc<Self>, id: u64, end: u64) -> Result<Vec<Located>, StoreError> {
+        let (mut found, mut chunk, mut long) = (Vec::new(), Vec::new(), Vec::new());
+        for start in (0..end).step_by(CHUNK_BYTES) {
+            let wanted = usize::try_from(end - start).unwrap_or(CHUNK_BYTES).clamp(BLOCK_BYTES, CHUNK_BYTES);
+            self.read(&mut chunk, start, wanted)?;
+            for at in (0..chunk.len()).step_by(BLOCK_BYTES) {
+                let (rest, position) = (chunk.split_at(at).1, start + at as u64);
+                let ours = |(header, _): &(Header, usize)| header.id == id || is_in(Bug::OldGenerationRead);
+                let Some((header, content_bytes)) = format::decode_header(rest).filter(ours) else { continue };
+                let bytes = HEADER_BYTES + content_bytes;
+                if bytes > rest.len() {
+                    self.read(&mut long, position, bytes)?;
+                }
+                if rest.get(..bytes).or(long.get(..bytes)).is_some_and(format::is_sound) {
+                    found.push(Located { source: Arc::clone(self), position, header, content_bytes });
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn lost(what: &str) -> StoreError {
+    StoreError::Damaged(format!(
+        "{what}. The journal may hold acknowledged records and commits that are in no other file: put it back, or restore \
+         a backup. To start without it, move journal-0 and journal-1 away and run `oncelog verify --accept-copy` on the \
+         data directory"
+    ))
+}

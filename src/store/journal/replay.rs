@@ -1,0 +1,155 @@
+//! Brings the logs up to date with the journal, before anything else looks at them.
+//!
+//! Every step can be repeated, so a start that is interrupted does the same again. A partition whose files do not take
+//! their entries is out of service. Its entries move to a file of their own, which every later start tries again.
+
+use std::collections::BTreeMap;
+use std::io::{self, IoSlice};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::format::{self, Entry, Header};
+use super::recorded::Recorded;
+use crate::engine::ledger::recover::Loaded;
+use crate::engine::{Offset, PartId};
+use crate::store::StoreError;
+use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
+use crate::store::log::Redo;
+
+/// What the journal says of one log.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Replayed {
+    /// The log was on disk up to this offset.
+    pub end: Offset,
+    /// Why its entries could not be applied, if that is so.
+    pub damage: Option<String>,
+}
+
+/// Applies the journal and the kept files to the logs. It creates no file.
+///
+/// # Errors
+/// As any write. A damaged log is no error.
+pub fn apply_all(
+    disk: &Arc<dyn Disk>,
+    recorded: &Recorded,
+    rows: &Loaded,
+) -> Result<BTreeMap<PartId, Replayed>, StoreError> {
+    let mut logs = apply(disk, recorded, rows)?;
+    let names = names(&**disk)?;
+    for (part, (name, id)) in names.iter().filter_map(|name| kept_for(name).map(|(part, id)| (part, (name, id)))) {
+        let result = match Recorded::read_file(&**disk, name, id).and_then(|kept| apply(disk, &kept, rows)) {
+            Ok(mut kept) => kept.remove(&part).unwrap_or_default(),
+            Err(StoreError::Damaged(why)) => Replayed { end: 0, damage: Some(why) },
+            Err(error) => return Err(error),
+        };
+        if result.damage.is_none() {
+            // It must not come back once the log has grown: it would have later markers cut.
+            disk.remove(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
+        }
+        sync_names(&**disk)?;
+        logs.insert(part, result);
+    }
+    Ok(logs)
+}
+
+pub(super) fn replay(
+    disk: &Arc<dyn Disk>,
+    recorded: &Recorded,
+    rows: &Loaded,
+) -> Result<BTreeMap<PartId, Replayed>, StoreError> {
+    let (logs, names) = (apply_all(disk, recorded, rows)?, names(&**disk)?);
+    for (part, _) in logs.iter().filter(|(_, log)| log.damage.is_some()) {
+        if !names.iter().filter_map(|name| kept_for(name)).any(|(kept, _)| kept == *part) {
+            keep(&**disk, recorded, *part)?;
+        }
+    }
+    Ok(logs)
+}
+
+fn apply(disk: &Arc<dyn Disk>, recorded: &Recorded, rows: &Loaded) -> Result<BTreeMap<PartId, Replayed>, StoreError> {
+    let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
+    let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
+    let mut logs: BTreeMap<PartId, (Redo, Replayed)> = BTreeMap::new();
+    recorded.each(&mut |entry| {
+        let Entry::Log { part, end, batches } = entry else { return Ok(()) };
+        // A partition's id is never used again, so one without a row has been deleted.
+        let Some((row, topic)) = parts.get(&part).and_then(|row| Some((**row, topics.get(&row.topic)?))) else {
+            return Ok(());
+        };
+        let new =
+            || (Redo::new(Arc::clone(disk), PathBuf::from(format!("{topic}-{}", row.index)), row), Replayed::default());
+        let (redo, replayed) = logs.entry(part).or_insert_with(new);
+        replayed.end = end.offset;
+        replayed.attempt(|| redo.write(end, batches))
+    })?;
+    let finish = |(part, (redo, mut replayed)): (PartId, (Redo, Replayed))| {
+        replayed.attempt(|| redo.finish())?;
+        Ok((part, replayed))
+    };
+    crate::store::parallel::map(logs.into_iter().collect(), finish).into_iter().collect()
+}
+
+impl Replayed {
+    /// Damage stops this log's replay only.
+    fn attempt(&mut self, step: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
+        if self.damage.is_none() {
+            match step() {
+                Err(StoreError::Damaged(why)) => self.damage = Some(why),
+                other => return other,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Copies one partition's entries to a file of their own.
+fn keep(disk: &dyn Disk, recorded: &Recorded, kept: PartId) -> Result<(), StoreError> {
+    let id = recorded.id();
+    let name = format!("journal-{}-{id:x}.kept", kept.0);
+    let temporary = PathBuf::from(format!("{name}{TEMPORARY_SUFFIX}"));
+    let failed = |error: io::Error| StoreError::from_write(&name, &error);
+    let file = disk.create(&temporary).map_err(failed)?;
+    let (mut header, mut position, mut buffer) = (Header { id, number: 0, first: 1, settled: 0 }, 0, Vec::new());
+    let mut write = |entries: Vec<Entry<Vec<u8>>>| {
+        header.number += 1;
+        let group = format::encode(header, &entries, &mut buffer);
+        file.write_at(&[IoSlice::new(group)], position).map_err(failed)?;
+        position += group.len() as u64;
+        Ok(())
+    };
+    let mut entries = Vec::new();
+    recorded.each(&mut |entry| {
+        if let Entry::Log { part, end, batches } = entry
+            && part == kept
+        {
+            entries.push(Entry::Log { part, end, batches: batches.to_vec() });
+        }
+        if entries.len() < KEPT_GROUP_ENTRIES { Ok(()) } else { write(std::mem::take(&mut entries)) }
+    })?;
+    write(entries)?;
+    file.sync_data().map_err(|error| StoreError::from_sync(&name, &error))?;
+    disk.rename(&temporary, Path::new(&name)).map_err(failed)?;
+    sync_names(disk)
+}
+
+const KEPT_GROUP_ENTRIES: usize = 32;
+
+/// Whether a name in the data directory is that of a file with the entries of a damaged partition.
+#[must_use]
+pub fn is_kept_file(name: &str) -> bool {
+    kept_for(name).is_some()
+}
+
+/// The partition and the journal's id that such a name holds.
+fn kept_for(name: &str) -> Option<(PartId, u64)> {
+    let (part, id) = name.strip_prefix("journal-")?.strip_suffix(".kept")?.split_once('-')?;
+    Some((PartId(part.parse().ok()?), u64::from_str_radix(id, 16).ok()?))
+}
+
+fn names(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
+    disk.list(Path::new("")).map_err(|error| StoreError::from_read("data directory", &error))
+}
+
+fn sync_names(disk: &dyn Disk) -> Result<(), StoreError> {
+    disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("data directory", &error))
+}

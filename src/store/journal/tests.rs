@@ -1,0 +1,234 @@
+//! The journal's files and queue on the simulated disk.
+
+use std::path::Path;
+
+use super::format::{END_BYTES, HEADER_BYTES, Header};
+use super::halves::FIRST_BYTES;
+use super::*;
+use crate::store::disk::Disk;
+use crate::store::mem_disk::{Cut, MemDisk, SECTOR_BYTES};
+
+const ID: u64 = 7;
+const END: Mark = Mark { base: 1, pos: 2, offset: 3 };
+
+struct Fixture {
+    disk: MemDisk,
+    journal: Journal,
+}
+
+impl Fixture {
+    /// Each half may grow to so many times its first size.
+    fn new(growth: usize) -> Self {
+        let disk = MemDisk::default();
+        let halves = Halves::open(&disk, ID, (2 * growth * FIRST_BYTES) as u64, false).unwrap();
+        Self { disk, journal: Journal { halves: Some(halves), ..Journal::default() } }
+    }
+
+    /// Writes all groups that fit, and says whether the queue is empty then.
+    fn drain(&mut self) -> bool {
+        while let Some(group) = self.journal.next_group() {
+            group.write(&mut Vec::new()).unwrap();
+            self.journal.written(&group);
+        }
+        self.journal.last_taken() == self.journal.last_entry()
+    }
+
+    fn commit(&mut self, redo: &[u8]) -> bool {
+        self.journal.add_rows(Some(redo.to_vec()));
+        self.drain()
+    }
+
+    fn settle(&mut self) {
+        let settlement = self.journal.next_settlement().unwrap();
+        self.journal.settled(&settlement);
+    }
+
+    /// Commits until one stays in the queue, and returns those before it.
+    fn fill(&mut self) -> Vec<Vec<u8>> {
+        (0..1_000_u16).map(|n| n.to_be_bytes().to_vec()).take_while(|redo| self.commit(redo)).collect()
+    }
+
+    fn damaged(&self, name: &str, change: impl FnOnce(&mut Vec<u8>)) -> MemDisk {
+        let disk = self.disk.crash(Cut::LoseAll);
+        disk.damage(Path::new(name), change).unwrap();
+        disk
+    }
+
+    fn recovered(&self) -> Vec<Vec<u8>> {
+        commits(&self.disk.crash(Cut::LoseAll))
+    }
+
+    fn recovered_ends(&self) -> BTreeMap<PartId, Mark> {
+        let mut ends = BTreeMap::new();
+        let mut note = |entry: Entry<&[u8]>| {
+            if let Entry::Log { part, end, .. } = entry {
+                ends.insert(part, end);
+            }
+            Ok(())
+        };
+        Recorded::read(&self.disk.crash(Cut::LoseAll), ID).unwrap().each(&mut note).unwrap();
+        ends
+    }
+}
+
+fn commits(disk: &MemDisk) -> Vec<Vec<u8>> {
+    let mut found = Vec::new();
+    let note = |redo: &[u8]| {
+        found.push(redo.to_vec());
+        Ok(())
+    };
+    Recorded::read(disk, ID).unwrap().each_redo(note).unwrap();
+    found
+}
+
+fn refusal(disk: &MemDisk) -> String {
+    let Err(StoreError::Damaged(why)) = Recorded::read(disk, ID) else { panic!("the damage was not reported") };
+    why
+}
+
+#[test]
+fn a_last_group_that_is_cut_anywhere_is_dropped_whole() {
+    let mut fixture = Fixture::new(1);
+    fixture.commit(b"first");
+    fixture.journal.add_rows(Some(b"second".to_vec()));
+    fixture.commit(&[9; BLOCK_BYTES]);
+    assert_eq!(fixture.recovered().len(), 3);
+    let end = fixture.disk.content(Path::new(FILES[0])).unwrap().iter().rposition(|byte| *byte != 0).unwrap() + 1;
+    let tails = (BLOCK_BYTES..end).map(|at| at..end);
+    let sectors = (BLOCK_BYTES..end).step_by(SECTOR_BYTES).map(|at| at..at + SECTOR_BYTES);
+    let (whole, file) = (fixture.disk.content(Path::new(FILES[0])).unwrap(), fixture.disk.open(Path::new(FILES[0])));
+    let file = file.unwrap();
+    for lost in tails.chain(sectors) {
+        let mut torn = whole[..3 * BLOCK_BYTES].to_vec();
+        torn[lost.clone()].fill(0);
+        file.write_through(&torn, 0).unwrap();
+        assert_eq!(commits(&fixture.disk), [b"first"], "{lost:?}");
+    }
+}
+
+#[test]
+fn a_damaged_earlier_group_is_refused_with_file_and_byte() {
+    let mut fixture = Fixture::new(1);
+    let per_half = fixture.fill().len() / 2;
+    for group in [0, 1, per_half - 1, per_half, 2 * per_half - 2] {
+        for byte in (0..HEADER_BYTES + 7).step_by(5) {
+            let disk =
+                fixture.damaged(FILES[group / per_half], |file| file[group % per_half * BLOCK_BYTES + byte] ^= 1);
+            let (why, next) = (refusal(&disk), group + 1);
+            let place = format!("{} at byte {}: group {next},", FILES[next / per_half], next % per_half * BLOCK_BYTES);
+            assert!(why.starts_with(&place), "{place} {why}");
+        }
+    }
+}
+
+#[test]
+fn a_missing_or_shortened_file_is_refused() {
+    for name in FILES {
+        let fixture = Fixture::new(1);
+        let short = fixture.damaged(name, |file| file.truncate(BLOCK_BYTES));
+        fixture.disk.remove(Path::new(name)).unwrap();
+        for why in [refusal(&short), refusal(&fixture.disk)] {
+            assert!(why.starts_with(name) && why.contains("--accept-copy"), "{why}");
+        }
+    }
+}
+
+#[test]
+fn a_record_shaped_like_a_group_counts_only_with_the_secret_id() {
+    for (id, believed) in [(ID + 1, 0), (ID, 1)] {
+        let mut record = vec![1; BLOCK_BYTES - HEADER_BYTES - Entry::Rows(b"").size()];
+        let header = Header { id, number: 1, first: 1, settled: 0 };
+        record.extend(format::encode(header, &[Entry::Rows(b"forged")], &mut Vec::new()));
+        let mut fixture = Fixture::new(1);
+        fixture.commit(&record);
+        assert_eq!(commits(&fixture.damaged(FILES[0], |file| file[..SECTOR_BYTES].fill(0))).len(), believed);
+    }
+}
+
+#[test]
+fn a_full_journal_stalls_until_it_is_settled() {
+    let mut fixture = Fixture::new(1);
+    let written = fixture.fill();
+    assert!(fixture.journal.is_settlement_due());
+    let settlement = fixture.journal.next_settlement().unwrap();
+    assert!(settlement.flushes_rows && !fixture.drain());
+    assert_eq!(fixture.recovered(), written);
+    fixture.journal.settled(&settlement);
+    assert!(fixture.drain());
+    assert_eq!(fixture.recovered().len(), 1, "settled commits are not replayed");
+    let torn = fixture.damaged(FILES[0], |file| file[HEADER_BYTES] ^= 1);
+    assert!(commits(&torn).is_empty(), "the group that the torn one overwrote is not missed");
+}
+
+#[test]
+fn halves_grow_to_the_limit_and_work_on_if_they_cannot() {
+    for (has_room, times) in [(true, 6), (false, 1)] {
+        let mut fixture = Fixture::new(6);
+        assert!(fixture.journal.next_extension().is_none(), "an idle journal stays small");
+        if !has_room {
+            fixture.disk.set_capacity(fixture.disk.used_bytes());
+        }
+        for n in 0..80 {
+            let redo = vec![n; SMALL_BYTES / 2];
+            assert!(fixture.commit(&redo));
+            assert!(commits(&fixture.disk) == [redo], "commit {n}");
+            fixture.settle();
+            while let Some(extension) = fixture.journal.next_extension() {
+                fixture.journal.extended(extension.write().is_ok().then_some(&extension));
+            }
+        }
+        assert_eq!(FILES.map(|name| fixture.disk.size(Path::new(name)).unwrap()), [times * FIRST_BYTES as u64; 2]);
+    }
+}
+
+#[test]
+fn a_half_is_not_used_while_it_grows() {
+    let mut fixture = Fixture::new(2);
+    fixture.fill();
+    fixture.settle();
+    let extension = fixture.journal.next_extension().unwrap();
+    assert!(!fixture.drain());
+    extension.write().unwrap();
+    fixture.journal.extended(Some(&extension));
+    assert!(fixture.drain());
+}
+
+#[test]
+fn with_too_many_partitions_it_knows_exactly_the_ends_that_a_start_finds() {
+    let mut fixture = Fixture::new(1);
+    let parts: Vec<PartId> = (0..).map(PartId).take(FIRST_BYTES / END_BYTES).collect();
+    for part in &parts {
+        fixture.journal.add_end(*part, END);
+    }
+    assert!(!fixture.journal.knows(parts[0]), "its end is only queued");
+    assert!(fixture.drain());
+    assert_eq!(fixture.recovered_ends().len(), parts.len());
+    let later = Mark { offset: 4, ..END };
+    fixture.journal.add_end(parts[0], later);
+    fixture.journal.forget(parts[1]);
+    for _ in 0..4 {
+        fixture.settle();
+        assert!(fixture.commit(&vec![1; SMALL_BYTES]), "the largest entry fits behind the ends");
+    }
+    let (ends, known) = (fixture.recovered_ends(), parts.iter().filter(|part| fixture.journal.knows(**part)));
+    assert!(ends.keys().eq(known));
+    assert_eq!((ends.len(), ends[&parts[0]], ends.get(&parts[1])), (parts.len() / 4 - 1, later, None));
+}
+
+#[test]
+fn the_queue_is_bounded_and_what_it_declines_is_flushed_in_its_own_file() {
+    let mut fixture = Fixture::new(1);
+    assert!(fixture.journal.takes(SMALL_BYTES) && !fixture.journal.takes(SMALL_BYTES + 1));
+    for _ in 0..100 {
+        fixture.journal.add_rows(Some(vec![1; SMALL_BYTES]));
+    }
+    assert!(fixture.journal.queued_bytes < QUEUE_BYTES + SMALL_BYTES && !fixture.journal.takes(1));
+    let mut flushes = Vec::new();
+    while let Some(group) = fixture.journal.next_group() {
+        flushes.extend(group.flushes_rows.then_some(group.last_entry));
+        fixture.journal.written(&group);
+        fixture.settle();
+    }
+    assert_eq!(flushes, [100]);
+    assert!(fixture.journal.takes(SMALL_BYTES));
+}

@@ -1,0 +1,153 @@
+//! Applies the journal's entries to the files of a log that is not open yet.
+//!
+//! A marker is written to its file before its decision is on disk. So a marker beyond the end that the journal knows may
+//! belong to a decision that was lost, and the log is cut there. Nothing behind such a marker was acknowledged, and if
+//! the decision did survive, the start writes the marker again.
+
+use std::io::{self, IoSlice};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::open::{list, size_of_segment};
+use super::recover::sound_batch;
+use super::segment::{Indexes, Place, Segment, shown};
+use super::window::{Walked, as_u64};
+use super::{Belongs, Mark, belongs_to};
+use crate::engine::Offset;
+use crate::engine::ledger::rows::PartRow;
+use crate::engine::log::segments::{FileKind, parse_file_name};
+use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
+use crate::store::cache::{Source, drop_cache};
+use crate::store::disk::Disk;
+
+/// Bytes that are read at a time in the search for a marker.
+const WALK_BYTES: usize = 16 << 10;
+
+/// One log during a replay.
+pub struct Redo {
+    place: Place,
+    row: PartRow,
+    /// Every marker below it has its decision on disk. A recovery point proves that too, being stored after them.
+    proven: Mark,
+    /// The segment that has been written to and is not flushed yet.
+    written: Option<Segment>,
+}
+
+impl Redo {
+    /// Begins the replay of the log in `dir`.
+    #[must_use]
+    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, row: PartRow) -> Self {
+        let point = row.point.map(|at| Mark { base: at.active_base, pos: at.synced_pos, offset: at.synced_offset });
+        Self { place: Place { disk, dir }, row, proven: point.unwrap_or_default(), written: None }
+    }
+
+    /// Puts `batches` right before `end`, unless the recovery point covers them.
+    ///
+    /// # Errors
+    /// `Damaged` if the bytes before them are missing; otherwise as any write.
+    pub fn write(&mut self, end: Mark, batches: &[u8]) -> Result<(), StoreError> {
+        if end.offset <= self.proven.offset {
+            return Ok(());
+        }
+        self.proven = end;
+        if batches.is_empty() {
+            return Ok(());
+        }
+        if let Some(before) = self.written.take_if(|segment| segment.base != end.base) {
+            before.sync()?;
+        }
+        let segment = self.written.take().map_or_else(|| self.segment(end.base), Ok)?;
+        let position = end.pos.saturating_sub(as_u64(batches.len()));
+        if segment.bytes() < position {
+            return Err(
+                segment.damaged(segment.bytes(), &format!("the file ends, and the journal goes on at byte {position}"))
+            );
+        }
+        let written = segment.file()?.write_at(&[IoSlice::new(batches)], position);
+        match written.map_err(|error| StoreError::from_write(&shown(&segment.path()), &error)) {
+            // A copy-on-write file system needs room even to overwrite.
+            Err(StoreError::Full(_)) if is_on_disk(&segment, batches, position)? => {}
+            written => written?,
+        }
+        segment.set_bytes(segment.bytes().max(end.pos));
+        self.written = Some(segment);
+        Ok(())
+    }
+
+    /// Cuts the log at its first unproven marker and flushes it.
+    ///
+    /// # Errors
+    /// `Damaged` if the files cannot be read; otherwise as any write.
+    pub fn finish(self) -> Result<(), StoreError> {
+        self.written.iter().try_for_each(Segment::sync)?;
+        if !self.row.transactional || is_in(Bug::UnprovenTailBelieved) {
+            return Ok(());
+        }
+        let names = list(&self.place)?;
+        let files = names.iter().filter_map(|name| parse_file_name(name));
+        let bases = files.filter(|(base, kind)| *kind == FileKind::Log && *base >= self.proven.base);
+        let mut bases = bases.map(|(base, _)| base);
+        while let Some(base) = bases.next() {
+            let segment = self.segment(base)?;
+            let from = if base == self.proven.base { self.proven.pos } else { 0 };
+            if let Some(position) = first_marker(&segment, from)? {
+                return self.cut(&segment, position, bases.rev());
+            }
+            // An earlier start may have cut the file and died before its flush.
+            if self.written.as_ref().is_none_or(|written| written.base != base) {
+                segment.sync()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Later segments go first, the newest first and durably, because a gap between segments means damage.
+    fn cut(&self, segment: &Segment, position: u64, later: impl Iterator<Item = Offset>) -> Result<(), StoreError> {
+        self.place.sync_dir()?;
+        for base in later {
+            self.segment(base)?.remove()?;
+            self.place.sync_dir()?;
+        }
+        let file = shown(&segment.path());
+        tracing::info!(
+            file,
+            position,
+            "an unacknowledged marker is removed, and written again if its decision was stored"
+        );
+        segment.file()?.truncate(position).map_err(|error| StoreError::from_write(&file, &error))?;
+        segment.sync()
+    }
+
+    fn segment(&self, base: Offset) -> Result<Segment, StoreError> {
+        if matches!(belongs_to(&*self.place.disk, &self.place.dir)?, Belongs::To(topic) if topic != self.row.topic) {
+            return Err(StoreError::Damaged(format!("{}: holds a log of another topic", shown(&self.place.dir))));
+        }
+        Ok(Segment::new(&self.place, base, size_of_segment(&self.place, base)?, &Indexes::New))
+    }
+}
+
+/// The position of the first marker from `position` on. A flaw ends the search: opening the log judges it.
+fn first_marker(segment: &Segment, mut position: u64) -> Result<Option<u64>, StoreError> {
+    let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
+    while position < segment.bytes()
+        && let Walked::Batch(header, size) = window.walk(position)?
+    {
+        if header.is_control() {
+            return Ok(sound_batch(&mut window, position, None)?.is_ok().then_some(position));
+        }
+        position = position.saturating_add(as_u64(size));
+    }
+    Ok(None)
+}
+
+fn is_on_disk(segment: &Segment, batches: &[u8], position: u64) -> Result<bool, StoreError> {
+    segment.sync()?;
+    let failed = |error: io::Error| StoreError::from_read(&shown(&segment.path()), &error);
+    let (file, mut found) = (segment.file()?, vec![0; batches.len()]);
+    let file = match drop_cache(&file).map_err(failed)? {
+        Source::Past(past) => past,
+        Source::Dropped | Source::Cached => file,
+    };
+    Ok(file.read_at(&mut found, position).map_err(failed)? == found.len() && found == batches)
+}

@@ -1,0 +1,179 @@
+//! A commit as a list of numbered statements. It is encoded once; SQLite runs it now, and again from the journal if its own
+//! log has lost it.
+
+use rusqlite::types::ValueRef::{Blob, Integer, Null};
+use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::{Connection, Error};
+
+use super::body;
+use super::bytes::{In, Out};
+use crate::engine::ledger::rows::{PartRow, RowKey, RowValue, Rows};
+
+const VERSION: u8 = 1;
+
+/// A statement's number is stored in the journal, so new ones go at the end.
+#[derive(Clone, Copy)]
+enum Statement {
+    Marks,
+    Unstage,
+    PutTopic,
+    DropTopic,
+    PutPart,
+    DropPart,
+    PutGroup,
+    DropGroup,
+    PutOffset,
+    DropOffset,
+    PutTxn,
+    DropTxn,
+    PutClient,
+    DropClient,
+    PutPending,
+    DropPending,
+    PutOwed,
+    DropOwed,
+}
+
+const SQL: [&str; 18] = [
+    "UPDATE mark SET producer_ids_end = ?1, next_part = ?2",
+    "DELETE FROM pending WHERE txn = ?1",
+    "INSERT OR REPLACE INTO topic VALUES (?1, ?2)",
+    "DELETE FROM topic WHERE id = ?1",
+    "INSERT OR REPLACE INTO part VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
+    "DELETE FROM part WHERE part = ?1",
+    "INSERT OR REPLACE INTO grp VALUES (?1, ?2)",
+    "DELETE FROM grp WHERE id = ?1",
+    "INSERT OR REPLACE INTO offset VALUES (?1, ?2, ?3)",
+    "DELETE FROM offset WHERE grp = ?1 AND part = ?2",
+    "INSERT OR REPLACE INTO txn VALUES (?1, ?2)",
+    "DELETE FROM txn WHERE id = ?1",
+    "INSERT OR REPLACE INTO client VALUES (?1, ?2)",
+    "DELETE FROM client WHERE txn = ?1",
+    "INSERT OR REPLACE INTO pending VALUES (?1, ?2, ?3, ?4)",
+    "DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3",
+    "INSERT OR REPLACE INTO owed VALUES (?1, ?2)",
+    "DELETE FROM owed WHERE seq = ?1",
+];
+
+/// Encodes all rows but ACLs and credentials, which never leave `meta.db`.
+pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
+    let mut out = Out::new(VERSION);
+    out.ulong(number);
+    rows.unstaged().for_each(|id| add(&mut out, Statement::Unstage, &[id.as_str().into()]));
+    for (key, value) in rows.changes() {
+        match value {
+            Some(value) => put(&mut out, key, value)?,
+            None => remove(&mut out, key),
+        }
+    }
+    Ok(out.done())
+}
+
+/// The number of an encoded commit.
+pub(super) fn number(commit: &[u8]) -> Option<u64> {
+    In::new(commit, VERSION)?.ulong()
+}
+
+/// Runs an encoded commit inside the caller's transaction.
+pub(super) fn execute(db: &Connection, commit: &[u8]) -> Result<(), Error> {
+    let mut from = In::new(commit, VERSION).ok_or(Error::InvalidQuery)?;
+    from.ulong();
+    while let Some(statement) = from.byte() {
+        let mut statement = db.prepare_cached(SQL.get(usize::from(statement)).ok_or(Error::InvalidQuery)?)?;
+        for index in 1..=statement.parameter_count() {
+            statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(value(&mut from).ok_or(Error::InvalidQuery)?))?;
+        }
+        statement.raw_execute()?;
+    }
+    Ok(())
+}
+
+fn add(out: &mut Out, statement: Statement, values: &[ValueRef<'_>]) {
+    out.byte(statement as u8);
+    for value in values {
+        match *value {
+            // No column holds a real number.
+            Null | ValueRef::Real(_) => out.byte(0),
+            Integer(number) => out.byte(1).long(number),
+            ValueRef::Text(text) => out.byte(2).blob(text),
+            Blob(bytes) => out.byte(3).blob(bytes),
+        };
+    }
+}
+
+fn value<'a>(from: &mut In<'a>) -> Option<ValueRef<'a>> {
+    match from.byte()? {
+        0 => Some(Null),
+        1 => from.long().map(Integer),
+        2 => from.blob().map(ValueRef::Text),
+        3 => from.blob().map(Blob),
+        _ => None,
+    }
+}
+
+fn put(out: &mut Out, key: &RowKey, value: &RowValue) -> Result<(), Error> {
+    match (key, value) {
+        (RowKey::Marks, RowValue::Marks(marks)) => {
+            add(out, Statement::Marks, &[Integer(marks.producer_ids_end), Integer(marks.next_part)])
+        }
+        (RowKey::Topic(id), RowValue::Topic(body)) => add(out, Statement::PutTopic, &[Blob(&id.0), Blob(body)]),
+        (RowKey::Part(part), RowValue::Part(row)) => put_part(out, part.0, row),
+        (RowKey::Group(id), RowValue::Group(body)) => add(out, Statement::PutGroup, &[id.as_str().into(), Blob(body)]),
+        (RowKey::Offset(group, part), RowValue::Offset(committed)) => {
+            let body = body::committed_bytes(committed);
+            add(out, Statement::PutOffset, &[group.as_str().into(), Integer(part.0), Blob(&body)]);
+        }
+        (RowKey::Txn(id), RowValue::Txn(txn)) => {
+            add(out, Statement::PutTxn, &[id.as_str().into(), Blob(&body::txn_bytes(txn))])
+        }
+        (RowKey::Client(id), RowValue::Client(client)) => {
+            add(out, Statement::PutClient, &[id.as_str().into(), Blob(&body::client_bytes(client))])
+        }
+        (RowKey::Pending(txn, group, part), RowValue::Pending(staged)) => {
+            let body = body::staged_bytes(staged);
+            add(
+                out,
+                Statement::PutPending,
+                &[txn.as_str().into(), group.as_str().into(), Integer(part.0), Blob(&body)],
+            );
+        }
+        (RowKey::Owed(seq), RowValue::Owed(owed)) => {
+            add(out, Statement::PutOwed, &[Integer(seq.cast_signed()), Blob(&body::owed_bytes(owed))])
+        }
+        (RowKey::Acl(_), RowValue::Acl)
+        | (RowKey::Credential(..), RowValue::Credential(_))
+        | (RowKey::SaltSecret, RowValue::SaltSecret(_)) => {}
+        (key, _) => return Err(Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
+    }
+    Ok(())
+}
+
+fn put_part(out: &mut Out, part: i64, row: &PartRow) {
+    let own = [
+        Integer(part),
+        Blob(&row.topic.0),
+        Integer(row.index.into()),
+        Integer(row.log_start),
+        Integer(row.transactional.into()),
+    ];
+    let point = row.point.map_or([Null; 4], |point| {
+        [point.active_base, point.synced_pos.cast_signed(), point.synced_offset, point.snapshot_at].map(Integer)
+    });
+    add(out, Statement::PutPart, &[own.as_slice(), &point].concat());
+}
+
+fn remove(out: &mut Out, key: &RowKey) {
+    match key {
+        RowKey::Topic(id) => add(out, Statement::DropTopic, &[Blob(&id.0)]),
+        RowKey::Part(part) => add(out, Statement::DropPart, &[Integer(part.0)]),
+        RowKey::Group(id) => add(out, Statement::DropGroup, &[id.as_str().into()]),
+        RowKey::Offset(group, part) => add(out, Statement::DropOffset, &[group.as_str().into(), Integer(part.0)]),
+        RowKey::Txn(id) => add(out, Statement::DropTxn, &[id.as_str().into()]),
+        RowKey::Client(id) => add(out, Statement::DropClient, &[id.as_str().into()]),
+        RowKey::Pending(txn, group, part) => {
+            add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
+        }
+        RowKey::Owed(seq) => add(out, Statement::DropOwed, &[Integer(seq.cast_signed())]),
+        RowKey::Marks | RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => {}
+    }
+}

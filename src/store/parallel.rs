@@ -1,0 +1,22 @@
+//! Works on many logs side by side during a start, which mostly waits for the device.
+
+use parking_lot::Mutex;
+
+/// Tests over the simulated disk count its operations, so there the order must be the same in every run.
+const THREADS: usize = if cfg!(any(test, simulator)) { 1 } else { 8 };
+
+/// Applies `work` to every item. The results come in no particular order.
+pub fn map<T: Send, R: Send>(items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
+    let threads = THREADS.min(items.len());
+    let (items, results) = (Mutex::new(items.into_iter()), Mutex::new(Vec::new()));
+    let next = || items.lock().next();
+    let run = || std::iter::from_fn(next).map(&work).for_each(|result| results.lock().push(result));
+    std::thread::scope(|scope| {
+        for _ in 1..threads {
+            // If a thread cannot start, the others do its share.
+            drop(std::thread::Builder::new().name("recovery".to_owned()).spawn_scoped(scope, run));
+        }
+        run();
+    });
+    results.into_inner()
+}

@@ -1,0 +1,178 @@
+//! A data directory whose changes stay in memory, so that the start's own replay of the journal can run on it.
+
+use std::collections::BTreeMap;
+use std::io::{self, IoSlice};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::store::disk::{Disk, File};
+use crate::store::log::Finding;
+
+/// Files can be written, cut and removed. None can be created.
+pub(super) struct Overlay {
+    below: Box<dyn Disk>,
+    changes: Changes,
+}
+
+type Changes = Arc<Mutex<BTreeMap<PathBuf, Change>>>;
+
+#[derive(Default)]
+struct Change {
+    /// The writes that differed from the file, by position. Those of a replay do not overlap.
+    writes: BTreeMap<u64, Vec<u8>>,
+    cut_at: Option<u64>,
+    is_removed: bool,
+}
+
+struct OverlayFile {
+    below: Arc<dyn File>,
+    path: PathBuf,
+    changes: Changes,
+}
+
+impl Overlay {
+    pub(super) fn new(below: impl Disk + 'static) -> Self {
+        Self { below: Box::new(below), changes: Changes::default() }
+    }
+
+    /// What the replay has changed.
+    pub(super) fn findings(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for (path, change) in &*self.changes.lock() {
+            let mut add = |byte, what| findings.push(Finding::unfinished(path.clone(), Some(byte), what));
+            if let Some(byte) = change.writes.keys().next() {
+                add(*byte, "batches are missing or wrong, and the next start restores them from the journal");
+            }
+            if let Some(byte) = change.cut_at {
+                add(byte, "nothing from this marker on was acknowledged, and the next start removes it");
+            }
+        }
+        findings
+    }
+
+    fn is_removed(&self, path: &Path) -> bool {
+        self.changes.lock().get(path).is_some_and(|change| change.is_removed)
+    }
+}
+
+fn unsupported<T>() -> io::Result<T> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+impl Disk for Overlay {
+    fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        if self.is_removed(path) {
+            return Err(io::ErrorKind::NotFound.into());
+        }
+        let (below, changes) = (self.below.open(path)?, Arc::clone(&self.changes));
+        Ok(Arc::new(OverlayFile { below, path: path.to_path_buf(), changes }))
+    }
+
+    fn create(&self, _: &Path) -> io::Result<Arc<dyn File>> {
+        unsupported()
+    }
+
+    fn size(&self, path: &Path) -> io::Result<u64> {
+        self.open(path)?.size()
+    }
+
+    fn modified_ms(&self, path: &Path) -> io::Result<i64> {
+        self.below.modified_ms(path)
+    }
+
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        Ok(!self.is_removed(path) && self.below.exists(path)?)
+    }
+
+    fn rename(&self, _: &Path, _: &Path) -> io::Result<()> {
+        unsupported()
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        self.changes.lock().entry(path.to_path_buf()).or_default().is_removed = true;
+        Ok(())
+    }
+
+    fn create_dir(&self, _: &Path) -> io::Result<()> {
+        unsupported()
+    }
+
+    fn remove_dir(&self, _: &Path) -> io::Result<()> {
+        unsupported()
+    }
+
+    fn list(&self, path: &Path) -> io::Result<Vec<String>> {
+        Ok(self.below.list(path)?.into_iter().filter(|name| !self.is_removed(&path.join(name))).collect())
+    }
+
+    fn sync_dir(&self, _: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn sync_all(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn free_bytes(&self) -> io::Result<u64> {
+        self.below.free_bytes()
+    }
+}
+
+/// How far `to` lies behind `from`, or 0.
+fn distance(from: u64, to: u64) -> usize {
+    usize::try_from(to.saturating_sub(from)).unwrap_or(usize::MAX)
+}
+
+impl Change {
+    fn size(&self, below: u64) -> u64 {
+        let written = self.writes.last_key_value().map_or(0, |(at, bytes)| at + bytes.len() as u64);
+        self.cut_at.unwrap_or(below.max(written))
+    }
+}
+
+impl File for OverlayFile {
+    fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
+        let bytes: Vec<u8> = parts.iter().flat_map(|part| part.iter().copied()).collect();
+        let mut found = vec![0; bytes.len()];
+        if self.read_at(&mut found, pos)? < bytes.len() || found != bytes {
+            self.changes.lock().entry(self.path.clone()).or_default().writes.insert(pos, bytes);
+        }
+        Ok(())
+    }
+
+    fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+        let read = self.below.read_at(buf, pos)?;
+        let changes = self.changes.lock();
+        let Some(change) = changes.get(&self.path) else { return Ok(read) };
+        let before_end = change.writes.range(..pos + buf.len() as u64).rev();
+        for (at, bytes) in before_end.take_while(|(at, bytes)| distance(**at, pos) < bytes.len()) {
+            let pairs = buf.iter_mut().skip(distance(pos, *at)).zip(bytes.iter().skip(distance(*at, pos)));
+            pairs.for_each(|(to, from)| *to = *from);
+        }
+        Ok(distance(pos, change.size(self.below.size()?)).min(buf.len()))
+    }
+
+    fn read_at_nowait(&self, _: &mut [u8], _: u64) -> io::Result<Option<usize>> {
+        Ok(None)
+    }
+
+    fn size(&self) -> io::Result<u64> {
+        let below = self.below.size()?;
+        Ok(self.changes.lock().get(&self.path).map_or(below, |change| change.size(below)))
+    }
+
+    fn truncate(&self, size: u64) -> io::Result<()> {
+        self.changes.lock().entry(self.path.clone()).or_default().cut_at = Some(size);
+        Ok(())
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn drop_cache(&self) -> io::Result<()> {
+        Ok(())
+    }
+}
