@@ -53,7 +53,8 @@ impl<'a> Journey<'a> {
         for offset in of(FileKind::Snapshot).filter(|offset| self.files.end.is_none_or(|end| *offset <= end)) {
             self.small(&file_name(offset, FileKind::Snapshot))?;
         }
-        for name in [METADATA_FILE, EPOCHS_FILE] {
+        let witnesses = names.iter().map(String::as_str).filter(|name| name.ends_with(".reached"));
+        for name in [METADATA_FILE, EPOCHS_FILE].into_iter().chain(witnesses) {
             self.small(name)?;
         }
         let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use oncelog::store::journal::{FILES, SMALL_BYTES, is_kept_file};
 
-use crate::process::child::{Server, run};
+use crate::process::child::{Server, eventually, run};
 use crate::process::{oncelog, serve};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
@@ -126,12 +126,12 @@ fn what_is_only_in_the_journal_is_not_lost() {
     assert_eq!(server.connect().read_all("t", 0, COMMITTED), ["first-0", "second-0"]);
 
     let flushed = fs::read(data.join("meta.db-wal")).unwrap();
-    assert_eq!(server.connect().create_topic("later", 1), 0);
+    let producer = server.connect().owner("id");
     server.kill();
     fs::write(data.join("meta.db-wal"), flushed).unwrap();
-    check_verify(&data, 0, "5 partitions");
+    check_verify(&data, 0, "4 partitions");
     server.start_again();
-    assert_eq!(server.connect().create_topic("later", 1), 36, "TOPIC_ALREADY_EXISTS");
+    assert_eq!(server.connect().add_partitions("id", producer, &PARTS), [0; 4], "the id is known");
 }
 
 #[test]
@@ -163,6 +163,7 @@ fn a_lost_journal_is_refused_and_the_way_out_works() {
     for (damage, words) in [(flip as fn(&Path), "group 1, which was flushed"), (remove, "journal-0 is missing")] {
         let (mut server, data) = broker(&[]);
         write(&server, "first");
+        write(&server, "second");
         server.kill();
         damage(&data.join(FILES[0]));
         check_verify(&data, 1, words);
@@ -174,7 +175,7 @@ fn a_lost_journal_is_refused_and_the_way_out_works() {
         check_verify(&data, 1, "--accept-copy");
         assert_eq!(verify(&data, &["--accept-copy"]).code, Some(0));
         server.start_again();
-        assert_eq!(server.connect().read_all("t", 0, COMMITTED), ["first-0"]);
+        assert_eq!(server.connect().read_all("t", 0, COMMITTED), ["first-0", "second-0"]);
     }
 }
 
@@ -191,6 +192,7 @@ fn entries_kept_for_a_damaged_partition_go_through_backup_and_restore() {
     check_verify(&data, 1, "the journal cannot be replayed");
     server.start_again();
 
+    eventually("the admin port of this start", || server.page("/livez"));
     let backup = server.dir().join("backup");
     let said = run(oncelog(server.dir()).arg("backup").arg(&backup).args(["--admin", &server.admin()]));
     assert_eq!(said.code, Some(0), "{said:?}");

@@ -80,7 +80,8 @@ fn check_phases(spans: &[Span], root: &Span, places: &[&str]) {
     }
     let happened = |span: &Span, name: &str| span.events.iter().filter(|(event, _)| event == name).count();
     assert_eq!(happened(complete, "marker on disk"), places.len(), "{complete:?}");
-    assert_eq!((happened(prepare, "asked"), happened(prepare, "decision stored")), (1, 1), "{prepare:?}");
+    // A new owner may repeat its InitProducerId before the decision is stored.
+    assert!(happened(prepare, "asked") >= 1 && happened(prepare, "decision stored") == 1, "{prepare:?}");
 }
 
 fn check_committed(spans: &[Span]) {

@@ -7,7 +7,7 @@ use crate::engine::txn::end::Cause;
 use crate::engine::txn::work::{Stage, after_failure};
 use crate::engine::{Now, Outcome, PartId, TransactionalId};
 use crate::runtime::events::Event;
-use crate::runtime::post::{LedgerLetter, MarkResult, Post};
+use crate::runtime::post::{LedgerLetter, MarkResult, PartLetter, Post};
 use crate::runtime::tracks::{Moment, PLACES, Place};
 
 impl LedgerOwner {
@@ -141,7 +141,12 @@ impl LedgerOwner {
                     Stage::Asked { .. } | Stage::Parked | Stage::Left | Stage::Synced => 0,
                 };
                 let order = owed.order(&state, self.settings.incarnation, tries > 0);
-                turn.markers.entry(part).or_default().push((seq, order));
+                if self.first_unflushed.contains(&part) {
+                    // A start looks for unproven markers only in partitions that are stored as transactional.
+                    turn.held.push(Post::Part(part, PartLetter::Mark(vec![(seq, order)])));
+                } else {
+                    turn.markers.entry(part).or_default().push((seq, order));
+                }
                 self.ledger.set_stage(seq, part, Stage::Asked { tries });
             }
         }

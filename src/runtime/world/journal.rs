@@ -237,3 +237,20 @@ fn a_group_that_fails_is_neither_answered_nor_shown() {
         assert_eq!(world.watermark(p), 1);
     }
 }
+
+#[test]
+fn the_first_marker_of_a_partition_waits_until_it_is_stored_as_transactional() {
+    let mut world = World::new(How::default());
+    let (p, a) = (world.topic("t", 1)[0], world.init("a"));
+    world.ask_plain("the journal knows this log", p);
+    world.run_to_rest();
+    world.ask_add("a", a, &[p]);
+    world.ask_init("a", 60_000);
+    for _ in 0..3 {
+        world.turn_ledger();
+        world.turn_part(p);
+    }
+    assert_eq!(world.log_end(p), 1);
+    world.run_to_rest();
+    assert_eq!(world.markers(p).len(), 1);
+}

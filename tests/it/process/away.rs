@@ -182,7 +182,7 @@ fn a_copy_is_not_opened_before_it_is_whole() {
     rename(&data, &away);
     misses(&server, "there are none");
     std::fs::create_dir(&data).unwrap();
-    for name in ["meta.db", "meta.db-wal"] {
+    for name in ["meta.db", "meta.db-wal", "journal-0", "journal-1"] {
         assert!(std::fs::copy(away.join(name), data.join(name)).is_ok(), "{name}");
     }
     misses(&server, "a copy");
