@@ -248,11 +248,10 @@ impl GroupCommit {
     pub fn settle(&self) -> Result<(), StoreError> {
         let Some(settlement) = self.state.lock().journal.next_settlement() else { return Ok(()) };
         let disk = &self.storage.disk;
-        if settlement.logs.len() >= SYNC_ALL_FILES && disk.trusts_sync_all() {
-            self.timed(SyncedFile::Log, || {
-                disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error))
-            })?;
-        } else {
+        let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));
+        let has_many = settlement.logs.len() >= SYNC_ALL_FILES && disk.trusts_sync_all();
+        // The failure may concern another program's file. Each of our descriptors still reports its own.
+        if !has_many || self.timed(SyncedFile::Log, sync_all).is_err() {
             settlement.logs.iter().try_for_each(|job| self.timed(SyncedFile::Log, || job.run()))?;
         }
         if settlement.flushes_rows {

@@ -102,7 +102,7 @@ impl GroupCommit {
     }
 
     /// A flush costs as much CPU as a transaction. So when groups follow each other without a pause, and most transactions
-    /// are busy elsewhere, the next group waits a little for them. A producer that is alone never meets this wait.
+    /// are busy elsewhere, the next group waits a little for them. Open transactions that are idle count too.
     fn linger(&self, last_write: Duration) {
         let (transactions, mut state) = (self.transactions(), self.state.lock());
         if transactions >= LINGER_TRANSACTIONS && state.is_awaited() && state.demand.waiters < transactions {
@@ -155,8 +155,9 @@ impl GroupCommit {
             if state.demand.is_closed {
                 return Ok(());
             }
+            let settles = (is_overdue || state.journal.is_settlement_due()) && !state.journal.must_grow();
             drop(state);
-            if is_overdue || self.is_settlement_due() {
+            if settles {
                 self.settle()?;
             }
             is_growing = self.extend()?;

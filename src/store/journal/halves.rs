@@ -46,6 +46,8 @@ pub(super) struct Halves {
     limit_bytes: usize,
     /// The size that the other half is to reach.
     target_bytes: usize,
+    /// The size that it reaches before it is settled. Otherwise slow flushes would leave it no time to grow.
+    least_bytes: usize,
     /// The other half is being extended. It is not used meanwhile, because only one of two flushes would see an error.
     is_extending: bool,
 }
@@ -126,6 +128,7 @@ impl Halves {
             ends: BTreeMap::new(),
             limit_bytes: usize::try_from(total_bytes / 2).unwrap_or(usize::MAX) / BLOCK_BYTES * BLOCK_BYTES,
             target_bytes: 0,
+            least_bytes: 0,
             is_extending: false,
         })
     }
@@ -151,6 +154,7 @@ impl Halves {
             std::mem::swap(&mut self.active, &mut self.other);
             (self.position, self.first_group) = (0, self.last_group + 1);
             self.target_bytes = self.active.bytes.saturating_mul(8).min(self.limit_bytes);
+            self.least_bytes = self.other.bytes.saturating_mul(4);
             entries.extend(self.ends.iter().map(|(&part, &end)| Entry::Log { part, end, batches: Vec::new() }));
         }
         Some(self.slot(self.room() - format::content_bytes(entries)))
@@ -178,11 +182,14 @@ impl Halves {
         }
     }
 
+    pub(super) fn must_grow(&self) -> bool {
+        self.other.bytes < self.least_bytes.min(self.target_bytes)
+    }
+
     pub(super) fn next_extension(&mut self) -> Option<Extension> {
         let bytes = self.target_bytes.saturating_sub(self.other.bytes).min(STEP_BYTES);
         // Once the next entry may not fit, the writer needs the other half more than its growth.
-        self.is_extending =
-            bytes > 0 && (self.other.bytes == FIRST_BYTES || self.room() > super::SMALL_BYTES + END_BYTES);
+        self.is_extending = bytes > 0 && (self.must_grow() || self.room() > super::SMALL_BYTES + END_BYTES);
         self.is_extending.then(|| Extension { half: self.other.clone(), bytes })
     }
 

@@ -226,6 +226,12 @@ impl Journal {
         }
     }
 
+    /// Whether the idle half should be extended before anything is settled.
+    #[must_use]
+    pub fn must_grow(&self) -> bool {
+        self.halves.as_ref().is_some_and(Halves::must_grow)
+    }
+
     /// The next step by which the idle half grows, if it should.
     pub fn next_extension(&mut self) -> Option<Extension> {
         self.halves.as_mut()?.next_extension()

@@ -232,3 +232,19 @@ fn the_queue_is_bounded_and_what_it_declines_is_flushed_in_its_own_file() {
     assert_eq!(flushes, [100]);
     assert!(fixture.journal.takes(SMALL_BYTES));
 }
+
+#[test]
+fn halves_grow_even_if_each_is_full_before_the_other_is_settled() {
+    let mut fixture = Fixture::new(16);
+    for _ in 0..4 {
+        while fixture.commit(&vec![1; SMALL_BYTES]) {}
+        while let Some(extension) = fixture.journal.next_extension() {
+            extension.write().unwrap();
+            fixture.journal.extended(Some(&extension));
+        }
+        fixture.settle();
+        assert!(fixture.drain());
+    }
+    let sizes = FILES.map(|name| fixture.disk.size(Path::new(name)).unwrap());
+    assert!(sizes.contains(&(16 * FIRST_BYTES as u64)), "{sizes:?}");
+}

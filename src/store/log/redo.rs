@@ -57,7 +57,7 @@ impl Redo {
         if let Some(before) = self.written.take_if(|segment| segment.base != end.base) {
             before.sync()?;
         }
-        let segment = self.written.take().map_or_else(|| self.segment(end.base), Ok)?;
+        let segment = self.written.take().map_or_else(|| self.uncached(end.base), Ok)?;
         let position = end.pos.saturating_sub(as_u64(batches.len()));
         if segment.bytes() < position {
             return Err(
@@ -117,6 +117,13 @@ impl Redo {
         );
         segment.file()?.truncate(position).map_err(|error| StoreError::from_write(&file, &error))?;
         segment.sync()
+    }
+
+    /// A page whose flush failed stays in the cache, and writing to it again does not reach the disk on every file system.
+    fn uncached(&self, base: Offset) -> Result<Segment, StoreError> {
+        let segment = self.segment(base)?;
+        segment.file()?.drop_cache().map_err(|error| StoreError::from_read(&shown(&segment.path()), &error))?;
+        Ok(segment)
     }
 
     fn segment(&self, base: Offset) -> Result<Segment, StoreError> {
