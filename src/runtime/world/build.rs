@@ -118,6 +118,8 @@ impl World {
         if let Err(error) = self.try_start(clean) {
             self.breaks(&error.to_string());
         }
+        // A start goes on after a failed read, so it can return without noticing.
+        self.lost_power();
     }
 
     fn try_start(&mut self, clean: bool) -> Result<(), StoreError> {
