@@ -61,7 +61,7 @@ fn assert_same(one: &Fetched, other: &Fetched) {
 }
 
 fn segment(data_dir: &Path) -> File {
-    File::options().write(true).open(data_dir.join("t-0/00000000000000000000.log")).unwrap()
+    File::options().read(true).write(true).open(data_dir.join("t-0/00000000000000000000.log")).unwrap()
 }
 
 fn evict(broker: &TestBroker) {
@@ -111,6 +111,8 @@ fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
     assert_eq!((all.batches().len(), all.last_stable, all.aborted.unwrap().len()), (66, 66, 2));
     for offset in [0, 2, 4, 23, 50, 65, 66] {
         for max_bytes in [1, size - 1, size, 2 * size - 1, 2 * size, 3 * size, 4 * size, ALL] {
+            // A copied answer ends where the page cache does, so the file is read into it first.
+            std::io::copy(&mut segment(&broker.config().data_dir), &mut std::io::sink()).unwrap();
             let expected = copied(&mut client, offset, max_bytes);
             assert_same(&fetch(&mut client, offset, max_bytes), &expected);
             evict(&broker);
