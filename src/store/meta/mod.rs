@@ -30,7 +30,7 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
 use super::cache::{Source, drop_cache, reads_same};
-use super::disk::{Disk, File};
+use super::disk::{Disk, File, write_and_sync};
 use crate::engine::ledger::rows::Rows;
 use crate::engine::log::Starts;
 use crate::store::StoreError;
@@ -195,7 +195,7 @@ impl Meta {
         db.set_prepared_statement_cache_capacity(64);
         copied::refuse(&db, root, seen)?;
         if left_running {
-            checkpoint(&db, &**disk, "TRUNCATE")?;
+            empty_log(&db, &**disk)?;
             let verdict: String = db
                 .query_row("PRAGMA quick_check(1)", [], |row| row.get(0))
                 .map_err(|e| sql_error("quick_check", &e))?;
@@ -300,7 +300,7 @@ impl LedgerStore for Meta {
         journal::retire(&db).and_then(|()| db.execute_batch("COMMIT")).map_err(failed)?;
         crate::store::journal::remove_files(&*disk)?;
         let incarnation = db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).map_err(failed)?;
-        checkpoint(&db, &*disk, "TRUNCATE")?;
+        empty_log(&db, &*disk)?;
         db.close().map_err(|(_, e)| sql_error("close", &e))?;
         copied::note_stop(incarnation, &*disk);
         Ok(())
@@ -322,6 +322,18 @@ fn distrust_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, Store
             "{name}: memory holds what never reached the disk, and the system does not let go of it; drop the page cache \
              (write 1 to /proc/sys/vm/drop_caches) or restart the machine, then start again"
         ))),
+    }
+}
+
+/// Moves the write-ahead log into the database and truncates it. SQLite does not flush the truncation, so a power cut could
+/// bring back the front of the log, whose old pages would then replace newer ones. Its header is therefore erased first.
+fn empty_log(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
+    checkpoint(db, disk, "RESTART")?;
+    let erased = disk.open(Path::new("meta.db-wal")).and_then(|log| write_and_sync(&*log, &[0; 32], 0));
+    match erased.map_err(|error| StoreError::from_write("meta.db-wal", &error)) {
+        // On a full copy-on-write file system only the truncation makes room, and there it is atomic.
+        Ok(()) | Err(StoreError::Full(_)) => checkpoint(db, disk, "TRUNCATE"),
+        Err(error) => Err(error),
     }
 }
 

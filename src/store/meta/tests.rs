@@ -634,3 +634,19 @@ fn the_version_is_2_exactly_while_a_journal_is_in_use() {
         assert_eq!(state(&open(root.path()).unwrap().0), (1, [false; 2]));
     }
 }
+
+#[test]
+fn the_front_of_a_log_that_was_being_emptied_takes_nothing_back() {
+    use crate::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+    let (root, faults) = (tempfile::tempdir().unwrap(), Faults::default());
+    let disk: Arc<dyn Disk> = Arc::new(FaultyDisk::new(Arc::new(OsDisk::new(root.path()).unwrap()), faults.clone()));
+    let open = || Meta::open(&disk, root.path(), ("cluster", 1_700_000_000_000)).unwrap().0;
+    let mut meta = open();
+    meta.commit(&debt(Outcome::Abort)).unwrap();
+    let front = meta.log_bytes().unwrap();
+    meta.commit(&debt(Outcome::Commit)).unwrap();
+    faults.add(Rule::once(Operation::Sync, "meta.db-wal", Fault::Io));
+    assert!(Box::new(meta).close().is_err(), "the stop ends just before the truncation");
+    disk.open(Path::new("meta.db-wal")).unwrap().truncate(front).unwrap();
+    assert_eq!(open().load().unwrap().owed[0].1.outcome, Outcome::Commit);
+}

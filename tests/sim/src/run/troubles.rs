@@ -97,7 +97,12 @@ impl Run {
             return self.mend();
         }
         // Nothing may be lost after a stop in order, whatever happens then.
-        let disk = if self.dice.once_in(2) { self.world.disk.crash(Cut::LoseAll) } else { self.world.disk.killed() };
+        let cuts = self.dice.once_in(2);
+        // The exception is what acks=1 wrote before an earlier kill, in a partition that this process never opened.
+        if cuts && self.world.parts.values().any(|entry| entry.place.is_unloaded()) {
+            self.history.may_lose_written();
+        }
+        let disk = if cuts { self.world.disk.crash(Cut::LoseAll) } else { self.world.disk.killed() };
         self.begin_again(disk);
         let why = self.world.broken.clone();
         assert_eq!(why, None, "P8: a start after a stop in order fails");
