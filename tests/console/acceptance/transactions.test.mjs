@@ -69,7 +69,8 @@ scene('kill -9 between decision and marker still ends in "complete"', async (tab
 });
 
 scene('a transaction that no coordinator knows is ended by the start that finds it, and shown by its producer\'s number', async (tab) => {
-  const own = await new Broker().start();
+  // A journal would restore the rows that this test takes away.
+  const own = await new Broker().start({ 'storage.journal_bytes': '0' });
   await (await own.clients.begin('known', 'orphans', ['kept'])).commit();
   const earlier = readdirSync(own.data).filter((name) => name.startsWith('meta.db')).map((name) => ({ name, bytes: readFileSync(join(own.data, name)) }));
   await own.clients.begin('forgotten', 'orphans', ['lost']);
