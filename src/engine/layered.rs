@@ -19,6 +19,13 @@ impl<K: Ord + Clone, V: Clone> Default for Layered<K, V> {
     }
 }
 
+impl<K: Ord, V> FromIterator<(K, V)> for Layered<K, V> {
+    /// Builds a table of committed rows in one pass, which is several times faster than putting them one by one.
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(rows: I) -> Self {
+        Self { base: rows.into_iter().collect(), over: BTreeMap::new() }
+    }
+}
+
 /// One row's change, as `commit` reports it: the key, what stood before, what stands now.
 #[derive(Debug)]
 pub struct Changed<K, V> {

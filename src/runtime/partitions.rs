@@ -351,10 +351,25 @@ impl Partitions {
         }
     }
 
-    /// Drives owners until the line is closed, and syncs what their turns wrote. To be run on several threads: each
-    /// partition has one turn and one sync under way at a time, and a turn may run while the sync before it does.
-    pub fn drive_owners(&self, router: &Router) {
-        while let Some(work) = self.work.take() {
+    /// Runs turns and flushes until the queue is closed. Each partition has one turn and one flush under way at a time,
+    /// and a turn may run while the flush before it does.
+    ///
+    /// The pool grows to `threads` as work comes: each thread starts the next one before its own first job.
+    pub fn drive_owners(&self, router: &Router, threads: usize) {
+        let Some(first) = self.work.take() else { return };
+        std::thread::scope(|scope| {
+            let next = std::thread::Builder::new().name("partitions".to_owned());
+            if threads > 1
+                && let Err(error) = next.spawn_scoped(scope, || self.drive_owners(router, threads - 1))
+            {
+                tracing::warn!(%error, "a thread cannot start, so fewer partitions are flushed at a time");
+            }
+            self.work_from(first, router);
+        });
+    }
+
+    fn work_from(&self, first: Work, router: &Router) {
+        for work in std::iter::once(first).chain(std::iter::from_fn(|| self.work.take())) {
             let done = match work {
                 Work::Turn(slot) => self.turn_and_sync(&slot, router),
                 Work::Flush(slot, syncing) => self.sync(&slot, *syncing, router),

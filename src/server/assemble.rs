@@ -65,7 +65,7 @@ pub(super) struct Engines {
     ledger: JoinHandle<()>,
     store: Arc<Mutex<Option<Box<dyn LedgerStore>>>>,
     journal: [JoinHandle<()>; 2],
-    owners: Vec<JoinHandle<()>>,
+    owners: JoinHandle<()>,
     sweeper: JoinHandle<()>,
     sweeps: Sender<SweepLetter>,
     /// Dropped to end the thread that looks after the disk's room.
@@ -243,11 +243,10 @@ fn set_going(owner: LedgerOwner, config: &Config, clock: &Clock, router: &Arc<Ro
         spawn("journal", |router| router.partitions.commits().run_writer(router))?,
         spawn("settle", |router| router.partitions.commits().run_settler())?,
     ];
-    let mut owners = Vec::new();
-    for n in 0..PARTITION_THREADS {
+    let owners = {
         let router = Arc::clone(router);
-        owners.push(thread(&format!("partitions-{n}"), move || router.partitions.drive_owners(&router))?);
-    }
+        thread("partitions", move || router.partitions.drive_owners(&router, PARTITION_THREADS))?
+    };
     let (sweeps, letters) = channel();
     let sweeper = {
         let (clock, router, levels) = (clock.clone(), Arc::clone(router), defaults(config).levels);
@@ -308,9 +307,7 @@ impl Engines {
         partitions.commits().close();
         self.journal.into_iter().try_for_each(join)?;
         partitions.close();
-        for owner in self.owners {
-            join(owner)?;
-        }
+        join(self.owners)?;
         let store = self.store.lock().take();
         match (store, quiet, self.router.why_broken()) {
             (_, _, Some(why)) => Err(StartError(format!("storage failed: {why}"))),

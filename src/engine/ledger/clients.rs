@@ -132,11 +132,10 @@ impl Ledger {
     }
 
     /// A row whose id is gone was left by a release that does not know this table.
-    pub(super) fn load_client(&mut self, id: TransactionalId, client: LastClient) {
-        if self.txns.get(&id).is_some() {
-            self.clients.put(id, client);
-        } else {
+    pub(super) fn load_clients(&mut self, mut clients: Vec<(TransactionalId, LastClient)>) {
+        for (id, _) in clients.extract_if(.., |(id, _)| self.txns.get(id).is_none()) {
             self.rows.put(RowKey::Client(id), None);
         }
+        self.clients = clients.into_iter().collect();
     }
 }

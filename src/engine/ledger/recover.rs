@@ -76,12 +76,8 @@ impl Ledger {
             ledger.saw_order(committed.order);
             ledger.offsets.put(key, committed);
         }
-        for (id, txn) in loaded.txns {
-            ledger.load_txn(id, txn, now);
-        }
-        for (id, client) in loaded.clients {
-            ledger.load_client(id, client);
-        }
+        ledger.load_txns(loaded.txns, now);
+        ledger.load_clients(loaded.clients);
         for (id, key, staged) in loaded.pending {
             ledger.load_staged(id, key, staged);
         }
@@ -115,13 +111,16 @@ impl Ledger {
         }
     }
 
-    fn load_txn(&mut self, id: TransactionalId, mut txn: Txn, now: Now) {
-        if let State::Ongoing(ongoing) = &mut txn.state {
+    fn load_txns(&mut self, mut txns: Vec<(TransactionalId, Txn)>, now: Now) {
+        self.owners = txns.iter().map(|(id, txn)| (txn.producer.id, id.clone())).collect();
+        for (id, txn) in &mut txns {
+            let State::Ongoing(ongoing) = &mut txn.state else { continue };
             ongoing.since_mono_ms = now.mono_ms;
             self.saw_order(ongoing.number);
+            self.open_count = self.open_count.saturating_add(1);
+            self.set_deadline(Waits::Txn(id.clone()), txn.deadline_mono_ms());
         }
-        self.owners.put(txn.producer.id, id.clone());
-        self.txns.put(id, txn);
+        self.txns = txns.into_iter().collect();
     }
 
     /// A staged offset belongs to its id's open transaction; one whose id has none is a leftover and goes.

@@ -1,8 +1,8 @@
 //! `meta.db`: transactions, offsets, groups and the catalog in SQLite.
 //!
 //! One connection writes, one commit a turn. While it serves it runs with `synchronous=NORMAL`, so a commit only writes to
-//! SQLite's write-ahead log. It is on disk when its copy in the journal is, or after [`WalFile::sync`]. Opening, migrating
-//! and closing run with `FULL`.
+//! SQLite's write-ahead log. It is on disk when its copy in the journal is, or after [`WalFile::sync`]. Opening
+//! and closing flush what they write.
 
 mod access;
 mod body;
@@ -38,10 +38,11 @@ use crate::store::StoreError;
 /// Commits in the write-ahead log from which a checkpoint is made when nothing else is to do; few in the simulator, whose
 /// histories are short.
 const CHECKPOINT_IDLE_COMMITS: u64 = if cfg!(simulator) { 8 } else { 64 };
-/// Commits in the write-ahead log from which a checkpoint is made even under load. Everybody waits a few milliseconds for
-/// a checkpoint, but a longer log takes more room and slows a start after a crash. The file never shrinks, so its size says
-/// nothing about what is in it.
-const CHECKPOINT_FORCED_COMMITS: u64 = 4_096;
+/// The length of the write-ahead log from which a checkpoint is made even under load. All requests wait a few milliseconds
+/// for a checkpoint, but a longer log takes more space and slows a start after a crash.
+const CHECKPOINT_FORCED_BYTES: u64 = 12 << 20;
+/// Asking SQLite for that length costs about as much as a commit, so it is done once in this many commits.
+const MEASURE_COMMITS: u64 = 32;
 
 /// Bytes before the first frame of the write-ahead log, and before the page in each, by SQLite's file format.
 const WAL_HEADER: i64 = 32;
@@ -135,6 +136,8 @@ pub struct Meta {
     written: u64,
     /// The last commit that a checkpoint has moved into the database.
     moved: u64,
+    /// The last commit after which the write-ahead log was measured.
+    measured: u64,
     wal: WalFile,
     is_journaled: bool,
     redo: Option<Vec<u8>>,
@@ -203,18 +206,25 @@ impl Meta {
                 return Err(StoreError::Damaged(format!("meta.db: {verdict}")));
             }
         }
+        // The checkpoint in `settle` flushes the commits before it.
+        db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
         schema::migrate(&mut db)?;
         if seen.was_stopped() {
             copied::forget_stop(&**disk)?;
         }
         let boot = Boot { cache, ..boot::begin(&mut db, (fresh_cluster_id, wall_ms), &**disk)? };
+        db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
         copied::settle(&db, &**disk)?;
         let wal_file = disk.open(&wal).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
         disk.sync_dir(Path::new("")).map_err(|e| StoreError::from_sync("data directory", &e))?;
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
         let wal = WalFile { file: wal_file, has_failed: Arc::default() };
         let disk = Arc::clone(disk);
-        Ok((Self { db, disk, written: 0, moved: 0, wal: wal.clone(), is_journaled: false, redo: None }, boot, wal))
+        Ok((
+            Self { db, disk, written: 0, moved: 0, measured: 0, wal: wal.clone(), is_journaled: false, redo: None },
+            boot,
+            wal,
+        ))
     }
 
     /// Leaves the transaction open if it fails.
@@ -251,8 +261,12 @@ impl LedgerStore for Meta {
     }
 
     fn tidy(&mut self, idle: bool) -> Result<(), StoreError> {
-        let worth = if idle { CHECKPOINT_IDLE_COMMITS } else { CHECKPOINT_FORCED_COMMITS };
-        if self.written.saturating_sub(self.moved) < worth {
+        let mut is_due = idle && self.written.saturating_sub(self.moved) >= CHECKPOINT_IDLE_COMMITS;
+        if self.written.saturating_sub(self.measured) >= MEASURE_COMMITS {
+            self.measured = self.written;
+            is_due |= self.log_bytes()? >= CHECKPOINT_FORCED_BYTES;
+        }
+        if !is_due {
             return Ok(());
         }
         self.moved = self.written;

@@ -650,3 +650,17 @@ fn the_front_of_a_log_that_was_being_emptied_takes_nothing_back() {
     disk.open(Path::new("meta.db-wal")).unwrap().truncate(front).unwrap();
     assert_eq!(open().load().unwrap().owed[0].1.outcome, Outcome::Commit);
 }
+
+#[test]
+fn large_commits_do_not_make_the_write_ahead_log_long() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut meta, _, _) = open(dir.path()).unwrap();
+    for number in 0..=u8::MAX {
+        let mut rows = Rows::default();
+        rows.put(RowKey::Group("g".into()), Some(RowValue::Group(vec![number; 128 << 10])));
+        meta.commit(&rows).unwrap();
+        meta.tidy(false).unwrap();
+    }
+    let bytes = std::fs::metadata(dir.path().join("meta.db-wal")).unwrap().len();
+    assert!(bytes < 18 << 20, "{bytes} bytes after 32 MiB of commits");
+}
