@@ -105,8 +105,9 @@ impl GroupCommit {
     /// are busy elsewhere, the next group waits a little for them. Open transactions that are idle count too.
     fn linger(&self, last_write: Duration) {
         let (transactions, mut state) = (self.transactions(), self.state.lock());
-        if transactions >= LINGER_TRANSACTIONS && state.is_awaited() && state.demand.waiters < transactions {
-            state.demand.enough = transactions;
+        let enough = transactions * 2 / 3;
+        if transactions >= LINGER_TRANSACTIONS && state.is_awaited() && state.demand.waiters < enough {
+            state.demand.enough = enough;
             self.writer.wait_for(&mut state, LINGER.min(last_write * 8));
             state.demand.enough = 0;
         }

@@ -23,6 +23,9 @@ const NARROW_BYTES: usize = 256;
 /// It grows to this size while batches are small.
 const WIDE_BYTES: usize = 128 << 10;
 
+/// After a miss in the page cache, this many bytes are copied. Jumping from header to header would defeat read-ahead.
+const COLD_BYTES: u64 = 256 << 20;
+
 /// Whole batches of one segment whose headers were checked. It keeps the file open, so it outlasts the file's removal.
 pub struct Extent {
     reader: LogReader,
@@ -50,8 +53,7 @@ impl From<ReadOutcome> for Selection {
 }
 
 impl LogReader {
-    /// As [`read`](Self::read), but a long run of batches is left in its file. A call that may wait reads through the run
-    /// once, so that an error of the device shows now and the bytes are in the page cache when they are sent.
+    /// As [`read`](Self::read), but a long run of batches is left in its file. The run must be in the page cache.
     ///
     /// # Errors
     /// As [`read`](Self::read).
@@ -71,13 +73,18 @@ impl LogReader {
         {
             return Ok(None);
         }
-        if self.shared.hints.lock().has_failed {
+        if self.shared.hints.lock().must_copy(segment.base, pos) {
             return Ok(None);
         }
         let Handle::File(file) = segment.handle(wish.how)? else { return Ok(None) };
-        let mut window = Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).how(wish.how);
+        let mut window =
+            Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).how(ReadHow::NoWait);
+        let cold = || {
+            self.shared.hints.lock().cold = (segment.base, pos..pos.saturating_add(COLD_BYTES).min(segment.bytes()));
+            Ok(None)
+        };
         let Some((bytes, next_offset)) = whole_batches(&mut window, pos, wish)? else {
-            return Ok(Some(ReadOutcome::WouldBlock.into()));
+            return cold();
         };
         if bytes < LEAST_BYTES {
             return Ok(None);
@@ -86,7 +93,7 @@ impl LogReader {
         match window.view(end.saturating_sub(1), 1)? {
             View::Bytes(_) => {}
             View::Short => return Ok(None),
-            View::WouldBlock => return Ok(Some(ReadOutcome::WouldBlock.into())),
+            View::WouldBlock => return cold(),
         }
         self.shared.hints.lock().note(segment.base, next_offset, end);
         let (reader, segment) = (self.clone(), Arc::clone(segment));
@@ -106,9 +113,7 @@ fn whole_batches(window: &mut Window, start: u64, wish: &ReadWish) -> Result<Opt
     let (mut bytes, mut next_offset, mut small_bytes) = (0_usize, wish.from, 0_usize);
     loop {
         let pos = start.saturating_add(as_u64(bytes));
-        if wish.how == ReadHow::NoWait {
-            window.set_capacity(small_bytes.saturating_mul(2).clamp(NARROW_BYTES, WIDE_BYTES));
-        }
+        window.set_capacity(small_bytes.saturating_mul(2).clamp(NARROW_BYTES, WIDE_BYTES));
         let (header, size) = match window.walk(pos)? {
             Walked::Batch(header, size) => (header, size),
             Walked::End | Walked::Flawed(_) => break,
@@ -116,9 +121,6 @@ fn whole_batches(window: &mut Window, start: u64, wish: &ReadWish) -> Result<Opt
         };
         let fits = bytes.saturating_add(size) <= wish.max_bytes || (bytes == 0 && wish.at_least_one);
         if !fits || header.last_offset() >= wish.limit {
-            break;
-        }
-        if wish.how == ReadHow::Block && !window.read_through(pos.saturating_add(as_u64(size)))? {
             break;
         }
         small_bytes = if size < SKIPPED_BYTES { small_bytes.saturating_add(size) } else { 0 };

@@ -436,9 +436,15 @@ pub(super) struct Hints {
     next: usize,
     /// A read of an extent failed. No more are given out: an answer can carry an error only until it has begun.
     pub(super) has_failed: bool,
+    /// The base offset of a segment, and its bytes that were last found missing from the page cache.
+    pub(super) cold: (Offset, std::ops::Range<u64>),
 }
 
 impl Hints {
+    pub(super) fn must_copy(&self, base: Offset, pos: u64) -> bool {
+        self.has_failed || (self.cold.0 == base && self.cold.1.contains(&pos))
+    }
+
     fn find(&self, base: Offset, offset: Offset) -> Option<u64> {
         let known = |place: &&(Offset, Offset, u64)| place.0 == base && place.1 == offset;
         self.places.iter().flatten().find(known).map(|(_, _, pos)| *pos)

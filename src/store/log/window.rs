@@ -57,16 +57,6 @@ impl Window {
         self.capacity = capacity;
     }
 
-    /// Reads on from the end of the buffer until all before `pos` has passed through it; false when it cannot.
-    pub(super) fn read_through(&mut self, pos: u64) -> Result<bool, StoreError> {
-        loop {
-            let next = self.start.saturating_add(as_u64(self.bytes.len()));
-            if next >= pos || !matches!(self.view(next, 1)?, View::Bytes(_)) {
-                return Ok(next >= pos);
-            }
-        }
-    }
-
     pub(super) fn end(&self) -> u64 {
         self.end
     }
