@@ -24,7 +24,7 @@ pub enum Bug {
     /// A decision is taken when it is asked for, without asking the partitions.
     DecisionAtReceipt,
     /// Debts that a start has paid stay in the store.
-    OwedKeptAfterStart,
+    PendingMarkersKeptAfterStart,
     /// The group's generation is checked when a request comes, and its offset staged a turn later.
     GenerationCheckedApart,
     /// A marker is written early into a log whose end the journal does not know.
@@ -38,7 +38,7 @@ pub enum Bug {
     /// The journal is settled without flushing the write-ahead log of `meta.db`.
     HalfReusedBeforeRows,
     /// The row of pending markers is removed before the markers are on disk.
-    DebtForgottenEarly,
+    PendingMarkersRemovedEarly,
     /// A small append enters the journal while a large one before it is still being flushed.
     SmallOvertakesLarge,
     /// A start applies commits again that `meta.db` already has.
@@ -57,14 +57,14 @@ pub const ALL: [(Bug, &str); 19] = [
     (Bug::OffsetsOutsideDecision, "offsets-outside-decision"),
     (Bug::SealClosesNothing, "seal-closes-nothing"),
     (Bug::DecisionAtReceipt, "decision-at-receipt"),
-    (Bug::OwedKeptAfterStart, "owed-kept-after-start"),
+    (Bug::PendingMarkersKeptAfterStart, "owed-kept-after-start"),
     (Bug::GenerationCheckedApart, "generation-checked-apart"),
     (Bug::MarkerIntoUnknownLog, "marker-into-unknown-log"),
     (Bug::UnprovenTailBelieved, "unproven-tail-believed"),
     (Bug::HalfReusedBeforeFiles, "half-reused-early-files"),
     (Bug::HalfReusedBeforeNames, "half-reused-early-names"),
     (Bug::HalfReusedBeforeRows, "half-reused-early-rows"),
-    (Bug::DebtForgottenEarly, "debt-forgotten-early"),
+    (Bug::PendingMarkersRemovedEarly, "debt-forgotten-early"),
     (Bug::SmallOvertakesLarge, "small-overtakes-large"),
     (Bug::OldRowsOverNew, "old-rows-over-new"),
     (Bug::OldGenerationRead, "old-generation-read"),

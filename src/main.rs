@@ -6,10 +6,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use oncelog::cli::{self, Command, Credentials, fault, txn};
-use oncelog::config::{Config, ConfigError, Flags, HostPort, Loaded, Surroundings};
-use oncelog::http::ask::AdminPort;
+use oncelog::config::{Config, ConfigError, Environment, Flags, HostPort, LoadedConfig};
+use oncelog::http::admin_client::AdminPort;
 use oncelog::http::probe;
-use oncelog::server::Parts;
+use oncelog::server::Dependencies;
 use oncelog::telemetry;
 use oncelog::{backup, demo, dev_certs, doctor, server, verify};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -37,11 +37,11 @@ enum Failure {
     #[error("not healthy: {0}")]
     Health(String),
     #[error("{0}")]
-    Doctor(#[from] doctor::Unwell),
+    Doctor(#[from] doctor::DoctorError),
     #[error("{0}")]
-    Demo(#[from] demo::Stopped),
+    Demo(#[from] demo::DemoError),
     #[error("{0}")]
-    Verify(#[from] verify::Unsound),
+    Verify(#[from] verify::VerifyError),
     #[error("{0}")]
     System(String),
     #[error("cannot write to standard output: {0}")]
@@ -52,9 +52,9 @@ impl Failure {
     /// Whether the reader of standard output has gone, as `head` does when it has seen enough.
     fn is_reader_gone(&self) -> bool {
         let (Self::Output(error)
-        | Self::Doctor(doctor::Unwell::Output(error))
-        | Self::Demo(demo::Stopped::System(error))
-        | Self::Verify(verify::Unsound::Output(error))) = self
+        | Self::Doctor(doctor::DoctorError::Output(error))
+        | Self::Demo(demo::DemoError::System(error))
+        | Self::Verify(verify::VerifyError::Output(error))) = self
         else {
             return false;
         };
@@ -69,7 +69,7 @@ fn main() -> ExitCode {
         Err(failure) => {
             // Nowhere is left to say that standard error is closed; the exit code still does.
             let said = writeln!(io::stderr(), "oncelog: {failure}");
-            let is_usage = matches!(failure, Failure::Config(_) | Failure::Verify(verify::Unsound::Denied(_)));
+            let is_usage = matches!(failure, Failure::Config(_) | Failure::Verify(verify::VerifyError::Denied(_)));
             if is_usage && said.is_ok() { ExitCode::from(2) } else { ExitCode::FAILURE }
         }
     }
@@ -82,14 +82,14 @@ fn act() -> Result<(), Failure> {
             let loaded = load(&flags)?;
             // Before signals are listened to: what came in between would be lost.
             spare_memory(loaded.config.memory.limit_bytes);
-            server::hear_signals()
+            server::register_signals()
                 .map_err(|error| Failure::System(format!("signals cannot be listened to: {error}")))?;
             serve(loaded)
         }
         Command::Config => Ok(show(&load(&flags)?)?),
         Command::Healthcheck(credentials) => {
             let said = credentials
-                .own_port(&load(&flags)?.config)
+                .local_port(&load(&flags)?.config)
                 .and_then(|port| probe::ready(&port))
                 .map_err(Failure::Health)?;
             Ok(io::stdout().write_all(said.as_bytes())?)
@@ -105,7 +105,7 @@ fn act() -> Result<(), Failure> {
         Command::Backup(own) => back_up(&own, &flags),
         Command::Restore(own) => {
             let data_dir = own.data_dir.map_or_else(|| Ok(load(&flags)?.config.data_dir), Ok::<_, Failure>)?;
-            let old = if own.replace { backup::OldData::Goes } else { backup::OldData::Stays };
+            let old = if own.replace { backup::OldData::Replace } else { backup::OldData::Keep };
             tell(backup::restore(&own.backup, &data_dir, old))
         }
         Command::Topic(own) => tell(own.run()),
@@ -136,18 +136,18 @@ fn back_up(own: &cli::Backup, flags: &Flags) -> Result<(), Failure> {
         (Err(error), None) => return Err(error.into()),
     };
     let (port, operator) = admin(own.admin.as_ref(), &own.credentials, flags)?;
-    tell(backup::backup(&own.target, &backup::Admin { port, operator }, data_dir.as_deref()))
+    tell(backup::backup(&own.target, &backup::AdminAccess { port, operator }, data_dir.as_deref()))
 }
 
 /// The admin port that is named, or the one that this configuration describes, and who asks there.
 fn admin(named: Option<&HostPort>, credentials: &Credentials, flags: &Flags) -> Result<(AdminPort, String), Failure> {
     let admin = match named {
         Some(admin) => credentials.named_admin(admin),
-        None => credentials.own_admin(&load(flags)?.config),
+        None => credentials.local_admin(&load(flags)?.config),
     };
     let admin = admin.map_err(Failure::System)?;
     let user = std::env::var("USER").unwrap_or_default();
-    let user: String = user.chars().filter(|letter| !letter.is_control()).collect();
+    let user: String = user.chars().filter(|character| !character.is_control()).collect();
     Ok((admin, if user.trim().is_empty() { "oncelog".to_owned() } else { user }))
 }
 
@@ -165,7 +165,7 @@ fn raise_open_files() {
     }
 }
 
-/// The allocator reads its environment before `main`, so the process begins anew with it. Whoever set one of these
+/// The allocator reads its environment before `main`, so the process begins again with it. Whoever set one of these
 /// knows better.
 fn spare_memory(limit_bytes: i64) {
     let is_told = GIVE_BACK.iter().any(|(name, _)| std::env::var_os(name).is_some());
@@ -183,7 +183,7 @@ fn spare_memory(limit_bytes: i64) {
 }
 
 /// How much memory the broker may take, who says so, and what that makes of the largest shares.
-fn say_memory(loaded: &Loaded) {
+fn say_memory(loaded: &LoadedConfig) {
     let Config { memory, net, .. } = &loaded.config;
     let limit = loaded.values.iter().find(|shown| shown.key == "memory.limit_bytes");
     let from = limit.map(|shown| shown.origin.to_string()).unwrap_or_default();
@@ -197,20 +197,20 @@ fn say_memory(loaded: &Loaded) {
     );
 }
 
-fn load(flags: &Flags) -> Result<Loaded, ConfigError> {
-    Config::load(flags, &Surroundings::of_process())
+fn load(flags: &Flags) -> Result<LoadedConfig, ConfigError> {
+    Config::load(flags, &Environment::of_process())
 }
 
-fn show(loaded: &Loaded) -> io::Result<()> {
+fn show(loaded: &LoadedConfig) -> io::Result<()> {
     let mut out = io::stdout().lock();
     for shown in &loaded.values {
         let value = if shown.value.is_empty() { "(not set)" } else { &shown.value };
-        writeln!(out, "{:<38} {value:<24} {:<16} {}", shown.key, shown.origin.to_string(), shown.meaning)?;
+        writeln!(out, "{:<38} {value:<24} {:<16} {}", shown.key, shown.origin.to_string(), shown.description)?;
     }
     loaded.notes.iter().try_for_each(|note| writeln!(out, "note: {note}"))
 }
 
-fn serve(loaded: Loaded) -> Result<(), Failure> {
+fn serve(loaded: LoadedConfig) -> Result<(), Failure> {
     let telemetry = telemetry::init(&loaded.config).map_err(Failure::System)?;
     for note in &loaded.notes {
         tracing::warn!("{note}");
@@ -222,7 +222,7 @@ fn serve(loaded: Loaded) -> Result<(), Failure> {
         .thread_name("oncelog")
         .build()
         .map_err(|error| Failure::System(format!("the threads that serve clients cannot start: {error}")))?;
-    let parts = Parts { traces: telemetry.traces(), ..Parts::real(&loaded.config) };
+    let parts = Dependencies { traces: telemetry.traces(), ..Dependencies::real(&loaded.config) };
     let ended = runtime.block_on(server::serve(loaded.config, parts));
     runtime.shutdown_timeout(FAREWELL);
     telemetry.finish();

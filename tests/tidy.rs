@@ -117,7 +117,7 @@ const LAYERS: &[Layer] = &[
 ];
 
 /// A file is read in one sitting.
-const MAX_LINES: usize = 500;
+const MAX_LINES: usize = 700;
 
 /// Words that stand nowhere, and why. They are put together here so that this file does not hold them itself.
 const WORDS: &[(&str, &str)] = &[

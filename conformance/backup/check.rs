@@ -76,7 +76,7 @@ fn of(client: &mut Client, writer: &Writer, before: u32) -> Wrong {
         );
         wrong.lost += 1;
     }
-    let (code, offset) = client.offset_fetch(&writer.name, (TOPICS[0], 0), true);
+    let (code, offset) = client.offset_fetch(&writer.name, TOPICS[0], 0, true);
     if (code, offset) != (0, if last == 0 { -1 } else { i64::from(last) }) {
         eprintln!("WRONG: {} has offset {offset} (code {code}) and records up to {last}", writer.name);
         wrong.lost += 1;

@@ -64,7 +64,7 @@ impl Writer {
         let mut sequences = BTreeMap::new();
         while !stop.load(Ordering::Relaxed) {
             let transaction = self.answered.load(Ordering::Relaxed) + 1;
-            self.transaction((&mut client, owner), transaction, &mut sequences, &mut answers);
+            self.transaction(&mut client, owner, transaction, &mut sequences, &mut answers);
             self.answered.store(transaction, Ordering::Release);
         }
         answers
@@ -72,7 +72,8 @@ impl Writer {
 
     fn transaction(
         &self,
-        (client, owner): (&mut Client, Pid),
+        client: &mut Client,
+        owner: Pid,
         transaction: u32,
         sequences: &mut BTreeMap<&'static str, i32>,
         answers: &mut Answers,
@@ -91,7 +92,7 @@ impl Writer {
         }
         assert_eq!(answers.time(|| client.add_offsets(name, owner, name)), 0, "{name}: AddOffsetsToTxn");
         let offset = (TOPICS[0], 0, i64::from(transaction));
-        let staged = client.txn_offset_commit((name, owner), (name, &Member::default()), offset);
+        let staged = client.txn_offset_commit(name, owner, name, &Member::default(), offset);
         assert_eq!(staged, 0, "{name}: TxnOffsetCommit");
         answers.time(|| client.end_txn_surely(name, owner, Self::commits(transaction)));
     }

@@ -146,7 +146,7 @@ fn play(options: &Options, killed: bool) -> (Wrong, Felt, Felt) {
     });
     let elsewhere = TempDir::new().unwrap();
     say(options, &["restore", &backup.display().to_string(), &elsewhere.path().join("data").display().to_string()]);
-    let restored = Server::on(elsewhere, &options.broker, (SETTINGS, &[]));
+    let restored = Server::on(elsewhere, &options.broker, SETTINGS, &[]);
     let wrong = check(&restored, &writers, &before);
     // The broker that was backed up has lost nothing either.
     let last: Vec<u32> = writers.iter().map(|writer| writer.answered.load(Ordering::Acquire)).collect();

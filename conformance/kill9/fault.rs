@@ -86,7 +86,8 @@ impl Fault {
         self,
         broker: &mut Broker,
         dice: &mut Dice,
-        (volume, probe): (&Path, &mut dyn FnMut()),
+        volume: &Path,
+        probe: &mut dyn FnMut(),
     ) -> Result<(), Failed> {
         match self {
             Self::Kill => {

@@ -45,7 +45,7 @@ pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
             Some(Ok(message)) => {
                 let part = Part { topic: Topic::of(message.topic()), number: message.partition() };
                 let payload = String::from_utf8_lossy(message.payload().unwrap_or_default());
-                run.history.lock().consumed(view, part, (message.offset(), &payload));
+                run.history.lock().consumed(view, part, message.offset(), &payload);
             }
             Some(Err(KafkaError::PartitionEOF(_))) | None => {}
             Some(Err(error)) if is_passing(&error) => {}
@@ -103,10 +103,10 @@ impl<'a> Asker<'a> {
     /// Where a group stands in a partition of the topic that is read; -1 for nowhere.
     pub(crate) fn group(&mut self, group: &str, number: i32) -> Option<i64> {
         let known = self.run.history.lock().known_stand(group, number);
-        let request = offset_fetch_request(group, (Topic::In.name(), number), true);
+        let request = offset_fetch_request(group, Topic::In.name(), number, true);
         let (code, offset) = offset_fetched(&self.line.ask(8, &request)?);
         (code == 0).then(|| {
-            self.run.history.lock().group_stands((group, number), (known, offset));
+            self.run.history.lock().group_stands(group, number, known, offset);
             offset
         })
     }

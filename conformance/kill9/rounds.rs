@@ -91,7 +91,7 @@ impl<'a> Rounds<'a> {
         std::thread::sleep(before);
         self.broker.runs()?;
         let mut probe = || probe(self.run);
-        fault.strike(&mut self.broker, &mut self.dice, (&self.plan.volume, &mut probe))?;
+        fault.strike(&mut self.broker, &mut self.dice, &self.plan.volume, &mut probe)?;
         std::thread::sleep(self.plan.work.saturating_sub(before));
         self.rest(AT_REST)
     }

@@ -82,16 +82,16 @@ fn tell(run: &Run, track: &Track, counts: &Counts) {
 /// Records of 1 KiB as fast as they are taken, in batches of up to a megabyte.
 pub(crate) fn small(run: &Run, place: (&'static str, i32)) {
     let settings = [("batch.size", "1000000"), ("linger.ms", "20"), ("queue.buffering.max.kbytes", "32768")];
-    write(run, place, &settings, (1024, Duration::ZERO));
+    write(run, place, &settings, 1024, Duration::ZERO);
 }
 
 /// Messages of 20 MB, one after the other with a second between them.
 pub(crate) fn large(run: &Run, place: (&'static str, i32)) {
     let settings = [("message.max.bytes", "20500000"), ("queue.buffering.max.messages", "1")];
-    write(run, place, &settings, (20_000_000, Duration::from_secs(1)));
+    write(run, place, &settings, 20_000_000, Duration::from_secs(1));
 }
 
-fn write(run: &Run, place: (&'static str, i32), settings: &[(&str, &str)], (record_bytes, pause): (usize, Duration)) {
+fn write(run: &Run, place: (&'static str, i32), settings: &[(&str, &str)], record_bytes: usize, pause: Duration) {
     let (producer, counts) = producer(run, settings);
     let track = &run.tracks[&place];
     let value = vec![b'x'; record_bytes];

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog::config::{Config, HostPort, ListenerName};
-use oncelog::server::{Parts, Running, start};
+use oncelog::server::{Dependencies, Running, start};
 use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
@@ -114,7 +114,7 @@ impl Inside {
         config.storage.reserve_bytes = 0;
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let faults = Faults::default();
-        let mut parts = Parts::real(&config);
+        let mut parts = Dependencies::real(&config);
         let own = faults.clone();
         parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, own)));
         let running =
@@ -130,7 +130,7 @@ impl Gate for Inside {
     }
 
     fn release(&self) {
-        self.faults.lift();
+        self.faults.clear();
     }
 }
 

@@ -170,13 +170,13 @@ impl Player<'_> {
         if ask.api == "Frame" {
             let int = |name: &str, default: i64| body.get(name).and_then(Tree::as_int).unwrap_or(default);
             let flexible = int("header", 1) > 1;
-            put_header((int("key", 0), int("version", 0)), id, flexible, &mut bytes);
+            put_header(int("key", 0), int("version", 0), id, flexible, &mut bytes);
             let digits = body.get("body").and_then(Tree::as_text).unwrap_or_default();
             bytes.extend(unhex(digits).map_err(|wrong| wrong.to_string())?);
         } else {
             let api = self.schema.api(&ask.api).map_err(|wrong| wrong.to_string())?;
             let flexible = api.is_flexible(ask.version);
-            put_header((api.key.into(), ask.version.into()), id, flexible, &mut bytes);
+            put_header(api.key.into(), ask.version.into(), id, flexible, &mut bytes);
             let whole = complete(&api.request, ask.version, &body).map_err(|wrong| wrong.to_string())?;
             let form = Form { version: ask.version, flexible, now_ms: self.names.started_ms };
             form.encode(&api.request, &whole, &mut bytes).map_err(|wrong| wrong.to_string())?;
@@ -249,7 +249,7 @@ impl Player<'_> {
     }
 }
 
-fn put_header((key, version): (i64, i64), id: i32, flexible: bool, out: &mut Vec<u8>) {
+fn put_header(key: i64, version: i64, id: i32, flexible: bool, out: &mut Vec<u8>) {
     out.extend(&key.to_be_bytes()[6..]);
     out.extend(&version.to_be_bytes()[6..]);
     out.extend(id.to_be_bytes());

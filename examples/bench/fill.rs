@@ -73,7 +73,7 @@ fn transactions(client: &mut Client, topic: &str) {
             let (group, member) = (format!("group-{part_of}"), Member::default());
             assert_eq!(client.add_offsets(id, owner, &group), 0, "AddOffsetsToTxn");
             let offset = ("plain", 0, i64::from(n));
-            assert_eq!(client.txn_offset_commit((id, owner), (&group, &member), offset), 0, "TxnOffsetCommit");
+            assert_eq!(client.txn_offset_commit(id, owner, &group, &member, offset), 0, "TxnOffsetCommit");
             match n {
                 _ if n % 20 == 10 => (owner, sequence) = (client.owner(id), 0),
                 _ if n == BATCHES - 1 && part_of == 1 => {}

@@ -78,15 +78,15 @@ fn make(client: &mut Client, own: &[usize]) {
         assert!(began.elapsed() < LIMIT, "transactions take too long");
         // The connection's number is the id's by its remainder, so the share is taken of what is left of it.
         match (n / CONNECTIONS) % ONE_IN {
-            0 => write(client, (*n, owner), true),
-            1 => write(client, (*n, owner), false),
+            0 => write(client, *n, owner, true),
+            1 => write(client, *n, owner, false),
             _ => {}
         }
     }
 }
 
 /// A transaction of one record.
-fn write(client: &mut Client, (n, owner): (usize, Pid), commit: bool) {
+fn write(client: &mut Client, n: usize, owner: Pid, commit: bool) {
     let (id, part) = (format!("id-{n}"), i32::try_from(n).unwrap() % PARTITIONS);
     loop {
         match client.add_partitions(&id, owner, &[(TOPIC, part)])[0] {

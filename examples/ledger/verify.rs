@@ -38,11 +38,14 @@ pub(crate) fn verify(bootstrap: &str, file: &Path, wait_s: u32) -> Result<(), Fa
     if balances != sums {
         wrong.push(format!("balances differ from the file's sums: {balances:?}, not {sums:?}"));
     }
-    report((payments.len(), changes.len(), audit.len(), written), &sums, &wrong)
+    report(payments.len(), changes.len(), audit.len(), written, &sums, &wrong)
 }
 
 fn report(
-    (payments, changes, audit, written): (usize, usize, usize, usize),
+    payments: usize,
+    changes: usize,
+    audit: usize,
+    written: usize,
     sums: &BTreeMap<String, i64>,
     wrong: &[String],
 ) -> Result<(), Failure> {

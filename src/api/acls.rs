@@ -21,7 +21,7 @@ use crate::engine::access::{ANY, Acl, AclFilter, Operation, PatternFilter, Patte
 const MAX_CHANGES: usize = 10_000;
 
 /// A refusal and its message.
-pub(super) type Refused = (Refusal, StrBytes);
+pub(super) type EntryError = (Refusal, StrBytes);
 
 pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeAclsRequest = match call.decode() {
@@ -55,7 +55,7 @@ pub(super) async fn create(ctx: &Ctx, call: &Call) -> Reply {
     let admitted = check_enabled(ctx).and_then(|()| check_size(request.creations.len()));
     let mut acls = Vec::new();
     let read = |creation| admitted.clone().and_then(|()| acl(creation)).map(|acl| acls.push(acl));
-    let mut results: Vec<Result<(), Refused>> = request.creations.iter().map(read).collect();
+    let mut results: Vec<Result<(), EntryError>> = request.creations.iter().map(read).collect();
     if !acls.is_empty() {
         let valid = results.iter_mut().filter(|result| result.is_ok());
         match ctx.broker.create_acls(call.peer.principal(), acls).await {
@@ -82,7 +82,7 @@ pub(super) async fn delete(ctx: &Ctx, call: &Call) -> Reply {
         filters.push(admitted.clone().and_then(|()| filter(asked))?);
         Ok(Vec::new())
     };
-    let mut results: Vec<Result<Vec<Acl>, Refused>> = request.filters.iter().map(read).collect();
+    let mut results: Vec<Result<Vec<Acl>, EntryError>> = request.filters.iter().map(read).collect();
     if !filters.is_empty() {
         let valid = results.iter_mut().filter(|result| result.is_ok());
         match ctx.broker.delete_acls(call.peer.principal(), filters).await {
@@ -99,18 +99,18 @@ pub(super) async fn delete(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&DeleteAclsResponse::default().with_filter_results(results.collect()))
 }
 
-fn check_enabled(ctx: &Ctx) -> Result<(), Refused> {
+fn check_enabled(ctx: &Ctx) -> Result<(), EntryError> {
     let off = || (Refusal::SecurityDisabled, "No Authorizer is configured on the broker".into());
     if ctx.broker.authorizes() { Ok(()) } else { Err(off()) }
 }
 
-pub(super) fn check_size(changes: usize) -> Result<(), Refused> {
+pub(super) fn check_size(changes: usize) -> Result<(), EntryError> {
     let too_many = || (Refusal::PolicyViolation, format!("A request may hold at most {MAX_CHANGES} changes.").into());
     if changes <= MAX_CHANGES { Ok(()) } else { Err(too_many()) }
 }
 
-/// Explains why the ledger refused a whole request.
-pub(super) fn not_stored(refusal: Refusal) -> Refused {
+/// Explains why the coordinator refused a whole request.
+pub(super) fn not_stored(refusal: Refusal) -> EntryError {
     let why = if refusal == Refusal::KafkaStorageError {
         "The disk is full, so nothing was changed."
     } else if refusal == Refusal::PolicyViolation {
@@ -121,28 +121,28 @@ pub(super) fn not_stored(refusal: Refusal) -> Refused {
     (refusal, why.into())
 }
 
-pub(super) fn explained((refusal, why): (Refusal, String)) -> Refused {
+pub(super) fn explained((refusal, why): (Refusal, String)) -> EntryError {
     (refusal, why.into())
 }
 
 /// The content, the error code and the error message of a result.
-pub(super) fn split<T: Default>(result: Result<T, Refused>, codes: &mut Codes<'_>) -> (T, i16, Option<StrBytes>) {
+pub(super) fn split<T: Default>(result: Result<T, EntryError>, codes: &mut Codes<'_>) -> (T, i16, Option<StrBytes>) {
     match result {
         Ok(content) => (content, codes.of(None), None),
         Err((refusal, why)) => (T::default(), codes.of(Some(refusal)), Some(why)),
     }
 }
 
-fn known<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<T, Refused> {
+fn known<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<T, EntryError> {
     from_code(code).ok_or_else(|| (Refusal::InvalidRequest, format!("The {field} {code} is not valid here.").into()))
 }
 
 /// An unknown code is refused, because reading it as ANY would delete more than was asked for (S-873, C-102).
-fn known_or_any<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<Option<T>, Refused> {
+fn known_or_any<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<Option<T>, EntryError> {
     (code != ANY).then(|| known(field, code, from_code)).transpose()
 }
 
-fn acl(creation: &AclCreation) -> Result<Acl, Refused> {
+fn acl(creation: &AclCreation) -> Result<Acl, EntryError> {
     Ok(Acl {
         resource_type: known("resource type", creation.resource_type, ResourceType::from_code)?,
         pattern: known("pattern type", creation.resource_pattern_type, PatternType::from_code)?,
@@ -154,7 +154,7 @@ fn acl(creation: &AclCreation) -> Result<Acl, Refused> {
     })
 }
 
-fn filter(asked: &DeleteAclsFilter) -> Result<AclFilter, Refused> {
+fn filter(asked: &DeleteAclsFilter) -> Result<AclFilter, EntryError> {
     Ok(AclFilter {
         resource_type: known_or_any("resource type", asked.resource_type_filter, ResourceType::from_code)?,
         pattern: known("pattern type", asked.pattern_type_filter, PatternFilter::from_code)?,

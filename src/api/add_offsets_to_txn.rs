@@ -5,7 +5,7 @@ use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
-use super::traces::Fact;
+use super::traces::TraceFact;
 use super::words;
 use crate::engine::txn::Addition;
 use crate::engine::{GroupId, TransactionalId};
@@ -18,8 +18,8 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let id = TransactionalId::from(request.transactional_id.as_str());
     let producer = words::producer(request.producer_id, request.producer_epoch);
     let group = GroupId::from(request.group_id.as_str());
-    call.note(Fact::Transaction(&request.transactional_id));
-    call.note(Fact::Producer(producer));
+    call.trace(TraceFact::Transaction(&request.transactional_id));
+    call.trace(TraceFact::Producer(producer));
     let verdict = ctx.broker.add_to_txn(id, producer, Addition::Group(group), call.client()).await;
     let code = Codes::new(ctx, call).of(verdict.err());
     call.encode(&AddOffsetsToTxnResponse::default().with_error_code(code))

@@ -12,12 +12,12 @@ use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::rights::Verdict;
 use super::service::Reply;
-use super::traces::Fact;
+use super::traces::TraceFact;
 use super::words;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::txn::Addition;
-use crate::engine::{PartId, Refusal, TransactionalId};
+use crate::engine::{PartitionId, Refusal, TransactionalId};
 
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let request: AddPartitionsToTxnRequest = match call.decode() {
@@ -27,9 +27,9 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let topics = request.v3_and_below_topics;
     let id = TransactionalId::from(request.v3_and_below_transactional_id.as_str());
     let producer = words::producer(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
-    call.note(Fact::Transaction(id.as_str()));
-    call.note(Fact::Producer(producer));
-    call.note_places(named(&topics));
+    call.trace(TraceFact::Transaction(id.as_str()));
+    call.trace(TraceFact::Producer(producer));
+    call.trace_partitions(named(&topics));
     let authorize = call.rights(ctx).topics(Operation::Write);
     let verdicts = match sort_out(&ctx.broker.catalog(), named(&topics), authorize) {
         Err(verdicts) => verdicts,
@@ -60,7 +60,7 @@ fn sort_out<'a>(
     catalog: &Catalog,
     named: impl Iterator<Item = (&'a str, i32)>,
     mut authorize: impl FnMut(&'a str) -> Verdict,
-) -> Result<Vec<PartId>, Vec<Option<Refusal>>> {
+) -> Result<Vec<PartitionId>, Vec<Option<Refusal>>> {
     let find = |(topic, index)| {
         if is_internal(topic) {
             return Err(Refusal::TopicAuthorizationFailed);
@@ -68,7 +68,7 @@ fn sort_out<'a>(
         authorize(topic)?;
         catalog.part_id(topic, index).ok_or(Refusal::UnknownTopicOrPartition)
     };
-    let found: Vec<Result<PartId, Refusal>> = named.map(find).collect();
+    let found: Vec<Result<PartitionId, Refusal>> = named.map(find).collect();
     let distinct: BTreeSet<Refusal> = found.iter().filter_map(|found| found.err()).collect();
     if distinct.is_empty() {
         return Ok(found.into_iter().flatten().collect());

@@ -67,14 +67,14 @@ async fn change_allowed(ctx: &Ctx, wanted: Vec<ChangeConfigs>, validate_only: bo
     let count = wanted.len();
     match ctx.broker.change_configs(wanted, validate_only).await {
         Ok(changed) => {
-            let reason = |changed: Result<_, crate::engine::catalog::Refused>| {
+            let reason = |changed: Result<_, crate::engine::catalog::CatalogError>| {
                 changed.map_err(|refused| (refused.refusal, refused.message))
             };
             changed.into_iter().map(reason).collect()
         }
         // Coordinators mean nothing to an admin client; this code it knows, and it may ask again.
         Err(_stopping) => {
-            let message = if ctx.broker.finds_no_room() {
+            let message = if ctx.broker.is_disk_full() {
                 "The disk is full: there is no room to store the settings."
             } else {
                 "The broker cannot change settings at present."

@@ -17,7 +17,7 @@ use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
 
-type Refused = (Refusal, &'static str);
+type QuotaError = (Refusal, &'static str);
 
 /// What a quota may be for.
 const ENTITY_TYPES: [&str; 3] = ["user", "client-id", "ip"];
@@ -42,7 +42,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 ///
-fn check_filter(components: &[ComponentData]) -> Result<(), Refused> {
+fn check_filter(components: &[ComponentData]) -> Result<(), QuotaError> {
     let mut seen = BTreeSet::new();
     for component in components {
         if !ENTITY_TYPES.contains(&component.entity_type.as_str()) {
@@ -80,7 +80,7 @@ pub(super) fn alter(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// A-362, as far as an entry says whose quota it is.
-fn check_change(entry: &EntryData) -> Result<(), Refused> {
+fn check_change(entry: &EntryData) -> Result<(), QuotaError> {
     let types: BTreeSet<&str> = entry.entity.iter().map(|entity| entity.entity_type.as_str()).collect();
     let is_known = types.iter().all(|kind| ENTITY_TYPES.contains(kind));
     let is_alone = !types.contains("ip") || types.len() == 1;

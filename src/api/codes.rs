@@ -6,7 +6,7 @@ use kafka_protocol::protocol::{Decodable, Encodable};
 
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
-use super::traces::Fact;
+use super::traces::TraceFact;
 use crate::engine::Refusal;
 use crate::wire::codes;
 
@@ -28,7 +28,7 @@ impl<'a> Codes<'a> {
         let Some(refusal) = refusal else { return codes::NONE };
         if self.counted.insert(refusal) {
             self.ctx.broker.metrics().request_refused(self.call.api.key(), refusal);
-            self.call.note(Fact::Refused(refusal));
+            self.call.trace(TraceFact::Refused(refusal));
         }
         self.call.code(refusal)
     }

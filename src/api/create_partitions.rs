@@ -49,7 +49,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&CreatePartitionsResponse::default().with_results(results.collect()))
 }
 
-fn reason(refused: crate::engine::catalog::Refused) -> (Refusal, String) {
+fn reason(refused: crate::engine::catalog::CatalogError) -> (Refusal, String) {
     (refused.refusal, refused.message)
 }
 

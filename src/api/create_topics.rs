@@ -13,8 +13,8 @@ use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Defaults, Maker, TopicSettings, check_name};
-use crate::runtime::post::CreatedTopic;
+use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, TopicSettings, check_name};
+use crate::runtime::messages::CreatedTopic;
 
 #[cfg(test)]
 mod tests;
@@ -93,7 +93,7 @@ fn spec(topic: &CreatableTopic, validate_only: bool) -> CreateTopic {
             .map(|config| (config.name.to_string(), config.value.as_ref().map(ToString::to_string)))
             .collect(),
         validate_only,
-        by: Maker::Client,
+        by: Creator::Client,
     }
 }
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable};
 
-use super::rights::Checked;
+use super::rights::RightsCache;
 use super::service::{Incoming, Peer, Reply};
-use super::traces::{Fact, Trace};
+use super::traces::{Trace, TraceFact};
 use crate::config::{Config, ListenerName};
 use crate::engine::Refusal;
-use crate::engine::ledger::clients::Client;
+use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::broker::Broker;
 use crate::wire::{Api, codes};
 
@@ -37,7 +37,7 @@ pub struct Call {
     /// The request's body; keeps the whole frame alive.
     pub body: Bytes,
     trace: Option<Arc<dyn Trace>>,
-    pub(super) checked: Checked,
+    pub(super) checked: RightsCache,
 }
 
 impl Call {
@@ -45,7 +45,7 @@ impl Call {
     #[must_use]
     pub fn new(peer: &Arc<Peer>, request: Incoming) -> Self {
         let Incoming { api, version, client_id, body, .. } = request;
-        Self { api, version, client_id, peer: Arc::clone(peer), body, trace: None, checked: Checked::default() }
+        Self { api, version, client_id, peer: Arc::clone(peer), body, trace: None, checked: RightsCache::default() }
     }
 
     /// The same request, traced.
@@ -55,29 +55,29 @@ impl Call {
     }
 
     /// Something is known of the request, if anybody wants to know.
-    pub fn note(&self, fact: Fact<'_>) {
+    pub fn trace(&self, fact: TraceFact<'_>) {
         if let Some(trace) = &self.trace {
-            trace.note(fact);
+            trace.record(fact);
         }
     }
 
     /// What it is answered.
-    pub fn answered(&self, reply: &Reply) {
+    pub fn trace_reply(&self, reply: &Reply) {
         if let Some(trace) = &self.trace {
-            trace.answered(reply);
+            trace.responded(reply);
         }
     }
 
     /// The partitions that the request names, told while it is traced.
-    pub fn note_places<'p>(&self, places: impl Iterator<Item = (&'p str, i32)>) {
+    pub fn trace_partitions<'p>(&self, places: impl Iterator<Item = (&'p str, i32)>) {
         if self.trace.is_some() {
-            places.for_each(|(topic, index)| self.note(Fact::Place { topic, index }));
+            places.for_each(|(topic, index)| self.trace(TraceFact::Partition { topic, index }));
         }
     }
 
     /// Who asks, for what operators are told of a transactional id.
-    pub(super) fn client(&self) -> Option<Arc<Client>> {
-        Some(Arc::new(Client::new(self.client_id.as_deref(), self.peer.address.to_string())))
+    pub(super) fn client(&self) -> Option<Arc<TxnClient>> {
+        Some(Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string())))
     }
 
     /// The request's message. The guard has passed it; what the codec still refuses closes the connection.
@@ -94,7 +94,7 @@ impl Call {
     pub fn encode<M: Encodable>(&self, message: &M) -> Reply {
         let mut body = BytesMut::new();
         match message.encode(&mut body, self.version) {
-            Ok(()) => Reply::Answer(vec![body.freeze()]),
+            Ok(()) => Reply::Response(vec![body.freeze()]),
             Err(error) => Reply::Close(format!("answer cannot be encoded: {error}").into()),
         }
     }

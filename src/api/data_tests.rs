@@ -20,12 +20,12 @@ use super::service::{Incoming, Peer, Reply, Service};
 use super::{Call, Ctx, Handlers};
 use crate::clock::Clock;
 use crate::config::{Config, HostPort, ListenerName};
-use crate::engine::batch::samples::{Entry, encode, header, seal};
+use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::catalog::CreateTopic;
 use crate::engine::txn::Addition;
 use crate::engine::{Outcome, Producer, TransactionalId};
-use crate::server::{Parts, Running, start};
+use crate::server::{Dependencies, Running, start};
 use crate::wire::Api;
 
 /// A timestamp that is neither too old nor too new for any clock.
@@ -47,7 +47,7 @@ impl Bench {
         config.data_dir = dir.path().to_path_buf();
         config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 0);
         config.admin.bind = HostPort::new("127.0.0.1", 0);
-        let parts = Parts::real(&config);
+        let parts = Dependencies::real(&config);
         let running = start(config.clone(), parts).await.unwrap();
         let topic = CreateTopic { partitions: Some(2), ..CreateTopic::by_defaults("t") };
         running.broker.create_topics(vec![topic]).await.unwrap();
@@ -86,7 +86,7 @@ impl Bench {
     }
 
     pub(super) async fn ask<Q: Encodable, A: Decodable>(&self, api: Api, version: i16, request: &Q) -> A {
-        let Reply::Answer(pieces) = self.reply(api, version, request).await else { panic!("no answer") };
+        let Reply::Response(pieces) = self.reply(api, version, request).await else { panic!("no answer") };
         let mut whole = BytesMut::new();
         pieces.iter().for_each(|piece| whole.extend_from_slice(piece));
         let mut whole = whole.freeze();
@@ -149,7 +149,7 @@ fn of(header: Header) -> Bytes {
     let records =
         (0..header.count).map(|at| Entry { delta_ms: i64::from(at), value: Some(vec![b'x'; 100]), ..Entry::default() });
     let max_timestamp = header.base_timestamp + i64::from(header.count) - 1;
-    Bytes::from(seal(&Header { max_timestamp, ..header }, &encode(&records.collect::<Vec<_>>())))
+    Bytes::from(assemble(&Header { max_timestamp, ..header }, &encode(&records.collect::<Vec<_>>())))
 }
 
 fn transactional(producer: Producer, base_sequence: i32) -> Bytes {

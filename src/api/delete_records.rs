@@ -7,12 +7,12 @@ use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionRe
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
 
 use super::codes::Codes;
+use super::join::join_all;
 use super::service::Reply;
-use super::together::together;
 use super::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
-use crate::engine::{Offset, PartId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal};
 
 #[cfg(test)]
 mod tests;
@@ -30,10 +30,10 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         partitions.iter().map(move |(at, offset)| (topic, *at, *offset))
     });
     let delete = |(topic, index, offset): (Result<&TopicName, Refusal>, i32, Offset)| {
-        let part = topic.and_then(|topic| deletable(ctx, &catalog, (topic, index)));
+        let part = topic.and_then(|topic| deletable(ctx, &catalog, topic, index));
         async move { ctx.broker.delete_records(part?, offset).await }
     };
-    let mut deleted = together(partitions.map(delete).collect()).await.into_iter();
+    let mut deleted = join_all(partitions.map(delete).collect()).await.into_iter();
     let mut codes = Codes::new(ctx, call);
     let mut shown = |index: &i32| {
         let deleted = deleted.next().unwrap_or(Err(Refusal::NotLeaderOrFollower));
@@ -60,7 +60,7 @@ fn once(topics: &[DeleteRecordsTopic]) -> BTreeMap<&TopicName, BTreeMap<i32, Off
 }
 
 /// The partition, if a client may cut its log.
-fn deletable(ctx: &Ctx, catalog: &Catalog, (topic, index): (&str, i32)) -> Result<PartId, Refusal> {
+fn deletable(ctx: &Ctx, catalog: &Catalog, topic: &str, index: i32) -> Result<PartitionId, Refusal> {
     if is_internal(topic) {
         return Err(Refusal::InvalidTopic);
     }

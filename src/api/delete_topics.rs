@@ -15,7 +15,7 @@ use super::{Call, Ctx};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::{Refusal, TopicId, TopicName};
-use crate::runtime::post::TopicKey;
+use crate::runtime::messages::TopicKey;
 
 #[cfg(test)]
 mod tests;
@@ -24,11 +24,11 @@ const DUPLICATE: &str = "Duplicate topic.";
 
 /// A topic as the request names it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Named {
+enum DeleteTarget {
     Name(WireName),
     Id(TopicId),
     /// By both, or by neither.
-    Badly(Option<WireName>, TopicId),
+    Invalid(Option<WireName>, TopicId),
 }
 
 /// The request's time-out plays no part: what is answered is gone.
@@ -47,7 +47,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     for ((_, named), result) in once.into_iter().zip(results) {
         responses.push(match result {
             Ok((id, name)) => shown(Some(wire_name(&name)), id),
-            Err(refusal) => no(named, codes.of(Some(refusal)), reason(refusal, ctx.broker.finds_no_room())),
+            Err(refusal) => no(named, codes.of(Some(refusal)), reason(refusal, ctx.broker.is_disk_full())),
         });
     }
     let mut denied_once = BTreeMap::new();
@@ -68,24 +68,24 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// S-905. A principal with Describe alone learns whether the topic exists, and the name that belongs to an id.
-fn authorize(rights: Rights<'_>, catalog: &Catalog, named: &Named) -> Result<(), (Refusal, Option<WireName>)> {
+fn authorize(rights: Rights<'_>, catalog: &Catalog, named: &DeleteTarget) -> Result<(), (Refusal, Option<WireName>)> {
     if rights.allow_on_cluster(Operation::Delete) {
         return Ok(());
     }
     let nameless = |refusal| (refusal, None);
     match named {
-        Named::Name(name) => {
+        DeleteTarget::Name(name) => {
             rights.topic(Operation::Describe, name).map_err(nameless)?;
             catalog.topic(name).ok_or((Refusal::UnknownTopicOrPartition, None))?;
             rights.topic(Operation::Delete, name).map_err(nameless)
         }
-        Named::Id(id) => {
+        DeleteTarget::Id(id) => {
             rights.topic_ids().map_err(nameless)?;
             let name = &catalog.topic_by_id(*id).ok_or((Refusal::UnknownTopicId, None))?.name;
-            let shown = || rights.show(ResourceType::Topic, name.as_str()).then(|| wire_name(name));
+            let shown = || rights.may_describe(ResourceType::Topic, name.as_str()).then(|| wire_name(name));
             rights.topic(Operation::Delete, name.as_str()).map_err(|refusal| (refusal, shown()))
         }
-        Named::Badly(..) => Ok(()),
+        DeleteTarget::Invalid(..) => Ok(()),
     }
 }
 
@@ -112,39 +112,41 @@ async fn delete(ctx: &Ctx, call: &Call, keys: Vec<TopicKey>) -> Vec<Deleted> {
 }
 
 /// Versions below 6 have a list of names, the others one of names or ids.
-fn named(request: DeleteTopicsRequest) -> Vec<Named> {
-    let by_name = request.topic_names.into_iter().map(Named::Name);
+fn named(request: DeleteTopicsRequest) -> Vec<DeleteTarget> {
+    let by_name = request.topic_names.into_iter().map(DeleteTarget::Name);
     let by_either = request.topics.into_iter().map(|topic| {
         let id = TopicId(topic.topic_id.into_bytes());
         match topic.name {
-            Some(name) if topic.topic_id.is_nil() => Named::Name(name),
-            None if !topic.topic_id.is_nil() => Named::Id(id),
-            name => Named::Badly(name, id),
+            Some(name) if topic.topic_id.is_nil() => DeleteTarget::Name(name),
+            None if !topic.topic_id.is_nil() => DeleteTarget::Id(id),
+            name => DeleteTarget::Invalid(name, id),
         }
     });
     by_name.chain(by_either).collect()
 }
 
-type Refused = BTreeMap<Named, &'static str>;
+type InvalidTargets = BTreeMap<DeleteTarget, &'static str>;
 
 /// What is asked for once, in its order, and what is refused: a topic that stands there twice, by name or by id, is
 /// deleted not even once, and each way it was named is answered once (M-231).
-fn sort_out(all: Vec<Named>, catalog: &Catalog) -> (Vec<(TopicKey, Named)>, Refused) {
-    let same = |named: &Named| match named {
-        Named::Name(name) => catalog.topic(name).map_or_else(|| named.clone(), |topic| Named::Id(topic.id)),
-        Named::Id(_) | Named::Badly(..) => named.clone(),
+fn sort_out(all: Vec<DeleteTarget>, catalog: &Catalog) -> (Vec<(TopicKey, DeleteTarget)>, InvalidTargets) {
+    let same = |named: &DeleteTarget| match named {
+        DeleteTarget::Name(name) => {
+            catalog.topic(name).map_or_else(|| named.clone(), |topic| DeleteTarget::Id(topic.id))
+        }
+        DeleteTarget::Id(_) | DeleteTarget::Invalid(..) => named.clone(),
     };
-    let mut times: BTreeMap<Named, usize> = BTreeMap::new();
+    let mut times: BTreeMap<DeleteTarget, usize> = BTreeMap::new();
     for named in &all {
         *times.entry(same(named)).or_default() += 1;
     }
-    let (mut once, mut refused) = (Vec::new(), Refused::new());
+    let (mut once, mut refused) = (Vec::new(), InvalidTargets::new());
     for named in all {
         let key = match &named {
-            Named::Badly(..) => Err("A topic is named by its name or by its id."),
-            Named::Name(_) | Named::Id(_) if times.get(&same(&named)) != Some(&1) => Err(DUPLICATE),
-            Named::Name(name) => Ok(TopicKey::Name(TopicName::from(name.as_str()))),
-            Named::Id(id) => Ok(TopicKey::Id(*id)),
+            DeleteTarget::Invalid(..) => Err("A topic is named by its name or by its id."),
+            DeleteTarget::Name(_) | DeleteTarget::Id(_) if times.get(&same(&named)) != Some(&1) => Err(DUPLICATE),
+            DeleteTarget::Name(name) => Ok(TopicKey::Name(TopicName::from(name.as_str()))),
+            DeleteTarget::Id(id) => Ok(TopicKey::Id(*id)),
         };
         match key {
             Ok(key) => once.push((key, named)),
@@ -174,12 +176,12 @@ fn shown(name: Option<WireName>, id: TopicId) -> DeletableTopicResult {
     DeletableTopicResult::default().with_name(name).with_topic_id(Uuid::from_bytes(id.0))
 }
 
-fn no(named: Named, code: i16, message: &'static str) -> DeletableTopicResult {
+fn no(named: DeleteTarget, code: i16, message: &'static str) -> DeletableTopicResult {
     let nil = TopicId([0; 16]);
     let shown = match named {
-        Named::Name(name) => shown(Some(name), nil),
-        Named::Id(id) => shown(None, id),
-        Named::Badly(name, id) => shown(name, id),
+        DeleteTarget::Name(name) => shown(Some(name), nil),
+        DeleteTarget::Id(id) => shown(None, id),
+        DeleteTarget::Invalid(name, id) => shown(name, id),
     };
     shown.with_error_code(code).with_error_message(Some(StrBytes::from_static_str(message)))
 }

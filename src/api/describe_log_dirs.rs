@@ -13,9 +13,9 @@ use super::codes::Codes;
 use super::service::Reply;
 use super::words::{by_topic, topic};
 use super::{Call, Ctx};
-use crate::engine::PartId;
+use crate::engine::PartitionId;
 use crate::engine::catalog::Catalog;
-use crate::runtime::sizes::DiskUse;
+use crate::runtime::disk_use::DiskUse;
 
 #[cfg(test)]
 mod tests;
@@ -42,7 +42,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// The partitions that are asked for and exist, each once; all for no list.
-fn asked(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Vec<PartId> {
+fn asked(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Vec<PartitionId> {
     let Some(topics) = topics else {
         return catalog.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
     };
@@ -53,7 +53,7 @@ fn asked(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Vec<Pa
     parts.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-fn topics(catalog: &Catalog, sizes: Vec<(PartId, u64)>) -> Vec<DescribeLogDirsTopic> {
+fn topics(catalog: &Catalog, sizes: Vec<(PartitionId, u64)>) -> Vec<DescribeLogDirsTopic> {
     let shown = |(name, partitions): (_, BTreeMap<i32, u64>)| {
         let partition = |(index, bytes): (i32, u64)| {
             DescribeLogDirsPartition::default().with_partition_index(index).with_partition_size(signed(bytes))

@@ -18,7 +18,7 @@ use super::words::topic as wire_name;
 use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::{AutoCreate, Catalog, Named, Topic};
+use crate::engine::catalog::{AutoCreate, Catalog, MetadataLookup, Topic};
 use crate::runtime::broker::Identity;
 
 /// Most partitions of a page, whatever the client would take (`max.request.partition.size.limit`, M-236).
@@ -26,13 +26,13 @@ const PAGE: usize = 2000;
 
 /// Where a page begins: at this partition of this topic, or of the first one behind it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Start {
+struct PageStart {
     topic: String,
     partition: i32,
 }
 
 /// A topic of a page, or why there is none of the name.
-type Found = (StrBytes, Result<Arc<Topic>, Refusal>);
+type TopicLookup = (StrBytes, Result<Arc<Topic>, Refusal>);
 
 pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeTopicPartitionsRequest = match call.decode() {
@@ -41,8 +41,9 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     };
     let mut codes = Codes::new(ctx, call);
     let names: BTreeSet<StrBytes> = request.topics.into_iter().map(|topic| topic.name.0).collect();
-    let start =
-        request.cursor.map(|cursor| Start { topic: cursor.topic_name.to_string(), partition: cursor.partition_index });
+    let start = request
+        .cursor
+        .map(|cursor| PageStart { topic: cursor.topic_name.to_string(), partition: cursor.partition_index });
     let start = start.unwrap_or_default();
     if !is_among(&start, &names) {
         let code = codes.of(Some(Refusal::InvalidRequest));
@@ -70,16 +71,16 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// Whether a page may begin there: not before a first partition, and at one of the topics if some are named (M-236).
-fn is_among(start: &Start, names: &BTreeSet<StrBytes>) -> bool {
-    let is_first = *start == Start::default();
+fn is_among(start: &PageStart, names: &BTreeSet<StrBytes>) -> bool {
+    let is_first = *start == PageStart::default();
     is_first || (start.partition >= 0 && (names.is_empty() || names.contains(start.topic.as_bytes())))
 }
 
-fn named<'a>(ctx: &'a Ctx, catalog: &'a Catalog, names: Vec<StrBytes>) -> impl Iterator<Item = Found> + use<'a> {
+fn named<'a>(ctx: &'a Ctx, catalog: &'a Catalog, names: Vec<StrBytes>) -> impl Iterator<Item = TopicLookup> + use<'a> {
     names.into_iter().map(move |name| {
-        let found = match catalog.named(&name, AutoCreate::Forbidden, ctx.broker.defaults()) {
-            Ok(Named::Exists(topic)) => Ok(topic),
-            Ok(Named::Make(_)) => Err(Refusal::UnknownTopicOrPartition),
+        let found = match catalog.lookup(&name, AutoCreate::Forbidden, ctx.broker.defaults()) {
+            Ok(MetadataLookup::Exists(topic)) => Ok(topic),
+            Ok(MetadataLookup::Create(_)) => Err(Refusal::UnknownTopicOrPartition),
             Err(refusal) => Err(refusal),
         };
         (name, found)
@@ -88,8 +89,8 @@ fn named<'a>(ctx: &'a Ctx, catalog: &'a Catalog, names: Vec<StrBytes>) -> impl I
 
 /// Topics until `room` partitions are shown, and where the next page begins if more is to come.
 fn page(
-    found: impl Iterator<Item = Found>,
-    start: &Start,
+    found: impl Iterator<Item = TopicLookup>,
+    start: &PageStart,
     mut room: usize,
     identity: &Identity,
     codes: &mut Codes<'_>,

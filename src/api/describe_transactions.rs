@@ -13,7 +13,7 @@ use super::words;
 use crate::engine::TransactionalId;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
-use crate::engine::ledger::show::Described;
+use crate::engine::coordinator::describe::TxnDescription;
 
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeTransactionsRequest = match call.decode() {
@@ -32,7 +32,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let states = described.into_iter().chain(denied.into_iter().map(Err)).map(|described| match described {
         Ok(described) => {
             let mut state = show(&catalog, described);
-            state.topics.retain(|topic| rights.show(ResourceType::Topic, &topic.topic));
+            state.topics.retain(|topic| rights.may_describe(ResourceType::Topic, &topic.topic));
             state
         }
         Err((id, refusal)) => TransactionState::default()
@@ -48,7 +48,7 @@ fn distinct<'a>(ids: impl Iterator<Item = &'a str>) -> Vec<TransactionalId> {
     ids.filter(|id| seen.insert(*id)).map(TransactionalId::from).collect()
 }
 
-fn show(catalog: &Catalog, described: Described) -> TransactionState {
+fn show(catalog: &Catalog, described: TxnDescription) -> TransactionState {
     let topics = words::by_topic(catalog, described.parts.into_iter().map(|part| (part, ())));
     let topics = topics.into_iter().map(|(name, parts)| {
         TopicData::default().with_topic(words::topic(&name)).with_partitions(parts.into_keys().collect())

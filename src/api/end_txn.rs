@@ -5,7 +5,7 @@ use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse};
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
-use super::traces::Fact;
+use super::traces::TraceFact;
 use super::words;
 use crate::engine::{Outcome, TransactionalId};
 
@@ -17,8 +17,8 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let id = TransactionalId::from(request.transactional_id.as_str());
     let producer = words::producer(request.producer_id, request.producer_epoch);
     let outcome = if request.committed { Outcome::Commit } else { Outcome::Abort };
-    call.note(Fact::Transaction(&request.transactional_id));
-    call.note(Fact::Producer(producer));
+    call.trace(TraceFact::Transaction(&request.transactional_id));
+    call.trace(TraceFact::Producer(producer));
     let verdict = ctx.broker.end_txn(id, producer, outcome, call.client()).await;
     let code = Codes::new(ctx, call).of(verdict.err());
     call.encode(&EndTxnResponse::default().with_error_code(code))

@@ -11,19 +11,19 @@ use kafka_protocol::messages::FetchRequest;
 use tokio::time::sleep;
 
 use super::codes::Codes;
+use super::join::first;
 use super::rights::{Rights, Verdict};
 use super::service::{Piece, Reply};
-use super::together::first;
 use super::{Call, Ctx};
 use crate::engine::access::Operation;
-use crate::engine::fetch::session::{Answered, Session, Told, Wanted};
-use crate::engine::fetch::{FETCH_MOST_BYTES, Isolation};
-use crate::engine::{PartId, Refusal, TopicName};
+use crate::engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets, SessionPartitions};
+use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
+use crate::engine::{PartitionId, Refusal, TopicName};
 use crate::metrics::Metrics;
 use crate::wire::codes::NONE;
 use crate::wire::fetch_response::{Partition, Payload, Writer};
-use open::{Asked, Seen};
-use read::{Served, count, read};
+use open::{FetchTarget, TargetState};
+use read::{FetchData, count, read};
 
 /// Answers one request.
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
@@ -34,34 +34,36 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let mut codes = Codes::new(ctx, call);
     let mut session = match ctx.broker.fetch_session(call.peer.principal(), request.session_id, request.session_epoch) {
         Ok(session) => session,
-        Err(refusal) => return Reply::Answer(Writer::refusal(call.version, codes.of(Some(refusal)))),
+        Err(refusal) => return Reply::Response(Writer::refusal(call.version, codes.of(Some(refusal)))),
     };
     let rights = call.rights(ctx);
-    let (wishes, isolation) = (Wishes::of(&request), authorize_follower(rights, &request).and(isolation(&request)));
+    let (wishes, isolation) =
+        (FetchLimits::of(&request), authorize_follower(rights, &request).and(isolation(&request)));
     // A whole request names all its partitions, another one what is changed in its session.
     let mut named = ask::wanted(&request);
-    call.note_places(named.iter().map(|wanted| (wanted.topic.as_str(), wanted.index)));
+    call.trace_partitions(named.iter().map(|wanted| (wanted.topic.as_str(), wanted.index)));
     if let Some(held) = session.session_mut() {
         held.apply(std::mem::take(&mut named), ask::forgotten(&request));
     }
     drop(request);
-    let wanted: Vec<&Wanted> = session.session().map_or_else(|| named.iter().collect(), |held| held.wanted().collect());
+    let wanted: Vec<&PartitionFetch> =
+        session.session().map_or_else(|| named.iter().collect(), |held| held.partitions().collect());
     let found = match isolation {
-        Ok(isolation) => fetch(ctx, call, &wanted, (isolation, &wishes)).await,
-        Err(refusal) => wanted.iter().map(|_| Found { part: None, served: Served::Refused(refusal) }).collect(),
+        Ok(isolation) => fetch(ctx, call, &wanted, isolation, &wishes).await,
+        Err(refusal) => wanted.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect(),
     };
-    let is_denied = !rights.are_unrestricted() && found.iter().all(Found::is_denied);
-    let answered: Vec<Answered> = found.iter().map(Found::answered).collect();
-    let news = session.session().map(|held| held.news(&answered));
-    let topics = topics(call, &wanted, (found, news.as_deref()), &mut codes);
+    let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
+    let answered: Vec<FetchOutcome> = found.iter().map(FetchEntry::answered).collect();
+    let news = session.session().map(|held| held.changed(&answered));
+    let topics = topics(call, &wanted, found, news.as_deref(), &mut codes);
     if let Some(held) = session.session_mut() {
-        held.note(&answered);
+        held.record_response(&answered);
     }
     if is_denied {
         // A principal without rights must not take the sessions that others need.
         session.decline();
     }
-    let id = session.end(|| fresh(named, &answered));
+    let id = session.end(|| new_session(named, &answered));
     let mut writer = Writer::begin(call.version, (NONE, id), topics.len());
     for (name, partitions) in topics {
         writer.topic(name.as_str(), partitions.into_iter());
@@ -70,41 +72,41 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// A session that begins with these answers. Where a partition was named twice nothing counts as told.
-fn fresh(named: Vec<Wanted>, answered: &[Answered]) -> Session {
-    let mut session = Session::of(named);
+fn new_session(named: Vec<PartitionFetch>, answered: &[FetchOutcome]) -> SessionPartitions {
+    let mut session = SessionPartitions::of(named);
     if session.len() == answered.len() {
-        session.note(answered);
+        session.record_response(answered);
     }
     session
 }
 
 /// What a partition is answered with, and which one it is if it can be read.
-struct Found {
-    part: Option<PartId>,
-    served: Served,
+struct FetchEntry {
+    part: Option<PartitionId>,
+    served: FetchData,
 }
 
-impl Found {
+impl FetchEntry {
     fn is_denied(&self) -> bool {
-        matches!(self.served, Served::Refused(Refusal::TopicAuthorizationFailed))
+        matches!(self.served, FetchData::Refused(Refusal::TopicAuthorizationFailed))
     }
 
-    fn answered(&self) -> Answered {
-        let Some(part) = self.part else { return Answered::Refused };
+    fn answered(&self) -> FetchOutcome {
+        let Some(part) = self.part else { return FetchOutcome::Refused };
         match &self.served {
-            Served::Refused(_) => Answered::Refused,
-            Served::Diverged { bounds, .. } => Answered::Diverged(Told { part, bounds: *bounds }),
-            Served::Records { bounds, records, .. } if records.size() == 0 => {
-                Answered::Empty(Told { part, bounds: *bounds })
+            FetchData::Refused(_) => FetchOutcome::Refused,
+            FetchData::Diverged { bounds, .. } => FetchOutcome::Diverged(ReportedOffsets { part, bounds: *bounds }),
+            FetchData::Records { bounds, records, .. } if records.size() == 0 => {
+                FetchOutcome::Empty(ReportedOffsets { part, bounds: *bounds })
             }
-            Served::Records { bounds, .. } => Answered::Records(Told { part, bounds: *bounds }),
+            FetchData::Records { bounds, .. } => FetchOutcome::Records(ReportedOffsets { part, bounds: *bounds }),
         }
     }
 }
 
 /// What the request asks for as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Wishes {
+struct FetchLimits {
     /// Bytes of the whole answer (F-721).
     max_bytes: usize,
     /// Bytes below which the answer waits (F-722).
@@ -113,9 +115,9 @@ struct Wishes {
     max_wait: Duration,
 }
 
-impl Wishes {
+impl FetchLimits {
     fn of(request: &FetchRequest) -> Self {
-        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(FETCH_MOST_BYTES);
+        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(FETCH_MAX_BYTES);
         Self {
             max_bytes,
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),
@@ -142,33 +144,39 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
 
 /// Waits until there is enough to answer with, or for as long as the client will wait and the broker serves, then reads
 /// (F-727, T-516).
-async fn fetch(ctx: &Ctx, call: &Call, wanted: &[&Wanted], (isolation, wishes): (Isolation, &Wishes)) -> Vec<Found> {
+async fn fetch(
+    ctx: &Ctx,
+    call: &Call,
+    wanted: &[&PartitionFetch],
+    isolation: Isolation,
+    wishes: &FetchLimits,
+) -> Vec<FetchEntry> {
     let mut asked = open::open(ctx, call.rights(ctx), wanted, wishes.max_wait).await;
     let mut patience = pin!(patience(ctx, wishes.max_wait));
     let mut is_over = wishes.max_wait.is_zero();
     loop {
-        let seen = open::look(ctx, &mut asked, isolation);
-        let at_once = is_over || seen.is_empty() || seen.iter().any(Seen::is_final);
+        let seen = open::snapshot(ctx, &mut asked, isolation);
+        let at_once = is_over || seen.is_empty() || seen.iter().any(TargetState::is_final);
         if at_once || enough(ctx, &mut asked, &seen, wishes).await {
             let served = read(ctx, call, &asked, seen, wishes).await;
             wanted
                 .iter()
                 .zip(&served)
-                .for_each(|(wanted, served)| tell(ctx.broker.metrics(), wanted, served, isolation));
-            return asked.iter().zip(served).map(|(asked, served)| Found { part: asked.part(), served }).collect();
+                .for_each(|(wanted, served)| record_metrics(ctx.broker.metrics(), wanted, served, isolation));
+            return asked.iter().zip(served).map(|(asked, served)| FetchEntry { part: asked.part(), served }).collect();
         }
         is_over = !changed(&mut asked, patience.as_mut()).await;
     }
 }
 
 /// Counts what a partition is answered with.
-fn tell(metrics: &Metrics, wanted: &Wanted, served: &Served, isolation: Isolation) {
-    let Served::Records { bounds, aborted, records } = served else { return };
+fn record_metrics(metrics: &Metrics, wanted: &PartitionFetch, served: &FetchData, isolation: Isolation) {
+    let FetchData::Records { bounds, aborted, records } = served else { return };
     if records.size() > 0 {
         metrics.topic(&wanted.topic).fetched(u64::try_from(records.size()).unwrap_or(0));
         metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
     } else if isolation == Isolation::ReadCommitted
-        && bounds.limit(isolation) < bounds.watermark
+        && bounds.limit(isolation) < bounds.high_watermark
         && wanted.position.offset >= bounds.limit(isolation)
     {
         metrics.fetch_held();
@@ -177,9 +185,9 @@ fn tell(metrics: &Metrics, wanted: &Wanted, served: &Served, isolation: Isolatio
 
 /// Whether `min_bytes` are there below the limit. One byte is there if one record is; more are counted by being read,
 /// each batch once however often the answer is put off.
-async fn enough(ctx: &Ctx, asked: &mut [Asked], seen: &[Seen], wishes: &Wishes) -> bool {
+async fn enough(ctx: &Ctx, asked: &mut [FetchTarget], seen: &[TargetState], wishes: &FetchLimits) -> bool {
     if wishes.min_bytes <= 1 {
-        return wishes.min_bytes == 0 || seen.iter().any(Seen::has_records);
+        return wishes.min_bytes == 0 || seen.iter().any(TargetState::has_records);
     }
     count(ctx, asked, seen, wishes.min_bytes).await >= wishes.min_bytes
 }
@@ -194,8 +202,8 @@ async fn patience(ctx: &Ctx, max_wait: Duration) {
 
 /// Waits for a partition to publish another view, which it says, or for the end of the patience. A view that came after
 /// `look` took its own is seen at once: the watch knows which one was taken.
-async fn changed(asked: &mut [Asked], patience: Pin<&mut impl Future<Output = ()>>) -> bool {
-    let watches = asked.iter_mut().filter_map(Asked::watch);
+async fn changed(asked: &mut [FetchTarget], patience: Pin<&mut impl Future<Output = ()>>) -> bool {
+    let watches = asked.iter_mut().filter_map(FetchTarget::watch);
     tokio::select! {
         // A watch that ends belongs to a partition that is gone, which its last view says.
         _ = first(watches.map(|watch| watch.changed()).collect()) => true,
@@ -206,8 +214,9 @@ async fn changed(asked: &mut [Asked], patience: Pin<&mut impl Future<Output = ()
 /// The answer's partitions by topic, all or those that are news, in their order.
 fn topics(
     call: &Call,
-    wanted: &[&Wanted],
-    (found, news): (Vec<Found>, Option<&[bool]>),
+    wanted: &[&PartitionFetch],
+    found: Vec<FetchEntry>,
+    news: Option<&[bool]>,
     codes: &mut Codes<'_>,
 ) -> Vec<(TopicName, Vec<Partition<Piece>>)> {
     let mut topics: Vec<(TopicName, Vec<Partition<Piece>>)> = Vec::new();
@@ -224,9 +233,9 @@ fn topics(
     topics
 }
 
-fn partition(call: &Call, index: i32, served: Served, codes: &mut Codes<'_>) -> Partition<Piece> {
+fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) -> Partition<Piece> {
     let (bounds, diverging, aborted, records) = match served {
-        Served::Refused(refusal) => {
+        FetchData::Refused(refusal) => {
             // Old clients do not know that a disk can fail (F-728). An unknown or denied partition has an empty list (F-733).
             let is_disk = refusal == Refusal::KafkaStorageError;
             let told = if is_disk && call.version <= 5 { Refusal::NotLeaderOrFollower } else { refusal };
@@ -234,15 +243,15 @@ fn partition(call: &Call, index: i32, served: Served, codes: &mut Codes<'_>) -> 
                 matches!(refusal, Refusal::UnknownTopicOrPartition | Refusal::TopicAuthorizationFailed).then(Vec::new);
             return Partition::refused(index, codes.of(Some(told)), aborted);
         }
-        Served::Diverged { bounds, epoch, end, aborted } => {
+        FetchData::Diverged { bounds, epoch, end, aborted } => {
             (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())
         }
-        Served::Records { bounds, aborted, records } => (bounds, None, aborted, records),
+        FetchData::Records { bounds, aborted, records } => (bounds, None, aborted, records),
     };
     Partition {
         index,
         error_code: NONE,
-        high_watermark: bounds.watermark,
+        high_watermark: bounds.high_watermark,
         last_stable_offset: bounds.limit(Isolation::ReadCommitted),
         log_start_offset: bounds.log_start,
         diverging,

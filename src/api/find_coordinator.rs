@@ -23,7 +23,7 @@ pub(super) const BATCHED: i16 = 4;
 
 /// Where a client is to turn, or nowhere.
 #[derive(Clone)]
-struct Place {
+struct CoordinatorAddress {
     code: i16,
     message: Option<StrBytes>,
     node_id: i32,
@@ -83,11 +83,11 @@ async fn make_offsets_topic(ctx: &Ctx) {
 }
 
 /// The same for every key, even an empty one: InitProducerId is who refuses that (T-209).
-fn place(ctx: &Ctx, call: &Call, key_type: i8) -> Place {
+fn place(ctx: &Ctx, call: &Call, key_type: i8) -> CoordinatorAddress {
     match check_key_type(key_type) {
         Ok(()) => {
             let (host, port) = ctx.address_for(&call.peer.listener);
-            Place {
+            CoordinatorAddress {
                 code: 0,
                 message: None,
                 node_id: ctx.broker.identity().node_id,
@@ -110,8 +110,14 @@ fn check_key_type(key_type: i8) -> Result<(), Refusal> {
     }
 }
 
-fn nowhere(code: i16, message: Option<&'static str>) -> Place {
-    Place { code, message: message.map(StrBytes::from_static_str), node_id: -1, host: StrBytes::new(), port: -1 }
+fn nowhere(code: i16, message: Option<&'static str>) -> CoordinatorAddress {
+    CoordinatorAddress {
+        code,
+        message: message.map(StrBytes::from_static_str),
+        node_id: -1,
+        host: StrBytes::new(),
+        port: -1,
+    }
 }
 
 pub(super) fn keys(request: &FindCoordinatorRequest, version: i16) -> &[StrBytes] {

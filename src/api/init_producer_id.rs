@@ -5,8 +5,8 @@ use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
-use super::traces::Fact;
-use crate::engine::txn::init::expected;
+use super::traces::TraceFact;
+use crate::engine::txn::init::expected_producer;
 use crate::engine::{Producer, Refusal, TransactionalId};
 
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
@@ -16,11 +16,11 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     };
     let id = request.transactional_id.as_ref().map(|id| TransactionalId::from(id.as_str()));
     if let Some(id) = &id {
-        call.note(Fact::Transaction(id.as_str()));
+        call.trace(TraceFact::Transaction(id.as_str()));
     }
-    let outcome = own((ctx, call), &request, id.as_ref()).await;
+    let outcome = own(ctx, call, &request, id.as_ref()).await;
     if let Ok(producer) = outcome {
-        call.note(Fact::Producer(producer));
+        call.trace(TraceFact::Producer(producer));
     }
     let held = outcome.unwrap_or(Producer { id: -1, epoch: -1 });
     let code = Codes::new(ctx, call).of(outcome.err());
@@ -32,11 +32,12 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 async fn own(
-    (ctx, call): (&Ctx, &Call),
+    ctx: &Ctx,
+    call: &Call,
     request: &InitProducerIdRequest,
     id: Option<&TransactionalId>,
 ) -> Result<Producer, Refusal> {
-    let pair = expected(request.producer_id.0, request.producer_epoch)?;
+    let pair = expected_producer(request.producer_id.0, request.producer_epoch)?;
     let timeout_ms = request.transaction_timeout_ms;
     match id {
         None => ctx.broker.init_producer(None, timeout_ms, None, None).await.map_err(without_coordinator),

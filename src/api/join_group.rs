@@ -8,7 +8,7 @@ use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
 use super::words;
-use crate::engine::group::{Join, JoinAnswer, JoinVersion, JoinedMember};
+use crate::engine::group::{JoinReply, JoinRequest, JoinVersion, JoinedMember};
 use crate::engine::{GroupId, MemberId};
 
 /// So much of the client's or the instance's name leads a member id. The whole of it could be longer than any version
@@ -20,11 +20,11 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let fresh_member = ctx.broker.fresh_member(&front(call, &request));
+    let fresh_member = ctx.broker.new_member_id(&front(call, &request));
     let join = join(call, &request, fresh_member);
     let (group, member) = (GroupId::from(request.group_id.as_str()), join.member.clone());
     let joined = ctx.broker.join(group, join).await;
-    let joined = joined.unwrap_or_else(|refusal| JoinAnswer::refused(refusal, member));
+    let joined = joined.unwrap_or_else(|refusal| JoinReply::refused(refusal, member));
     let code = Codes::new(ctx, call).of(joined.refusal);
     call.encode(&show(&joined, call.version).with_error_code(code))
 }
@@ -35,13 +35,13 @@ fn front(call: &Call, request: &JoinGroupRequest) -> String {
     name.chars().take(FRONT_CHARS).collect()
 }
 
-fn join(call: &Call, request: &JoinGroupRequest, fresh_member: MemberId) -> Join {
+fn join(call: &Call, request: &JoinGroupRequest, fresh_member: MemberId) -> JoinRequest {
     let protocols = request.protocols.iter();
-    let protocols = protocols.map(|protocol| (protocol.name.to_string(), words::kept(&protocol.metadata))).collect();
+    let protocols = protocols.map(|protocol| (protocol.name.to_string(), words::copied(&protocol.metadata))).collect();
     // Version 0 has no rebalance timeout (G-415).
     let rebalance_timeout_ms =
         if call.version == 0 { request.session_timeout_ms } else { request.rebalance_timeout_ms };
-    Join {
+    JoinRequest {
         member: words::member(&request.member_id),
         instance: words::instance(request.group_instance_id.as_ref()),
         client_id: call.client_id.clone().unwrap_or_default(),
@@ -56,7 +56,7 @@ fn join(call: &Call, request: &JoinGroupRequest, fresh_member: MemberId) -> Join
 }
 
 /// The answer but for its code (G-417, G-420).
-fn show(joined: &JoinAnswer, version: i16) -> JoinGroupResponse {
+fn show(joined: &JoinReply, version: i16) -> JoinGroupResponse {
     // Before version 7 the name cannot be absent.
     let protocol_name = joined.protocol.as_deref().map(words::text);
     let protocol_name = if version < 7 { protocol_name.or(Some(StrBytes::new())) } else { protocol_name };

@@ -7,7 +7,7 @@ use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
 use super::words;
-use crate::engine::group::{LeaveAnswer, LeavingMember};
+use crate::engine::group::{LeaveReply, LeavingMember};
 use crate::engine::{GroupId, Refusal};
 
 /// First version in which many leave at once, each with its own code.
@@ -28,7 +28,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
             LeaveGroupResponse::default().with_error_code(codes.of(refusal))
         }
         Ok(left) => {
-            let member = |left: &LeaveAnswer| {
+            let member = |left: &LeaveReply| {
                 MemberResponse::default()
                     .with_member_id(words::text(left.leaving.member.as_str()))
                     .with_group_instance_id(words::instance_text(left.leaving.instance.as_ref()))
@@ -40,7 +40,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-async fn leave(ctx: &Ctx, version: i16, request: &LeaveGroupRequest) -> Result<Vec<LeaveAnswer>, Refusal> {
+async fn leave(ctx: &Ctx, version: i16, request: &LeaveGroupRequest) -> Result<Vec<LeaveReply>, Refusal> {
     if request.group_id.is_empty() {
         return Err(Refusal::InvalidGroupId);
     }

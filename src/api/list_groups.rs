@@ -25,14 +25,14 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     };
     let rights = call.rights(ctx);
     let shows_all = rights.allow_on_cluster(Operation::Describe);
-    if !shows_all && !rights.show_any(ResourceType::Group) {
+    if !shows_all && !rights.may_describe_any(ResourceType::Group) {
         return call.encode(&ListGroupsResponse::default());
     }
     let (groups, refusal) = match ctx.broker.list_groups().await {
         Ok(groups) => (groups, None),
         Err(refusal) => (Vec::new(), Some(refusal)),
     };
-    let shown = groups.into_iter().filter(|(id, _)| shows_all || rights.show(ResourceType::Group, id.as_str()));
+    let shown = groups.into_iter().filter(|(id, _)| shows_all || rights.may_describe(ResourceType::Group, id.as_str()));
     let kept = shown.filter(|(_, group)| keeps(&request, group)).map(|(id, group)| listed(&id, group));
     let response =
         ListGroupsResponse::default().with_error_code(Codes::new(ctx, call).of(refusal)).with_groups(kept.collect());

@@ -7,14 +7,14 @@ use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionRespon
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use super::codes::Codes;
+use super::join::join_all;
 use super::service::Reply;
-use super::together::together;
 use super::{Call, Ctx};
 use crate::engine::access::Operation;
-use crate::engine::fetch::{Bounds, Isolation, check_leader_epoch};
-use crate::engine::{Offset, PartId, Refusal};
+use crate::engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
+use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::readable::{Readable, bounds, whole_bounds};
-use crate::runtime::reading::Found;
+use crate::runtime::reading::TimestampMatch;
 
 /// Answers one request.
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
@@ -38,9 +38,9 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         let part = part?;
         let wish = wish(partition, call.version, is_repeated)?;
         let part = part.ok_or(Refusal::UnknownTopicOrPartition)?;
-        Asked { ctx, part, isolation: isolation?, leader_epoch: partition.current_leader_epoch }.find(wish).await
+        OffsetTarget { ctx, part, isolation: isolation?, leader_epoch: partition.current_leader_epoch }.find(wish).await
     });
-    let found = together(found.collect()).await;
+    let found = join_all(found.collect()).await;
     call.encode(&response(ctx, call, request, found))
 }
 
@@ -61,7 +61,7 @@ fn repeated(request: &ListOffsetsRequest) -> BTreeMap<&str, BTreeSet<i32>> {
 
 /// What is looked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wish {
+enum OffsetQuery {
     /// The end of what this reader may have (T-520).
     Latest,
     /// The first offset; without tiers it is the first one here, too (T-521, T-523).
@@ -72,28 +72,28 @@ enum Wish {
     AtOrAfter(i64),
 }
 
-fn wish(partition: &ListOffsetsPartition, version: i16, is_repeated: bool) -> Result<Wish, Refusal> {
+fn wish(partition: &ListOffsetsPartition, version: i16, is_repeated: bool) -> Result<OffsetQuery, Refusal> {
     match partition.timestamp {
         _ if is_repeated => Err(Refusal::InvalidRequest),
-        -1 => Ok(Wish::Latest),
-        -2 => Ok(Wish::Earliest),
-        -3 if version >= 7 => Ok(Wish::MaxTimestamp),
-        -4 if version >= 8 => Ok(Wish::Earliest),
-        timestamp if timestamp >= 0 => Ok(Wish::AtOrAfter(timestamp)),
+        -1 => Ok(OffsetQuery::Latest),
+        -2 => Ok(OffsetQuery::Earliest),
+        -3 if version >= 7 => Ok(OffsetQuery::MaxTimestamp),
+        -4 if version >= 8 => Ok(OffsetQuery::Earliest),
+        timestamp if timestamp >= 0 => Ok(OffsetQuery::AtOrAfter(timestamp)),
         _ => Err(Refusal::UnsupportedVersion),
     }
 }
 
 /// An offset, its timestamp and its leader epoch; -1 for what there is not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Answer {
+struct ListedOffset {
     offset: Offset,
     timestamp: i64,
     leader_epoch: i32,
 }
 
-impl From<Found> for Answer {
-    fn from(found: Found) -> Self {
+impl From<TimestampMatch> for ListedOffset {
+    fn from(found: TimestampMatch) -> Self {
         match found {
             Some(found) => Self { offset: found.offset, timestamp: found.timestamp, leader_epoch: found.leader_epoch },
             None => Self { offset: -1, timestamp: -1, leader_epoch: -1 },
@@ -102,20 +102,20 @@ impl From<Found> for Answer {
 }
 
 /// One partition of the request.
-struct Asked<'a> {
+struct OffsetTarget<'a> {
     ctx: &'a Ctx,
-    part: PartId,
+    part: PartitionId,
     isolation: Isolation,
     leader_epoch: i32,
 }
 
 /// How often it is looked again when the log start moves beyond what was just read.
-const MOVED_AGAIN: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 
-impl Asked<'_> {
-    async fn find(&self, wish: Wish) -> Result<Answer, Refusal> {
-        for _ in 0..MOVED_AGAIN {
-            match self.look(wish).await {
+impl OffsetTarget<'_> {
+    async fn find(&self, wish: OffsetQuery) -> Result<ListedOffset, Refusal> {
+        for _ in 0..MAX_ATTEMPTS {
+            match self.try_find(wish).await {
                 Err(Refusal::OffsetOutOfRange) => {}
                 looked => return looked,
             }
@@ -124,44 +124,46 @@ impl Asked<'_> {
         Err(Refusal::KafkaStorageError)
     }
 
-    async fn look(&self, wish: Wish) -> Result<Answer, Refusal> {
+    async fn try_find(&self, wish: OffsetQuery) -> Result<ListedOffset, Refusal> {
         let broker = &self.ctx.broker;
         let readable = broker.readable(self.part).await?;
         check_leader_epoch(self.leader_epoch, broker.identity().incarnation)?;
         let view = &readable.published;
         let bounds = match wish {
-            Wish::Latest | Wish::MaxTimestamp => whole_bounds(view)?,
-            Wish::Earliest | Wish::AtOrAfter(_) => bounds(view)?,
+            OffsetQuery::Latest | OffsetQuery::MaxTimestamp => whole_bounds(view)?,
+            OffsetQuery::Earliest | OffsetQuery::AtOrAfter(_) => bounds(view)?,
         };
         let within = bounds.log_start..bounds.limit(self.isolation);
         match wish {
-            Wish::Latest => {
-                Ok(Answer { offset: within.end, timestamp: -1, leader_epoch: self.latest_epoch(&readable, &bounds) })
-            }
-            Wish::Earliest => {
-                let epoch = if bounds.log_start < bounds.watermark {
+            OffsetQuery::Latest => Ok(ListedOffset {
+                offset: within.end,
+                timestamp: -1,
+                leader_epoch: self.latest_epoch(&readable, &bounds),
+            }),
+            OffsetQuery::Earliest => {
+                let epoch = if bounds.log_start < bounds.high_watermark {
                     broker.epoch_at(&readable, bounds.log_start).await?
                 } else {
                     Some(self.latest_epoch(&readable, &bounds))
                 };
-                Ok(Answer { offset: bounds.log_start, timestamp: -1, leader_epoch: epoch.unwrap_or(-1) })
+                Ok(ListedOffset { offset: bounds.log_start, timestamp: -1, leader_epoch: epoch.unwrap_or(-1) })
             }
-            Wish::MaxTimestamp => broker.find_latest_time(&readable, within).await.map(Answer::from),
-            Wish::AtOrAfter(timestamp) => {
+            OffsetQuery::MaxTimestamp => broker.find_latest_time(&readable, within).await.map(ListedOffset::from),
+            OffsetQuery::AtOrAfter(timestamp) => {
                 let found = broker.find_time(&readable, timestamp, within).await?;
                 if found.is_none() {
                     // Of a damaged partition it is not known whether there is a later one.
                     whole_bounds(view)?;
                 }
-                Ok(Answer::from(found))
+                Ok(ListedOffset::from(found))
             }
         }
     }
 
     /// The epoch of the last record; ours while there is none. Not ours in any case: a client that comes back with an
     /// epoch in which nothing was written would be told that its log has parted from this one (F-731).
-    fn latest_epoch(&self, readable: &Readable, bounds: &Bounds) -> i32 {
-        readable.epoch_end(self.ctx.broker.identity().incarnation, i32::MAX, bounds.watermark).0
+    fn latest_epoch(&self, readable: &Readable, bounds: &ReadBounds) -> i32 {
+        readable.epoch_end(self.ctx.broker.identity().incarnation, i32::MAX, bounds.high_watermark).0
     }
 }
 
@@ -169,7 +171,7 @@ fn response(
     ctx: &Ctx,
     call: &Call,
     request: ListOffsetsRequest,
-    found: Vec<Result<Answer, Refusal>>,
+    found: Vec<Result<ListedOffset, Refusal>>,
 ) -> ListOffsetsResponse {
     let mut codes = Codes::new(ctx, call);
     let mut found = found.into_iter();

@@ -9,7 +9,7 @@ use super::ctx::{Call, Ctx};
 use super::service::Reply;
 use super::words;
 use crate::engine::access::ResourceType;
-use crate::engine::ledger::show::{Described, Shown};
+use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let request: ListTransactionsRequest = match call.decode() {
@@ -18,14 +18,15 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     };
     let (filter, unknown) = Filter::of(request);
     let rights = call.rights(ctx);
-    if !rights.show_any(ResourceType::TransactionalId) {
+    if !rights.may_describe_any(ResourceType::TransactionalId) {
         return call.encode(&ListTransactionsResponse::default().with_unknown_state_filters(unknown));
     }
     let (listed, refusal) = match ctx.broker.list_txns().await {
         Ok(listed) => (listed, None),
         Err(refusal) => (Vec::new(), Some(refusal)),
     };
-    let shown = listed.iter().filter(|described| rights.show(ResourceType::TransactionalId, described.id.as_str()));
+    let shown =
+        listed.iter().filter(|described| rights.may_describe(ResourceType::TransactionalId, described.id.as_str()));
     let states = shown.filter(|described| filter.keeps(described)).map(|described| {
         TransactionState::default()
             .with_transactional_id(words::text(described.id.as_str()).into())
@@ -46,7 +47,7 @@ const NEVER_SHOWN: [&str; 2] = ["Dead", "PrepareEpochFence"];
 #[derive(Debug, PartialEq, Eq)]
 struct Filter {
     /// `None` lets every state pass; an empty list, left by names that no state has, lets none.
-    states: Option<Vec<Shown>>,
+    states: Option<Vec<KafkaTxnState>>,
     /// `None` lets every producer id pass.
     producer_ids: Option<Vec<i64>>,
 }
@@ -54,7 +55,7 @@ struct Filter {
 impl Filter {
     /// The filter, and the names that no state has.
     fn of(request: ListTransactionsRequest) -> (Self, Vec<StrBytes>) {
-        let named = |name: &str| Shown::ALL.into_iter().find(|state| state.name() == name);
+        let named = |name: &str| KafkaTxnState::ALL.into_iter().find(|state| state.name() == name);
         let states = request.state_filters.iter().filter_map(|name| named(name)).collect();
         let mut producer_ids: Vec<i64> = request.producer_id_filters.iter().map(|id| id.0).collect();
         producer_ids.sort_unstable();
@@ -67,7 +68,7 @@ impl Filter {
         (filter, unknown)
     }
 
-    fn keeps(&self, described: &Described) -> bool {
+    fn keeps(&self, described: &TxnDescription) -> bool {
         let has_state = self.states.as_ref().is_none_or(|states| states.contains(&described.state));
         let has_id = self.producer_ids.as_ref().is_none_or(|ids| ids.binary_search(&described.producer.id).is_ok());
         has_state && has_id

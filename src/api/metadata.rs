@@ -15,7 +15,7 @@ use super::rights::Rights;
 use super::service::Reply;
 use super::{Call, Ctx};
 use crate::engine::access::{Operation, ResourceType};
-use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, Named, Topic};
+use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
 use crate::engine::{Refusal, TopicId};
 use crate::runtime::broker::Identity;
 
@@ -27,24 +27,24 @@ const ASKS_BY_ID_SINCE: i16 = 12;
 
 /// What is asked for.
 #[derive(Debug, PartialEq, Eq)]
-enum Asked {
+enum TopicSelection {
     /// Every topic there is.
     All,
     /// These, each named once.
-    These(Vec<Wanted>),
+    Listed(Vec<RequestedTopic>),
     /// What this version does not have: nothing else of the request is answered.
-    Nonsense,
+    Invalid,
 }
 
 /// One topic, by what the client knows of it. An id stands before a name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Wanted {
+enum RequestedTopic {
     Name(StrBytes),
     Id(TopicId),
     Neither,
 }
 
-impl Wanted {
+impl RequestedTopic {
     fn name(&self) -> Option<&str> {
         match self {
             Self::Name(name) => Some(name),
@@ -61,11 +61,11 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let mut codes = Codes::new(ctx, call);
     let (mut response, rights) = (cluster(ctx, call), call.rights(ctx));
     response.topics = match asked(&request, call.version) {
-        Asked::Nonsense => return call.encode(&nonsense(request, codes.of(Some(Refusal::InvalidRequest)))),
-        Asked::All => {
+        TopicSelection::Invalid => return call.encode(&nonsense(request, codes.of(Some(Refusal::InvalidRequest)))),
+        TopicSelection::All => {
             visible(rights, ctx.broker.catalog().iter()).map(|topic| complete(topic, ctx.broker.identity())).collect()
         }
-        Asked::These(wanted) => {
+        TopicSelection::Listed(wanted) => {
             let found = find(ctx, rights, &wanted, auto_create(ctx, &request)).await;
             let shown = wanted.into_iter().zip(found).map(|(wanted, found)| match found {
                 Ok(topic) => complete(&topic, ctx.broker.identity()),
@@ -107,22 +107,22 @@ pub(super) fn visible<'a>(
     rights: Rights<'_>,
     topics: impl Iterator<Item = &'a Arc<Topic>>,
 ) -> impl Iterator<Item = &'a Arc<Topic>> {
-    let topics = rights.show_any(ResourceType::Topic).then_some(topics).into_iter().flatten();
-    topics.filter(move |topic| rights.show(ResourceType::Topic, topic.name.as_str()))
+    let topics = rights.may_describe_any(ResourceType::Topic).then_some(topics).into_iter().flatten();
+    topics.filter(move |topic| rights.may_describe(ResourceType::Topic, topic.name.as_str()))
 }
 
 /// M-204, M-205, M-207.
-fn asked(request: &MetadataRequest, version: i16) -> Asked {
+fn asked(request: &MetadataRequest, version: i16) -> TopicSelection {
     let topics = match &request.topics {
-        None => return Asked::All,
-        Some(topics) if topics.is_empty() && version == 0 => return Asked::All,
+        None => return TopicSelection::All,
+        Some(topics) if topics.is_empty() && version == 0 => return TopicSelection::All,
         Some(topics) => topics,
     };
     if version < ASKS_BY_ID_SINCE && topics.iter().any(|topic| !topic.topic_id.is_nil() || topic.name.is_none()) {
-        return Asked::Nonsense;
+        return TopicSelection::Invalid;
     }
     let mut seen = BTreeSet::new();
-    Asked::These(topics.iter().map(wanted).filter(|wanted| seen.insert(wanted.clone())).collect())
+    TopicSelection::Listed(topics.iter().map(wanted).filter(|wanted| seen.insert(wanted.clone())).collect())
 }
 
 /// Every topic as it was named, with the same error, and nothing of the cluster.
@@ -135,11 +135,11 @@ fn nonsense(request: MetadataRequest, code: i16) -> MetadataResponse {
     MetadataResponse::default().with_topics(topics)
 }
 
-fn wanted(topic: &MetadataRequestTopic) -> Wanted {
+fn wanted(topic: &MetadataRequestTopic) -> RequestedTopic {
     match &topic.name {
-        _ if !topic.topic_id.is_nil() => Wanted::Id(TopicId(topic.topic_id.into_bytes())),
-        Some(name) => Wanted::Name(name.0.clone()),
-        None => Wanted::Neither,
+        _ if !topic.topic_id.is_nil() => RequestedTopic::Id(TopicId(topic.topic_id.into_bytes())),
+        Some(name) => RequestedTopic::Name(name.0.clone()),
+        None => RequestedTopic::Neither,
     }
 }
 
@@ -156,29 +156,31 @@ fn auto_create(ctx: &Ctx, request: &MetadataRequest) -> AutoCreate {
 async fn find(
     ctx: &Ctx,
     rights: Rights<'_>,
-    wanted: &[Wanted],
+    wanted: &[RequestedTopic],
     auto_create: AutoCreate,
 ) -> Vec<Result<Arc<Topic>, Refusal>> {
     let look = |catalog: &Catalog, auto_create| {
-        let one = |wanted: &Wanted| match wanted {
-            Wanted::Name(name) => {
+        let one = |wanted: &RequestedTopic| match wanted {
+            RequestedTopic::Name(name) => {
                 rights.topic(Operation::Describe, name)?;
                 if matches!(auto_create, AutoCreate::Allowed) && catalog.topic(name).is_none() {
                     rights.cluster_or_topic(Operation::Create, name)?;
                 }
-                catalog.named(name, auto_create, ctx.broker.defaults())
+                catalog.lookup(name, auto_create, ctx.broker.defaults())
             }
-            Wanted::Id(id) => {
+            RequestedTopic::Id(id) => {
                 rights.topic_ids()?;
                 let topic = catalog.topic_by_id(*id).ok_or(Refusal::UnknownTopicId)?;
-                rights.topic(Operation::Describe, topic.name.as_str()).map(|()| Named::Exists(Arc::clone(topic)))
+                rights
+                    .topic(Operation::Describe, topic.name.as_str())
+                    .map(|()| MetadataLookup::Exists(Arc::clone(topic)))
             }
-            Wanted::Neither => Err(Refusal::InvalidRequest),
+            RequestedTopic::Neither => Err(Refusal::InvalidRequest),
         };
         wanted.iter().map(one).collect::<Vec<_>>()
     };
     let first = look(&ctx.broker.catalog(), auto_create);
-    let missing = wanted.iter().zip(&first).filter(|(_, found)| matches!(found, Ok(Named::Make(_))));
+    let missing = wanted.iter().zip(&first).filter(|(_, found)| matches!(found, Ok(MetadataLookup::Create(_))));
     let specs: Vec<CreateTopic> =
         missing.filter_map(|(wanted, _)| wanted.name()).map(CreateTopic::by_defaults).collect();
     if specs.is_empty() {
@@ -189,7 +191,7 @@ async fn find(
     let mut now = look(&ctx.broker.catalog(), AutoCreate::Forbidden).into_iter();
     let again = wanted.iter().zip(first).map(|(wanted, before)| match (before, now.next()) {
         (Err(refusal), _) => Err(refusal),
-        (Ok(_), Some(Ok(Named::Exists(topic)))) => Ok(topic),
+        (Ok(_), Some(Ok(MetadataLookup::Exists(topic)))) => Ok(topic),
         (Ok(_), _) => {
             let told = wanted.name().and_then(|name| refused.get(name)).copied();
             Err(told.unwrap_or(Refusal::UnknownTopicOrPartition))
@@ -198,10 +200,10 @@ async fn find(
     again.collect()
 }
 
-fn existing(named: Named) -> Result<Arc<Topic>, Refusal> {
+fn existing(named: MetadataLookup) -> Result<Arc<Topic>, Refusal> {
     match named {
-        Named::Exists(topic) => Ok(topic),
-        Named::Make(_) => Err(Refusal::UnknownTopicOrPartition),
+        MetadataLookup::Exists(topic) => Ok(topic),
+        MetadataLookup::Create(_) => Err(Refusal::UnknownTopicOrPartition),
     }
 }
 
@@ -245,11 +247,11 @@ fn complete(topic: &Topic, identity: &Identity) -> MetadataResponseTopic {
 }
 
 /// Named as the client named it (M-206).
-fn absent(wanted: Wanted, code: i16) -> MetadataResponseTopic {
+fn absent(wanted: RequestedTopic, code: i16) -> MetadataResponseTopic {
     let topic = MetadataResponseTopic::default().with_error_code(code);
     match wanted {
-        Wanted::Name(name) => topic.with_name(Some(name.into())),
-        Wanted::Id(id) => topic.with_name(None).with_topic_id(uuid::Uuid::from_bytes(id.0)),
-        Wanted::Neither => topic.with_name(None),
+        RequestedTopic::Name(name) => topic.with_name(Some(name.into())),
+        RequestedTopic::Id(id) => topic.with_name(None).with_topic_id(uuid::Uuid::from_bytes(id.0)),
+        RequestedTopic::Neither => topic.with_name(None),
     }
 }

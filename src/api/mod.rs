@@ -30,13 +30,14 @@ mod describe_topic_partitions;
 mod describe_transactions;
 mod elect_leaders;
 mod end_txn;
-pub mod faulty;
+pub mod faults;
 mod features;
 mod fetch;
 mod find_coordinator;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
+pub(crate) mod join;
 mod join_group;
 mod leave_group;
 mod list_config_resources;
@@ -57,7 +58,6 @@ mod sasl;
 mod scram_credentials;
 pub mod service;
 mod sync_group;
-pub(crate) mod together;
 pub mod traces;
 mod txn_offset_commit;
 mod unregister_broker;
@@ -68,7 +68,7 @@ mod write_txn_markers;
 use std::sync::Arc;
 
 pub use ctx::{Call, Ctx};
-use service::{Incoming, Peer, Pending, Reply, Service};
+use service::{Incoming, Peer, Reply, ReplyFuture, Service};
 use traces::Traces;
 
 use crate::wire::Api;
@@ -94,7 +94,7 @@ impl Handlers {
 }
 
 impl Service for Handlers {
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> Pending {
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
         let trace = self.traces.as_ref().and_then(|traces| traces.request(peer, &request));
         let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
         let Some(trace) = trace else {
@@ -103,17 +103,17 @@ impl Service for Handlers {
         let call = call.traced(Arc::clone(&trace));
         trace.follow(Box::pin(async move {
             let reply = answer(&ctx, &call).await;
-            call.answered(&reply);
+            call.trace_reply(&reply);
             reply
         }))
     }
 
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> Pending {
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
         let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
         Box::pin(async move { produce::refuse_long(&ctx, &call) })
     }
 
-    fn is_memory_wanted(&self) -> bool {
+    fn has_memory_waiters(&self) -> bool {
         self.ctx.broker.reads().waiting() > 0
     }
 }
@@ -124,7 +124,7 @@ async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     }
     match ctx.broker.faults() {
         None => dispatch(ctx, call).await,
-        Some(faults) => faulty::answer(ctx, call, faults).await,
+        Some(faults) => faults::answer(ctx, call, faults).await,
     }
 }
 

@@ -8,13 +8,13 @@ use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
-use super::positions::{Named, Positions};
+use super::positions::{CommitEntries, CommitEntry};
 use super::service::Reply;
 use super::words;
 use crate::engine::access::Operation;
-use crate::engine::txn::Position;
-use crate::engine::{GroupId, PartId};
-use crate::runtime::post::CommitOffsets;
+use crate::engine::txn::ConsumerOffset;
+use crate::engine::{GroupId, PartitionId};
+use crate::runtime::messages::CommitOffsets;
 
 /// A retention that says nothing: the broker's own holds. All that versions outside 2 to 4 can say (O-617).
 const NO_RETENTION: i64 = -1;
@@ -24,13 +24,13 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let mut positions = Positions::of(
+    let mut positions = CommitEntries::of(
         &ctx.broker.catalog(),
         named(&request.topics),
         ctx.config.groups.offset_metadata_max_bytes,
         call.rights(ctx).topics(Operation::Read),
     );
-    let verdict = match positions.take_asked() {
+    let verdict = match positions.take_accepted() {
         None => Ok(()),
         Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets)).await,
     };
@@ -46,9 +46,9 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&OffsetCommitResponse::default().with_topics(results.collect()))
 }
 
-fn named(topics: &[OffsetCommitRequestTopic]) -> impl Iterator<Item = Named<'_>> {
+fn named(topics: &[OffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {
     topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|partition| Named {
+        topic.partitions.iter().map(|partition| CommitEntry {
             topic: topic.name.as_str(),
             index: partition.partition_index,
             offset: partition.committed_offset,
@@ -58,7 +58,7 @@ fn named(topics: &[OffsetCommitRequestTopic]) -> impl Iterator<Item = Named<'_>>
     })
 }
 
-fn commit(request: &OffsetCommitRequest, offsets: Vec<(PartId, Position)>) -> CommitOffsets {
+fn commit(request: &OffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>) -> CommitOffsets {
     let generation = request.generation_id_or_member_epoch;
     CommitOffsets {
         group: GroupId::from(request.group_id.as_str()),

@@ -12,7 +12,7 @@ use super::rights::Rights;
 use super::service::Reply;
 use crate::engine::access::Operation;
 use crate::engine::catalog::Catalog;
-use crate::engine::{GroupId, PartId, Refusal};
+use crate::engine::{GroupId, PartitionId, Refusal};
 
 #[cfg(test)]
 mod tests;
@@ -46,7 +46,11 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// Every partition of the request in its order, or why it is left out.
-fn known(catalog: &Catalog, rights: Rights<'_>, topics: &[OffsetDeleteRequestTopic]) -> Vec<Result<PartId, Refusal>> {
+fn known(
+    catalog: &Catalog,
+    rights: Rights<'_>,
+    topics: &[OffsetDeleteRequestTopic],
+) -> Vec<Result<PartitionId, Refusal>> {
     let named = topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
     let mut authorize = rights.topics(Operation::Read);
     let parts = named.map(|(topic, partition)| {
@@ -57,9 +61,9 @@ fn known(catalog: &Catalog, rights: Rights<'_>, topics: &[OffsetDeleteRequestTop
 }
 
 /// What became of every partition of the request; `deleted` has those that there are.
-fn verdicts(parts: &[Result<PartId, Refusal>], deleted: Vec<Result<(), Refusal>>) -> Vec<Option<Refusal>> {
+fn verdicts(parts: &[Result<PartitionId, Refusal>], deleted: Vec<Result<(), Refusal>>) -> Vec<Option<Refusal>> {
     let mut deleted = deleted.into_iter();
-    let verdict = |part: &Result<PartId, Refusal>| match part {
+    let verdict = |part: &Result<PartitionId, Refusal>| match part {
         Err(refusal) => Some(*refusal),
         Ok(_) => deleted.next().and_then(Result::err),
     };

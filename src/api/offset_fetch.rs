@@ -13,29 +13,29 @@ use super::service::Reply;
 use super::words;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
-use crate::engine::ledger::offsets::Seen;
-use crate::engine::{GroupId, PartId, Refusal};
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::{GroupId, PartitionId, Refusal};
 
 /// First version that asks for many groups at once (O-631).
 pub(super) const BATCHED: i16 = 8;
 
 /// What is asked of one group; `None` for every partition it has an offset of (O-625).
-struct Question {
+struct GroupQuery {
     group: StrBytes,
     topics: Option<Vec<Topic<i32>>>,
 }
 
 /// What one group is answered.
-struct Found {
+struct GroupLookup {
     group: StrBytes,
-    topics: Result<Vec<Topic<(i32, Seen)>>, Refused>,
+    topics: Result<Vec<Topic<(i32, OffsetLookup)>>, RefusedGroup>,
     /// The named topics that the principal may not describe.
     denied: Vec<(Topic<i32>, Refusal)>,
 }
 
 /// A group that is refused, and what was asked of it: version 1 has no other place for the code than the partitions
 /// (O-621).
-struct Refused {
+struct RefusedGroup {
     refusal: Refusal,
     asked: Vec<Topic<i32>>,
 }
@@ -76,25 +76,25 @@ pub(super) fn authorize_all(rights: Rights<'_>, version: i16, request: OffsetFet
     })
 }
 
-fn refused(question: Question, refusal: Refusal) -> Found {
+fn refused(question: GroupQuery, refusal: Refusal) -> GroupLookup {
     let asked = question.topics.unwrap_or_default();
-    Found { group: question.group, topics: Err(Refused { refusal, asked }), denied: Vec::new() }
+    GroupLookup { group: question.group, topics: Err(RefusedGroup { refusal, asked }), denied: Vec::new() }
 }
 
-fn questions(version: i16, request: OffsetFetchRequest) -> Vec<Question> {
+fn questions(version: i16, request: OffsetFetchRequest) -> Vec<GroupQuery> {
     if version < BATCHED {
         let topic = |topic: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic| Topic {
             name: topic.name,
             parts: topic.partition_indexes,
         };
         let topics = request.topics.map(|topics| distinct(topics.into_iter().map(topic)));
-        return vec![Question { group: request.group_id.0, topics }];
+        return vec![GroupQuery { group: request.group_id.0, topics }];
     }
     let topic = |topic: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopics| Topic {
         name: topic.name,
         parts: topic.partition_indexes,
     };
-    let group = |group: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup| Question {
+    let group = |group: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup| GroupQuery {
         group: group.group_id.0,
         topics: group.topics.map(|topics| distinct(topics.into_iter().map(topic))),
     };
@@ -111,16 +111,16 @@ fn distinct(topics: impl Iterator<Item = Topic<i32>>) -> Vec<Topic<i32>> {
     topics.map(once).collect()
 }
 
-async fn look_up(ctx: &Ctx, rights: Rights<'_>, question: Question, require_stable: bool) -> Found {
-    let Question { group, topics } = question;
+async fn look_up(ctx: &Ctx, rights: Rights<'_>, question: GroupQuery, require_stable: bool) -> GroupLookup {
+    let GroupQuery { group, topics } = question;
     let id = GroupId::from(group.as_str());
     let mut denied = Vec::new();
     let topics = match topics {
         None => {
             let seen = ctx.broker.fetch_offsets(id, None, require_stable).await;
-            let is_shown = |topic: &Topic<_>| rights.show(ResourceType::Topic, &topic.name);
+            let is_shown = |topic: &Topic<_>| rights.may_describe(ResourceType::Topic, &topic.name);
             seen.map(|seen| all(&ctx.broker.catalog(), seen).into_iter().filter(is_shown).collect())
-                .map_err(|refusal| Refused { refusal, asked: Vec::new() })
+                .map_err(|refusal| RefusedGroup { refusal, asked: Vec::new() })
         }
         Some(mut asked) => {
             (asked, denied) = split(asked, |topic| rights.topic(Operation::Describe, &topic.name));
@@ -128,23 +128,23 @@ async fn look_up(ctx: &Ctx, rights: Rights<'_>, question: Question, require_stab
             let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
             match ctx.broker.fetch_offsets(id, Some(known), require_stable).await {
                 Ok(seen) => Ok(put_back(ids, seen)),
-                Err(refusal) => Err(Refused { refusal, asked }),
+                Err(refusal) => Err(RefusedGroup { refusal, asked }),
             }
         }
     };
-    Found { group, topics, denied }
+    GroupLookup { group, topics, denied }
 }
 
 /// Every partition with an offset, by topic. One that has none is there because a transaction carries its first: told
 /// as unstable to those who ask for that, not at all to others (T-822 R).
-fn all(catalog: &Catalog, seen: Vec<(PartId, Seen)>) -> Vec<Topic<(i32, Seen)>> {
-    let seen = seen.into_iter().filter(|(_, seen)| *seen != Seen::Absent);
+fn all(catalog: &Catalog, seen: Vec<(PartitionId, OffsetLookup)>) -> Vec<Topic<(i32, OffsetLookup)>> {
+    let seen = seen.into_iter().filter(|(_, seen)| *seen != OffsetLookup::Absent);
     let topics = words::by_topic(catalog, seen).into_iter();
     topics.map(|(name, parts)| Topic { name: words::topic(&name), parts: parts.into_iter().collect() }).collect()
 }
 
 /// The partitions that exist.
-fn resolve(catalog: &Catalog, asked: &[Topic<i32>]) -> Vec<Topic<(i32, Option<PartId>)>> {
+fn resolve(catalog: &Catalog, asked: &[Topic<i32>]) -> Vec<Topic<(i32, Option<PartitionId>)>> {
     let topic = |topic: &Topic<i32>| {
         let find = |index: &i32| (*index, catalog.part_id(&topic.name, *index));
         Topic { name: topic.name.clone(), parts: topic.parts.iter().map(find).collect() }
@@ -153,10 +153,14 @@ fn resolve(catalog: &Catalog, asked: &[Topic<i32>]) -> Vec<Topic<(i32, Option<Pa
 }
 
 /// What is known of each partition, in the order of the request; of one that does not exist, nothing (O-622).
-fn put_back(asked: Vec<Topic<(i32, Option<PartId>)>>, seen: Vec<(PartId, Seen)>) -> Vec<Topic<(i32, Seen)>> {
-    let mut seen: BTreeMap<PartId, Seen> = seen.into_iter().collect();
-    let mut topic = |topic: Topic<(i32, Option<PartId>)>| {
-        let mut known = |part: Option<PartId>| part.and_then(|part| seen.remove(&part)).unwrap_or(Seen::Absent);
+fn put_back(
+    asked: Vec<Topic<(i32, Option<PartitionId>)>>,
+    seen: Vec<(PartitionId, OffsetLookup)>,
+) -> Vec<Topic<(i32, OffsetLookup)>> {
+    let mut seen: BTreeMap<PartitionId, OffsetLookup> = seen.into_iter().collect();
+    let mut topic = |topic: Topic<(i32, Option<PartitionId>)>| {
+        let mut known =
+            |part: Option<PartitionId>| part.and_then(|part| seen.remove(&part)).unwrap_or(OffsetLookup::Absent);
         let parts = topic.parts.into_iter().map(|(index, part)| (index, known(part))).collect();
         Topic { name: topic.name, parts }
     };

@@ -5,13 +5,13 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset,
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
 use super::codes::Codes;
+use super::join::join_all;
 use super::rights::{Rights, Verdict};
 use super::service::Reply;
-use super::together::together;
 use super::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::fetch::check_leader_epoch;
-use crate::engine::{Offset, PartId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::readable::whole_bounds;
 
 /// Answers one request.
@@ -25,7 +25,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         let known = authorize(call.rights(ctx), &topic.topic).map(|()| catalog.topic(&topic.topic));
         topic.partitions.iter().map(move |asked| (known.map(|topic| topic?.part(asked.partition)), asked))
     });
-    let ends = together(asked.map(|(part, asked)| end(ctx, part, asked)).collect()).await;
+    let ends = join_all(asked.map(|(part, asked)| end(ctx, part, asked)).collect()).await;
     let mut codes = Codes::new(ctx, call);
     let mut ends = ends.into_iter();
     let topics = request.topics.into_iter().map(|topic| {
@@ -48,14 +48,14 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
 /// The end of an epoch: that of our own is the end of what is on disk, for no reader was shown more (F-752, T-530).
 async fn end(
     ctx: &Ctx,
-    part: Result<Option<PartId>, Refusal>,
+    part: Result<Option<PartitionId>, Refusal>,
     asked: &OffsetForLeaderPartition,
 ) -> Result<(i32, Offset), Refusal> {
     let readable = ctx.broker.readable(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
     let current = ctx.broker.identity().incarnation;
     check_leader_epoch(asked.current_leader_epoch, current)?;
     let bounds = whole_bounds(&readable.published)?;
-    Ok(readable.epoch_end(asked.leader_epoch, current, bounds.watermark))
+    Ok(readable.epoch_end(asked.leader_epoch, current, bounds.high_watermark))
 }
 
 /// ClusterAction covers every topic (T-913).

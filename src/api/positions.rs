@@ -3,11 +3,11 @@
 
 use super::rights::Verdict;
 use crate::engine::catalog::Catalog;
-use crate::engine::txn::Position;
-use crate::engine::{PartId, Refusal};
+use crate::engine::txn::ConsumerOffset;
+use crate::engine::{PartitionId, Refusal};
 
 /// One partition as the request has it.
-pub(super) struct Named<'a> {
+pub(super) struct CommitEntry<'a> {
     /// The topic.
     pub(super) topic: &'a str,
     /// The partition's number.
@@ -22,9 +22,9 @@ pub(super) struct Named<'a> {
 
 /// What becomes of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum EntryStatus {
     /// Goes to the coordinator.
-    Asked,
+    Accepted,
     /// Is left out of what goes there, and told so only if the coordinator accepts the rest.
     MetadataTooLong,
     /// Is denied, or does not exist.
@@ -33,57 +33,57 @@ enum Fate {
 
 /// A commit, its partitions sorted out.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Positions {
-    fates: Vec<Fate>,
-    offsets: Vec<(PartId, Position)>,
+pub(super) struct CommitEntries {
+    fates: Vec<EntryStatus>,
+    offsets: Vec<(PartitionId, ConsumerOffset)>,
 }
 
-impl Positions {
+impl CommitEntries {
     /// Looks every partition up. Metadata may have `most_units` in UTF-16 (O-614).
     pub(super) fn of<'a>(
         catalog: &Catalog,
-        named: impl Iterator<Item = Named<'a>>,
+        named: impl Iterator<Item = CommitEntry<'a>>,
         most_units: usize,
         mut authorize: impl FnMut(&'a str) -> Verdict,
     ) -> Self {
         let mut positions = Self { fates: Vec::new(), offsets: Vec::new() };
         for named in named {
-            let fate =
-                authorize(named.topic).map_or_else(Fate::Refused, |()| positions.take(catalog, &named, most_units));
+            let fate = authorize(named.topic)
+                .map_or_else(EntryStatus::Refused, |()| positions.take(catalog, &named, most_units));
             positions.fates.push(fate);
         }
         positions
     }
 
-    fn take(&mut self, catalog: &Catalog, named: &Named<'_>, most_units: usize) -> Fate {
+    fn take(&mut self, catalog: &Catalog, named: &CommitEntry<'_>, most_units: usize) -> EntryStatus {
         let Some(part) = catalog.part_id(named.topic, named.index) else {
-            return Fate::Refused(Refusal::UnknownTopicOrPartition);
+            return EntryStatus::Refused(Refusal::UnknownTopicOrPartition);
         };
         let metadata = named.metadata.unwrap_or("");
         // No text has more UTF-16 units than bytes.
         if metadata.len() > most_units && metadata.encode_utf16().count() > most_units {
-            return Fate::MetadataTooLong;
+            return EntryStatus::MetadataTooLong;
         }
         let (offset, leader_epoch) = (named.offset, named.leader_epoch);
-        self.offsets.push((part, Position { offset, leader_epoch, metadata: metadata.to_owned() }));
-        Fate::Asked
+        self.offsets.push((part, ConsumerOffset { offset, leader_epoch, metadata: metadata.to_owned() }));
+        EntryStatus::Accepted
     }
 
     /// What to commit, if the coordinator is to be asked at all: a request that names only unknown partitions is
     /// answered without (O-605, T-241 row 6), one whose metadata is all too long is not, so that a fenced member hears
     /// of it.
-    pub(super) fn take_asked(&mut self) -> Option<Vec<(PartId, Position)>> {
-        let asks = self.fates.iter().any(|fate| !matches!(fate, Fate::Refused(_)));
+    pub(super) fn take_accepted(&mut self) -> Option<Vec<(PartitionId, ConsumerOffset)>> {
+        let asks = self.fates.iter().any(|fate| !matches!(fate, EntryStatus::Refused(_)));
         asks.then(|| std::mem::take(&mut self.offsets))
     }
 
     /// What each partition is told, in the order of the request, after this verdict of the coordinator.
     pub(super) fn verdicts(&self, verdict: Result<(), Refusal>) -> impl Iterator<Item = Option<Refusal>> {
         self.fates.iter().map(move |fate| match (fate, verdict) {
-            (Fate::Refused(refusal), _) => Some(*refusal),
-            (Fate::Asked | Fate::MetadataTooLong, Err(refusal)) => Some(refusal),
-            (Fate::Asked, Ok(())) => None,
-            (Fate::MetadataTooLong, Ok(())) => Some(Refusal::OffsetMetadataTooLarge),
+            (EntryStatus::Refused(refusal), _) => Some(*refusal),
+            (EntryStatus::Accepted | EntryStatus::MetadataTooLong, Err(refusal)) => Some(refusal),
+            (EntryStatus::Accepted, Ok(())) => None,
+            (EntryStatus::MetadataTooLong, Ok(())) => Some(Refusal::OffsetMetadataTooLarge),
         })
     }
 }

@@ -17,21 +17,21 @@ use kafka_protocol::messages::produce_response::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::codes::Codes;
+use super::join::join_all;
 use super::rights::{Rights, Verdict};
 use super::service::Reply;
-use super::together::together;
-use super::traces::Fact;
+use super::traces::TraceFact;
 use super::{Call, Ctx};
 use crate::engine::access::Operation;
-use crate::engine::batch::Reach;
-use crate::engine::batch::check::{Keys, Rejection, Rules, Times};
-use crate::engine::catalog::{Catalog, LogSettings, TimestampType, Topic, is_internal};
-use crate::engine::{Offset, PartId, Producer, Refusal, TransactionalId};
-use crate::runtime::broker::{Batch, NotProduced};
-use crate::runtime::post::Produced;
+use crate::engine::batch::CodecBudget;
+use crate::engine::batch::check::{Keys, Rejection, Rules};
+use crate::engine::catalog::{Catalog, LogSettings, Topic, is_internal};
+use crate::engine::{Offset, PartitionId, Producer, Refusal, TransactionalId};
+use crate::runtime::broker::{AppendRefusal, Batch};
+use crate::runtime::messages::Produced;
 use crate::wire::codes;
-pub(super) use again::note_all;
-use sent::Sent;
+pub(super) use again::report_all;
+use sent::PartitionRecords;
 
 /// The only client that may write to internal topics (T-309).
 const ADMIN_CLIENT: &str = "__admin_client";
@@ -43,24 +43,24 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let mut judged = Judge::of(ctx, call, &request).all(&request);
-    let takes_long = judged.iter().any(|judged| matches!(judged, Judged::Unfinished(_)));
-    let place = ctx.broker.unpacking().line_up(call.peer.connection, takes_long);
+    let mut judged = Validator::of(ctx, call, &request).validate_all(&request);
+    let takes_long = judged.iter().any(|judged| matches!(judged, Validated::Unfinished(_)));
+    let place = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long);
     let mut turn = match &place {
         Some(place) => Some(place.turn().await),
         None => None,
     };
     if takes_long {
-        judged = judge_long(ctx, call, judged).await;
+        judged = validate_slow(ctx, call, judged).await;
     }
-    let judged = one_producer(judged);
+    let judged = require_one_producer(judged);
     note_returned(ctx, call, &judged);
     let stored = judged.into_iter().map(async |judged| match judged {
-        Judged::Accepted(part, batch) => ctx.broker.produce(part, batch).await.map_err(Refused::from),
-        Judged::Refused(refused) => Err(refused),
-        Judged::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
+        Validated::Accepted(part, batch) => ctx.broker.produce(part, batch).await.map_err(ProduceError::from),
+        Validated::Refused(refused) => Err(refused),
+        Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
     });
-    let mut stored = pin!(together(stored.collect()));
+    let mut stored = pin!(join_all(stored.collect()));
     let stored = poll_fn(|context| {
         let _one_flush = ctx.broker.router().partitions.commits().batching();
         let polled = stored.as_mut().poll(context);
@@ -70,7 +70,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     });
     let stored = stored.await;
     if request.acks == 0 {
-        return unanswered(ctx, call, &stored);
+        return reply_without_acks(ctx, call, &stored);
     }
     call.encode(&response(ctx, call, request, stored))
 }
@@ -87,7 +87,7 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
             Some(_) => (Refusal::MessageTooLarge, "the batch is"),
             None => (Refusal::KafkaStorageError, "the request is, all its batches together,"),
         };
-        Err(Refused { message: Some(format!("{what} larger than net.max_request_bytes")), ..refusal.into() })
+        Err(ProduceError { message: Some(format!("{what} larger than net.max_request_bytes")), ..refusal.into() })
     };
     let rights = call.rights(ctx);
     // The batches are gone, so a request that names a transactional id counts as transactional.
@@ -97,10 +97,14 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
         topic
             .partition_data
             .iter()
-            .map(move |partition| allowed.map_err(Refused::from).and_then(|()| refused(partition)))
+            .map(move |partition| allowed.map_err(ProduceError::from).and_then(|()| refused(partition)))
     });
     let stored: Vec<_> = stored.collect();
-    if request.acks == 0 { unanswered(ctx, call, &stored) } else { call.encode(&response(ctx, call, request, stored)) }
+    if request.acks == 0 {
+        reply_without_acks(ctx, call, &stored)
+    } else {
+        call.encode(&response(ctx, call, request, stored))
+    }
 }
 
 /// Transactional batches need Write on the transactional id that the request names (T-301, T-910).
@@ -114,29 +118,29 @@ pub(super) fn authorize(rights: Rights<'_>, request: &ProduceRequest) -> Verdict
 }
 
 /// What becomes of one partition's records before anything is stored.
-enum Judged {
-    Accepted(PartId, Batch),
-    Refused(Refused),
+enum Validated {
+    Accepted(PartitionId, Batch),
+    Refused(ProduceError),
     /// Nothing yet: there is more to unpack than others can wait for.
-    Unfinished(Box<Sent>),
+    Unfinished(Box<PartitionRecords>),
 }
 
 /// Why a partition's records are not stored, as the answer shows it (T-318).
-struct Refused {
+struct ProduceError {
     refusal: Refusal,
     log_start: Offset,
     message: Option<String>,
     bad_records: Vec<(i32, Option<String>)>,
 }
 
-impl From<Refusal> for Refused {
+impl From<Refusal> for ProduceError {
     fn from(refusal: Refusal) -> Self {
         Self { refusal, log_start: -1, message: None, bad_records: Vec::new() }
     }
 }
 
-impl From<NotProduced> for Refused {
-    fn from(NotProduced { refusal, log_start }: NotProduced) -> Self {
+impl From<AppendRefusal> for ProduceError {
+    fn from(AppendRefusal { refusal, log_start }: AppendRefusal) -> Self {
         let at_limit = "The partition takes no new producer, because the broker's limit producers.max_ids is reached.";
         let message = (refusal == Refusal::PolicyViolation).then(|| at_limit.to_owned());
         Self { log_start: log_start.unwrap_or(-1), message, ..Self::from(refusal) }
@@ -144,7 +148,7 @@ impl From<NotProduced> for Refused {
 }
 
 /// What a request's partitions are judged by.
-struct Judge<'a> {
+struct Validator<'a> {
     ctx: &'a Ctx,
     call: &'a Call,
     catalog: Arc<Catalog>,
@@ -153,7 +157,7 @@ struct Judge<'a> {
     now_wall_ms: i64,
 }
 
-impl<'a> Judge<'a> {
+impl<'a> Validator<'a> {
     fn of(ctx: &'a Ctx, call: &'a Call, request: &ProduceRequest) -> Self {
         Self {
             ctx,
@@ -166,29 +170,29 @@ impl<'a> Judge<'a> {
     }
 
     /// Judges all partitions, in the order of the request.
-    fn all(&self, request: &ProduceRequest) -> Vec<Judged> {
+    fn validate_all(&self, request: &ProduceRequest) -> Vec<Validated> {
         let partitions = || request.topic_data.iter().flat_map(|topic| &topic.partition_data);
         let rights = self.call.rights(self.ctx);
         let admitted = authorize(rights, request);
         if let (Some(id), Ok(())) = (&self.id, admitted) {
-            self.call.note(Fact::Transaction(id.as_str()));
+            self.call.trace(TraceFact::Transaction(id.as_str()));
         }
-        self.call.note_places(
+        self.call.trace_partitions(
             request
                 .topic_data
                 .iter()
                 .flat_map(|topic| topic.partition_data.iter().map(|partition| (topic.name.as_str(), partition.index))),
         );
         if let Err(refusal) = admitted {
-            return partitions().map(|_| Judged::Refused(refusal.into())).collect();
+            return partitions().map(|_| Validated::Refused(refusal.into())).collect();
         }
         let repeated = self.repeated(request, rights);
         // Of the whole request, not of each batch.
-        let mut at_once = Reach::AT_ONCE;
+        let mut at_once = CodecBudget::INLINE;
         let mut judged = Vec::with_capacity(partitions().count());
         for data in &request.topic_data {
             if let Err(refusal) = rights.topic(Operation::Write, &data.name) {
-                judged.extend(data.partition_data.iter().map(|_| Judged::Refused(refusal.into())));
+                judged.extend(data.partition_data.iter().map(|_| Validated::Refused(refusal.into())));
                 continue;
             }
             let topic = self.catalog.topic(&data.name);
@@ -196,10 +200,10 @@ impl<'a> Judge<'a> {
             for partition in &data.partition_data {
                 let known = topic.zip(settings.as_deref());
                 let one = known.ok_or_else(|| unknown(&data.name).into());
-                let one = one.and_then(|(topic, settings)| self.one(topic, settings, partition, &repeated));
-                judged.push(one.map_or_else(Judged::Refused, |sent| match sent.judge_at_once(&mut at_once) {
-                    Some(verdict) => concluded(self.ctx, self.call, &sent, verdict),
-                    None => Judged::Unfinished(Box::new(sent)),
+                let one = one.and_then(|(topic, settings)| self.check_partition(topic, settings, partition, &repeated));
+                judged.push(one.map_or_else(Validated::Refused, |sent| match sent.validate_inline(&mut at_once) {
+                    Some(verdict) => finish_validation(self.ctx, self.call, &sent, verdict),
+                    None => Validated::Unfinished(Box::new(sent)),
                 }));
             }
         }
@@ -208,7 +212,7 @@ impl<'a> Judge<'a> {
 
     /// Partitions that are named more than once: neither time is meant, for the order of two batches is not said
     /// (T-317).
-    fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> BTreeSet<PartId> {
+    fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> BTreeSet<PartitionId> {
         let mut seen = BTreeSet::new();
         let mut repeated = BTreeSet::new();
         for data in request.topic_data.iter().filter(|data| rights.topic(Operation::Write, &data.name).is_ok()) {
@@ -219,13 +223,13 @@ impl<'a> Judge<'a> {
         repeated
     }
 
-    fn one(
+    fn check_partition(
         &self,
         topic: &Topic,
         settings: &LogSettings,
         partition: &PartitionProduceData,
-        repeated: &BTreeSet<PartId>,
-    ) -> Result<Sent, Refused> {
+        repeated: &BTreeSet<PartitionId>,
+    ) -> Result<PartitionRecords, ProduceError> {
         let part = topic.part(partition.index).ok_or(Refusal::UnknownTopicOrPartition)?;
         if repeated.contains(&part) {
             return Err(Refusal::InvalidRequest.into());
@@ -236,11 +240,11 @@ impl<'a> Judge<'a> {
         if topic.is_internal() && self.call.client_id.as_deref() != Some(ADMIN_CLIENT) {
             return Err(Refusal::InvalidTopic.into());
         }
-        Ok(Sent {
+        Ok(PartitionRecords {
             part,
             records: partition.records.clone(),
             rules: rules(settings, self.call.version, self.now_wall_ms),
-            packing: settings.packing,
+            packing: settings.compression,
             id: self.id.clone(),
             durable: self.acks == -1,
         })
@@ -248,44 +252,44 @@ impl<'a> Judge<'a> {
 }
 
 /// Judges what takes long, one after the other, on another thread.
-async fn judge_long(ctx: &Ctx, call: &Call, judged: Vec<Judged>) -> Vec<Judged> {
+async fn validate_slow(ctx: &Ctx, call: &Call, judged: Vec<Validated>) -> Vec<Validated> {
     let mut all = Vec::with_capacity(judged.len());
-    let repacked = |judged: &&Judged| matches!(judged, Judged::Unfinished(sent) if sent.is_repacked());
-    let mut room = ctx.broker.unpacking().room(judged.iter().filter(repacked).count());
+    let repacked = |judged: &&Validated| matches!(judged, Validated::Unfinished(sent) if sent.needs_recompression());
+    let mut room = ctx.broker.codec_pool().budget(judged.iter().filter(repacked).count());
     for one in judged {
         all.push(match one {
-            Judged::Unfinished(sent) => {
+            Validated::Unfinished(sent) => {
                 let long = sent.clone();
-                let verdict = ctx.broker.unpacking().work(move |mut reach| long.judge(&mut reach)).await;
-                let mut verdict = verdict.unwrap_or_else(|| Err(Rejection::beyond_reach()));
-                if sent.is_repacked()
+                let verdict = ctx.broker.codec_pool().work(move |mut reach| long.validate(&mut reach)).await;
+                let mut verdict = verdict.unwrap_or_else(|| Err(Rejection::over_budget()));
+                if sent.needs_recompression()
                     && let Ok(batch) = &mut verdict
                 {
                     match room.hold(batch.bytes.clone()).await {
                         Some(bytes) => batch.bytes = bytes,
-                        None => verdict = Err(Rejection::for_now()),
+                        None => verdict = Err(Rejection::busy()),
                     }
                 }
-                concluded(ctx, call, &sent, verdict)
+                finish_validation(ctx, call, &sent, verdict)
             }
-            Judged::Accepted(..) | Judged::Refused(_) => one,
+            Validated::Accepted(..) | Validated::Refused(_) => one,
         });
     }
     all
 }
 
 /// A partition's records are judged.
-fn concluded(ctx: &Ctx, call: &Call, sent: &Sent, verdict: Result<Batch, Rejection>) -> Judged {
+fn finish_validation(ctx: &Ctx, call: &Call, sent: &PartitionRecords, verdict: Result<Batch, Rejection>) -> Validated {
     let part = sent.part;
     match verdict {
         Ok(batch) => {
-            call.note(Fact::Batch { header: &batch.header, bytes: &batch.bytes });
-            Judged::Accepted(part, batch)
+            call.trace(TraceFact::Batch { header: &batch.header, bytes: &batch.bytes });
+            Validated::Accepted(part, batch)
         }
         Err(Rejection { refusal, message, bad_records, show_log_start }) => {
-            again::note(ctx, part, sent.records.as_ref(), codes::code(refusal));
+            again::report(ctx, part, sent.records.as_ref(), codes::code(refusal));
             let log_start = if show_log_start { ctx.broker.log_start(part) } else { -1 };
-            Judged::Refused(Refused { refusal, log_start, message, bad_records })
+            Validated::Refused(ProduceError { refusal, log_start, message, bad_records })
         }
     }
 }
@@ -301,10 +305,10 @@ fn unknown(name: &str) -> Refusal {
 }
 
 /// One request writes for one transactional producer (T-306).
-fn one_producer(judged: Vec<Judged>) -> Vec<Judged> {
-    let producer = |judged: &Judged| match judged {
-        Judged::Accepted(_, batch) if batch.header.is_transactional() => batch.header.producer(),
-        Judged::Accepted(..) | Judged::Refused(_) | Judged::Unfinished(_) => None,
+fn require_one_producer(judged: Vec<Validated>) -> Vec<Validated> {
+    let producer = |judged: &Validated| match judged {
+        Validated::Accepted(_, batch) if batch.header.is_transactional() => batch.header.producer(),
+        Validated::Accepted(..) | Validated::Refused(_) | Validated::Unfinished(_) => None,
     };
     let mut producers = judged.iter().filter_map(producer);
     let first: Option<Producer> = producers.next();
@@ -312,20 +316,20 @@ fn one_producer(judged: Vec<Judged>) -> Vec<Judged> {
         return judged;
     }
     let refuse = |judged| match judged {
-        Judged::Accepted(..) => Judged::Refused(Refusal::InvalidProducerIdMapping.into()),
-        Judged::Refused(_) | Judged::Unfinished(_) => judged,
+        Validated::Accepted(..) => Validated::Refused(Refusal::InvalidProducerIdMapping.into()),
+        Validated::Refused(_) | Validated::Unfinished(_) => judged,
     };
     judged.into_iter().map(refuse).collect()
 }
 
 /// A producer may go on with its transaction after a restart of the broker, and send nothing but records.
-fn note_returned(ctx: &Ctx, call: &Call, judged: &[Judged]) {
+fn note_returned(ctx: &Ctx, call: &Call, judged: &[Validated]) {
     let producer = judged.iter().find_map(|judged| match judged {
-        Judged::Accepted(_, batch) => batch.id.as_ref().zip(batch.header.producer()),
-        Judged::Refused(_) | Judged::Unfinished(_) => None,
+        Validated::Accepted(_, batch) => batch.id.as_ref().zip(batch.header.producer()),
+        Validated::Refused(_) | Validated::Unfinished(_) => None,
     });
     if let Some((id, producer)) = producer {
-        ctx.broker.note_returned(id, producer, || call.client());
+        ctx.broker.record_reconnect(id, producer, || call.client());
     }
 }
 
@@ -334,10 +338,7 @@ fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Rule
         max_message_bytes: u32::try_from(settings.max_message_bytes).unwrap_or(0),
         segment_bytes: u32::try_from(settings.segment_bytes).unwrap_or(0),
         keys: if settings.cleanup.compacts() { Keys::Needed } else { Keys::Optional },
-        times: match settings.timestamp_type {
-            TimestampType::CreateTime => Times::CreateTime,
-            TimestampType::LogAppendTime => Times::LogAppendTime,
-        },
+        times: settings.timestamp_type,
         before_max_ms: settings.timestamp_before_max_ms,
         after_max_ms: settings.timestamp_after_max_ms,
         now_wall_ms,
@@ -346,7 +347,7 @@ fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Rule
 }
 
 /// With acks=0 there is no answer; what went wrong closes the connection (T-312).
-fn unanswered(ctx: &Ctx, call: &Call, stored: &[Result<Produced, Refused>]) -> Reply {
+fn reply_without_acks(ctx: &Ctx, call: &Call, stored: &[Result<Produced, ProduceError>]) -> Reply {
     let mut codes = Codes::new(ctx, call);
     let mut worst = None;
     for refused in stored.iter().filter_map(|stored| stored.as_ref().err()) {
@@ -360,7 +361,7 @@ fn response(
     ctx: &Ctx,
     call: &Call,
     request: ProduceRequest,
-    stored: Vec<Result<Produced, Refused>>,
+    stored: Vec<Result<Produced, ProduceError>>,
 ) -> ProduceResponse {
     let mut codes = Codes::new(ctx, call);
     let mut stored = stored.into_iter();
@@ -372,7 +373,7 @@ fn response(
     ProduceResponse::default().with_responses(topics.collect())
 }
 
-fn partition(index: i32, stored: Result<Produced, Refused>, codes: &mut Codes<'_>) -> PartitionProduceResponse {
+fn partition(index: i32, stored: Result<Produced, ProduceError>, codes: &mut Codes<'_>) -> PartitionProduceResponse {
     let answer = PartitionProduceResponse::default().with_index(index);
     match stored {
         Ok(produced) => answer

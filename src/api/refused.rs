@@ -19,34 +19,34 @@ use crate::wire::Api;
 
 /// The answer; `None` when the request names nothing that could carry a code. What closes the connection instead is an error:
 /// the request cannot be decoded, or wants no answer.
-type Refused = Result<Option<Reply>, Reply>;
+type ErrorResponse = Result<Option<Reply>, Reply>;
 
 /// Makes the answer that carries one code.
-type Maker = fn(&Ctx, &Call, i16) -> Refused;
+type BuildResponse = fn(&Ctx, &Call, i16) -> ErrorResponse;
 
 /// Whether requests of this API can be answered with a code of somebody's choice.
 #[must_use]
 pub(super) fn can_be_refused(api: Api) -> bool {
-    maker(api).is_some()
+    builder(api).is_some()
 }
 
 /// The answer to `call` with this code wherever the version has a place for one.
 ///
 /// # Errors
 /// The reply that closes the connection.
-pub(super) fn refused(ctx: &Ctx, call: &Call, code: i16) -> Refused {
-    maker(call.api).map_or(Ok(None), |make| make(ctx, call, code))
+pub(super) fn refused(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
+    builder(call.api).map_or(Ok(None), |make| make(ctx, call, code))
 }
 
 /// An answer with the code in the one place that it has.
-fn whole(call: &Call, answer: &impl Encodable) -> Refused {
+fn top_level(call: &Call, answer: &impl Encodable) -> ErrorResponse {
     Ok(Some(call.encode(answer)))
 }
 
 /// `None` for what only tools ask, and is off here or has nothing to be refused for.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
-fn maker(api: Api) -> Option<Maker> {
-    let maker: Maker = match api {
+fn builder(api: Api) -> Option<BuildResponse> {
+    let maker: BuildResponse = match api {
         Api::Produce => |_, call, code| records::produce(call, code),
         Api::Fetch => |_, call, code| records::fetch(call, code),
         Api::ListOffsets => |_, call, code| records::list_offsets(call, code),
@@ -64,7 +64,7 @@ fn maker(api: Api) -> Option<Maker> {
         Api::LeaveGroup => |_, call, code| groups::leave_group(call, code),
         Api::DescribeGroups => |_, call, code| groups::describe_groups(call, code),
         Api::DeleteGroups => |_, call, code| groups::delete_groups(call, code),
-        Api::OffsetDelete => |_, call, code| whole(call, &OffsetDeleteResponse::default().with_error_code(code)),
+        Api::OffsetDelete => |_, call, code| top_level(call, &OffsetDeleteResponse::default().with_error_code(code)),
         Api::CreateTopics => |_, call, code| admin::create_topics(call, code),
         Api::DeleteTopics => |_, call, code| admin::delete_topics(call, code),
         Api::CreatePartitions => |_, call, code| admin::create_partitions(call, code),
@@ -73,19 +73,23 @@ fn maker(api: Api) -> Option<Maker> {
         Api::DescribeConfigs => |_, call, code| admin::describe_configs(call, code),
         Api::DescribeLogDirs => |ctx, call, code| Ok(Some(admin::describe_log_dirs(ctx, call, code))),
         Api::DescribeTransactions => |_, call, code| admin::describe_transactions(call, code),
-        Api::SyncGroup => |_, call, code| whole(call, &SyncGroupResponse::default().with_error_code(code)),
-        Api::Heartbeat => |_, call, code| whole(call, &HeartbeatResponse::default().with_error_code(code)),
-        Api::ListGroups => |_, call, code| whole(call, &ListGroupsResponse::default().with_error_code(code)),
-        Api::ApiVersions => |_, call, code| whole(call, &ApiVersionsResponse::default().with_error_code(code)),
+        Api::SyncGroup => |_, call, code| top_level(call, &SyncGroupResponse::default().with_error_code(code)),
+        Api::Heartbeat => |_, call, code| top_level(call, &HeartbeatResponse::default().with_error_code(code)),
+        Api::ListGroups => |_, call, code| top_level(call, &ListGroupsResponse::default().with_error_code(code)),
+        Api::ApiVersions => |_, call, code| top_level(call, &ApiVersionsResponse::default().with_error_code(code)),
         Api::InitProducerId => |_, call, code| {
             let nobody = InitProducerIdResponse::default().with_producer_id((-1).into()).with_producer_epoch(-1);
-            whole(call, &nobody.with_error_code(code))
+            top_level(call, &nobody.with_error_code(code))
         },
-        Api::AddOffsetsToTxn => |_, call, code| whole(call, &AddOffsetsToTxnResponse::default().with_error_code(code)),
-        Api::EndTxn => |_, call, code| whole(call, &EndTxnResponse::default().with_error_code(code)),
-        Api::DescribeCluster => |_, call, code| whole(call, &DescribeClusterResponse::default().with_error_code(code)),
+        Api::AddOffsetsToTxn => {
+            |_, call, code| top_level(call, &AddOffsetsToTxnResponse::default().with_error_code(code))
+        }
+        Api::EndTxn => |_, call, code| top_level(call, &EndTxnResponse::default().with_error_code(code)),
+        Api::DescribeCluster => {
+            |_, call, code| top_level(call, &DescribeClusterResponse::default().with_error_code(code))
+        }
         Api::ListTransactions => {
-            |_, call, code| whole(call, &ListTransactionsResponse::default().with_error_code(code))
+            |_, call, code| top_level(call, &ListTransactionsResponse::default().with_error_code(code))
         }
         Api::SaslHandshake
         | Api::SaslAuthenticate

@@ -25,7 +25,7 @@ pub(super) type Verdict = Result<(), Refusal>;
 
 /// What one request remembers of its checks.
 #[derive(Default)]
-pub(super) struct Checked {
+pub(super) struct RightsCache {
     /// All checks of a request see the same ACLs.
     permissions: OnceLock<Permissions>,
     /// Finding this out takes longer than one decision, and a request may name many topic ids.
@@ -65,12 +65,12 @@ impl Rights<'_> {
     }
 
     /// Whether a list may show this resource.
-    pub(super) fn show(self, resource_type: ResourceType, name: &str) -> bool {
+    pub(super) fn may_describe(self, resource_type: ResourceType, name: &str) -> bool {
         self.allow(Operation::Describe, resource_type, name)
     }
 
     /// Whether a list of this type could show anything. If not, it is not read, since the time would reveal its length.
-    pub(super) fn show_any(self, resource_type: ResourceType) -> bool {
+    pub(super) fn may_describe_any(self, resource_type: ResourceType) -> bool {
         self.permissions.allows_any(Operation::Describe, resource_type)
     }
 
@@ -144,7 +144,7 @@ impl Rights<'_> {
         let Self { ctx, call, .. } = self;
         if !call.checked.is_noted.swap(true, Ordering::Relaxed) {
             let (principal, address, api) = (call.peer.principal(), call.peer.address, call.api.name());
-            ctx.broker.note_denial(&Denial { principal, address, api, operation, resource_type, name });
+            ctx.broker.record_denial(&Denial { principal, address, api, operation, resource_type, name });
         }
         match resource_type {
             ResourceType::Topic => Refusal::TopicAuthorizationFailed,

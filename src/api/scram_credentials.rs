@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::acls::{Refused, check_size, explained, not_stored, split};
+use super::acls::{EntryError, check_size, explained, not_stored, split};
 use super::codes::Codes;
 use super::service::Reply;
 use super::{Call, Ctx};
@@ -92,11 +92,11 @@ pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&AlterUserScramCredentialsResponse::default().with_results(results.collect()))
 }
 
-fn refuse<T>((refusal, why): Reason) -> Result<T, Refused> {
+fn refuse<T>((refusal, why): Reason) -> Result<T, EntryError> {
     Err((refusal, why.into()))
 }
 
-fn described(access: &Access, user: &str) -> Result<Vec<CredentialInfo>, Refused> {
+fn described(access: &Access, user: &str) -> Result<Vec<CredentialInfo>, EntryError> {
     let shown = access.credentials(user).map(|(mechanism, credential)| {
         CredentialInfo::default().with_mechanism(mechanism.code()).with_iterations(credential.iterations.cast_signed())
     });
@@ -108,7 +108,7 @@ fn described(access: &Access, user: &str) -> Result<Vec<CredentialInfo>, Refused
 fn changes_by_user<'a>(
     ctx: &Ctx,
     request: &'a AlterUserScramCredentialsRequest,
-) -> BTreeMap<&'a StrBytes, Result<Vec<CredentialChange>, Refused>> {
+) -> BTreeMap<&'a StrBytes, Result<Vec<CredentialChange>, EntryError>> {
     let is_secured = ctx.config.is_secured();
     let size = check_size(request.deletions.len().saturating_add(request.upsertions.len()));
     let read = |user: &str, mechanism, upsertion: Option<&ScramCredentialUpsertion>| {
@@ -141,7 +141,7 @@ fn changes_by_user<'a>(
 }
 
 /// No password gives a salted password of another length, and a short one could be guessed.
-fn derive(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -> Result<ScramCredential, Refused> {
+fn derive(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -> Result<ScramCredential, EntryError> {
     if upsertion.salted_password.len() != mechanism.key_bytes() {
         return refuse(LENGTH);
     }

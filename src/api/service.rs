@@ -56,7 +56,7 @@ impl Peer {
 pub enum Reply {
     /// The body of the answer, in pieces that are written one behind the other without being copied. The edge puts
     /// length and response header in front.
-    Answer(Vec<Bytes>),
+    Response(Vec<Bytes>),
     /// The same for a Fetch, where some of the records are still in their files.
     WithFiles(Vec<Piece>),
     /// Nothing is sent: a Produce with acks = 0 (V-135).
@@ -69,7 +69,7 @@ pub enum Reply {
 impl From<Vec<Piece>> for Reply {
     fn from(pieces: Vec<Piece>) -> Self {
         let in_memory: Option<Vec<Bytes>> = pieces.iter().map(|piece| piece.in_memory().cloned()).collect();
-        in_memory.map_or(Self::WithFiles(pieces), Self::Answer)
+        in_memory.map_or(Self::WithFiles(pieces), Self::Response)
     }
 }
 
@@ -105,20 +105,20 @@ impl Payload for Piece {
 }
 
 /// A reply that is being made. Dropped when the client is gone: whatever waits inside it must be safe to drop.
-pub type Pending = Pin<Box<dyn Future<Output = Reply> + Send>>;
+pub type ReplyFuture = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
 /// Serves requests.
 pub trait Service: Send + Sync + 'static {
     /// Takes a request. The future is polled at once, and the futures of one connection for the first time in the
     /// order of its requests: what is sent to an owner before the first wait arrives in that order (V-133).
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> Pending;
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture;
 
     /// Refuses a Produce that is too long and came without its records: an empty string of them stands for those that are
     /// too long by themselves, null for all others.
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> Pending;
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture;
 
     /// Whether requests wait for memory that answers hold which are being written.
-    fn is_memory_wanted(&self) -> bool {
+    fn has_memory_waiters(&self) -> bool {
         false
     }
 }

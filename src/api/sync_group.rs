@@ -6,7 +6,7 @@ use super::codes::Codes;
 use super::ctx::{Call, Ctx};
 use super::service::Reply;
 use super::words;
-use crate::engine::group::{Sync, SyncAnswer};
+use crate::engine::group::{SyncReply, SyncRequest};
 use crate::engine::{GroupId, Refusal};
 
 /// First version that names the protocol it believes in.
@@ -19,9 +19,9 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     };
     let synced = if is_complete(&request, call.version) {
         let group = GroupId::from(request.group_id.as_str());
-        ctx.broker.sync(group, sync(&request)).await.unwrap_or_else(SyncAnswer::refused)
+        ctx.broker.sync(group, sync(&request)).await.unwrap_or_else(SyncReply::refused)
     } else {
-        SyncAnswer::refused(Refusal::InconsistentGroupProtocol)
+        SyncReply::refused(Refusal::InconsistentGroupProtocol)
     };
     let response = SyncGroupResponse::default()
         .with_error_code(Codes::new(ctx, call).of(synced.refusal))
@@ -36,11 +36,11 @@ pub(super) fn is_complete(request: &SyncGroupRequest, version: i16) -> bool {
     version < NAMES_PROTOCOL || request.protocol_type.is_some() && request.protocol_name.is_some()
 }
 
-fn sync(request: &SyncGroupRequest) -> Sync {
+fn sync(request: &SyncGroupRequest) -> SyncRequest {
     let share = |share: &kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment| {
-        (words::member(&share.member_id), words::kept(&share.assignment))
+        (words::member(&share.member_id), words::copied(&share.assignment))
     };
-    Sync {
+    SyncRequest {
         claim: words::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),
         protocol_type: request.protocol_type.as_ref().map(ToString::to_string),
         protocol: request.protocol_name.as_ref().map(ToString::to_string),

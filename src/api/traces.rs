@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::service::{Incoming, Peer, Pending, Reply};
+use super::service::{Incoming, Peer, Reply, ReplyFuture};
 use crate::engine::batch::Header;
 use crate::engine::{Producer, Refusal};
 
@@ -15,22 +15,22 @@ pub trait Traces: Send + Sync + 'static {
 /// One request's trace. Over when it is dropped; without an answer if the client has gone.
 pub trait Trace: Send + Sync {
     /// The request's work, with what is logged in it belonging to the trace.
-    fn follow(&self, work: Pending) -> Pending;
+    fn follow(&self, work: ReplyFuture) -> ReplyFuture;
     /// Something is known of the request. Must not wait.
-    fn note(&self, fact: Fact<'_>);
+    fn record(&self, fact: TraceFact<'_>);
     /// What it is answered.
-    fn answered(&self, reply: &Reply);
+    fn responded(&self, reply: &Reply);
 }
 
 /// Something that a request turned out to be.
 #[derive(Debug, Clone, Copy)]
-pub enum Fact<'a> {
+pub enum TraceFact<'a> {
     /// It belongs to this id's transaction.
     Transaction(&'a str),
     /// It says that this is who asks.
     Producer(Producer),
     /// It names this partition.
-    Place {
+    Partition {
         /// Its topic.
         topic: &'a str,
         /// Its index in the topic.

@@ -8,30 +8,30 @@ use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use super::codes::Codes;
 use super::ctx::{Call, Ctx};
-use super::positions::{Named, Positions};
+use super::positions::{CommitEntries, CommitEntry};
 use super::service::Reply;
-use super::traces::Fact;
+use super::traces::TraceFact;
 use super::words;
 use crate::engine::access::Operation;
-use crate::engine::txn::Position;
-use crate::engine::{GroupId, PartId, Refusal, TransactionalId};
-use crate::runtime::post::StageOffsets;
+use crate::engine::txn::ConsumerOffset;
+use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
+use crate::runtime::messages::StageOffsets;
 
 pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let request: TxnOffsetCommitRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    call.note(Fact::Transaction(&request.transactional_id));
-    call.note(Fact::Producer(words::producer(request.producer_id, request.producer_epoch)));
-    call.note_places(named(&request.topics).map(|named| (named.topic, named.index)));
-    let mut positions = Positions::of(
+    call.trace(TraceFact::Transaction(&request.transactional_id));
+    call.trace(TraceFact::Producer(words::producer(request.producer_id, request.producer_epoch)));
+    call.trace_partitions(named(&request.topics).map(|named| (named.topic, named.index)));
+    let mut positions = CommitEntries::of(
         &ctx.broker.catalog(),
         named(&request.topics),
         ctx.config.groups.offset_metadata_max_bytes,
         call.rights(ctx).topics(Operation::Read),
     );
-    let verdict = match positions.take_asked() {
+    let verdict = match positions.take_accepted() {
         None => Ok(()),
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
         Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call)).await,
@@ -48,9 +48,9 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&TxnOffsetCommitResponse::default().with_topics(results.collect()))
 }
 
-fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = Named<'_>> {
+fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {
     topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|partition| Named {
+        topic.partitions.iter().map(|partition| CommitEntry {
             topic: topic.name.as_str(),
             index: partition.partition_index,
             offset: partition.committed_offset,
@@ -61,7 +61,7 @@ fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = Named<'
 }
 
 /// Versions 0 to 2 name no member: the claim is then the empty one, which no group fences (T-244).
-fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartId, Position)>, call: &Call) -> StageOffsets {
+fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>, call: &Call) -> StageOffsets {
     StageOffsets {
         id: TransactionalId::from(request.transactional_id.as_str()),
         producer: words::producer(request.producer_id, request.producer_epoch),

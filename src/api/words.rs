@@ -7,7 +7,7 @@ use kafka_protocol::messages;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::engine::catalog::Catalog;
-use crate::engine::{Claim, InstanceId, MemberId, PartId, Producer, TopicName};
+use crate::engine::{InstanceId, MemberClaim, MemberId, PartitionId, Producer, TopicName};
 
 /// Text for an answer.
 pub(super) fn text(ours: &str) -> StrBytes {
@@ -20,7 +20,7 @@ pub(super) fn topic(name: &TopicName) -> messages::TopicName {
 }
 
 /// Bytes that outlive their request.
-pub(super) fn kept(slice: &Bytes) -> Bytes {
+pub(super) fn copied(slice: &Bytes) -> Bytes {
     Bytes::copy_from_slice(slice)
 }
 
@@ -40,8 +40,8 @@ pub(super) fn instance_text(id: Option<&InstanceId>) -> Option<StrBytes> {
 }
 
 /// A member's place in its group.
-pub(super) fn claim(generation: i32, member_id: &StrBytes, instance_id: Option<&StrBytes>) -> Claim {
-    Claim { generation, member: member(member_id), instance: instance(instance_id) }
+pub(super) fn claim(generation: i32, member_id: &StrBytes, instance_id: Option<&StrBytes>) -> MemberClaim {
+    MemberClaim { generation, member: member(member_id), instance: instance(instance_id) }
 }
 
 /// Who writes.
@@ -52,7 +52,7 @@ pub(super) fn producer(id: messages::ProducerId, epoch: i16) -> Producer {
 /// What is known of partitions, by topic and number. Partitions whose topic is deleted are left out.
 pub(super) fn by_topic<T>(
     catalog: &Catalog,
-    parts: impl IntoIterator<Item = (PartId, T)>,
+    parts: impl IntoIterator<Item = (PartitionId, T)>,
 ) -> BTreeMap<TopicName, BTreeMap<i32, T>> {
     let mut topics: BTreeMap<TopicName, BTreeMap<i32, T>> = BTreeMap::new();
     for (part, known) in parts {

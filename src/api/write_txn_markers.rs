@@ -9,13 +9,13 @@ use kafka_protocol::messages::write_txn_markers_response::{
 use kafka_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
 use super::codes::Codes;
+use super::join::join_all;
 use super::service::Reply;
-use super::together::together;
 use super::words::producer;
 use super::{Call, Ctx};
 use crate::engine::catalog::Catalog;
-use crate::engine::partition::{AdminMark, Protocol};
-use crate::engine::{Outcome, PartId, Producer, Refusal};
+use crate::engine::partition::{AdminMarker, TxnProtocol};
+use crate::engine::{Outcome, PartitionId, Producer, Refusal};
 
 /// How many markers one request may ask for, the same one counted once. Tools ask for one at a time.
 const MOST_MARKERS: usize = 10_000;
@@ -24,7 +24,7 @@ const MOST_MARKERS: usize = 10_000;
 type Kind = (Producer, Outcome, i32);
 
 /// What became of one marker in one partition.
-type Written = BTreeMap<(Kind, PartId), Result<(), Refusal>>;
+type Written = BTreeMap<(Kind, PartitionId), Result<(), Refusal>>;
 
 /// All markers are asked for side by side, each once however often it is named, and the answer leaves when every one of them
 /// is on disk or refused.
@@ -34,14 +34,14 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(close) => return close,
     };
     let catalog = ctx.broker.catalog();
-    let mut asked: BTreeMap<Kind, BTreeSet<PartId>> = BTreeMap::new();
+    let mut asked: BTreeMap<Kind, BTreeSet<PartitionId>> = BTreeMap::new();
     for marker in &request.markers {
         asked.entry(kind(marker)).or_default().extend(named(&catalog, marker).flatten());
     }
     let mut written = Written::new();
     if asked.values().map(BTreeSet::len).fold(0, usize::saturating_add) <= MOST_MARKERS {
         let writes = asked.into_iter().map(|(kind, parts)| write(ctx, kind, parts.into_iter().collect()));
-        written.extend(together(writes.collect()).await.into_iter().flatten());
+        written.extend(join_all(writes.collect()).await.into_iter().flatten());
     }
     let mut codes = Codes::new(ctx, call);
     let shown = request.markers.iter().map(|marker| show(marker, &catalog, &written, &mut codes));
@@ -54,7 +54,7 @@ fn kind(marker: &WritableTxnMarker) -> Kind {
 }
 
 /// The partitions that a marker names, in their order; none for one that there is not.
-fn named<'a>(catalog: &'a Catalog, marker: &'a WritableTxnMarker) -> impl Iterator<Item = Option<PartId>> + 'a {
+fn named<'a>(catalog: &'a Catalog, marker: &'a WritableTxnMarker) -> impl Iterator<Item = Option<PartitionId>> + 'a {
     marker.topics.iter().flat_map(|topic| {
         let known = catalog.topic(&topic.name);
         topic.partition_indexes.iter().map(move |index| known.and_then(|topic| topic.part(*index)))
@@ -62,9 +62,9 @@ fn named<'a>(catalog: &'a Catalog, marker: &'a WritableTxnMarker) -> impl Iterat
 }
 
 /// Asks for one kind of marker in its partitions.
-async fn write(ctx: &Ctx, kind: Kind, parts: Vec<PartId>) -> Vec<((Kind, PartId), Result<(), Refusal>)> {
+async fn write(ctx: &Ctx, kind: Kind, parts: Vec<PartitionId>) -> Vec<((Kind, PartitionId), Result<(), Refusal>)> {
     let (producer, outcome, coordinator_epoch) = kind;
-    let mark = AdminMark { producer, outcome, coordinator_epoch, protocol: Protocol::Classic };
+    let mark = AdminMarker { producer, outcome, coordinator_epoch, protocol: TxnProtocol::Classic };
     let written = ctx.broker.write_markers(mark, &parts).await;
     parts.into_iter().zip(written).map(|(part, written)| ((kind, part), written)).collect()
 }

@@ -2,7 +2,7 @@
 //!
 //! The subject is written as Java's `X500Principal` writes it, so that ACLs and mapping rules made for Kafka fit (S-801).
 
-use super::Failure;
+use super::AuthError;
 
 const INTEGER: u8 = 0x02;
 const OBJECT_ID: u8 = 0x06;
@@ -43,7 +43,7 @@ pub struct Certificate {
 ///
 /// # Errors
 /// If it is malformed up to the end of its subject.
-pub fn parse(der: &[u8]) -> Result<Certificate, Failure> {
+pub fn parse(der: &[u8]) -> Result<Certificate, AuthError> {
     let parse = || {
         let mut fields = Der(der).take(SEQUENCE)?.take(SEQUENCE)?;
         if fields.0.first() == Some(&VERSION) {
@@ -54,7 +54,7 @@ pub fn parse(der: &[u8]) -> Result<Certificate, Failure> {
         let (_not_before, not_after) = (validity.any()?, validity.any()?);
         Some(Certificate { subject: name(fields.take(SEQUENCE)?)?, not_after_s: timestamp(not_after)? })
     };
-    parse().ok_or(Failure::Malformed("certificate"))
+    parse().ok_or(AuthError::Malformed("certificate"))
 }
 
 /// Values that are still to be read.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::passwords::credential_or_decoy;
-use super::{Failure, Passwords, Tokens, oauth, plain, scram};
+use super::{AuthError, Passwords, Tokens, oauth, plain, scram};
 use crate::config::Mechanism;
 use crate::engine::access::{Access, Principal, ScramMechanism};
 
@@ -42,7 +42,7 @@ pub enum Step {
     /// The client is authenticated.
     Done(Identity, Vec<u8>),
     /// The token is refused; the client acknowledges these bytes before it gets the error (S-842).
-    Rejected(Failure, Vec<u8>),
+    Rejected(AuthError, Vec<u8>),
 }
 
 impl Exchange {
@@ -53,7 +53,7 @@ impl Exchange {
     }
 }
 
-impl Failure {
+impl AuthError {
     /// What the client is told, in the words that it knows from Kafka. It never shows whether a user exists (S-806).
     #[must_use]
     pub fn for_client(&self, mechanism: Mechanism) -> String {
@@ -79,14 +79,14 @@ impl Authenticator {
     ///
     /// # Errors
     /// Why the client is refused. The exchange is over then.
-    pub async fn step(&self, exchange: Exchange, message: &[u8], from: IpAddr) -> Result<Step, Failure> {
+    pub async fn step(&self, exchange: Exchange, message: &[u8], from: IpAddr) -> Result<Step, AuthError> {
         let access = (self.access)();
         let done = |user: &str, last| Step::Done(Identity { principal: Principal::user(user), lifetime: None }, last);
         match exchange.0 {
             State::First(Mechanism::Plain) => {
                 let (user, password) = plain::parse(message)?;
                 let is_right = Passwords::new().check(&access, from, user, password).await;
-                if is_right { Ok(done(user, Vec::new())) } else { Err(Failure::credentials(user)) }
+                if is_right { Ok(done(user, Vec::new())) } else { Err(AuthError::credentials(user)) }
             }
             State::First(Mechanism::ScramSha256) => challenge(&access, ScramMechanism::Sha256, message),
             State::First(Mechanism::ScramSha512) => challenge(&access, ScramMechanism::Sha512, message),
@@ -99,22 +99,22 @@ impl Authenticator {
         }
     }
 
-    async fn bearer(&self, message: &[u8], from: IpAddr) -> Result<Step, Failure> {
+    async fn bearer(&self, message: &[u8], from: IpAddr) -> Result<Step, AuthError> {
         let bearer = oauth::parse(message)?;
-        let tokens = self.tokens.as_ref().ok_or(Failure::Unsupported("OAUTHBEARER without sasl.oauth.jwks"))?;
+        let tokens = self.tokens.as_ref().ok_or(AuthError::Unsupported("OAUTHBEARER without sasl.oauth.jwks"))?;
         let claims = match tokens.verify(bearer.token, from).await {
             Ok(claims) => claims,
             Err(failure) => return Ok(Step::Rejected(failure, INVALID_TOKEN.into())),
         };
         if !bearer.acts_as.is_empty() && bearer.acts_as != claims.subject {
-            return Err(Failure::AuthorizationId);
+            return Err(AuthError::AuthorizationId);
         }
         let lifetime = Some(Duration::from_millis(claims.lifetime_ms.unsigned_abs()));
         Ok(Step::Done(Identity { principal: Principal::user(&claims.subject), lifetime }, Vec::new()))
     }
 }
 
-fn challenge(access: &Access, mechanism: ScramMechanism, message: &[u8]) -> Result<Step, Failure> {
+fn challenge(access: &Access, mechanism: ScramMechanism, message: &[u8]) -> Result<Step, AuthError> {
     let first = scram::parse_client_first(message)?;
     let stored = credential_or_decoy(access, &first.user, mechanism);
     let (server, challenge) = scram::Server::new(mechanism, first, &stored);

@@ -18,9 +18,9 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::oauth::{Claims, Expected, KeySet};
+use super::oauth::{Claims, ExpectedClaims, KeySet};
 use super::tls::{self, Trust};
-use super::{Failure, workers};
+use super::{AuthError, workers};
 use crate::clock::Clock;
 use crate::config::{Jwks, OAuth};
 
@@ -35,7 +35,7 @@ type Fetched = Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
 
 /// Checks bearer tokens.
 pub struct Tokens {
-    expected: Arc<Expected>,
+    expected: Arc<ExpectedClaims>,
     keys: watch::Receiver<Arc<KeySet>>,
     wanted: Arc<Notify>,
     clock: Clock,
@@ -58,7 +58,7 @@ impl Tokens {
         refresh.spawn(source.follow(publish, Arc::clone(&wanted)));
         let OAuth { issuer, audience: audiences, subject_claim, .. } = settings.clone();
         Ok(Self {
-            expected: Arc::new(Expected { issuer, audiences, subject_claim }),
+            expected: Arc::new(ExpectedClaims { issuer, audiences, subject_claim }),
             keys,
             wanted,
             clock,
@@ -67,7 +67,7 @@ impl Tokens {
     }
 
     /// A token with an unknown key waits for one more read of the key set: the issuer may have rotated its keys.
-    pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Claims, Failure> {
+    pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Claims, AuthError> {
         let mut keys = self.keys.clone();
         let check = |keys: &mut watch::Receiver<Arc<KeySet>>| {
             let (keys, expected) = (Arc::clone(&keys.borrow_and_update()), Arc::clone(&self.expected));
@@ -75,13 +75,13 @@ impl Tokens {
             workers::compute(from, move || keys.verify(&token, &expected, clock.now().wall_ms))
         };
         let mut verdict = check(&mut keys).await;
-        if verdict == Some(Err(Failure::UnknownKey)) {
+        if verdict == Some(Err(AuthError::UnknownKey)) {
             self.wanted.notify_one();
             if keys.changed().await.is_ok() {
                 verdict = check(&mut keys).await;
             }
         }
-        verdict.unwrap_or(Err(Failure::Token("could not be checked")))
+        verdict.unwrap_or(Err(AuthError::Token("could not be checked")))
     }
 }
 

@@ -26,7 +26,7 @@ pub use passwords::Passwords;
 
 /// Why authentication failed. The text is for the log and holds no secret; clients are told less.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Failure {
+pub enum AuthError {
     /// The named message does not follow its grammar.
     #[error("the {0} is malformed")]
     Malformed(&'static str),
@@ -53,7 +53,7 @@ pub enum Failure {
     Token(&'static str),
 }
 
-impl Failure {
+impl AuthError {
     fn credentials(user: &str) -> Self {
         Self::Credentials(user.chars().take(64).collect())
     }

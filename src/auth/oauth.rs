@@ -6,7 +6,7 @@ use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Failure, scram};
+use super::{AuthError, scram};
 
 /// How far the issuer's clock may differ from ours (S-843).
 const SKEW_MS: i64 = 30_000;
@@ -23,14 +23,14 @@ pub struct Bearer<'a> {
 ///
 /// # Errors
 /// If it is malformed.
-pub fn parse(message: &[u8]) -> Result<Bearer<'_>, Failure> {
+pub fn parse(message: &[u8]) -> Result<Bearer<'_>, AuthError> {
     let parse = || {
         let (acts_as, rest) = scram::split_gs2(std::str::from_utf8(message).ok()?)?;
         let mut pairs = rest.strip_prefix('\x01')?.strip_suffix("\x01\x01")?.split('\x01');
         let (scheme, token) = pairs.find_map(|pair| pair.strip_prefix("auth="))?.split_once(' ')?;
         scheme.eq_ignore_ascii_case("bearer").then(|| Bearer { acts_as, token: token.trim() })
     };
-    parse().ok_or(Failure::Malformed("OAUTHBEARER message"))
+    parse().ok_or(AuthError::Malformed("OAUTHBEARER message"))
 }
 
 /// What a client sends.
@@ -41,7 +41,7 @@ pub fn message(token: &str) -> Vec<u8> {
 
 /// What a token must say.
 #[derive(Debug, Clone)]
-pub struct Expected {
+pub struct ExpectedClaims {
     /// Its `iss`, if that is checked.
     pub issuer: Option<String>,
     /// One of these must be in its `aud`. Without any, it must have no `aud`.
@@ -104,21 +104,21 @@ impl KeySet {
     ///
     /// # Errors
     /// Why the token is refused.
-    pub fn verify(&self, token: &str, expected: &Expected, now_ms: i64) -> Result<Claims, Failure> {
-        const MALFORMED: Failure = Failure::Token("is not a JSON Web Token");
+    pub fn verify(&self, token: &str, expected: &ExpectedClaims, now_ms: i64) -> Result<Claims, AuthError> {
+        const MALFORMED: AuthError = AuthError::Token("is not a JSON Web Token");
         let (signed, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
         let (header, claims) = signed.split_once('.').ok_or(MALFORMED)?;
         let header: Header = decode(header).and_then(|json| serde_json::from_slice(&json).ok()).ok_or(MALFORMED)?;
         let signature = decode(signature).ok_or(MALFORMED)?;
         if signature.is_empty() || header.alg.starts_with("HS") {
-            return Err(Failure::Token("is not signed with a public-key algorithm"));
+            return Err(AuthError::Token("is not signed with a public-key algorithm"));
         }
         if header.crit.is_some() {
-            return Err(Failure::Token("has critical extensions"));
+            return Err(AuthError::Token("has critical extensions"));
         }
         let verdict = self.0.iter().filter_map(|key| key.verify(&header, signed.as_bytes(), &signature)).max();
-        if !verdict.ok_or(Failure::UnknownKey)? {
-            return Err(Failure::Token("has a wrong signature"));
+        if !verdict.ok_or(AuthError::UnknownKey)? {
+            return Err(AuthError::Token("has a wrong signature"));
         }
         expected.check(&decode(claims).and_then(|json| serde_json::from_slice(&json).ok()).ok_or(MALFORMED)?, now_ms)
     }
@@ -173,22 +173,22 @@ impl Key {
     }
 }
 
-impl Expected {
-    fn check(&self, claims: &Value, now_ms: i64) -> Result<Claims, Failure> {
+impl ExpectedClaims {
+    fn check(&self, claims: &Value, now_ms: i64) -> Result<Claims, AuthError> {
         #[expect(
             clippy::cast_possible_truncation,
             reason = "the cast saturates, and parts of a millisecond do not matter"
         )]
         let until = |time: &Value| Some(((time.as_f64()? * 1000.0) as i64).saturating_sub(now_ms));
-        let left_ms = claims.get("exp").and_then(until).ok_or(Failure::Token("has no expiry time"))?;
+        let left_ms = claims.get("exp").and_then(until).ok_or(AuthError::Token("has no expiry time"))?;
         if left_ms <= -SKEW_MS {
-            return Err(Failure::Token("has expired"));
+            return Err(AuthError::Token("has expired"));
         }
         if claims.get("nbf").is_some_and(|start| until(start).is_none_or(|wait_ms| wait_ms > SKEW_MS)) {
-            return Err(Failure::Token("is not valid yet"));
+            return Err(AuthError::Token("is not valid yet"));
         }
         if self.issuer.is_some() && claims.get("iss").and_then(Value::as_str) != self.issuer.as_deref() {
-            return Err(Failure::Token("is not from sasl.oauth.issuer"));
+            return Err(AuthError::Token("is not from sasl.oauth.issuer"));
         }
         let is_ours = |audience: &Value| self.audiences.iter().any(|own| audience == own);
         let is_for_us = match claims.get("aud") {
@@ -197,10 +197,10 @@ impl Expected {
             Some(audience) => is_ours(audience),
         };
         if !is_for_us {
-            return Err(Failure::Token("is not for sasl.oauth.audience"));
+            return Err(AuthError::Token("is not for sasl.oauth.audience"));
         }
         let subject = claims.get(&self.subject_claim).and_then(Value::as_str).filter(|name| !name.trim().is_empty());
-        let subject = subject.ok_or(Failure::Token("names no user in sasl.oauth.subject_claim"))?.to_owned();
+        let subject = subject.ok_or(AuthError::Token("names no user in sasl.oauth.subject_claim"))?.to_owned();
         Ok(Claims { subject, lifetime_ms: if left_ms > 0 { left_ms } else { left_ms + SKEW_MS } })
     }
 }

@@ -1,13 +1,13 @@
 //! SASL/PLAIN (RFC 4616).
 
-use super::Failure;
+use super::AuthError;
 
 /// The user and the password of a client's message (S-821, S-823).
 ///
 /// # Errors
 /// If it does not have three parts, if the user or the password is empty, or if it asks to act as another user.
-pub fn parse(message: &[u8]) -> Result<(&str, &str), Failure> {
-    const MALFORMED: Failure = Failure::Malformed("PLAIN message");
+pub fn parse(message: &[u8]) -> Result<(&str, &str), AuthError> {
+    const MALFORMED: AuthError = AuthError::Malformed("PLAIN message");
     let mut parts = std::str::from_utf8(message).map_err(|_| MALFORMED)?.split('\0');
     let [Some(acts_as), Some(user), Some(password), None] = std::array::from_fn(|_| parts.next()) else {
         return Err(MALFORMED);
@@ -16,7 +16,7 @@ pub fn parse(message: &[u8]) -> Result<(&str, &str), Failure> {
         return Err(MALFORMED);
     }
     if !acts_as.is_empty() && acts_as != user {
-        return Err(Failure::AuthorizationId);
+        return Err(AuthError::AuthorizationId);
     }
     Ok((user, password))
 }

@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::{digest, hmac, pbkdf2};
 
-use super::{Failure, random, same_secret};
+use super::{AuthError, random, same_secret};
 use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential, ScramMechanism};
 
 /// Kafka's default number of PBKDF2 iterations.
@@ -132,21 +132,21 @@ pub struct ClientFirst<'a> {
 ///
 /// # Errors
 /// If it is malformed, or asks for channel binding, a delegation token or another user's identity.
-pub fn parse_client_first(message: &[u8]) -> Result<ClientFirst<'_>, Failure> {
-    const MALFORMED: Failure = Failure::Malformed("first SCRAM message");
+pub fn parse_client_first(message: &[u8]) -> Result<ClientFirst<'_>, AuthError> {
+    const MALFORMED: AuthError = AuthError::Malformed("first SCRAM message");
     let message = text(message).ok_or(MALFORMED)?;
     if message.starts_with("y,") || message.starts_with("p=") {
-        return Err(Failure::Unsupported("channel binding"));
+        return Err(AuthError::Unsupported("channel binding"));
     }
     let (acts_as, bare) = split_gs2(message).ok_or(MALFORMED)?;
     let mut attributes = bare.split(',');
     let user = attribute(&mut attributes, 'n').and_then(unescape).ok_or(MALFORMED)?;
     let nonce = attribute(&mut attributes, 'r').filter(|nonce| nonce.bytes().all(|byte| byte.is_ascii_graphic()));
     if attributes.any(|extension| extension.eq_ignore_ascii_case("tokenauth=true")) {
-        return Err(Failure::Unsupported("a delegation token"));
+        return Err(AuthError::Unsupported("a delegation token"));
     }
     if !acts_as.is_empty() && acts_as != user {
-        return Err(Failure::AuthorizationId);
+        return Err(AuthError::AuthorizationId);
     }
     Ok(ClientFirst { user, nonce: nonce.ok_or(MALFORMED)?, header: message.strip_suffix(bare).ok_or(MALFORMED)?, bare })
 }
@@ -164,7 +164,7 @@ pub struct ClientFinal<'a> {
 ///
 /// # Errors
 /// If it is malformed.
-pub fn parse_client_final(message: &[u8]) -> Result<ClientFinal<'_>, Failure> {
+pub fn parse_client_final(message: &[u8]) -> Result<ClientFinal<'_>, AuthError> {
     let parse = || {
         let (without_proof, proof) = text(message)?.rsplit_once(",p=")?;
         let mut attributes = without_proof.split(',');
@@ -172,7 +172,7 @@ pub fn parse_client_final(message: &[u8]) -> Result<ClientFinal<'_>, Failure> {
         let nonce = attribute(&mut attributes, 'r')?;
         Some(ClientFinal { nonce, header, without_proof, proof: STANDARD.decode(proof).ok()? })
     };
-    parse().ok_or(Failure::Malformed("final SCRAM message"))
+    parse().ok_or(AuthError::Malformed("final SCRAM message"))
 }
 
 /// A server's challenge.
@@ -191,7 +191,7 @@ pub struct ServerFirst<'a> {
 ///
 /// # Errors
 /// If it is malformed.
-pub fn parse_server_first(message: &[u8]) -> Result<ServerFirst<'_>, Failure> {
+pub fn parse_server_first(message: &[u8]) -> Result<ServerFirst<'_>, AuthError> {
     let parse = || {
         let whole = text(message)?;
         let mut attributes = whole.split(',');
@@ -199,7 +199,7 @@ pub fn parse_server_first(message: &[u8]) -> Result<ServerFirst<'_>, Failure> {
         let salt = STANDARD.decode(attribute(&mut attributes, 's')?).ok()?;
         Some(ServerFirst { nonce, salt, iterations: attribute(&mut attributes, 'i')?.parse().ok()?, whole })
     };
-    parse().ok_or(Failure::Malformed("SCRAM challenge"))
+    parse().ok_or(AuthError::Malformed("SCRAM challenge"))
 }
 
 /// A server that has sent its challenge.
@@ -227,20 +227,20 @@ impl Server {
     ///
     /// # Errors
     /// If the message is malformed, belongs to another exchange, or has a wrong proof.
-    pub fn verify(&self, message: &[u8], stored: &ScramCredential) -> Result<Vec<u8>, Failure> {
+    pub fn verify(&self, message: &[u8], stored: &ScramCredential) -> Result<Vec<u8>, AuthError> {
         let last = parse_client_final(message)?;
         // librdkafka before 2.6.1 puts its own nonce in front once more. That one form is as safe as the right one: it
         // holds this exchange's whole nonce, and the proof covers it.
         if last.nonce != self.nonce && last.nonce.strip_prefix(&self.client_nonce) != Some(&self.nonce) {
-            return Err(Failure::Nonce);
+            return Err(AuthError::Nonce);
         }
         if last.header != self.header.as_bytes() || last.proof.len() != self.mechanism.key_bytes() {
-            return Err(Failure::Malformed("final SCRAM message"));
+            return Err(AuthError::Malformed("final SCRAM message"));
         }
         let signed = format!("{},{}", self.transcript, last.without_proof);
         let client_key = xor(&last.proof, &sign(self.mechanism, &stored.stored_key, &signed));
         if !same_secret(&hash(self.mechanism, &client_key), &stored.stored_key) {
-            return Err(Failure::credentials(&self.user));
+            return Err(AuthError::credentials(&self.user));
         }
         Ok(format!("v={}", STANDARD.encode(sign(self.mechanism, &stored.server_key, &signed))).into_bytes())
     }
@@ -277,13 +277,13 @@ impl Client {
     ///
     /// # Errors
     /// If the challenge is malformed, belongs to another exchange, or has iterations that Kafka does not allow.
-    pub fn prove(&mut self, server_first: &[u8]) -> Result<Vec<u8>, Failure> {
+    pub fn prove(&mut self, server_first: &[u8]) -> Result<Vec<u8>, AuthError> {
         let (mechanism, challenge) = (self.mechanism, parse_server_first(server_first)?);
         if challenge.nonce.strip_prefix(&self.nonce).is_none_or(str::is_empty) {
-            return Err(Failure::Nonce);
+            return Err(AuthError::Nonce);
         }
         if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&challenge.iterations) {
-            return Err(Failure::Unsupported("the server's number of SCRAM iterations"));
+            return Err(AuthError::Unsupported("the server's number of SCRAM iterations"));
         }
         let salted = salted_password(mechanism, self.password.as_bytes(), &challenge.salt, challenge.iterations);
         let keys = credential_from_salted(mechanism, &salted, &challenge.salt, challenge.iterations);
@@ -298,9 +298,9 @@ impl Client {
     ///
     /// # Errors
     /// If it does not prove that the server has the user's credential.
-    pub fn verify(&self, server_final: &[u8]) -> Result<(), Failure> {
+    pub fn verify(&self, server_final: &[u8]) -> Result<(), AuthError> {
         let given = text(server_final).and_then(|text| STANDARD.decode(attribute(&mut text.split(','), 'v')?).ok());
         let both = given.zip(self.server_signature.as_ref());
-        both.is_some_and(|(given, right)| same_secret(&given, right)).then_some(()).ok_or(Failure::ServerSignature)
+        both.is_some_and(|(given, right)| same_secret(&given, right)).then_some(()).ok_or(AuthError::ServerSignature)
     }
 }

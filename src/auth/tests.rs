@@ -2,9 +2,9 @@ use std::sync::Arc;
 
 use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, KeyPair};
 
-use super::oauth::{Expected, KeySet};
-use super::rules::Rules;
-use super::{Authenticator, Exchange, Failure, Step, certificate, origin, plain, scram};
+use super::oauth::{ExpectedClaims, KeySet};
+use super::rules::MappingRules;
+use super::{AuthError, Authenticator, Exchange, Step, certificate, origin, plain, scram};
 use crate::config::Mechanism;
 use crate::engine::access::Access;
 use crate::engine::access::ScramMechanism::Sha256;
@@ -14,10 +14,10 @@ fn the_client_computes_the_example_of_rfc_7677() {
     let mut client = scram::Client::with_nonce(Sha256, "user", "pencil", "rOprNGfwEbeRWgbNEkqO".to_owned());
     let challenge = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
     assert!(client.prove(challenge.replace("4096", "1").as_bytes()).is_err());
-    assert_eq!(client.prove(challenge.replace("rOpr", "x").as_bytes()), Err(Failure::Nonce));
+    assert_eq!(client.prove(challenge.replace("rOpr", "x").as_bytes()), Err(AuthError::Nonce));
     assert!(client.prove(challenge.as_bytes()).unwrap().ends_with(b",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="));
     assert_eq!(client.verify(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(()));
-    assert_eq!(client.verify(b"v=7rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Err(Failure::ServerSignature));
+    assert_eq!(client.verify(b"v=7rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Err(AuthError::ServerSignature));
 }
 
 #[test]
@@ -51,12 +51,12 @@ async fn a_user_deleted_after_the_challenge_stays_out() {
 fn tokens_of_every_rsa_and_ecdsa_algorithm_are_verified() {
     let json = include_bytes!("test_tokens.json");
     let (keys, all) = (KeySet::parse(json).unwrap(), serde_json::from_slice::<serde_json::Value>(json).unwrap());
-    let expected = Expected { issuer: None, audiences: Vec::new(), subject_claim: "name".to_owned() };
+    let expected = ExpectedClaims { issuer: None, audiences: Vec::new(), subject_claim: "name".to_owned() };
     let lifetime = |token: &str, now_ms| keys.verify(token, &expected, now_ms).map(|claims| claims.lifetime_ms);
     for token in all["tokens"].as_object().unwrap().values().map(|token| token.as_str().unwrap()) {
         let lifetimes = [0, 129_999, 130_000].map(|now_ms| lifetime(token, now_ms));
-        assert_eq!(lifetimes, [Ok(100_000), Ok(1), Err(Failure::Token("has expired"))]);
-        assert_eq!(lifetime(&token.replacen('.', ".ICAg", 1), 0), Err(Failure::Token("has a wrong signature")));
+        assert_eq!(lifetimes, [Ok(100_000), Ok(1), Err(AuthError::Token("has expired"))]);
+        assert_eq!(lifetime(&token.replacen('.', ".ICAg", 1), 0), Err(AuthError::Token("has a wrong signature")));
     }
 }
 
@@ -70,10 +70,10 @@ fn rules_map_subjects_as_in_kafka() {
         ("RULE:CN=Ann|OU=Shop/part/", None),
         ("RULE:.*//,DEFAULT", None),
     ] {
-        assert_eq!(Rules::parse(rules).unwrap().apply("CN=Ann/x,OU=Shop").as_deref(), name, "S-802: {rules}");
+        assert_eq!(MappingRules::parse(rules).unwrap().apply("CN=Ann/x,OU=Shop").as_deref(), name, "S-802: {rules}");
     }
     for wrong in ["default", "RULE:a/b", "RULE:a/b/X", "RULE:a)|(b/c/", "RULE:(?!a).*/b/", "DEFAULT DEFAULT"] {
-        assert!(Rules::parse(wrong).is_err(), "{wrong}");
+        assert!(MappingRules::parse(wrong).is_err(), "{wrong}");
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::{self, IoSlice};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
-use super::manifest::Copied;
+use super::manifest::BackupFile;
 use crate::store::disk::{Disk, File};
 
 /// Bytes read at a time.
@@ -14,24 +14,26 @@ pub(super) const CHUNK_BYTES: usize = 1 << 20;
 const UNSYNCED_BYTES: u64 = 4 << 20;
 
 /// Files that are brought to disk at a time.
-const SYNCS: usize = 8;
+const SYNC_THREADS: usize = 8;
 
 /// Whether the work goes on.
 ///
 /// # Errors
 /// Why it does not, in one sentence.
-pub(super) type GoesOn<'a> = &'a dyn Fn() -> Result<(), String>;
+pub(super) type CancelCheck<'a> = &'a dyn Fn() -> Result<(), String>;
 
 /// Copies the first `bytes` of a file, or all of it, and gives what belongs into the manifest.
 ///
 /// # Errors
 /// One sentence; a file that ends too early is one.
 pub(super) fn copy(
-    (from, to): (&dyn Disk, &dyn Disk),
-    (source, path): (&Path, &Path),
+    from: &dyn Disk,
+    to: &dyn Disk,
+    source: &Path,
+    path: &Path,
     bytes: Option<u64>,
-    goes_on: GoesOn<'_>,
-) -> Result<Copied, String> {
+    goes_on: CancelCheck<'_>,
+) -> Result<BackupFile, String> {
     let failed = |error: io::Error| format!("{} cannot be copied: {error}", path.display());
     let file = from.open(source).map_err(failed)?;
     let bytes = bytes.map_or_else(|| file.size(), Ok).map_err(failed)?;
@@ -50,11 +52,11 @@ pub(super) fn copy(
         let step = u64::try_from(wanted).unwrap_or(0);
         (at, unsynced) = (at.saturating_add(step), unsynced.saturating_add(step));
         if unsynced >= UNSYNCED_BYTES {
-            settle(&*copy).map_err(failed)?;
+            sync_and_evict(&*copy).map_err(failed)?;
             unsynced = 0;
         }
     }
-    Ok(Copied { path: path.display().to_string(), bytes, crc32c: Some(crc) })
+    Ok(BackupFile { path: path.display().to_string(), bytes, crc32c: Some(crc) })
 }
 
 /// Creates the file that `source` is going to be copied to, readable by no more users than `source` is: `meta.db` may hold
@@ -71,7 +73,7 @@ pub(super) fn create_as_private(source: &Path, copy: &Path) -> Result<(), String
 }
 
 /// What is copied is not read again soon, and must not drive out of memory what a broker reads.
-fn settle(copy: &dyn File) -> io::Result<()> {
+fn sync_and_evict(copy: &dyn File) -> io::Result<()> {
     copy.sync_data()?;
     copy.drop_cache()
 }
@@ -81,13 +83,13 @@ fn settle(copy: &dyn File) -> io::Result<()> {
 ///
 /// # Errors
 /// One sentence.
-pub(super) fn sync(disk: &dyn Disk, files: &[Copied]) -> Result<(), String> {
+pub(super) fn sync(disk: &dyn Disk, files: &[BackupFile]) -> Result<(), String> {
     let parents = files.iter().filter_map(|file| Path::new(&file.path).parent()).chain([Path::new("")]);
     let parents: Vec<&Path> = parents.collect::<BTreeSet<_>>().into_iter().collect();
     let files: Vec<&Path> = files.iter().map(|file| Path::new(&file.path)).collect();
     let each = |paths: &[&Path], sync: &(dyn Fn(&Path) -> io::Result<()> + Sync)| {
         std::thread::scope(|scope| {
-            let share = paths.len().div_ceil(SYNCS).max(1);
+            let share = paths.len().div_ceil(SYNC_THREADS).max(1);
             let some = |paths: &[&Path]| {
                 let failed = |path: &Path, error| format!("{} cannot be brought to disk: {error}", path.display());
                 paths.iter().try_for_each(|path| sync(path).map_err(|error| failed(path, error)))
@@ -105,18 +107,18 @@ pub(super) fn sync(disk: &dyn Disk, files: &[Copied]) -> Result<(), String> {
 ///
 /// # Errors
 /// One sentence.
-pub(super) fn write(to: &dyn Disk, path: &Path, content: &[u8]) -> Result<Copied, String> {
+pub(super) fn write(to: &dyn Disk, path: &Path, content: &[u8]) -> Result<BackupFile, String> {
     let failed = |error: io::Error| format!("{} cannot be written: {error}", path.display());
     to.create(path).and_then(|file| file.write_at(&[IoSlice::new(content)], 0)).map_err(failed)?;
     let bytes = u64::try_from(content.len()).unwrap_or(u64::MAX);
-    Ok(Copied { path: path.display().to_string(), bytes, crc32c: Some(crc32c::crc32c(content)) })
+    Ok(BackupFile { path: path.display().to_string(), bytes, crc32c: Some(crc32c::crc32c(content)) })
 }
 
 /// What belongs into the manifest of a file that is in its place; `None` if there is no such file.
 ///
 /// # Errors
 /// One sentence.
-pub(super) fn described(disk: &dyn Disk, path: &Path) -> Result<Option<Copied>, String> {
+pub(super) fn describe(disk: &dyn Disk, path: &Path) -> Result<Option<BackupFile>, String> {
     let failed = |error: io::Error| format!("{} cannot be read: {error}", path.display());
     if !disk.exists(path).map_err(failed)? {
         return Ok(None);
@@ -126,7 +128,7 @@ pub(super) fn described(disk: &dyn Disk, path: &Path) -> Result<Option<Copied>, 
     loop {
         let read = file.read_at(&mut buffer, bytes).map_err(failed)?;
         if read == 0 {
-            return Ok(Some(Copied { path: path.display().to_string(), bytes, crc32c: Some(crc) }));
+            return Ok(Some(BackupFile { path: path.display().to_string(), bytes, crc32c: Some(crc) }));
         }
         crc = crc32c::crc32c_append(crc, buffer.get(..read).unwrap_or_default());
         bytes = bytes.saturating_add(u64::try_from(read).unwrap_or(0));

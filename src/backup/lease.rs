@@ -9,20 +9,20 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::http::ask::{ANSWER, AdminPort, Answer, Request, Unanswered, ask};
-use crate::http::backup::{BackupHeld, BackupStep, Begun};
+use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
+use crate::http::backup::{BackupLease, BackupStart, BackupStep};
 use crate::http::v1::Problem;
 
 /// Between two renewals.
-const EVERY: Duration = Duration::from_secs(5);
+const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the broker may take to find its moment.
-const BEGINNING: Duration = Duration::from_secs(120);
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long it may take to remove what it kept.
-const ENDING: Duration = Duration::from_secs(60);
+const END_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The broker's admin port, and who asks there.
 #[derive(Clone)]
-pub struct Admin {
+pub struct AdminAccess {
     /// How it is reached.
     pub port: AdminPort,
     /// Who asks.
@@ -31,10 +31,10 @@ pub struct Admin {
 
 /// A backup that the broker holds.
 pub(super) struct Lease {
-    admin: Admin,
+    admin: AdminAccess,
     backup: i64,
     /// Why it is over before its time.
-    over: Arc<Mutex<Option<String>>>,
+    failure: Arc<Mutex<Option<String>>>,
     /// Set by a signal.
     interrupted: Arc<AtomicBool>,
     renewing: Option<(Sender<()>, JoinHandle<()>)>,
@@ -45,14 +45,15 @@ impl Lease {
     ///
     /// # Errors
     /// One sentence.
-    pub(super) fn begin(admin: &Admin, interrupted: Arc<AtomicBool>) -> Result<(Self, Begun), String> {
-        let begun: Begun = asked(admin, BackupStep::Begin, BEGINNING)?;
+    pub(super) fn begin(admin: &AdminAccess, interrupted: Arc<AtomicBool>) -> Result<(Self, BackupStart), String> {
+        let begun: BackupStart = send_step(admin, BackupStep::Begin, BEGIN_TIMEOUT)?;
         let (backup, over) = (begun.backup, Arc::new(Mutex::new(None)));
         let (end, ended) = channel::<()>();
         let (own, told) = (admin.clone(), Arc::clone(&over));
         let renewing = std::thread::spawn(move || {
-            while ended.recv_timeout(EVERY) == Err(RecvTimeoutError::Timeout) {
-                let renewed = asked::<BackupHeld>(&own, BackupStep::Renew { backup, meta_copied: false }, ANSWER);
+            while ended.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let renewed =
+                    send_step::<BackupLease>(&own, BackupStep::Renew { backup, meta_copied: false }, RESPONSE_TIMEOUT);
                 if let Err(why) = renewed {
                     *told.lock() = Some(why);
                     return;
@@ -60,18 +61,18 @@ impl Lease {
             }
         });
         let admin = admin.clone();
-        Ok((Self { admin, backup, over, interrupted, renewing: Some((end, renewing)) }, begun))
+        Ok((Self { admin, backup, failure: over, interrupted, renewing: Some((end, renewing)) }, begun))
     }
 
     /// Whether there still is something to copy.
     ///
     /// # Errors
     /// Why not.
-    pub(super) fn goes_on(&self) -> Result<(), String> {
+    pub(super) fn check_active(&self) -> Result<(), String> {
         if self.interrupted.load(Ordering::Relaxed) {
             return Err("interrupted".to_owned());
         }
-        let over = self.over.lock().clone();
+        let over = self.failure.lock().clone();
         over.map_or(Ok(()), |why| {
             Err(format!("the broker does not hold the backup any more, and it is removed: {why}"))
         })
@@ -81,18 +82,18 @@ impl Lease {
     ///
     /// # Errors
     /// The backup is over.
-    pub(super) fn let_meta_go(&self) -> Result<(), String> {
+    pub(super) fn release_meta(&self) -> Result<(), String> {
         let step = BackupStep::Renew { backup: self.backup, meta_copied: true };
-        asked::<BackupHeld>(&self.admin, step, ANSWER).map(drop)
+        send_step::<BackupLease>(&self.admin, step, RESPONSE_TIMEOUT).map(drop)
     }
 
     /// Ends it. Only what was copied before is whole.
     ///
     /// # Errors
     /// It was over before.
-    pub(super) fn end(mut self) -> Result<BackupHeld, String> {
+    pub(super) fn end(mut self) -> Result<BackupLease, String> {
         self.stop_renewing();
-        asked(&self.admin, BackupStep::End { backup: self.backup }, ENDING)
+        send_step(&self.admin, BackupStep::End { backup: self.backup }, END_TIMEOUT)
     }
 
     fn stop_renewing(&mut self) {
@@ -109,14 +110,15 @@ impl Drop for Lease {
     fn drop(&mut self) {
         if self.renewing.is_some() {
             self.stop_renewing();
-            drop(asked::<BackupHeld>(&self.admin, BackupStep::End { backup: self.backup }, ANSWER));
+            drop(send_step::<BackupLease>(&self.admin, BackupStep::End { backup: self.backup }, RESPONSE_TIMEOUT));
         }
     }
 }
 
-fn asked<T: DeserializeOwned>(admin: &Admin, step: BackupStep, patience: Duration) -> Result<T, String> {
-    let request = Request { method: "POST", path: &step.path(), operator: Some(&admin.operator) };
-    let Answer { status, body } = ask(&admin.port, &request, patience).map_err(Unanswered::with_advice)?;
+fn send_step<T: DeserializeOwned>(admin: &AdminAccess, step: BackupStep, patience: Duration) -> Result<T, String> {
+    let request = AdminRequest { method: "POST", path: &step.path(), operator: Some(&admin.operator) };
+    let AdminResponse { status, body } =
+        call_admin(&admin.port, &request, patience).map_err(AdminError::with_advice)?;
     if status != 200 {
         let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
         return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));

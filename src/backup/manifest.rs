@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::META;
-use super::copy::described;
+use super::copy::describe;
 use crate::store::disk::Disk;
 
 /// Its name.
@@ -29,12 +29,12 @@ pub(super) struct Manifest {
     /// How many partitions there are.
     pub(super) partitions: usize,
     /// All files but this one.
-    pub(super) files: Vec<Copied>,
+    pub(super) files: Vec<BackupFile>,
 }
 
 /// A file of the backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Copied {
+pub(super) struct BackupFile {
     /// Below the backup's directory.
     pub(super) path: String,
     /// Its length.
@@ -54,7 +54,7 @@ impl Manifest {
     }
 
     /// The moment, to be read by people.
-    pub(super) fn moment(&self) -> String {
+    pub(super) fn timestamp(&self) -> String {
         let moment = jiff::Timestamp::from_millisecond(self.moment_unix_ms);
         moment.map_or_else(|_| format!("{} ms", self.moment_unix_ms), |moment| format!("{moment:.0}"))
     }
@@ -135,7 +135,7 @@ pub fn differences(disk: &dyn Disk, shown: &Path) -> Result<Option<Vec<String>>,
 }
 
 /// What is wrong with a file, as far as its length shows it.
-pub(super) fn other_length(disk: &dyn Disk, Copied { path, bytes, .. }: &Copied) -> Option<String> {
+pub(super) fn length_mismatch(disk: &dyn Disk, BackupFile { path, bytes, .. }: &BackupFile) -> Option<String> {
     match disk.size(Path::new(path)) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Some(format!("{path} is missing")),
         Err(error) => Some(format!("{path} cannot be read: {error}")),
@@ -145,14 +145,14 @@ pub(super) fn other_length(disk: &dyn Disk, Copied { path, bytes, .. }: &Copied)
 }
 
 /// What is wrong with a file; one without a checksum is not read.
-pub(super) fn difference(disk: &dyn Disk, file: &Copied) -> Option<String> {
-    let found = other_length(disk, file);
+pub(super) fn difference(disk: &dyn Disk, file: &BackupFile) -> Option<String> {
+    let found = length_mismatch(disk, file);
     if found.is_some() {
         return found;
     }
-    let Copied { path, crc32c, .. } = file;
+    let BackupFile { path, crc32c, .. } = file;
     let wanted = (*crc32c)?;
-    match described(disk, Path::new(path)) {
+    match describe(disk, Path::new(path)) {
         Ok(Some(found)) if found.crc32c == Some(wanted) => None,
         Ok(_) => Some(format!("{path} is not what was saved: its checksum differs")),
         Err(why) => Some(why),

@@ -21,51 +21,51 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 
 use crate::clock::Clock;
 use crate::engine::log::segments::{FileKind, file_name};
-use crate::http::backup::{BackupHeld, Begun};
+use crate::http::backup::{BackupLease, BackupStart};
 use crate::store::disk::Disk;
 use crate::store::journal::is_kept_file;
 use crate::store::meta::accept_copy;
 use crate::store::os_disk::OsDisk;
-pub use lease::Admin;
+pub use lease::AdminAccess;
 use lease::Lease;
 pub use manifest::differences;
-use manifest::{Copied, Manifest};
-use partition::Journey;
+use manifest::{BackupFile, Manifest};
+use partition::PartitionCopy;
 pub use restore::{OldData, refuse_unfinished, restore};
-use target::Target;
+use target::BackupDir;
 
 const META: &str = "meta.db";
-const META_LOG: &str = "meta.db-wal";
+const META_WAL: &str = "meta.db-wal";
 /// Between two lines that say how far it is.
-const SAID_EVERY: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Copies the data directory of the broker at `admin` to `target`. `data_dir` is where it may lie, should the broker know it
 /// by another name. Gives the sentence to be printed.
 ///
 /// # Errors
 /// One sentence; there is no backup then.
-pub fn backup(target: &Path, admin: &Admin, data_dir: Option<&Path>) -> Result<String, String> {
+pub fn backup(target: &Path, admin: &AdminAccess, data_dir: Option<&Path>) -> Result<String, String> {
     let (clock, interrupted) = (Clock::system(), interruptible()?);
     let began = clock.exact();
-    let made = Target::make(target)?;
+    let made = BackupDir::create(target)?;
     let (lease, begun) = Lease::begin(admin, interrupted)?;
-    let root = source(&begun, data_dir)?;
+    let root = find_data_dir(&begun, data_dir)?;
     let whose = (begun.release.clone(), begun.cluster_id.clone());
     let mut manifest = Manifest::new(whose, begun.moment_unix_ms, begun.partitions.len());
-    manifest.files = copy_meta(&root, &made, (&begun, &lease))?;
+    manifest.files = copy_meta(&root, &made, &begun, &lease)?;
     manifest.files.append(&mut copy_kept(&root, &made, &lease)?);
     let mut said = clock.exact();
     for (done, files) in begun.partitions.iter().enumerate() {
-        let mut journey = Journey::new(&root, made.root(), files)?;
-        journey.run(&|| lease.goes_on())?;
+        let mut journey = PartitionCopy::new(&root, made.root(), files)?;
+        journey.run(&|| lease.check_active())?;
         manifest.files.append(&mut journey.copied);
-        if clock.exact().saturating_sub(said) > SAID_EVERY {
+        if clock.exact().saturating_sub(said) > PROGRESS_INTERVAL {
             said = clock.exact();
-            say(&format!("{done} of {} partitions, {}", begun.partitions.len(), size(manifest.bytes())));
+            print_progress(&format!("{done} of {} partitions, {}", begun.partitions.len(), size(manifest.bytes())));
         }
     }
     let held = lease.end().map_err(|why| format!("the copy is not whole, and is removed: {why}"))?;
-    cut(&held, &made.disk, &mut manifest)?;
+    apply_truncations(&held, &made.disk, &mut manifest)?;
     made.finish(&manifest)?;
     let shared = manifest.files.iter().filter(|file| file.crc32c.is_none()).map(|file| file.bytes).sum();
     Ok(format!(
@@ -74,7 +74,7 @@ pub fn backup(target: &Path, admin: &Admin, data_dir: Option<&Path>) -> Result<S
         target.display(),
         manifest.partitions,
         size(manifest.bytes()),
-        manifest.moment(),
+        manifest.timestamp(),
         size(shared),
         clock.exact().saturating_sub(began).as_secs_f64(),
         begun.pause_ms,
@@ -82,10 +82,10 @@ pub fn backup(target: &Path, admin: &Admin, data_dir: Option<&Path>) -> Result<S
 }
 
 /// The broker's directory as this process sees it.
-fn source(begun: &Begun, data_dir: Option<&Path>) -> Result<PathBuf, String> {
+fn find_data_dir(begun: &BackupStart, data_dir: Option<&Path>) -> Result<PathBuf, String> {
     let told = PathBuf::from(&begun.data_dir);
     let is_it = |root: &&Path| {
-        OsDisk::to_read(root).and_then(|disk| disk.identity()).is_ok_and(|identity| identity == begun.identity)
+        OsDisk::read_only(root).and_then(|disk| disk.identity()).is_ok_and(|identity| identity == begun.identity)
     };
     let found = [Some(told.as_path()), data_dir].into_iter().flatten().find(is_it);
     found.map(Path::to_path_buf).ok_or_else(|| {
@@ -99,32 +99,32 @@ fn source(begun: &Begun, data_dir: Option<&Path>) -> Result<PathBuf, String> {
 
 /// The database does not change until this is done, and of its log the front belongs to the moment. A start on the copy is told
 /// that it is of one moment, which it could not see.
-fn copy_meta(root: &Path, made: &Target, (begun, lease): (&Begun, &Lease)) -> Result<Vec<Copied>, String> {
-    let from = OsDisk::to_read(root).map_err(|error| format!("{}: {error}", root.display()))?;
-    let names = [META, META_LOG].map(Path::new);
+fn copy_meta(root: &Path, made: &BackupDir, begun: &BackupStart, lease: &Lease) -> Result<Vec<BackupFile>, String> {
+    let from = OsDisk::read_only(root).map_err(|error| format!("{}: {error}", root.display()))?;
+    let names = [META, META_WAL].map(Path::new);
     for (name, bytes) in names.into_iter().zip([None, Some(begun.meta_log_bytes)]) {
         if bytes != Some(0) {
             copy::create_as_private(&root.join(name), &made.root().join(name))?;
-            copy::copy((&from, &made.disk), (name, name), bytes, &|| lease.goes_on())?;
+            copy::copy(&from, &made.disk, name, name, bytes, &|| lease.check_active())?;
         }
     }
-    lease.let_meta_go()?;
+    lease.release_meta()?;
     accept_copy(made.root()).map_err(|error| format!("the copy of {META} cannot be opened: {error}"))?;
-    names.into_iter().filter_map(|name| copy::described(&made.disk, name).transpose()).collect()
+    names.into_iter().filter_map(|name| copy::describe(&made.disk, name).transpose()).collect()
 }
 
 /// The journal is not copied, because a running broker has written all of it to the other files too. The exception are
 /// entries kept for damaged partitions, and only a start changes those.
-fn copy_kept(root: &Path, made: &Target, lease: &Lease) -> Result<Vec<Copied>, String> {
+fn copy_kept(root: &Path, made: &BackupDir, lease: &Lease) -> Result<Vec<BackupFile>, String> {
     let failed = |error: io::Error| format!("{}: {error}", root.display());
-    let from = OsDisk::to_read(root).map_err(failed)?;
+    let from = OsDisk::read_only(root).map_err(failed)?;
     let names = from.list(Path::new("")).map_err(failed)?;
     let kept = names.iter().filter(|name| is_kept_file(name)).map(Path::new);
-    kept.map(|name| copy::copy((&from, &made.disk), (name, name), None, &|| lease.goes_on())).collect()
+    kept.map(|name| copy::copy(&from, &made.disk, name, name, None, &|| lease.check_active())).collect()
 }
 
 /// Cuts what the broker has cut: behind it lies what came after the moment.
-fn cut(held: &BackupHeld, disk: &dyn Disk, manifest: &mut Manifest) -> Result<(), String> {
+fn apply_truncations(held: &BackupLease, disk: &dyn Disk, manifest: &mut Manifest) -> Result<(), String> {
     for cut in &held.cut {
         let segment = file_name(cut.base, FileKind::Log);
         let path = format!("{}/{segment}", cut.dir);
@@ -133,7 +133,7 @@ fn cut(held: &BackupHeld, disk: &dyn Disk, manifest: &mut Manifest) -> Result<()
         };
         let failed = |error: io::Error| format!("{path} cannot be cut: {error}");
         disk.open(Path::new(&path)).and_then(|copy| copy.truncate(cut.bytes)).map_err(failed)?;
-        file.crc32c = copy::described(disk, Path::new(&path))?.and_then(|cut| cut.crc32c);
+        file.crc32c = copy::describe(disk, Path::new(&path))?.and_then(|cut| cut.crc32c);
         file.bytes = cut.bytes;
     }
     Ok(())
@@ -150,7 +150,7 @@ fn interruptible() -> Result<Arc<AtomicBool>, String> {
 }
 
 /// How far it is, for whoever watches; nobody need.
-fn say(text: &str) {
+fn print_progress(text: &str) {
     drop(writeln!(io::stderr(), "oncelog: {text}"));
 }
 

@@ -5,10 +5,10 @@ use std::io;
 use std::path::Path;
 
 use super::manifest::{self, Manifest};
-use super::restore::{MARK, OldData};
-use super::{META, META_LOG, say};
+use super::restore::{OldData, UNFINISHED_FILE};
+use super::{META, META_WAL, print_progress};
 use crate::config::CERTS_DIR;
-use crate::engine::log::segments::{is_condemned, parse_file_name};
+use crate::engine::log::segments::{is_deleted_dir, parse_file_name};
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::store::journal::is_journal_file;
 use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, is_partition};
@@ -16,9 +16,9 @@ use crate::store::meta::STOPPED;
 use crate::store::os_disk::OsDisk;
 
 /// What may be in a directory that counts as empty.
-const NOTHING: &[&str] = &["lost+found", ".lock", STOPPED, CERTS_DIR];
+const IGNORED_NAMES: &[&str] = &["lost+found", ".lock", STOPPED, CERTS_DIR];
 /// Files that a broker has beside its partitions.
-const BESIDE: &[&str] = &[META, META_LOG, "meta.db-shm", "meta.db-journal", "reserve.bin", STOPPED];
+const BROKER_FILES: &[&str] = &[META, META_WAL, "meta.db-shm", "meta.db-journal", "reserve.bin", STOPPED];
 
 /// Refuses a directory that is a backup, or lies in the one that is to be restored. Nothing is changed, not even made.
 ///
@@ -48,7 +48,8 @@ pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String
 /// One sentence; nothing was removed if something is in the way.
 pub(super) fn clear(
     to: &OsDisk,
-    (data_dir, backup): (&Path, &Path),
+    data_dir: &Path,
+    backup: &Path,
     manifest: &Manifest,
     old: OldData,
 ) -> Result<(), String> {
@@ -61,25 +62,25 @@ pub(super) fn clear(
     let names = to.list(Path::new("")).map_err(failed)?;
     let is_there = |wanted: &str| names.iter().any(|name| name == wanted);
     let mut others =
-        names.iter().filter(|name| !NOTHING.contains(&name.as_str()) && holds_backup.as_ref() != Some(*name));
-    if is_there(MARK) {
-        say(&format!("{shown} holds a part of an interrupted restore, which is removed"));
-    } else if others.next().is_some() && !(old == OldData::Goes && is_there(META)) {
+        names.iter().filter(|name| !IGNORED_NAMES.contains(&name.as_str()) && holds_backup.as_ref() != Some(*name));
+    if is_there(UNFINISHED_FILE) {
+        print_progress(&format!("{shown} holds a part of an interrupted restore, which is removed"));
+    } else if others.next().is_some() && !(old == OldData::Replace && is_there(META)) {
         return Err(format!(
             "{shown} is not empty: move away what is there, name another directory, or have a broker's data removed with --replace"
         ));
     }
     let wanted: BTreeSet<&str> = manifest.files.iter().filter_map(|file| file.path.split('/').next()).collect();
     let mut own = Vec::new();
-    for name in names.iter().filter(|name| *name != MARK) {
+    for name in names.iter().filter(|name| *name != UNFINISHED_FILE) {
         let path = data_dir.join(name);
-        if is_own(&path, name).map_err(failed)? {
+        if is_broker_data(&path, name).map_err(failed)? {
             own.push(name);
         } else if wanted.contains(name.as_str()) || path.join(METADATA_FILE).exists() {
             return Err(format!("{} is in the way and holds more than a broker's files: move it away", path.display()));
         }
     }
-    to.create(Path::new(MARK)).and_then(|_| to.sync_dir(Path::new(""))).map_err(failed)?;
+    to.create(Path::new(UNFINISHED_FILE)).and_then(|_| to.sync_dir(Path::new(""))).map_err(failed)?;
     for name in own {
         let path = data_dir.join(name);
         let removed = if path.is_dir() { std::fs::remove_dir_all(&path) } else { to.remove(Path::new(name)) };
@@ -89,25 +90,25 @@ pub(super) fn clear(
 }
 
 /// Whether a broker made this, and everything in it.
-fn is_own(path: &Path, name: &str) -> io::Result<bool> {
+fn is_broker_data(path: &Path, name: &str) -> io::Result<bool> {
     let kind = std::fs::symlink_metadata(path)?.file_type();
     if !kind.is_dir() {
         let name = name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name);
-        return Ok(BESIDE.contains(&name) || is_journal_file(name));
+        return Ok(BROKER_FILES.contains(&name) || is_journal_file(name));
     }
-    if !is_partition(name) && !is_condemned(name) {
+    if !is_partition(name) && !is_deleted_dir(name) {
         return Ok(false);
     }
     for entry in std::fs::read_dir(path)? {
         let entry = entry?;
-        if !entry.file_type()?.is_file() || !entry.file_name().to_str().is_some_and(is_of_partition) {
+        if !entry.file_type()?.is_file() || !entry.file_name().to_str().is_some_and(is_partition_file) {
             return Ok(false);
         }
     }
     Ok(true)
 }
 
-fn is_of_partition(name: &str) -> bool {
+fn is_partition_file(name: &str) -> bool {
     let name = name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name);
     let is_of_recovery = || {
         (name.ends_with(".torn") || name.ends_with(".reached"))

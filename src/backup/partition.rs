@@ -4,25 +4,25 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::copy::{GoesOn, copy, read, write};
-use super::manifest::Copied;
+use super::copy::{CancelCheck, copy, read, write};
+use super::manifest::BackupFile;
 use crate::engine::TopicId;
 use crate::engine::log::epochs::{read_partition_metadata, read_topic_id};
-use crate::engine::log::segments::{FileKind, condemned_dir, file_name, parse_file_name};
+use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
 use crate::http::backup::PartitionFiles;
 use crate::store::disk::Disk;
-use crate::store::log::{AbortedCopies, COUNTS_FILE, EPOCHS_FILE, METADATA_FILE};
+use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, TxnIndexCopies};
 use crate::store::os_disk::OsDisk;
 
 /// One partition, on its way from the broker's directory into the backup.
-pub(super) struct Journey<'a> {
+pub(super) struct PartitionCopy<'a> {
     files: &'a PartitionFiles,
     from: OsDisk,
     to: OsDisk,
-    pub(super) copied: Vec<Copied>,
+    pub(super) copied: Vec<BackupFile>,
 }
 
-impl<'a> Journey<'a> {
+impl<'a> PartitionCopy<'a> {
     /// Finds the partition below `root`, whatever it is called by now, and makes its place below `target`.
     ///
     /// # Errors
@@ -30,12 +30,12 @@ impl<'a> Journey<'a> {
     pub(super) fn new(root: &Path, target: &Path, files: &'a PartitionFiles) -> Result<Self, String> {
         let dir = &files.dir;
         let topic = read_topic_id(&files.topic_id).ok_or_else(|| format!("{dir}: {} is no id", files.topic_id))?;
-        let condemned = condemned_dir(dir, u128::from_be_bytes(topic.0));
-        let from = of_topic(&root.join(dir), topic).or_else(|error| {
+        let condemned = deleted_dir(dir, u128::from_be_bytes(topic.0));
+        let from = open_topic_dir(&root.join(dir), topic).or_else(|error| {
             let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
-            if is_denied { Err(error) } else { of_topic(&root.join(&condemned), topic) }
+            if is_denied { Err(error) } else { open_topic_dir(&root.join(&condemned), topic) }
         });
-        let from = from.map_err(|error| lost(dir, error.kind()))?;
+        let from = from.map_err(|error| unreadable_message(dir, error.kind()))?;
         let to = OsDisk::new(&target.join(dir)).map_err(|error| format!("{dir} cannot be made: {error}"))?;
         Ok(Self { files, from, to, copied: Vec::new() })
     }
@@ -45,43 +45,43 @@ impl<'a> Journey<'a> {
     ///
     /// # Errors
     /// One sentence.
-    pub(super) fn run(&mut self, goes_on: GoesOn<'_>) -> Result<(), String> {
+    pub(super) fn run(&mut self, goes_on: CancelCheck<'_>) -> Result<(), String> {
         let names = self.from.list(Path::new("")).map_err(|error| format!("{}: {error}", self.files.dir))?;
         let (first, active) = (self.files.first, self.files.active);
         let found: Vec<(i64, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
         let of = |wanted: FileKind| found.iter().filter(move |(_, kind)| *kind == wanted).map(|(base, _)| *base);
         for offset in of(FileKind::Snapshot).filter(|offset| self.files.end.is_none_or(|end| *offset <= end)) {
-            self.small(&file_name(offset, FileKind::Snapshot))?;
+            self.copy_small(&file_name(offset, FileKind::Snapshot))?;
         }
         let witnesses = names.iter().map(String::as_str).filter(|name| name.ends_with(".reached"));
         for name in [METADATA_FILE, EPOCHS_FILE].into_iter().chain(witnesses) {
-            self.small(name)?;
+            self.copy_small(name)?;
         }
         let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();
         if !segments.contains(&first) || !segments.contains(&active) {
             return Err(format!("{}: a segment is not there any more", self.files.dir));
         }
-        self.aborted(&segments)?;
+        self.copy_txn_indexes(&segments)?;
         for base in segments {
             goes_on()?;
-            self.small(&file_name(base, FileKind::OffsetIndex))?;
-            self.small(&file_name(base, FileKind::TimeIndex))?;
+            self.copy_small(&file_name(base, FileKind::OffsetIndex))?;
+            self.copy_small(&file_name(base, FileKind::TimeIndex))?;
             let name = PathBuf::from(file_name(base, FileKind::Log));
             if base < active {
-                self.closed(&name, goes_on)?
+                self.link_or_copy(&name, goes_on)?
             } else {
-                self.whole(&name, Some(self.files.bytes), goes_on)?
+                self.copy_file(&name, Some(self.files.bytes), goes_on)?
             }
         }
         Ok(())
     }
 
-    fn aborted(&mut self, segments: &BTreeSet<i64>) -> Result<(), String> {
-        let mut lists = AbortedCopies::default();
+    fn copy_txn_indexes(&mut self, segments: &BTreeSet<i64>) -> Result<(), String> {
+        let mut lists = TxnIndexCopies::default();
         for base in segments {
             let name = file_name(*base, FileKind::TransactionIndex);
             if let Some(list) = read(&self.from, Path::new(&name))? {
-                let kept = lists.take(*base, &list, self.files.end);
+                let kept = lists.trim(*base, &list, self.files.end);
                 self.put(&name, &kept)?;
             }
         }
@@ -89,41 +89,41 @@ impl<'a> Journey<'a> {
     }
 
     /// A file that is read at once. One that is not there is not needed: whoever opens the log sees to that.
-    fn small(&mut self, name: &str) -> Result<(), String> {
+    fn copy_small(&mut self, name: &str) -> Result<(), String> {
         read(&self.from, Path::new(name))?.map_or(Ok(()), |content| self.put(name, &content))
     }
 
     fn put(&mut self, name: &str, content: &[u8]) -> Result<(), String> {
         let copied = write(&self.to, Path::new(name), content)?;
-        self.note(copied);
+        self.record(copied);
         Ok(())
     }
 
     /// A closed segment is never written to again, so the copy may be the same file.
-    fn closed(&mut self, name: &Path, goes_on: GoesOn<'_>) -> Result<(), String> {
-        let shared = self.from.link(name, &self.to, name).or_else(|_| self.from.share(name, &self.to, name));
+    fn link_or_copy(&mut self, name: &Path, goes_on: CancelCheck<'_>) -> Result<(), String> {
+        let shared = self.from.link(name, &self.to, name).or_else(|_| self.from.reflink(name, &self.to, name));
         if shared.is_err() {
-            return self.whole(name, None, goes_on);
+            return self.copy_file(name, None, goes_on);
         }
         let bytes = self.to.size(name).map_err(|error| format!("{}: {error}", name.display()))?;
-        self.note(Copied { path: name.display().to_string(), bytes, crc32c: None });
+        self.record(BackupFile { path: name.display().to_string(), bytes, crc32c: None });
         Ok(())
     }
 
-    fn whole(&mut self, name: &Path, bytes: Option<u64>, goes_on: GoesOn<'_>) -> Result<(), String> {
-        let copied = copy((&self.from, &self.to), (name, name), bytes, goes_on)?;
-        self.note(copied);
+    fn copy_file(&mut self, name: &Path, bytes: Option<u64>, goes_on: CancelCheck<'_>) -> Result<(), String> {
+        let copied = copy(&self.from, &self.to, name, name, bytes, goes_on)?;
+        self.record(copied);
         Ok(())
     }
 
-    fn note(&mut self, copied: Copied) {
-        self.copied.push(Copied { path: format!("{}/{}", self.files.dir, copied.path), ..copied });
+    fn record(&mut self, copied: BackupFile) {
+        self.copied.push(BackupFile { path: format!("{}/{}", self.files.dir, copied.path), ..copied });
     }
 }
 
 /// The directory, if it is there and that topic's. One that has lost the name of its topic is known by its own.
-fn of_topic(dir: &Path, topic: TopicId) -> io::Result<OsDisk> {
-    let found = OsDisk::to_read(dir)?;
+fn open_topic_dir(dir: &Path, topic: TopicId) -> io::Result<OsDisk> {
+    let found = OsDisk::read_only(dir)?;
     if let Err(error) = found.open(Path::new(METADATA_FILE))
         && error.kind() != io::ErrorKind::NotFound
     {
@@ -135,7 +135,7 @@ fn of_topic(dir: &Path, topic: TopicId) -> io::Result<OsDisk> {
 }
 
 /// Why a partition cannot be copied.
-pub(super) fn lost(dir: &str, why: io::ErrorKind) -> String {
+pub(super) fn unreadable_message(dir: &str, why: io::ErrorKind) -> String {
     if why == io::ErrorKind::PermissionDenied {
         format!("{dir}: permission denied: run it as the broker's user")
     } else if why == io::ErrorKind::NotFound {

@@ -3,27 +3,27 @@
 use std::io;
 use std::path::Path;
 
-use super::copy::{CHUNK_BYTES, GoesOn, copy, create_as_private, sync};
-use super::manifest::{Copied, Manifest, difference, other_length};
+use super::copy::{CHUNK_BYTES, CancelCheck, copy, create_as_private, sync};
+use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
 use super::old::{clear, refuse_backup};
-use super::{META, META_LOG, interruptible, size};
+use super::{META, META_WAL, interruptible, size};
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::store::dir_lock::DirLock;
 use crate::store::disk::{Disk, File};
 use crate::store::os_disk::OsDisk;
 
 /// Is there while a directory is being restored, and stays if that is interrupted.
-pub(super) const MARK: &str = "restore.unfinished";
+pub(super) const UNFINISHED_FILE: &str = "restore.unfinished";
 const LOCK: &str = ".lock";
 /// Where the part of a batch begins that its checksum is of.
-const CHECKED_FROM: u64 = 21;
+const CRC_START: u64 = 21;
 
 /// Refuses to begin with a part of what was to be restored.
 ///
 /// # Errors
 /// One sentence that says what to do.
 pub fn refuse_unfinished(data_dir: &Path) -> Result<(), String> {
-    if data_dir.join(MARK).exists() {
+    if data_dir.join(UNFINISHED_FILE).exists() {
         return Err(format!(
             "data_dir = {0} holds a part of a backup, for its restore was interrupted: run oncelog restore BACKUP {0} again",
             data_dir.display()
@@ -36,9 +36,9 @@ pub fn refuse_unfinished(data_dir: &Path) -> Result<(), String> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OldData {
     /// They are in the way.
-    Stays,
+    Keep,
     /// They are removed, once the backup is known to be sound.
-    Goes,
+    Replace,
 }
 
 /// Copies the backup to `data_dir`, which must be empty, or hold no more than what may go. Gives what is to be printed.
@@ -47,7 +47,7 @@ pub enum OldData {
 /// One sentence.
 pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, String> {
     let interrupted = interruptible()?;
-    let from = OsDisk::to_read(backup).map_err(|error| format!("{}: {error}", backup.display()))?;
+    let from = OsDisk::read_only(backup).map_err(|error| format!("{}: {error}", backup.display()))?;
     let manifest = Manifest::read(&from, backup)?;
     refuse_backup(backup, data_dir)?;
     let stop = || match interrupted.load(std::sync::atomic::Ordering::Relaxed) {
@@ -65,43 +65,43 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
             failed(error)
         }
     })?;
-    clear(&to, (data_dir, backup), &manifest, old)?;
+    clear(&to, data_dir, backup, &manifest, old)?;
     let owner = to.owner(Path::new("")).map_err(failed)?;
-    give(&to, Path::new(LOCK), owner).map_err(failed)?;
+    set_owner(&to, Path::new(LOCK), owner).map_err(failed)?;
     // What belongs to the whole comes last: a broker does not begin beside logs without it.
     let (meta, logs): (Vec<_>, Vec<_>) = manifest.files.iter().partition(|file| !file.path.contains('/'));
     for file in logs.into_iter().chain(meta) {
-        if [META, META_LOG].contains(&file.path.as_str()) {
+        if [META, META_WAL].contains(&file.path.as_str()) {
             create_as_private(&backup.join(&file.path), &data_dir.join(&file.path))?;
         }
-        put((&from, &to), file, owner, &stop)?;
+        restore_file(&from, &to, file, owner, &stop)?;
     }
     sync(&to, &manifest.files)?;
-    to.remove(Path::new(MARK)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
+    to.remove(Path::new(UNFINISHED_FILE)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
     Ok(format!(
         "{shown}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. Clients that have \
          run since may have seen more than is there now: docs/backup.md says which to restart.\n",
         manifest.partitions,
         size(manifest.bytes()),
-        manifest.moment(),
+        manifest.timestamp(),
         manifest.cluster_id,
     ))
 }
 
 /// Before anything is written or removed: a broker may have been started on the backup itself, or a part of it be lost. Old data
 /// go only for a backup that was read whole. Otherwise the copy compares the checksums.
-fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, goes_on: GoesOn<'_>) -> Result<(), String> {
+fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, goes_on: CancelCheck<'_>) -> Result<(), String> {
     for file in &manifest.files {
         goes_on()?;
-        if let Some(found) = other_length(from, file) {
+        if let Some(found) = length_mismatch(from, file) {
             return Err(format!(
                 "{found}: the backup was changed since. If a broker has run on it, stop that broker and copy the directory without \
                  backup.json, as any stopped broker's data directory"
             ));
         }
         let damage = match old {
-            OldData::Stays => None,
-            OldData::Goes => difference(from, file).or_else(|| torn(from, file)),
+            OldData::Keep => None,
+            OldData::Replace => difference(from, file).or_else(|| check_batches(from, file)),
         };
         if let Some(found) = damage {
             return Err(format!("{found}: the backup is damaged, so nothing was removed"));
@@ -111,11 +111,11 @@ fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, goes_on: GoesOn<'_>
 }
 
 /// What is wrong with the batches of a closed segment that has no checksum of its own.
-fn torn(from: &dyn Disk, file: &Copied) -> Option<String> {
+fn check_batches(from: &dyn Disk, file: &BackupFile) -> Option<String> {
     if file.crc32c.is_some() {
         return None;
     }
-    match from.open(Path::new(&file.path)).and_then(|log| first_torn(&*log, file.bytes)) {
+    match from.open(Path::new(&file.path)).and_then(|log| first_invalid_batch(&*log, file.bytes)) {
         Ok(at) => at.map(|at| {
             format!("{} has no sound batch at byte {at}, which only a restore without --replace accepts", file.path)
         }),
@@ -124,7 +124,7 @@ fn torn(from: &dyn Disk, file: &Copied) -> Option<String> {
 }
 
 /// Where the first batch is whose checksum is wrong, or that is not whole.
-fn first_torn(log: &dyn File, bytes: u64) -> io::Result<Option<u64>> {
+fn first_invalid_batch(log: &dyn File, bytes: u64) -> io::Result<Option<u64>> {
     let (mut at, mut buffer) = (0_u64, vec![0; CHUNK_BYTES]);
     while at < bytes {
         let mut front = [0; HEADER_BYTES];
@@ -137,7 +137,7 @@ fn first_torn(log: &dyn File, bytes: u64) -> io::Result<Option<u64>> {
         if end > bytes {
             return Ok(Some(at));
         }
-        if checksum(log, (at.saturating_add(CHECKED_FROM), end), &mut buffer)? != header.crc {
+        if checksum(log, at.saturating_add(CRC_START), end, &mut buffer)? != header.crc {
             return Ok(Some(at));
         }
         at = end;
@@ -146,7 +146,7 @@ fn first_torn(log: &dyn File, bytes: u64) -> io::Result<Option<u64>> {
 }
 
 /// CRC-32C of a part of a file.
-fn checksum(file: &dyn File, (mut at, end): (u64, u64), buffer: &mut [u8]) -> io::Result<u32> {
+fn checksum(file: &dyn File, mut at: u64, end: u64, buffer: &mut [u8]) -> io::Result<u32> {
     let mut crc = 0;
     while at < end {
         let wanted = usize::try_from(end - at).unwrap_or(usize::MAX).min(buffer.len());
@@ -161,9 +161,10 @@ fn checksum(file: &dyn File, (mut at, end): (u64, u64), buffer: &mut [u8]) -> io
 }
 
 /// Copies one file, and looks whether it is what was saved.
-fn put(
-    (from, to): (&OsDisk, &OsDisk),
-    file: &Copied,
+fn restore_file(
+    from: &OsDisk,
+    to: &OsDisk,
+    file: &BackupFile,
     owner: (u32, u32),
     goes_on: &dyn Fn() -> Result<(), String>,
 ) -> Result<(), String> {
@@ -171,19 +172,19 @@ fn put(
     let failed = |error: io::Error| format!("{}: {error}", file.path);
     if let Some(dir) = path.parent().filter(|dir| !dir.as_os_str().is_empty()) {
         match to.create_dir(dir) {
-            Ok(()) => give(to, dir, owner).map_err(failed)?,
+            Ok(()) => set_owner(to, dir, owner).map_err(failed)?,
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(failed(error)),
         }
     }
-    let copied = copy((from, to), (path, path), None, goes_on)?;
+    let copied = copy(from, to, path, path, None, goes_on)?;
     if file.crc32c.is_some_and(|crc| copied.crc32c != Some(crc)) {
         return Err(format!("{} is not what was saved: its checksum differs", file.path));
     }
-    give(to, path, owner).map_err(failed)
+    set_owner(to, path, owner).map_err(failed)
 }
 
 /// Gives a file to whom the directory belongs. Only root may do that; whoever else restores will start the broker too.
-fn give(to: &OsDisk, path: &Path, owner: (u32, u32)) -> io::Result<()> {
-    if !rustix::process::geteuid().is_root() || to.owner(path)? == owner { Ok(()) } else { to.give(path, owner) }
+fn set_owner(to: &OsDisk, path: &Path, owner: (u32, u32)) -> io::Result<()> {
+    if !rustix::process::geteuid().is_root() || to.owner(path)? == owner { Ok(()) } else { to.set_owner(path, owner) }
 }

@@ -11,10 +11,10 @@ use crate::store::disk::Disk;
 use crate::store::os_disk::OsDisk;
 
 /// Says that a directory holds a part of a backup, and nothing of anybody else's.
-const MARK: &str = "backup.unfinished";
+const UNFINISHED_FILE: &str = "backup.unfinished";
 
 /// Where the backup is made.
-pub(super) struct Target {
+pub(super) struct BackupDir {
     path: PathBuf,
     partial: PathBuf,
     pub(super) disk: OsDisk,
@@ -24,15 +24,15 @@ pub(super) struct Target {
 #[derive(PartialEq, Eq)]
 enum State {
     Partial,
-    Whole,
+    Complete,
 }
 
-impl Target {
+impl BackupDir {
     /// Makes `TARGET.partial`. What an interrupted backup left there goes.
     ///
     /// # Errors
     /// One sentence that says which directory would do.
-    pub(super) fn make(path: &Path) -> Result<Self, String> {
+    pub(super) fn create(path: &Path) -> Result<Self, String> {
         let shown = path.display();
         let path = std::path::absolute(path).map_err(|error| format!("{shown}: {error}"))?;
         let path: PathBuf = path.components().collect();
@@ -59,7 +59,7 @@ impl Target {
         let partial = path.with_file_name(name);
         clear(&partial)?;
         let disk = OsDisk::new(&partial).map_err(failed)?;
-        disk.create(Path::new(MARK)).map_err(failed)?;
+        disk.create(Path::new(UNFINISHED_FILE)).map_err(failed)?;
         Ok(Self { path, partial, disk, state: State::Partial })
     }
 
@@ -74,19 +74,19 @@ impl Target {
     /// One sentence.
     pub(super) fn finish(mut self, manifest: &Manifest) -> Result<(), String> {
         let failed = |error: io::Error| format!("{} cannot be finished: {error}", self.path.display());
-        self.disk.remove(Path::new(MARK)).map_err(failed)?;
+        self.disk.remove(Path::new(UNFINISHED_FILE)).map_err(failed)?;
         sync(&self.disk, &manifest.files)?;
         manifest.write(&self.disk)?;
         let parent = OsDisk::existing(self.path.parent().unwrap_or(Path::new("/"))).map_err(failed)?;
         let (from, to) = (self.partial.file_name().unwrap_or_default(), self.path.file_name().unwrap_or_default());
         parent.rename(Path::new(from), Path::new(to)).map_err(failed)?;
         parent.sync_dir(Path::new("")).map_err(failed)?;
-        self.state = State::Whole;
+        self.state = State::Complete;
         Ok(())
     }
 }
 
-impl Drop for Target {
+impl Drop for BackupDir {
     /// A part of a backup is of no use.
     fn drop(&mut self) {
         if self.state == State::Partial {
@@ -103,7 +103,7 @@ fn clear(partial: &Path) -> Result<(), String> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(failed(error)),
         Ok(mut entries) => {
-            if entries.next().is_some() && !partial.join(MARK).exists() {
+            if entries.next().is_some() && !partial.join(UNFINISHED_FILE).exists() {
                 return Err(format!("{shown} is in the way: it is no unfinished backup, so it is left as it is"));
             }
             std::fs::remove_dir_all(partial).map_err(failed)

@@ -16,15 +16,15 @@ fn what_the_broker_cut_is_cut_in_the_copy() {
     let whole = manifest.files.clone();
     let cut_at = |dir: &str, base, bytes| CutSegment { dir: dir.to_owned(), topic_id: String::new(), base, bytes };
     // The copy of the last one was made after the cut, and no longer than that.
-    let held = BackupHeld {
+    let held = BackupLease {
         cut: vec![cut_at("t-0", 7, 5), cut_at("t-0", 9, 1), cut_at("gone-0", 7, 1), cut_at("t-1", 7, 10)],
     };
-    cut(&held, &disk, &mut manifest).unwrap();
+    apply_truncations(&held, &disk, &mut manifest).unwrap();
     let expected = copy::write(&disk, Path::new("expected"), b"sound").unwrap();
     assert_eq!((manifest.files[0].bytes, manifest.files[0].crc32c), (5, expected.crc32c));
     assert_eq!(manifest.files[1], whole[1]);
     for file in &manifest.files {
-        assert_eq!(copy::described(&disk, Path::new(&file.path)).unwrap().as_ref(), Some(file));
+        assert_eq!(copy::describe(&disk, Path::new(&file.path)).unwrap().as_ref(), Some(file));
     }
 }
 
@@ -37,12 +37,12 @@ fn a_copy_of_a_part_is_that_part_and_no_shorter() {
     disk.create(log).unwrap().write_at(&[IoSlice::new(&content)], 0).unwrap();
     for bytes in [0, 1, 1 << 20, (1 << 20) + 1, 9_999_999, 12_000_000] {
         let front = &content[..usize::try_from(bytes).unwrap()];
-        let made = copy::copy((&disk, &disk), (log, copied), Some(bytes), &|| Ok(())).unwrap();
+        let made = copy::copy(&disk, &disk, log, copied, Some(bytes), &|| Ok(())).unwrap();
         assert_eq!((made.bytes, made.crc32c), (bytes, Some(crc32c::crc32c(front))));
         assert_eq!(copy::read(&disk, copied).unwrap().as_deref(), Some(front));
     }
-    assert!(copy::copy((&disk, &disk), (log, copied), Some(12_000_001), &|| Ok(())).is_err());
-    let interrupted = copy::copy((&disk, &disk), (log, copied), None, &|| Err("interrupted".to_owned()));
+    assert!(copy::copy(&disk, &disk, log, copied, Some(12_000_001), &|| Ok(())).is_err());
+    let interrupted = copy::copy(&disk, &disk, log, copied, None, &|| Err("interrupted".to_owned()));
     assert_eq!(interrupted, Err("interrupted".to_owned()));
 }
 
@@ -113,6 +113,6 @@ fn a_partition_that_may_not_be_read_is_not_called_lost() {
         (io::ErrorKind::PermissionDenied, "a-0: permission denied: run it as the broker's user"),
         (io::ErrorKind::NotFound, "a-0 is not there any more"),
     ] {
-        assert_eq!(partition::lost("a-0", why), expected);
+        assert_eq!(partition::unreadable_message("a-0", why), expected);
     }
 }

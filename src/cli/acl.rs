@@ -3,9 +3,9 @@
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::broker::Broker;
-use super::table::{self, clean};
-use crate::client::{Cluster, Failure};
+use super::broker::BrokerArgs;
+use super::table::{self, escape};
+use crate::client::{ClientError, Cluster};
 use crate::config::DeclaredAcl;
 
 const SECURITY_DISABLED: i16 = 54;
@@ -26,15 +26,15 @@ pub struct Acls {
     pub json: bool,
     /// Who is asked.
     #[command(flatten)]
-    pub broker: Broker,
+    pub broker: BrokerArgs,
     /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<AclWish>,
+    pub wish: Option<AclCommand>,
 }
 
 /// What is wanted of ACLs.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum AclWish {
+pub enum AclCommand {
     /// List ACLs, one rule in each line (when nothing is said)
     List {
         /// Only those that name this principal
@@ -71,16 +71,16 @@ impl Acls {
     pub fn run(&self) -> Result<String, String> {
         let (action, acls) = match &self.wish {
             None => return self.list(None),
-            Some(AclWish::List { principal }) => return self.list(principal.as_deref()),
-            Some(AclWish::Add(rule)) => {
+            Some(AclCommand::List { principal }) => return self.list(principal.as_deref()),
+            Some(AclCommand::Add(rule)) => {
                 let acls = rule.acls()?;
                 acls.iter().try_for_each(DeclaredAcl::check)?;
-                self.broker.ask(async |cluster| add(cluster, &acls).await)?;
+                self.broker.with_cluster(async |cluster| add(cluster, &acls).await)?;
                 ("added", acls)
             }
-            Some(AclWish::Remove(rule)) => {
+            Some(AclCommand::Remove(rule)) => {
                 let acls = rule.acls()?;
-                self.broker.ask(async |cluster| remove(cluster, &acls).await)?;
+                self.broker.with_cluster(async |cluster| remove(cluster, &acls).await)?;
                 ("removed", acls)
             }
         };
@@ -92,7 +92,8 @@ impl Acls {
 
     fn list(&self, principal: Option<&str>) -> Result<String, String> {
         let principal = principal.map(DeclaredAcl::principal);
-        let mut acls = self.broker.ask(async |cluster| cluster.acls(principal.as_deref()).await.map_err(explained))?;
+        let mut acls =
+            self.broker.with_cluster(async |cluster| cluster.acls(principal.as_deref()).await.map_err(explained))?;
         acls.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
         let acls: Vec<_> = acls.into_iter().map(DeclaredAcl).collect();
         if self.json {
@@ -127,14 +128,14 @@ async fn remove(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), Strin
     Err(format!("there is no ACL {}{rest}: `oncelog acl list` shows what is in force", absent.join(" or ")))
 }
 
-fn explained(failure: Failure) -> String {
+fn explained(failure: ClientError) -> String {
     let hint =
         if failure.code() == Some(SECURITY_DISABLED) { "; start the broker with acl.enabled = true" } else { "" };
     format!("{failure}{hint}")
 }
 
 fn line(acl: &DeclaredAcl) -> String {
-    clean(&acl.to_string()) + "\n"
+    escape(&acl.to_string()) + "\n"
 }
 
 fn rows(acls: &[DeclaredAcl]) -> Vec<Value> {

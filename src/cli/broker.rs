@@ -6,13 +6,13 @@ use clap::{ArgAction, Args};
 use tokio::time::timeout;
 
 use super::{Credentials, values};
-use crate::client::{Cluster, Failure};
+use crate::client::{ClientError, Cluster};
 use crate::config::HostPort;
 
 /// Any Kafka broker, and how it is spoken to.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Broker")]
-pub struct Broker {
+pub struct BrokerArgs {
     /// Where clients connect first
     #[arg(long, value_name = "HOST:PORT,…", global = true, default_value = "localhost:9092")]
     #[arg(action = ArgAction::Set, value_delimiter = ',', allow_hyphen_values = true, value_parser = values::bootstrap)]
@@ -26,19 +26,22 @@ pub struct Broker {
     pub credentials: Credentials,
 }
 
-impl Broker {
+impl BrokerArgs {
     /// Connects, does the work, and gives what it gives.
     ///
     /// # Errors
     /// What went wrong, in one sentence.
-    pub(super) fn ask<T>(&self, work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>) -> Result<T, String> {
+    pub(super) fn with_cluster<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>,
+    ) -> Result<T, String> {
         let bootstrap = self.credentials.bootstrap(&self.bootstrap)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| format!("no connection can be made: {error}"))?;
         // A little less than all of it, so that it can be said what was waited for.
         let patience = self.timeout.mul_f64(0.9);
         let asked = async {
-            let mut cluster = Cluster::connect(&bootstrap, "oncelog", patience).await.map_err(unconnected)?;
+            let mut cluster = Cluster::connect(&bootstrap, "oncelog", patience).await.map_err(connect_error)?;
             work(&mut cluster).await
         };
         let answered = runtime.block_on(async { timeout(self.timeout, asked).await });
@@ -49,8 +52,8 @@ impl Broker {
     }
 }
 
-fn unconnected(failure: Failure) -> String {
-    if matches!(failure, Failure::Tls(_) | Failure::Sasl(_)) {
+fn connect_error(failure: ClientError) -> String {
+    if matches!(failure, ClientError::Tls(_) | ClientError::Sasl(_)) {
         return failure.to_string();
     }
     format!("no Kafka broker answers (--bootstrap HOST:PORT says where one is): {failure}")
@@ -62,7 +65,7 @@ pub(super) const NON_EMPTY_GROUP: i16 = 68;
 pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
 
 /// What a failure means for the topic or group of this name, in one sentence with Kafka's name of the error.
-pub(super) fn explained(what: &str, name: &str, failure: &Failure) -> String {
+pub(super) fn explain(what: &str, name: &str, failure: &ClientError) -> String {
     let meaning = match failure.code() {
         Some(UNKNOWN_TOPIC_OR_PARTITION | GROUP_ID_NOT_FOUND) => format!("there is no {what} {name:?}"),
         Some(NON_EMPTY_GROUP | UNKNOWN_MEMBER_ID) => format!("{what} {name:?} is active: stop its members first"),

@@ -10,7 +10,7 @@ use rustls::ClientConfig;
 use crate::auth::tls::{Trust, client_config};
 use crate::client::{Bootstrap, Login, Security};
 use crate::config::{CERTS_DIR, ClientAuth, Config, HostPort, Mechanism, Secret};
-use crate::http::ask::{AdminPort, Authorization};
+use crate::http::admin_client::{AdminPort, Authorization};
 
 /// How a command secures its connections.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
@@ -78,21 +78,21 @@ impl Credentials {
     ///
     /// # Errors
     /// Which flag, variable or file is missing or wrong.
-    pub fn own_admin(&self, config: &Config) -> Result<AdminPort, String> {
+    pub fn local_admin(&self, config: &Config) -> Result<AdminPort, String> {
         let authorization = match &config.admin.token {
             Some(token) if self.user.is_none() && self.token_file.is_none() => {
                 Some(Authorization::Bearer(token.clone()))
             }
             Some(_) | None => self.authorization()?,
         };
-        Ok(AdminPort { authorization, ..self.own_port(config)? })
+        Ok(AdminPort { authorization, ..self.local_port(config)? })
     }
 
     /// The same without a token or password, which a health check does not need.
     ///
     /// # Errors
     /// Which flag, variable or file is missing or wrong.
-    pub fn own_port(&self, config: &Config) -> Result<AdminPort, String> {
+    pub fn local_port(&self, config: &Config) -> Result<AdminPort, String> {
         let port = AdminPort::open(&config.admin.bind);
         let Some(tls) = &config.admin.tls else {
             let is_asked = self.tls || self.ca_file.is_some() || self.cert_file.is_some();

@@ -5,11 +5,11 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::table::{clean, table, time};
+use super::table::{escape, table, time};
 use super::{Credentials, values};
 use crate::config::HostPort;
-use crate::http::ask::{ANSWER, AdminPort, Answer, Request, ask};
-use crate::http::faults::{Done, FaultShown};
+use crate::http::admin_client::{AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
+use crate::http::faults::{FaultResponse, FaultView};
 use crate::http::v1::{Page, Problem};
 
 /// Which fault a broker is asked for.
@@ -17,7 +17,7 @@ use crate::http::v1::{Page, Problem};
 pub struct Fault {
     /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<FaultWish>,
+    pub wish: Option<FaultCommand>,
     /// The broker's admin port; admin.bind if it is not given
     #[arg(long, value_name = "HOST:PORT", global = true, allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
@@ -31,7 +31,7 @@ pub struct Fault {
 
 /// A fault, or what is to become of those there are.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum FaultWish {
+pub enum FaultCommand {
     /// List the faults that wait or last (when nothing is said)
     List,
     /// End an id's open transaction as if its timeout had passed
@@ -61,7 +61,7 @@ pub enum FaultWish {
         api: String,
         /// Which requests.
         #[command(flatten)]
-        whose: Whose,
+        whose: RequestFilter,
     },
     /// Answer requests with an error, and do not carry them out
     Error {
@@ -72,7 +72,7 @@ pub enum FaultWish {
         error: String,
         /// Which requests.
         #[command(flatten)]
-        whose: Whose,
+        whose: RequestFilter,
     },
     /// Refuse records and new topics as on a full disk
     DiskFull {
@@ -91,7 +91,7 @@ pub enum FaultWish {
 
 /// Whose requests a fault meets, and how many.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct Whose {
+pub struct RequestFilter {
     /// Those that name this transactional id
     #[arg(long, value_name = "ID")]
     pub transactional_id: Option<String>,
@@ -104,19 +104,19 @@ pub struct Whose {
 }
 
 /// How long a fault may take to be carried out: as long as the broker waits for markers, and a little.
-const PATIENCE: Duration = Duration::from_secs(25);
+const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Asks the broker whose admin port is given; `operator` stands in its log. Gives what is to be printed.
 ///
 /// # Errors
 /// What went wrong, in one sentence.
 pub fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, String> {
-    let path = fault.wish.as_ref().and_then(FaultWish::path);
+    let path = fault.wish.as_ref().and_then(FaultCommand::path);
     let (request, patience) = match &path {
-        Some(path) => (Request { method: "POST", path, operator: Some(operator) }, PATIENCE),
-        None => (Request { method: "GET", path: "/v1/faults", operator: None }, ANSWER),
+        Some(path) => (AdminRequest { method: "POST", path, operator: Some(operator) }, ACTION_TIMEOUT),
+        None => (AdminRequest { method: "GET", path: "/v1/faults", operator: None }, RESPONSE_TIMEOUT),
     };
-    let Answer { status, body } = ask(admin, &request, patience).map_err(|why| why.to_string())?;
+    let AdminResponse { status, body } = call_admin(admin, &request, patience).map_err(|why| why.to_string())?;
     if status != 200 {
         let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
         return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));
@@ -128,15 +128,15 @@ pub fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, S
     if path.is_none() {
         return serde_json::from_str(&body).map(|page| list(&page)).map_err(unclear);
     }
-    serde_json::from_str(&body).map(|done| said(&done)).map_err(unclear)
+    serde_json::from_str(&body).map(|done| summary(&done)).map_err(unclear)
 }
 
-impl FaultWish {
+impl FaultCommand {
     /// Where it is asked for; `None` for the list.
     pub(super) fn path(&self) -> Option<String> {
         let number = |number: &Option<u64>| number.map(|number| number.to_string());
-        let of = |whose: &Whose| {
-            let Whose { transactional_id, client_id, count } = whose.clone();
+        let of = |whose: &RequestFilter| {
+            let RequestFilter { transactional_id, client_id, count } = whose.clone();
             [("transactional_id", transactional_id), ("client_id", client_id), ("count", number(&count))]
         };
         let (name, parameters) = match self {
@@ -166,31 +166,31 @@ impl FaultWish {
     }
 }
 
-fn said(done: &Done) -> String {
+fn summary(done: &FaultResponse) -> String {
     match done {
-        Done::Acted(acted) => {
+        FaultResponse::Acted(acted) => {
             let txn = &acted.transaction;
-            format!("{}: {}, and its producer is fenced\n", clean(&txn.transactional_id), txn.state)
+            format!("{}: {}, and its producer is fenced\n", escape(&txn.transactional_id), txn.state)
         }
-        Done::Added(fault) => {
-            let FaultShown { number, fault, ends_in_ms, .. } = fault;
+        FaultResponse::Added(fault) => {
+            let FaultView { number, fault, ends_in_ms, .. } = fault;
             format!("{fault} is number {number}; it ends in {} at the latest\n", time(Some(*ends_in_ms)))
         }
-        Done::Lifted(page) => format!("{} lifted\n", page.total),
-        Done::Emptied(emptied) => format!(
+        FaultResponse::Lifted(page) => format!("{} lifted\n", page.total),
+        FaultResponse::Emptied(emptied) => format!(
             "empty after {:.1} ms: {} topics, {} groups and {} open transactions are gone\n",
             emptied.took_ms, emptied.topics, emptied.groups, emptied.open_transactions
         ),
     }
 }
 
-fn list(page: &Page<FaultShown>) -> String {
+fn list(page: &Page<FaultView>) -> String {
     if page.total == 0 {
         return "no fault waits or lasts\n".to_owned();
     }
     let head = ["NUMBER", "FAULT", "API", "ERROR", "TRANSACTIONAL ID", "CLIENT ID", "LEFT", "ENDS IN", "ASKED BY"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
-    let or_any = |text: &Option<String>| text.as_deref().map_or_else(|| "(any)".to_owned(), clean);
+    let or_any = |text: &Option<String>| text.as_deref().map_or_else(|| "(any)".to_owned(), escape);
     rows.extend(page.items.iter().map(|fault| {
         vec![
             fault.number.to_string(),
@@ -201,7 +201,7 @@ fn list(page: &Page<FaultShown>) -> String {
             or_any(&fault.client_id),
             fault.left.to_string(),
             time(Some(fault.ends_in_ms)),
-            clean(&fault.operator),
+            escape(&fault.operator),
         ]
     }));
     table(&rows)

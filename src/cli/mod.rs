@@ -11,9 +11,9 @@ mod credentials;
 mod demo;
 mod dev_certs;
 mod doctor;
+mod errors;
 pub mod fault;
 mod group;
-mod mistakes;
 mod reset;
 mod settings;
 mod table;
@@ -30,19 +30,19 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::config::{ConfigError, Flags};
 
-pub use acl::{AclWish, Acls, Rule};
+pub use acl::{AclCommand, Acls, Rule};
 pub use backup::{Backup, Restore};
 pub use completions::Completions;
 pub use credentials::Credentials;
 pub use demo::Demo;
 pub use dev_certs::DevCerts;
 pub use doctor::Doctor;
-pub use fault::{Fault, FaultWish};
-pub use group::{Group, GroupWish};
-pub use reset::{Choice, Reset, Target};
-pub use topic::{Topic, TopicWish};
-pub use txn::{Txn, Wish};
-pub use user::{NewPassword, User, UserWish};
+pub use fault::{Fault, FaultCommand};
+pub use group::{Group, GroupCommand};
+pub use reset::{Reset, ResetPosition, TopicArg};
+pub use topic::{Topic, TopicCommand};
+pub use txn::{Txn, TxnCommand};
+pub use user::{NewPassword, User, UserCommand};
 pub use verify::Verify;
 
 const AFTER_HELP: &str = "\
@@ -52,7 +52,7 @@ Settings come from oncelog.toml, then the environment (ONCELOG_TOPICS__AUTO_CREA
 /// A Kafka-protocol broker whose heart is exactly-once transactions
 #[derive(Debug, Parser)]
 #[command(name = "oncelog", version, propagate_version = true, args_override_self = true, after_help = AFTER_HELP)]
-struct Line {
+struct CommandLine {
     #[command(subcommand)]
     command: Option<Command>,
 }
@@ -101,7 +101,7 @@ pub enum Command {
 }
 
 /// Commands that ask a broker from outside, as any client does, and read no settings.
-const OUTSIDE: &[&str] = &["doctor", "demo", "topic", "group", "user", "acl"];
+const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "topic", "group", "user", "acl"];
 
 /// Reads the command line, the program's own name left out.
 ///
@@ -117,11 +117,11 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flag
         Err(version) if version.kind() == ErrorKind::DisplayVersion => {
             return Ok((Command::Version, Flags::default()));
         }
-        Err(error) => return Err(mistakes::sentence(&error)),
+        Err(error) => return Err(errors::sentence(&error)),
     };
-    let line = Line::from_arg_matches(&matches).map_err(|error| mistakes::sentence(&error))?;
+    let line = CommandLine::from_arg_matches(&matches).map_err(|error| errors::sentence(&error))?;
     let flags = settings::read(&matches);
-    let name = matches.subcommand_name().filter(|name| OUTSIDE.contains(name));
+    let name = matches.subcommand_name().filter(|name| CLIENT_COMMANDS.contains(name));
     match (name, line.command.unwrap_or(Command::Serve)) {
         (Some(name), _) if flags != Flags::default() => Err(ConfigError(format!(
             "oncelog {name} asks a broker from outside: it reads no settings, so --config, --data-dir and --set mean \
@@ -134,7 +134,7 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flag
 
 /// All that can be written.
 fn grammar() -> clap::Command {
-    let own = Line::command().mut_subcommand("txn", txn::grammar);
+    let own = CommandLine::command().mut_subcommand("txn", txn::grammar);
     settings::add(own)
 }
 

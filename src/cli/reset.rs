@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 use serde::Serialize;
 
-use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explained};
-use super::table::{clean, headed, json, or_dash};
+use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explain};
+use super::table::{escape, json, or_dash, with_header};
 use super::values;
-use crate::client::{Cluster, Failure, Isolation, Part, Position, Topic};
+use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use crate::clock::Clock;
 
 /// Which group goes on, and from where.
@@ -19,10 +19,10 @@ pub struct Reset {
     pub name: String,
     /// Where it goes on.
     #[command(flatten)]
-    pub target: Target,
+    pub target: ResetPosition,
     /// Only this topic, or these partitions of it; may be repeated. All that the group has offsets of if it is not said
-    #[arg(long = "topic", value_name = "TOPIC[:0,1,…]", value_parser = values::choice)]
-    pub topics: Vec<Choice>,
+    #[arg(long = "topic", value_name = "TOPIC[:0,1,…]", value_parser = values::topic_selection)]
+    pub topics: Vec<TopicArg>,
     /// Show what would change, and change nothing
     #[arg(long)]
     pub dry_run: bool,
@@ -30,7 +30,7 @@ pub struct Reset {
 
 /// A topic, and those of its partitions that are meant; all if none is named.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choice {
+pub struct TopicArg {
     /// Its name.
     pub topic: String,
     /// The numbers of the partitions.
@@ -41,7 +41,7 @@ pub struct Choice {
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(required = true, multiple = false)]
 #[expect(clippy::struct_excessive_bools, reason = "a flag each, of which clap lets one be given")]
-pub struct Target {
+pub struct ResetPosition {
     /// Go on from the first record
     #[arg(long)]
     pub to_earliest: bool,
@@ -55,7 +55,7 @@ pub struct Target {
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub to_datetime: Option<i64>,
     /// Go on from the first record that is no older than this, such as 2h, "1d 12h" or PT2H
-    #[arg(long, value_name = "DURATION", value_parser = values::length_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = values::duration_ms)]
     pub by_duration: Option<i64>,
 }
 
@@ -71,7 +71,7 @@ struct Row {
 impl Reset {
     /// Changes the offsets, or says what would change.
     pub(super) async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
-        let wrong = |failure: Failure| explained("group", &self.name, &failure);
+        let wrong = |failure: ClientError| explain("group", &self.name, &failure);
         let is_active = match cluster.group(&self.name).await {
             Ok(group) => !group.members.is_empty(),
             // A group may be given its first offsets before it has ever had a member.
@@ -79,12 +79,12 @@ impl Reset {
             Err(failure) => return Err(wrong(failure)),
         };
         if is_active && !self.dry_run {
-            return Err(wrong(Failure::Refused { what: "OffsetCommit", code: NON_EMPTY_GROUP }));
+            return Err(wrong(ClientError::Refused { what: "OffsetCommit", code: NON_EMPTY_GROUP }));
         }
         let committed = cluster.all_committed(&self.name).await.map_err(wrong)?;
         let parts = self.chosen(cluster, &committed).await?;
         let targets = self.target.offsets(cluster, &parts).await?;
-        let row = |(part, to): (&Part, &i64)| {
+        let row = |(part, to): (&PartitionName, &i64)| {
             let from = committed.get(part).copied();
             Row { topic: part.topic.to_string(), partition: part.index, from, to: *to }
         };
@@ -95,29 +95,34 @@ impl Reset {
         if as_json {
             return json(&rows);
         }
-        let cells =
-            |row: &Row| vec![format!("{}-{}", clean(&row.topic), row.partition), or_dash(row.from), row.to.to_string()];
+        let cells = |row: &Row| {
+            vec![format!("{}-{}", escape(&row.topic), row.partition), or_dash(row.from), row.to.to_string()]
+        };
         let end = match (self.dry_run, is_active) {
             (false, _) => "the group goes on from there",
             (true, false) => "nothing is changed: this is a dry run",
             (true, true) => "nothing is changed: this is a dry run, and the group is active: stop its members first",
         };
-        Ok(format!("{}{end}\n", headed(&["PARTITION", "FROM", "TO"], rows.iter().map(cells))))
+        Ok(format!("{}{end}\n", with_header(&["PARTITION", "FROM", "TO"], rows.iter().map(cells))))
     }
 
     /// The partitions that are meant, all of which there are.
-    async fn chosen(&self, cluster: &mut Cluster, committed: &BTreeMap<Part, i64>) -> Result<Vec<Part>, String> {
+    async fn chosen(
+        &self,
+        cluster: &mut Cluster,
+        committed: &BTreeMap<PartitionName, i64>,
+    ) -> Result<Vec<PartitionName>, String> {
         if self.topics.is_empty() {
             let there = cluster.topics().await.map_err(|failure| failure.to_string())?;
-            let there: Vec<Part> =
+            let there: Vec<PartitionName> =
                 there.iter().flat_map(Topic::parts).filter(|part| committed.contains_key(part)).collect();
             let none = || format!("group {:?} has committed no offsets: say --topic TOPIC", self.name);
             return if there.is_empty() { Err(none()) } else { Ok(there) };
         }
         // Brokers refuse a partition that is named twice.
         let mut parts = BTreeSet::new();
-        for Choice { topic, partitions } in &self.topics {
-            let there = cluster.topic(topic).await.map_err(|failure| explained("topic", topic, &failure))?;
+        for TopicArg { topic, partitions } in &self.topics {
+            let there = cluster.topic(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
             if let Some(index) = partitions.iter().find(|index| there.partitions.iter().all(|own| own.index != **index))
             {
                 return Err(format!("topic {topic:?} has no partition {index}, only {}", there.partitions.len()));
@@ -128,11 +133,15 @@ impl Reset {
     }
 }
 
-impl Target {
-    async fn offsets(&self, cluster: &mut Cluster, parts: &[Part]) -> Result<BTreeMap<Part, i64>, String> {
+impl ResetPosition {
+    async fn offsets(
+        &self,
+        cluster: &mut Cluster,
+        parts: &[PartitionName],
+    ) -> Result<BTreeMap<PartitionName, i64>, String> {
         let all = Isolation::ReadUncommitted;
-        let starts = cluster.offsets(parts, all, Position::Start).await.map_err(|failure| failure.to_string())?;
-        let ends = cluster.offsets(parts, all, Position::End).await.map_err(|failure| failure.to_string())?;
+        let starts = cluster.offsets(parts, all, OffsetSpec::Start).await.map_err(|failure| failure.to_string())?;
+        let ends = cluster.offsets(parts, all, OffsetSpec::End).await.map_err(|failure| failure.to_string())?;
         if self.to_earliest {
             return Ok(starts);
         }
@@ -148,8 +157,10 @@ impl Target {
         let since = self.by_duration.map(|back| Clock::system().now().wall_ms.saturating_sub(back));
         let Some(since) = self.to_datetime.or(since) else { return Ok(ends) };
         // A partition without a record of that time goes on from its end, as with Kafka's own tool.
-        let found =
-            cluster.offsets(parts, all, Position::Since(since.max(0))).await.map_err(|failure| failure.to_string())?;
+        let found = cluster
+            .offsets(parts, all, OffsetSpec::Since(since.max(0)))
+            .await
+            .map_err(|failure| failure.to_string())?;
         Ok(ends.into_iter().chain(found).collect())
     }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::builder::ValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use super::{OUTSIDE, values};
+use super::{CLIENT_COMMANDS, values};
 use crate::config::Flags;
 
 const CONFIG: &str = "config-file";
@@ -14,7 +14,7 @@ const SET: &str = "set";
 
 /// Adds them to a command and to all below it that read settings.
 pub(super) fn add(command: Command) -> Command {
-    if OUTSIDE.contains(&command.get_name()) {
+    if CLIENT_COMMANDS.contains(&command.get_name()) {
         return command;
     }
     let flag = |id, name, value, help| {

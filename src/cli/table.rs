@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 /// An id may be any text: nothing in it may act on a terminal.
-pub(super) fn clean(text: &str) -> String {
+pub(super) fn escape(text: &str) -> String {
     text.escape_debug().to_string()
 }
 
@@ -27,9 +27,9 @@ pub(super) fn or_dash(number: Option<i64>) -> String {
 pub(super) fn size(bytes: Option<i64>) -> String {
     let Some(bytes) = bytes else { return "-".to_owned() };
     let units = [(1_i64 << 40, 'T'), (1 << 30, 'G'), (1 << 20, 'M'), (1 << 10, 'K')];
-    let Some((unit, letter)) = units.into_iter().find(|(unit, _)| bytes >= *unit) else { return bytes.to_string() };
+    let Some((unit, character)) = units.into_iter().find(|(unit, _)| bytes >= *unit) else { return bytes.to_string() };
     let tenths = bytes / (unit / 10).max(1);
-    format!("{}.{}{letter}", tenths / 10, tenths % 10)
+    format!("{}.{}{character}", tenths / 10, tenths % 10)
 }
 
 /// The same for programs.
@@ -44,7 +44,7 @@ pub(super) fn done(as_json: bool, done: &impl Serialize, sentence: &str) -> Resu
 }
 
 /// A table with the names of its columns.
-pub(super) fn headed(names: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+pub(super) fn with_header(names: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
     table(&std::iter::once(names).chain(rows).collect::<Vec<_>>())
 }
@@ -52,7 +52,7 @@ pub(super) fn headed(names: &[&str], rows: impl Iterator<Item = Vec<String>>) ->
 /// Characters of a cell that are shown.
 const CELL_CHARS: usize = 120;
 
-fn cut(cell: &str) -> String {
+fn truncate(cell: &str) -> String {
     if cell.chars().count() <= CELL_CHARS {
         return cell.to_owned();
     }
@@ -63,14 +63,15 @@ fn cut(cell: &str) -> String {
 pub(super) fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let last = columns.saturating_sub(1);
-    let width =
-        |at: usize| rows.iter().filter_map(|row| row.get(at)).map(|cell| cut(cell).chars().count()).max().unwrap_or(0);
+    let width = |at: usize| {
+        rows.iter().filter_map(|row| row.get(at)).map(|cell| truncate(cell).chars().count()).max().unwrap_or(0)
+    };
     let widths: Vec<usize> = (0..last).map(width).collect();
     let mut text = String::new();
     for row in rows {
         let mut line = String::new();
         for (cell, width) in row.iter().zip(&widths) {
-            let cell = cut(cell);
+            let cell = truncate(cell);
             let missing = width.saturating_sub(cell.chars().count()).saturating_add(2);
             line.push_str(&cell);
             line.extend(std::iter::repeat_n(' ', missing));
@@ -110,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_table_stands_in_columns_and_ids_do_nothing_to_a_terminal() {
-        let rows = [vec!["A".to_owned(), "B".to_owned()], vec![clean("x\u{1b}[31m"), "2".to_owned()]];
+        let rows = [vec!["A".to_owned(), "B".to_owned()], vec![escape("x\u{1b}[31m"), "2".to_owned()]];
         assert_eq!(table(&rows), "A            B\nx\\u{1b}[31m  2\n");
         let long = [vec!["x".repeat(100_000), "y".repeat(100_000)]];
         assert_eq!(table(&long).chars().count(), CELL_CHARS + 1 + 2 + 100_000 + 1);

@@ -61,11 +61,11 @@ fn read(words: &[&str]) -> Result<String, String> {
         }
         Command::Txn(own) => {
             let wish = match own.wish {
-                None | Some(Wish::List) => "list".to_owned(),
-                Some(Wish::Blocked) => "blocked".to_owned(),
-                Some(Wish::Show(own)) => format!("show {:?}", own.id),
-                Some(Wish::Abort(own)) => format!("abort {:?}", own.id),
-                Some(Wish::Fence(own)) => format!("fence {:?}", own.id),
+                None | Some(TxnCommand::List) => "list".to_owned(),
+                Some(TxnCommand::Blocked) => "blocked".to_owned(),
+                Some(TxnCommand::Show(own)) => format!("show {:?}", own.id),
+                Some(TxnCommand::Abort(own)) => format!("abort {:?}", own.id),
+                Some(TxnCommand::Fence(own)) => format!("fence {:?}", own.id),
             };
             let mut text = format!("txn {wish}");
             own.admin.iter().for_each(|admin| write!(text, " admin={admin}").unwrap());
@@ -271,26 +271,29 @@ fn what_cannot() {
 #[test]
 fn where_a_group_goes_on() {
     let nowhere =
-        Target { to_earliest: false, to_latest: false, to_offset: None, to_datetime: None, by_duration: None };
+        ResetPosition { to_earliest: false, to_latest: false, to_offset: None, to_datetime: None, by_duration: None };
     let hour = 3_600_000;
     for (words, target) in [
-        (&["--to-earliest"][..], Target { to_earliest: true, ..nowhere.clone() }),
-        (&["--to-latest"], Target { to_latest: true, ..nowhere.clone() }),
-        (&["--to-offset", "7"], Target { to_offset: Some(7), ..nowhere.clone() }),
-        (&["--to-datetime", "1970-01-01T01:00:00Z"], Target { to_datetime: Some(hour), ..nowhere.clone() }),
-        (&["--to-datetime", "1970-01-01T01:00:00.5+01:00"], Target { to_datetime: Some(500), ..nowhere.clone() }),
-        (&["--to-datetime", "1970-01-02 01:00"], Target { to_datetime: Some(25 * hour), ..nowhere.clone() }),
-        (&["--to-datetime", "1970-01-02"], Target { to_datetime: Some(24 * hour), ..nowhere.clone() }),
-        (&["--by-duration", "PT1H"], Target { by_duration: Some(hour), ..nowhere.clone() }),
-        (&["--by-duration", "P1DT1H"], Target { by_duration: Some(25 * hour), ..nowhere.clone() }),
-        (&["--by-duration", "1d 1h"], Target { by_duration: Some(25 * hour), ..nowhere.clone() }),
-        (&["--by-duration", "90s"], Target { by_duration: Some(90_000), ..nowhere.clone() }),
+        (&["--to-earliest"][..], ResetPosition { to_earliest: true, ..nowhere.clone() }),
+        (&["--to-latest"], ResetPosition { to_latest: true, ..nowhere.clone() }),
+        (&["--to-offset", "7"], ResetPosition { to_offset: Some(7), ..nowhere.clone() }),
+        (&["--to-datetime", "1970-01-01T01:00:00Z"], ResetPosition { to_datetime: Some(hour), ..nowhere.clone() }),
+        (
+            &["--to-datetime", "1970-01-01T01:00:00.5+01:00"],
+            ResetPosition { to_datetime: Some(500), ..nowhere.clone() },
+        ),
+        (&["--to-datetime", "1970-01-02 01:00"], ResetPosition { to_datetime: Some(25 * hour), ..nowhere.clone() }),
+        (&["--to-datetime", "1970-01-02"], ResetPosition { to_datetime: Some(24 * hour), ..nowhere.clone() }),
+        (&["--by-duration", "PT1H"], ResetPosition { by_duration: Some(hour), ..nowhere.clone() }),
+        (&["--by-duration", "P1DT1H"], ResetPosition { by_duration: Some(25 * hour), ..nowhere.clone() }),
+        (&["--by-duration", "1d 1h"], ResetPosition { by_duration: Some(25 * hour), ..nowhere.clone() }),
+        (&["--by-duration", "90s"], ResetPosition { by_duration: Some(90_000), ..nowhere.clone() }),
     ] {
         let line = [&["group", "reset", "g", "--topic", "t", "--topic", "u:0,2", "--dry-run"], words].concat();
         let (command, _) = parse(line.iter().map(OsString::from)).unwrap();
-        let Command::Group(Group { wish: Some(GroupWish::Reset(reset)), .. }) = command else { panic!("{line:?}") };
+        let Command::Group(Group { wish: Some(GroupCommand::Reset(reset)), .. }) = command else { panic!("{line:?}") };
         let choice =
-            |topic: &str, partitions: &[i32]| Choice { topic: topic.to_owned(), partitions: partitions.to_vec() };
+            |topic: &str, partitions: &[i32]| TopicArg { topic: topic.to_owned(), partitions: partitions.to_vec() };
         assert_eq!(reset.topics, [choice("t", &[]), choice("u", &[0, 2])]);
         assert_eq!((reset.dry_run, reset.target), (true, target), "{words:?}");
     }

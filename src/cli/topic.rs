@@ -3,10 +3,12 @@
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::broker::{Broker, explained};
-use super::table::{clean, done, headed, json, or_dash, size};
+use super::broker::{BrokerArgs, explain};
+use super::table::{done, escape, json, or_dash, size, with_header};
 use super::values;
-use crate::client::{self, Cluster, Failure, Isolation, Part, Partition, Position, Setting, Source};
+use crate::client::{
+    self, ClientError, Cluster, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
+};
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
@@ -18,15 +20,15 @@ pub struct Topic {
     pub json: bool,
     /// Who is asked.
     #[command(flatten)]
-    pub broker: Broker,
+    pub broker: BrokerArgs,
     /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<TopicWish>,
+    pub wish: Option<TopicCommand>,
 }
 
 /// What is wanted of topics.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum TopicWish {
+pub enum TopicCommand {
     /// List all topics (when nothing is said)
     List,
     /// Make a topic
@@ -73,16 +75,18 @@ impl Topic {
     /// # Errors
     /// What went wrong, in one sentence.
     pub fn run(&self) -> Result<String, String> {
-        let wish = self.wish.as_ref().unwrap_or(&TopicWish::List);
-        self.broker.ask(async |cluster| match wish {
-            TopicWish::List => self.list(cluster).await,
-            TopicWish::Create { name, partitions, settings } => self.create(cluster, name, *partitions, settings).await,
-            TopicWish::Show { name } => self.show(cluster, name).await,
-            TopicWish::Set { name, settings, remove } => self.set(cluster, name, settings, remove).await,
-            TopicWish::Delete { name } => {
-                cluster.remove_topic(name).await.map_err(|failure| explained("topic", name, &failure))?;
-                let deleted = Done { topic: name, action: "deleted" };
-                done(self.json, &deleted, &format!("topic {} is deleted", clean(name)))
+        let wish = self.wish.as_ref().unwrap_or(&TopicCommand::List);
+        self.broker.with_cluster(async |cluster| match wish {
+            TopicCommand::List => self.list(cluster).await,
+            TopicCommand::Create { name, partitions, settings } => {
+                self.create(cluster, name, *partitions, settings).await
+            }
+            TopicCommand::Show { name } => self.show(cluster, name).await,
+            TopicCommand::Set { name, settings, remove } => self.set(cluster, name, settings, remove).await,
+            TopicCommand::Delete { name } => {
+                cluster.delete_topic(name).await.map_err(|failure| explain("topic", name, &failure))?;
+                let deleted = TopicAction { topic: name, action: "deleted" };
+                done(self.json, &deleted, &format!("topic {} is deleted", escape(name)))
             }
         })
     }
@@ -99,21 +103,21 @@ impl Topic {
             return Ok("there are no topics\n".to_owned());
         }
         let cells =
-            |row: &Row| vec![clean(row.topic), row.partitions.to_string(), row.replicas.to_string(), size(row.bytes)];
-        Ok(headed(&["TOPIC", "PARTITIONS", "REPLICAS", "SIZE"], rows.iter().map(cells)))
+            |row: &Row| vec![escape(row.topic), row.partitions.to_string(), row.replicas.to_string(), size(row.bytes)];
+        Ok(with_header(&["TOPIC", "PARTITIONS", "REPLICAS", "SIZE"], rows.iter().map(cells)))
     }
 
     async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
-        let shown = shown(cluster, name).await.map_err(|failure| explained("topic", name, &failure))?;
+        let shown = describe(cluster, name).await.map_err(|failure| explain("topic", name, &failure))?;
         if self.json {
             return json(&shown);
         }
-        let partition = |own: &PartitionRow| {
+        let partition = |own: &PartitionOutput| {
             let offsets = [own.start, own.last_stable, own.end].map(or_dash);
             [own.partition.to_string(), own.leader.to_string()].into_iter().chain(offsets).collect()
         };
         let head = ["PARTITION", "LEADER", "START", "LAST STABLE", "END"];
-        let mut text = headed(&head, shown.partitions.iter().map(partition));
+        let mut text = with_header(&head, shown.partitions.iter().map(partition));
         let Some(settings) = &shown.settings else {
             return Ok(text + "\nits settings are not shown: that needs DescribeConfigs on the topic\n");
         };
@@ -121,11 +125,11 @@ impl Topic {
             return Ok(text + "\nall its settings have their defaults\n");
         }
         let setting = |own: &SettingRow| {
-            let value = own.value.as_deref().map_or("(secret)".to_owned(), clean);
-            vec![clean(&own.name), value, own.set_for.to_owned()]
+            let value = own.value.as_deref().map_or("(secret)".to_owned(), escape);
+            vec![escape(&own.name), value, own.set_for.to_owned()]
         };
         text.push('\n');
-        Ok(text + &headed(&["SETTING", "VALUE", "SET FOR"], settings.iter().map(setting)))
+        Ok(text + &with_header(&["SETTING", "VALUE", "SET FOR"], settings.iter().map(setting)))
     }
 
     async fn create(
@@ -137,8 +141,8 @@ impl Topic {
     ) -> Result<String, String> {
         let settings: Vec<_> = settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
         let made = cluster.create_topic(name, partitions.unwrap_or(-1), &settings).await;
-        made.map_err(|failure| explained("topic", name, &failure))?;
-        done(self.json, &Done { topic: name, action: "created" }, &format!("topic {} is made", clean(name)))
+        made.map_err(|failure| explain("topic", name, &failure))?;
+        done(self.json, &TopicAction { topic: name, action: "created" }, &format!("topic {} is made", escape(name)))
     }
 
     async fn set(
@@ -151,8 +155,8 @@ impl Topic {
         let (removed, not_set) = removable(cluster, name, remove).await?;
         let set = settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
         let changes: Vec<_> = set.chain(remove.iter().map(|key| (key.as_str(), None))).collect();
-        cluster.alter_topic(name, &changes).await.map_err(|failure| explained("topic", name, &failure))?;
-        let topic = clean(name);
+        cluster.alter_topic(name, &changes).await.map_err(|failure| explain("topic", name, &failure))?;
+        let topic = escape(name);
         let none = not_set.join(" or ");
         let is_changed = !(settings.is_empty() && removed.is_empty());
         let sentence = if none.is_empty() {
@@ -178,21 +182,21 @@ async fn removable<'a>(
     if remove.is_empty() {
         return Ok((Vec::new(), Vec::new()));
     }
-    let there = cluster.settings(topic).await.map_err(|failure| explained("topic", topic, &failure))?;
+    let there = cluster.settings(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
     if let Some(key) = remove.iter().find(|key| there.iter().all(|own| own.name != **key)) {
         return Err(format!("nothing is changed: topics have no setting {key:?}"));
     }
-    let is_set = |key: &&str| there.iter().any(|own| own.name == *key && own.source == Source::Topic);
+    let is_set = |key: &&str| there.iter().any(|own| own.name == *key && own.source == SettingOrigin::Topic);
     Ok(remove.iter().map(String::as_str).partition(is_set))
 }
 
-async fn shown(cluster: &mut Cluster, name: &str) -> Result<Shown, Failure> {
+async fn describe(cluster: &mut Cluster, name: &str) -> Result<TopicOutput, ClientError> {
     let topic = cluster.topic(name).await?;
-    let parts: Vec<Part> = topic.partitions.iter().map(|own| Part::new(name, own.index)).collect();
-    let starts = cluster.sound_offsets(&parts, Isolation::ReadUncommitted, Position::Start).await?;
-    let stable = cluster.sound_offsets(&parts, Isolation::ReadCommitted, Position::End).await?;
-    let ends = cluster.sound_offsets(&parts, Isolation::ReadUncommitted, Position::End).await?;
-    let partition = |(own, part): (&Partition, &Part)| PartitionRow {
+    let parts: Vec<PartitionName> = topic.partitions.iter().map(|own| PartitionName::new(name, own.index)).collect();
+    let starts = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+    let stable = cluster.readable_offsets(&parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
+    let ends = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+    let partition = |(own, part): (&Partition, &PartitionName)| PartitionOutput {
         partition: own.index,
         leader: own.leader,
         start: starts.get(part).copied(),
@@ -204,12 +208,12 @@ async fn shown(cluster: &mut Cluster, name: &str) -> Result<Shown, Failure> {
         Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => None,
         settings => Some(settings?.into_iter().filter_map(SettingRow::of).collect()),
     };
-    Ok(Shown { topic: topic.name, partitions, settings })
+    Ok(TopicOutput { topic: topic.name, partitions, settings })
 }
 
 /// What was done to a topic.
 #[derive(Serialize)]
-struct Done<'a> {
+struct TopicAction<'a> {
     topic: &'a str,
     action: &'static str,
 }
@@ -243,15 +247,15 @@ impl<'a> Row<'a> {
 
 /// A topic by itself.
 #[derive(Serialize)]
-struct Shown {
+struct TopicOutput {
     topic: String,
-    partitions: Vec<PartitionRow>,
+    partitions: Vec<PartitionOutput>,
     /// `None` for a user without DescribeConfigs on the topic.
     settings: Option<Vec<SettingRow>>,
 }
 
 #[derive(Serialize)]
-struct PartitionRow {
+struct PartitionOutput {
     partition: i32,
     leader: i32,
     start: Option<i64>,
@@ -270,9 +274,9 @@ impl SettingRow {
     /// Nothing for a setting that has its default.
     fn of(setting: Setting) -> Option<Self> {
         let set_for = match setting.source {
-            Source::Topic => "this topic",
-            Source::Broker => "the broker",
-            Source::Default => return None,
+            SettingOrigin::Topic => "this topic",
+            SettingOrigin::Broker => "the broker",
+            SettingOrigin::Default => return None,
         };
         Some(Self { name: setting.name, value: setting.value, set_for })
     }

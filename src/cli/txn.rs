@@ -7,18 +7,18 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
-use super::table::{clean, table, time};
+use super::table::{escape, table, time};
 use super::{Credentials, settings, values};
 use crate::config::HostPort;
-use crate::http::ask::{ANSWER, AdminPort, Answer, Request, Unanswered, ask};
-use crate::http::v1::{Acted, Action, Blocked, Client, Page, Problem, TopicPartition, Transaction};
+use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
+use crate::http::v1::{Action, ActionReport, BlockedPartition, Client, Page, Problem, TopicPartition, Transaction};
 
 /// What is asked of a broker's transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Txn {
     /// What is wanted; all of them if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<Wish>,
+    pub wish: Option<TxnCommand>,
     /// The broker's admin port; admin.bind if it is not given
     #[arg(long, value_name = "HOST:PORT", global = true, allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
@@ -42,7 +42,7 @@ pub struct Txn {
 
 /// What is wanted of transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum Wish {
+pub enum TxnCommand {
     /// List all transactional ids and how they stand (when nothing is said)
     List,
     /// List the partitions and groups whose consumers are held back by an open transaction
@@ -85,7 +85,7 @@ impl Txn {
 const LONG_OPEN: &str = "/v1/transactions?state=Ongoing&open_longer_than_ms=10000";
 
 /// How long an abort may take: as long as the broker waits for its markers, and a little.
-const PATIENCE: Duration = Duration::from_secs(25);
+const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Asks the broker whose admin port is given; `operator` is told to it where something is to be done. Gives what is to be
 /// printed.
@@ -94,40 +94,40 @@ const PATIENCE: Duration = Duration::from_secs(25);
 /// What went wrong, in one sentence.
 pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, String> {
     let id = |own: &Id| utf8_percent_encode(&own.id, NON_ALPHANUMERIC).to_string();
-    let wish = txn.wish.as_ref().unwrap_or(&Wish::List);
+    let wish = txn.wish.as_ref().unwrap_or(&TxnCommand::List);
     let (path, action) = match wish {
-        Wish::List => (format!("/v1/transactions?{}", query(txn)), None),
-        Wish::Blocked => ("/v1/partitions/blocked".to_owned(), None),
-        Wish::Show(own) => (format!("/v1/transactions/{}", id(own)), None),
-        Wish::Abort(own) => (format!("/v1/transactions/{}/abort", id(own)), Some(Action::Abort)),
-        Wish::Fence(own) => (format!("/v1/transactions/{}/fence", id(own)), Some(Action::Fence)),
+        TxnCommand::List => (format!("/v1/transactions?{}", query(txn)), None),
+        TxnCommand::Blocked => ("/v1/partitions/blocked".to_owned(), None),
+        TxnCommand::Show(own) => (format!("/v1/transactions/{}", id(own)), None),
+        TxnCommand::Abort(own) => (format!("/v1/transactions/{}/abort", id(own)), Some(Action::Abort)),
+        TxnCommand::Fence(own) => (format!("/v1/transactions/{}/fence", id(own)), Some(Action::Fence)),
     };
-    let request = Request {
+    let request = AdminRequest {
         method: if action.is_some() { "POST" } else { "GET" },
         path: &path,
         operator: action.map(|_| operator),
     };
-    let body = answered(admin, &request, if action.is_some() { PATIENCE } else { ANSWER })?;
+    let body = response_body(admin, &request, if action.is_some() { ACTION_TIMEOUT } else { RESPONSE_TIMEOUT })?;
     if txn.json {
         return Ok(body);
     }
     match wish {
-        Wish::List => Ok(list(&read(&body)?)),
-        Wish::Blocked => {
-            let long = Request { method: "GET", path: LONG_OPEN, operator: None };
-            let open = answered(admin, &long, ANSWER)?;
+        TxnCommand::List => Ok(list(&read(&body)?)),
+        TxnCommand::Blocked => {
+            let long = AdminRequest { method: "GET", path: LONG_OPEN, operator: None };
+            let open = response_body(admin, &long, RESPONSE_TIMEOUT)?;
             Ok(blocked(&read(&body)?) + &waiting_groups(&read(&open)?))
         }
-        Wish::Show(_) => Ok(shown(&read(&body)?)),
-        Wish::Abort(_) | Wish::Fence(_) => {
-            let acted: Acted = read(&body)?;
-            Ok(format!("{}\n{}", done(&acted), shown(&acted.transaction)))
+        TxnCommand::Show(_) => Ok(describe(&read(&body)?)),
+        TxnCommand::Abort(_) | TxnCommand::Fence(_) => {
+            let acted: ActionReport = read(&body)?;
+            Ok(format!("{}\n{}", done(&acted), describe(&acted.transaction)))
         }
     }
 }
 
-fn answered(admin: &AdminPort, request: &Request<'_>, patience: Duration) -> Result<String, String> {
-    let Answer { status, body } = ask(admin, request, patience).map_err(Unanswered::with_advice)?;
+fn response_body(admin: &AdminPort, request: &AdminRequest<'_>, patience: Duration) -> Result<String, String> {
+    let AdminResponse { status, body } = call_admin(admin, request, patience).map_err(AdminError::with_advice)?;
     if matches!(status, 200 | 202) {
         return Ok(body);
     }
@@ -139,7 +139,7 @@ fn read<T: DeserializeOwned>(body: &str) -> Result<T, String> {
     serde_json::from_str(body).map_err(|error| format!("the broker's answer is not understood: {error}"))
 }
 
-fn done(acted: &Acted) -> &'static str {
+fn done(acted: &ActionReport) -> &'static str {
     match (acted.action.as_str(), acted.fenced, acted.done) {
         (_, _, false) => "decided, and its producer is fenced; its markers are still to be written",
         ("abort", true, true) => "aborted, and its producer is fenced",
@@ -162,7 +162,7 @@ fn list(page: &Page<Transaction>) -> String {
     let mut rows = vec![head.to_vec()];
     rows.extend(page.items.iter().map(|txn| {
         vec![
-            clean(&txn.transactional_id),
+            escape(&txn.transactional_id),
             txn.state.clone(),
             time(txn.age_ms),
             time(txn.time_left_ms),
@@ -174,7 +174,7 @@ fn list(page: &Page<Transaction>) -> String {
     table(&rows) + &more(page)
 }
 
-fn blocked(page: &Page<Blocked>) -> String {
+fn blocked(page: &Page<BlockedPartition>) -> String {
     if page.total == 0 {
         return "no partition holds read_committed readers back\n".to_owned();
     }
@@ -182,12 +182,12 @@ fn blocked(page: &Page<Blocked>) -> String {
         .map(str::to_owned);
     let mut rows = vec![head.to_vec()];
     rows.extend(page.items.iter().map(|part| {
-        let mut row = vec![place(&part.place), part.held_records.to_string(), time(Some(part.held_ms))];
+        let mut row = vec![partition_name(&part.location), part.held_records.to_string(), time(Some(part.held_ms))];
         match &part.holder {
             Some(holder) => row.extend([
                 holder.transactional_id.as_deref().map_or_else(
                     || if holder.hidden { "(not shown)" } else { "(unknown: it hangs)" }.to_owned(),
-                    clean,
+                    escape,
                 ),
                 holder.state.clone().unwrap_or_else(|| "-".to_owned()),
                 producer(holder.producer_id, holder.producer_epoch),
@@ -208,9 +208,9 @@ fn waiting_groups(page: &Page<Transaction>) -> String {
     for txn in &page.items {
         rows.extend(txn.groups.iter().map(|group| {
             vec![
-                clean(group),
+                escape(group),
                 time(txn.age_ms),
-                clean(&txn.transactional_id),
+                escape(&txn.transactional_id),
                 producer(txn.producer_id, txn.producer_epoch),
                 time(txn.time_left_ms),
                 client(txn.client.as_ref()),
@@ -226,10 +226,10 @@ fn waiting_groups(page: &Page<Transaction>) -> String {
     )
 }
 
-fn shown(txn: &Transaction) -> String {
-    let parts: Vec<String> = txn.partitions.iter().map(place).collect();
+fn describe(txn: &Transaction) -> String {
+    let parts: Vec<String> = txn.partitions.iter().map(partition_name).collect();
     let rows = [
-        ("transactional id", clean(&txn.transactional_id)),
+        ("transactional id", escape(&txn.transactional_id)),
         ("state", txn.state.clone()),
         ("producer", producer(txn.producer_id, txn.producer_epoch)),
         ("client", client(txn.client.as_ref())),
@@ -238,7 +238,7 @@ fn shown(txn: &Transaction) -> String {
         ("timeout", time(Some(i64::from(txn.timeout_ms)))),
         ("left", time(txn.time_left_ms)),
         ("partitions", parts.join(" ")),
-        ("groups", txn.groups.iter().map(|group| clean(group)).collect::<Vec<_>>().join(" ")),
+        ("groups", txn.groups.iter().map(|group| escape(group)).collect::<Vec<_>>().join(" ")),
     ];
     table(&rows.map(|(name, value)| vec![name.to_owned(), value]))
 }
@@ -248,8 +248,8 @@ fn more<T>(page: &Page<T>) -> String {
     if page.total > shown { format!("and {} more\n", page.total.saturating_sub(shown)) } else { String::new() }
 }
 
-fn place(place: &TopicPartition) -> String {
-    format!("{}-{}", clean(&place.topic), place.partition)
+fn partition_name(place: &TopicPartition) -> String {
+    format!("{}-{}", escape(&place.topic), place.partition)
 }
 
 fn producer(id: i64, epoch: i16) -> String {
@@ -260,14 +260,14 @@ fn producer(id: i64, epoch: i16) -> String {
 fn taken_from(txn: &Transaction) -> String {
     txn.taken_over.as_ref().map_or_else(
         || "-".to_owned(),
-        |taken| format!("{} {}", taken.from_client_id.as_deref().map(clean).unwrap_or_default(), taken.from_address),
+        |taken| format!("{} {}", taken.from_client_id.as_deref().map(escape).unwrap_or_default(), taken.from_address),
     )
 }
 
 fn client(client: Option<&Client>) -> String {
     client.map_or_else(
         || "-".to_owned(),
-        |client| format!("{} {}", client.client_id.as_deref().map(clean).unwrap_or_default(), client.address),
+        |client| format!("{} {}", client.client_id.as_deref().map(escape).unwrap_or_default(), client.address),
     )
 }
 

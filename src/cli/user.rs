@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
 
-use super::broker::Broker;
-use super::table::{self, clean, done, headed};
-use crate::client::{Cluster, Failure};
+use super::broker::BrokerArgs;
+use super::table::{self, done, escape, with_header};
+use crate::client::{ClientError, Cluster};
 use crate::config::Secret;
 use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramMechanism};
 
@@ -20,15 +20,15 @@ pub struct User {
     pub json: bool,
     /// Who is asked.
     #[command(flatten)]
-    pub broker: Broker,
+    pub broker: BrokerArgs,
     /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<UserWish>,
+    pub wish: Option<UserCommand>,
 }
 
 /// What is wanted of users.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum UserWish {
+pub enum UserCommand {
     /// List the users that have a password (when nothing is said)
     List,
     /// Add a user, or change its password
@@ -65,17 +65,18 @@ impl User {
     /// # Errors
     /// What went wrong, in one sentence.
     pub fn run(&self) -> Result<String, String> {
-        match self.wish.as_ref().unwrap_or(&UserWish::List) {
-            UserWish::List => self.broker.ask(async |cluster| self.list(cluster).await),
-            UserWish::Set(new) => {
+        match self.wish.as_ref().unwrap_or(&UserCommand::List) {
+            UserCommand::List => self.broker.with_cluster(async |cluster| self.list(cluster).await),
+            UserCommand::Set(new) => {
                 let password = read_password(new.new_password_file.as_deref())?;
-                self.broker.ask(async |cluster| new.store(cluster, &password).await.map_err(|why| why.to_string()))?;
-                let sentence = format!("the password of {} is set", clean(&new.name));
+                self.broker
+                    .with_cluster(async |cluster| new.store(cluster, &password).await.map_err(|why| why.to_string()))?;
+                let sentence = format!("the password of {} is set", escape(&new.name));
                 done(self.json, &json!({"user": new.name, "action": "set"}), &sentence)
             }
-            UserWish::Delete { name } => {
-                self.broker.ask(async |cluster| delete(cluster, name).await)?;
-                let sentence = format!("user {} is deleted; its ACLs stay", clean(name));
+            UserCommand::Delete { name } => {
+                self.broker.with_cluster(async |cluster| delete(cluster, name).await)?;
+                let sentence = format!("user {} is deleted; its ACLs stay", escape(name));
                 done(self.json, &json!({"user": name, "action": "deleted"}), &sentence)
             }
         }
@@ -92,14 +93,14 @@ impl User {
             return Ok("there are no users\n".to_owned());
         }
         let rows =
-            all.iter().map(|(user, hash, iterations)| vec![clean(user), hash.to_string(), iterations.to_string()]);
-        Ok(headed(&["USER", "MECHANISM", "ITERATIONS"], rows))
+            all.iter().map(|(user, hash, iterations)| vec![escape(user), hash.to_string(), iterations.to_string()]);
+        Ok(with_header(&["USER", "MECHANISM", "ITERATIONS"], rows))
     }
 }
 
 impl NewPassword {
     /// A credential that is not replaced is deleted, or the old password would still work.
-    async fn store(&self, cluster: &mut Cluster, password: &Secret) -> Result<(), Failure> {
+    async fn store(&self, cluster: &mut Cluster, password: &Secret) -> Result<(), ClientError> {
         let (kept, others): (Vec<ScramMechanism>, Vec<ScramMechanism>) =
             ScramMechanism::ALL.iter().partition(|hash| self.only.is_none_or(|only| only == **hash));
         for hash in kept {

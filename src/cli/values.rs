@@ -6,11 +6,11 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Span, SpanRelativeTo, Timestamp};
 
-use super::reset::Choice;
+use super::reset::TopicArg;
 use crate::config::HostPort;
 
 /// The longest time that can be asked for.
-const MOST_SECONDS: u64 = 365 * 24 * 3600;
+const MAX_SECONDS: u64 = 365 * 24 * 3600;
 
 /// `HOST:PORT` of a Kafka broker, also as Kafka writes it in its settings: `PLAINTEXT://HOST:PORT`.
 pub(super) fn bootstrap(text: &str) -> Result<HostPort, String> {
@@ -48,7 +48,7 @@ fn address(text: &str, spoken: &str) -> Result<HostPort, String> {
 /// A whole number of seconds.
 pub(super) fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse() {
-        Ok(seconds @ 1..=MOST_SECONDS) => Ok(Duration::from_secs(seconds)),
+        Ok(seconds @ 1..=MAX_SECONDS) => Ok(Duration::from_secs(seconds)),
         Ok(_) | Err(_) => Err("write a number of seconds, 1 or more".to_owned()),
     }
 }
@@ -60,12 +60,12 @@ pub(super) fn setting(text: &str) -> Result<(String, String), String> {
 }
 
 /// `TOPIC`, or `TOPIC:0,1` for some of its partitions.
-pub(super) fn choice(text: &str) -> Result<Choice, String> {
+pub(super) fn topic_selection(text: &str) -> Result<TopicArg, String> {
     let (topic, partitions) = text.split_once(':').map_or((text, None), |(topic, rest)| (topic, Some(rest)));
     let number = |word: &str| word.trim().parse::<i32>().ok().filter(|number| *number >= 0);
     let partitions = partitions.map_or(Some(Vec::new()), |list| list.split(',').map(number).collect());
     match partitions {
-        Some(partitions) if !topic.is_empty() => Ok(Choice { topic: topic.to_owned(), partitions }),
+        Some(partitions) if !topic.is_empty() => Ok(TopicArg { topic: topic.to_owned(), partitions }),
         Some(_) | None => Err("write TOPIC, or TOPIC:0,1 for some of its partitions".to_owned()),
     }
 }
@@ -79,7 +79,7 @@ pub(super) fn unix_ms(text: &str) -> Result<i64, String> {
 }
 
 /// A length of time, in milliseconds.
-pub(crate) fn length_ms(text: &str) -> Result<i64, String> {
+pub(crate) fn duration_ms(text: &str) -> Result<i64, String> {
     let length = text.parse::<Span>().ok().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
     let length =
         length.filter(|length| !length.is_negative()).and_then(|length| i64::try_from(length.as_millis()).ok());

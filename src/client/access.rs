@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 };
 
 use super::cluster::text;
-use super::{Cluster, Failure, Whom};
+use super::{ClientError, Cluster, Recipient};
 use crate::auth::scram;
 use crate::config::Secret;
 use crate::engine::access::{ANY, Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};
@@ -24,17 +24,18 @@ impl Cluster {
     ///
     /// # Errors
     /// No answer, or a refusal.
-    pub async fn credentials(&mut self) -> Result<Vec<(String, ScramMechanism, i32)>, Failure> {
+    pub async fn credentials(&mut self) -> Result<Vec<(String, ScramMechanism, i32)>, ClientError> {
         const WHAT: &str = "DescribeUserScramCredentials";
-        let answer =
-            self.ask(&Whom::Anyone, 0..=0, &DescribeUserScramCredentialsRequest::default().with_users(None)).await?;
-        Failure::unless_none(WHAT, answer.error_code, answer.error_message.as_ref())?;
+        let answer = self
+            .call(&Recipient::AnyBroker, 0..=0, &DescribeUserScramCredentialsRequest::default().with_users(None))
+            .await?;
+        ClientError::check_code(WHAT, answer.error_code, answer.error_message.as_ref())?;
         let mut all = Vec::new();
         for user in &answer.results {
-            Failure::unless_none(WHAT, user.error_code, user.error_message.as_ref())?;
+            ClientError::check_code(WHAT, user.error_code, user.error_message.as_ref())?;
             for own in &user.credential_infos {
                 let mechanism = ScramMechanism::from_code(own.mechanism)
-                    .ok_or_else(|| Failure::foreign(WHAT, "a mechanism is unknown"))?;
+                    .ok_or_else(|| ClientError::protocol(WHAT, "a mechanism is unknown"))?;
                 all.push((user.user.to_string(), mechanism, own.iterations));
             }
         }
@@ -52,7 +53,7 @@ impl Cluster {
         mechanism: ScramMechanism,
         password: &Secret,
         iterations: u16,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ClientError> {
         let salt = scram::new_salt();
         let salted = scram::salted_password(mechanism, password.expose().as_bytes(), &salt, iterations.into());
         let change = ScramCredentialUpsertion::default()
@@ -68,7 +69,7 @@ impl Cluster {
     ///
     /// # Errors
     /// No answer, or a refusal.
-    pub async fn delete_credential(&mut self, user: &str, mechanism: ScramMechanism) -> Result<bool, Failure> {
+    pub async fn delete_credential(&mut self, user: &str, mechanism: ScramMechanism) -> Result<bool, ClientError> {
         let change = ScramCredentialDeletion::default().with_name(text(user)).with_mechanism(mechanism.code());
         match self.alter_credential(AlterUserScramCredentialsRequest::default().with_deletions(vec![change])).await {
             Err(failure) if failure.code() == Some(RESOURCE_NOT_FOUND) => Ok(false),
@@ -76,18 +77,18 @@ impl Cluster {
         }
     }
 
-    async fn alter_credential(&mut self, request: AlterUserScramCredentialsRequest) -> Result<(), Failure> {
+    async fn alter_credential(&mut self, request: AlterUserScramCredentialsRequest) -> Result<(), ClientError> {
         const WHAT: &str = "AlterUserScramCredentials";
-        let answer = self.ask(&Whom::Anyone, 0..=0, &request).await?;
-        let result = answer.results.first().ok_or_else(|| Failure::foreign(WHAT, "the user is left out"))?;
-        Failure::unless_none(WHAT, result.error_code, result.error_message.as_ref())
+        let answer = self.call(&Recipient::AnyBroker, 0..=0, &request).await?;
+        let result = answer.results.first().ok_or_else(|| ClientError::protocol(WHAT, "the user is left out"))?;
+        ClientError::check_code(WHAT, result.error_code, result.error_message.as_ref())
     }
 
     /// All ACLs, or those that name one principal.
     ///
     /// # Errors
     /// No answer, or a refusal.
-    pub async fn acls(&mut self, principal: Option<&str>) -> Result<Vec<Acl>, Failure> {
+    pub async fn acls(&mut self, principal: Option<&str>) -> Result<Vec<Acl>, ClientError> {
         const WHAT: &str = "DescribeAcls";
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(ANY)
@@ -97,18 +98,19 @@ impl Cluster {
             .with_host_filter(None)
             .with_operation(ANY)
             .with_permission_type(ANY);
-        let answer = self.ask(&Whom::Anyone, 1..=3, &request).await?;
-        Failure::unless_none(WHAT, answer.error_code, answer.error_message.as_ref())?;
+        let answer = self.call(&Recipient::AnyBroker, 1..=3, &request).await?;
+        ClientError::check_code(WHAT, answer.error_code, answer.error_message.as_ref())?;
         let acls =
             answer.resources.iter().flat_map(|resource| resource.acls.iter().map(|own| described(resource, own)));
-        acls.collect::<Option<_>>().ok_or_else(|| Failure::foreign(WHAT, "an ACL is of a kind that is unknown here"))
+        acls.collect::<Option<_>>()
+            .ok_or_else(|| ClientError::protocol(WHAT, "an ACL is of a kind that is unknown here"))
     }
 
     /// Adds an ACL. It is no error if it exists.
     ///
     /// # Errors
     /// No answer, or a refusal.
-    pub async fn create_acl(&mut self, acl: &Acl) -> Result<(), Failure> {
+    pub async fn create_acl(&mut self, acl: &Acl) -> Result<(), ClientError> {
         const WHAT: &str = "CreateAcls";
         let creation = AclCreation::default()
             .with_resource_type(acl.resource_type.code())
@@ -118,17 +120,18 @@ impl Cluster {
             .with_host(text(&acl.host))
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code());
-        let answer =
-            self.ask(&Whom::Anyone, 1..=3, &CreateAclsRequest::default().with_creations(vec![creation])).await?;
-        let result = answer.results.first().ok_or_else(|| Failure::foreign(WHAT, "the ACL is left out"))?;
-        Failure::unless_none(WHAT, result.error_code, result.error_message.as_ref())
+        let answer = self
+            .call(&Recipient::AnyBroker, 1..=3, &CreateAclsRequest::default().with_creations(vec![creation]))
+            .await?;
+        let result = answer.results.first().ok_or_else(|| ClientError::protocol(WHAT, "the ACL is left out"))?;
+        ClientError::check_code(WHAT, result.error_code, result.error_message.as_ref())
     }
 
     /// Deletes exactly this ACL, and says whether it existed.
     ///
     /// # Errors
     /// No answer, or a refusal.
-    pub async fn delete_acl(&mut self, acl: &Acl) -> Result<bool, Failure> {
+    pub async fn delete_acl(&mut self, acl: &Acl) -> Result<bool, ClientError> {
         const WHAT: &str = "DeleteAcls";
         let filter = DeleteAclsFilter::default()
             .with_resource_type_filter(acl.resource_type.code())
@@ -138,11 +141,12 @@ impl Cluster {
             .with_host_filter(Some(text(&acl.host)))
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code());
-        let answer = self.ask(&Whom::Anyone, 1..=3, &DeleteAclsRequest::default().with_filters(vec![filter])).await?;
-        let result = answer.filter_results.first().ok_or_else(|| Failure::foreign(WHAT, "the ACL is left out"))?;
-        Failure::unless_none(WHAT, result.error_code, result.error_message.as_ref())?;
+        let answer =
+            self.call(&Recipient::AnyBroker, 1..=3, &DeleteAclsRequest::default().with_filters(vec![filter])).await?;
+        let result = answer.filter_results.first().ok_or_else(|| ClientError::protocol(WHAT, "the ACL is left out"))?;
+        ClientError::check_code(WHAT, result.error_code, result.error_message.as_ref())?;
         for matched in &result.matching_acls {
-            Failure::unless_none(WHAT, matched.error_code, matched.error_message.as_ref())?;
+            ClientError::check_code(WHAT, matched.error_code, matched.error_message.as_ref())?;
         }
         Ok(!result.matching_acls.is_empty())
     }

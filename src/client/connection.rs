@@ -11,7 +11,7 @@ use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, Str
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 
-use super::{Failure, Login};
+use super::{ClientError, Login};
 use crate::auth::advice;
 use crate::wire::Api;
 
@@ -48,14 +48,14 @@ impl Connection {
     ///
     /// # Errors
     /// No answer, or none of a Kafka broker.
-    pub async fn begin(stream: Box<dyn Stream>, client_id: &str, patience: Duration) -> Result<Self, Failure> {
+    pub async fn open(stream: Box<dyn Stream>, client_id: &str, patience: Duration) -> Result<Self, ClientError> {
         let client_id = StrBytes::from_string(client_id.to_owned());
         let mut own =
             Self { stream, client_id, next_id: 1, patience, served: BTreeMap::new(), standing: Standing::Untried };
         // Version 0 is the one that every broker answers.
         let answer = own.exchange(0, &ApiVersionsRequest::default()).await?;
         if answer.error_code != 0 {
-            return Err(Failure::Refused { what: named::<ApiVersionsRequest>(), code: answer.error_code });
+            return Err(ClientError::Refused { what: named::<ApiVersionsRequest>(), code: answer.error_code });
         }
         let rows = answer.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
         own.served = rows.collect();
@@ -66,9 +66,9 @@ impl Connection {
     ///
     /// # Errors
     /// Why the broker does not accept the credential.
-    pub async fn log_in(&mut self, login: Login) -> Result<(), Failure> {
+    pub async fn log_in(&mut self, login: Login) -> Result<(), ClientError> {
         // The broker refuses to renew a short session in its first half, which it counts from its answer.
-        let renewal = login.present(self).await?.and_then(|lifetime| Instant::now().checked_add(lifetime / 5 * 3));
+        let renewal = login.authenticate(self).await?.and_then(|lifetime| Instant::now().checked_add(lifetime / 5 * 3));
         self.standing = renewal.map_or(Standing::Accepted, |at| Standing::Until(at, login));
         Ok(())
     }
@@ -87,7 +87,7 @@ impl Connection {
         &mut self,
         versions: RangeInclusive<i16>,
         request: &R,
-    ) -> Result<R::Response, Failure> {
+    ) -> Result<R::Response, ClientError> {
         match &self.standing {
             Standing::Until(at, login) if *at <= Instant::now() => self.log_in(login.clone()).await?,
             Standing::Until(..) | Standing::Accepted => {}
@@ -104,18 +104,18 @@ impl Connection {
         &mut self,
         versions: RangeInclusive<i16>,
         request: &R,
-    ) -> Result<R::Response, Failure> {
+    ) -> Result<R::Response, ClientError> {
         let (lowest, highest) = self.served.get(&R::KEY).copied().unwrap_or((0, -1));
         let version = highest.min(*versions.end());
         if version < lowest || !versions.contains(&version) {
             let (from, to) = versions.into_inner();
             let why = format!("the broker serves versions {lowest} to {highest}, this client asks in {from} to {to}");
-            return Err(Failure::foreign(named::<R>(), why));
+            return Err(ClientError::protocol(named::<R>(), why));
         }
         self.exchange(version, request).await
     }
 
-    async fn exchange<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response, Failure> {
+    async fn exchange<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response, ClientError> {
         let what = named::<R>();
         let id = self.next_id;
         self.next_id = id.wrapping_add(1);
@@ -127,7 +127,7 @@ impl Connection {
         let frame = framed(&header, R::header_version(version), |bytes| {
             request.encode(bytes, version).map_err(|error| error.to_string())
         });
-        let frame = frame.map_err(|why| Failure::foreign(what, why))?;
+        let frame = frame.map_err(|why| ClientError::protocol(what, why))?;
         let patience = self.patience;
         let answered = timeout(patience, async {
             let sent = async {
@@ -140,35 +140,35 @@ impl Connection {
             sent.map(|()| answer)
         });
         let mut answer = match answered.await {
-            Err(_) => return Err(Failure::Silent { what, after: patience }),
+            Err(_) => return Err(ClientError::TimedOut { what, after: patience }),
             Ok(Err(error)) => return Err(unanswered(what, error)),
             Ok(Ok(answer)) => answer,
         };
-        let unreadable = |why: String| Failure::foreign(what, format!("the answer cannot be read: {why}"));
+        let unreadable = |why: String| ClientError::protocol(what, format!("the answer cannot be read: {why}"));
         let header = ResponseHeader::decode(&mut answer, R::Response::header_version(version));
         let header = header.map_err(|error| unreadable(error.to_string()))?;
         if header.correlation_id != id {
-            return Err(Failure::foreign(what, "the answer is to another request"));
+            return Err(ClientError::protocol(what, "the answer is to another request"));
         }
         R::Response::decode(&mut answer, version).map_err(|error| unreadable(error.to_string()))
     }
 }
 
-fn unanswered(what: &'static str, error: io::Error) -> Failure {
+fn unanswered(what: &'static str, error: io::Error) -> ClientError {
     if let Some(why) = advice::on_error(&error) {
-        return Failure::Tls(why);
+        return ClientError::Tls(why);
     }
-    match error.downcast::<Failure>() {
+    match error.downcast::<ClientError>() {
         Ok(failure) => failure,
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => Failure::foreign(what, error.to_string()),
-        Err(error) => Failure::Broken { what, error },
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => ClientError::protocol(what, error.to_string()),
+        Err(error) => ClientError::Disconnected { what, error },
     }
 }
 
 /// A SASL listener closes the connection at the first request that needs authentication, and gives no reason.
-fn perhaps_unauthenticated(failure: Failure) -> Failure {
-    let Failure::Broken { what, .. } = failure else { return failure };
-    Failure::Sasl(format!(
+fn perhaps_unauthenticated(failure: ClientError) -> ClientError {
+    let ClientError::Disconnected { what, .. } = failure else { return failure };
+    ClientError::Sasl(format!(
         "the connection broke at {what}, as it does where clients must authenticate: give --user or --token-file"
     ))
 }
@@ -202,7 +202,7 @@ async fn read_frame(stream: &mut impl Stream) -> io::Result<Bytes> {
         return foreign("what answers there speaks HTTP, not Kafka's protocol: is it the admin port?");
     }
     if length.starts_with(&[0x15, 3]) {
-        return Err(io::Error::other(Failure::Tls("the listener wants TLS: give --tls or --ca-file".to_owned())));
+        return Err(io::Error::other(ClientError::Tls("the listener wants TLS: give --tls or --ca-file".to_owned())));
     }
     let length = usize::try_from((&length[..]).get_i32()).unwrap_or(usize::MAX);
     if length > MAX_ANSWER_BYTES {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::Failure;
+use super::ClientError;
 use crate::config::HostPort;
 
 /// The addresses a name stands for, each once, in the order in which they are to be tried.
@@ -41,14 +41,14 @@ pub async fn connect(address: SocketAddr, within: Duration) -> io::Result<TcpStr
 ///
 /// # Errors
 /// Why none does.
-pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, TcpStream), Failure> {
-    let unreachable = |why: String| Failure::Unreachable(format!("{at}: {why}"));
-    let addresses = resolve(at, within).await.map_err(|error| unreachable(unresolved(&error)))?;
+pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, TcpStream), ClientError> {
+    let unreachable = |why: String| ClientError::Unreachable(format!("{at}: {why}"));
+    let addresses = resolve(at, within).await.map_err(|error| unreachable(explain_resolve_error(&error)))?;
     let mut last = String::new();
     for address in addresses {
         match connect(address, within).await {
             Ok(stream) => return Ok((address, stream)),
-            Err(error) => last = unconnected(&error),
+            Err(error) => last = explain_connect_error(&error),
         }
     }
     Err(unreachable(last))
@@ -56,14 +56,14 @@ pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, 
 
 /// What it means that a name has no address.
 #[must_use]
-pub fn unresolved(error: &io::Error) -> String {
+pub fn explain_resolve_error(error: &io::Error) -> String {
     let late = error.kind() == io::ErrorKind::TimedOut;
     if late { "the name is not resolved in time" } else { "the name cannot be resolved here" }.to_owned()
 }
 
 /// What it means that an address cannot be connected to.
 #[must_use]
-pub fn unconnected(error: &io::Error) -> String {
+pub fn explain_connect_error(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::TimedOut {
         "nothing answers".to_owned()
     } else if error.kind() == io::ErrorKind::ConnectionRefused {

@@ -8,7 +8,7 @@ use kafka_protocol::protocol::StrBytes;
 
 /// Why something that was asked of a broker did not come about. Displays as one sentence.
 #[derive(Debug, thiserror::Error)]
-pub enum Failure {
+pub enum ClientError {
     /// Nobody can be connected to.
     #[error("{0}")]
     Unreachable(String),
@@ -20,7 +20,7 @@ pub enum Failure {
     Sasl(String),
     /// The connection broke.
     #[error("{what}: the connection broke: {error}")]
-    Broken {
+    Disconnected {
         /// What was asked.
         what: &'static str,
         /// What the system said.
@@ -28,7 +28,7 @@ pub enum Failure {
     },
     /// No answer came in time.
     #[error("{what}: no answer within {after:?}")]
-    Silent {
+    TimedOut {
         /// What was asked.
         what: &'static str,
         /// How long it was waited.
@@ -36,7 +36,7 @@ pub enum Failure {
     },
     /// The answer is none that this client understands, or does not say what was asked for.
     #[error("{what}: {why}")]
-    Foreign {
+    Protocol {
         /// What was asked.
         what: &'static str,
         /// What is wrong with the answer.
@@ -52,7 +52,7 @@ pub enum Failure {
     },
     /// The broker said no, and why in its own words.
     #[error("{why}: {}", name(*code))]
-    Explained {
+    RefusedWithMessage {
         /// Kafka's number for the reason.
         code: i16,
         /// What it said.
@@ -60,17 +60,17 @@ pub enum Failure {
     },
 }
 
-impl Failure {
-    pub(super) fn foreign(what: &'static str, why: impl Into<String>) -> Self {
-        Self::Foreign { what, why: why.into() }
+impl ClientError {
+    pub(super) fn protocol(what: &'static str, why: impl Into<String>) -> Self {
+        Self::Protocol { what, why: why.into() }
     }
 
     /// Refused, unless the code is 0. Some answers say why in words.
-    pub(super) fn unless_none(what: &'static str, code: i16, why: Option<&StrBytes>) -> Result<(), Self> {
+    pub(super) fn check_code(what: &'static str, code: i16, why: Option<&StrBytes>) -> Result<(), Self> {
         let why = why.map(|why| why.trim_end_matches('.')).filter(|why| !why.is_empty());
         match (code, why) {
             (0, _) => Ok(()),
-            (_, Some(why)) => Err(Self::Explained { code, why: why.to_owned() }),
+            (_, Some(why)) => Err(Self::RefusedWithMessage { code, why: why.to_owned() }),
             (_, None) => Err(Self::Refused { what, code }),
         }
     }
@@ -85,13 +85,13 @@ impl Failure {
     #[must_use]
     pub fn code(&self) -> Option<i16> {
         match self {
-            Self::Refused { code, .. } | Self::Explained { code, .. } => Some(*code),
+            Self::Refused { code, .. } | Self::RefusedWithMessage { code, .. } => Some(*code),
             Self::Unreachable(_)
             | Self::Tls(_)
             | Self::Sasl(_)
-            | Self::Broken { .. }
-            | Self::Silent { .. }
-            | Self::Foreign { .. } => None,
+            | Self::Disconnected { .. }
+            | Self::TimedOut { .. }
+            | Self::Protocol { .. } => None,
         }
     }
 }
@@ -102,11 +102,11 @@ fn name(code: i16) -> String {
         return format!("error {code}");
     };
     let mut name = String::new();
-    for letter in format!("{error:?}").chars().take_while(|letter| letter.is_ascii_alphanumeric()) {
-        if letter.is_ascii_uppercase() && !name.is_empty() {
+    for character in format!("{error:?}").chars().take_while(|character| character.is_ascii_alphanumeric()) {
+        if character.is_ascii_uppercase() && !name.is_empty() {
             name.push('_');
         }
-        name.push(letter.to_ascii_uppercase());
+        name.push(character.to_ascii_uppercase());
     }
     format!("{name} ({code})")
 }

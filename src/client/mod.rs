@@ -19,16 +19,16 @@ mod security;
 mod sizes;
 mod topics;
 
-pub use cluster::{Bootstrap, Cluster, Part, Whom};
-pub use failure::Failure;
-pub use group::{Member, is_over};
-pub use groups::{Group, Joined, Listed};
+pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
+pub use failure::ClientError;
+pub use group::{Membership, must_rejoin};
+pub use groups::{GroupDetails, GroupOverview, MemberDetails};
 pub use partitioner::partition_for;
 pub use producer::Producer;
-pub use reader::{Isolation, Position, Read, Session};
+pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions};
 pub use records::Record;
 pub use security::{Login, Security};
-pub use topics::{Partition, Setting, Source, Topic};
+pub use topics::{Partition, Setting, SettingOrigin, Topic};
 
 /// What DescribeConfigs and its kind call a topic.
 const TOPIC: i8 = 2;

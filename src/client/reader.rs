@@ -8,8 +8,8 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 
-use super::cluster::{Whom, text};
-use super::{Cluster, Failure, Part, records};
+use super::cluster::{Recipient, text};
+use super::{ClientError, Cluster, PartitionName, records};
 use crate::engine::Outcome;
 use crate::engine::batch::marker;
 
@@ -24,7 +24,7 @@ pub enum Isolation {
 
 /// A place in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Position {
+pub enum OffsetSpec {
     /// Its first record.
     Start,
     /// Its end, as the isolation has it.
@@ -35,15 +35,15 @@ pub enum Position {
 
 /// What was read of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Read {
+pub struct PartitionRead {
     /// Which.
-    pub part: Part,
+    pub part: PartitionName,
     /// Where to read on.
     pub next: i64,
     /// The end of what a reader of this isolation may have.
     pub end: i64,
     /// How many records a consumer is shown.
-    pub shown: u64,
+    pub visible: u64,
     /// Offsets and values of those that are not compressed.
     pub values: Vec<(i64, String)>,
 }
@@ -51,10 +51,10 @@ pub struct Read {
 /// What leaders remember of a reader who comes again and again: they leave out of their answers what has not changed
 /// (KIP-227). One id and epoch for each node; nothing where none is kept.
 #[derive(Debug, Default)]
-pub struct Session(BTreeMap<i32, (i32, i32)>);
+pub struct ReadSessions(BTreeMap<i32, (i32, i32)>);
 
-impl Session {
-    /// Other partitions are read from now on: leaders are told all of them anew.
+impl ReadSessions {
+    /// Other partitions are read from now on: leaders are told all of them again.
     pub fn renew(&mut self) {
         self.0.values_mut().for_each(|(_, epoch)| *epoch = 0);
     }
@@ -68,7 +68,7 @@ impl Session {
         let (_, epoch) = self.of(node);
         match answer.session_id {
             0 => self.0.remove(&node),
-            // The numbers go round, and 0 begins anew.
+            // The numbers go round, and 0 begins again.
             id => self.0.insert(node, (id, epoch.checked_add(1).unwrap_or(1))),
         };
     }
@@ -96,9 +96,14 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::insist`].
-    pub async fn offset(&mut self, part: &Part, isolation: Isolation, at: Position) -> Result<i64, Failure> {
+    pub async fn offset(
+        &mut self,
+        part: &PartitionName,
+        isolation: Isolation,
+        at: OffsetSpec,
+    ) -> Result<i64, ClientError> {
         let found = self.offsets(std::slice::from_ref(part), isolation, at).await?;
-        found.get(part).copied().ok_or_else(|| Failure::foreign("ListOffsets", "the partition has no such place"))
+        found.get(part).copied().ok_or_else(|| ClientError::protocol("ListOffsets", "the partition has no such place"))
     }
 
     /// Reads on in these partitions. Where there is nothing new it is waited for, but not longer than `wait`.
@@ -107,17 +112,17 @@ impl Cluster {
     /// As [`Cluster::insist`]; bytes that are no record batches.
     pub async fn read(
         &mut self,
-        from: &BTreeMap<Part, i64>,
+        from: &BTreeMap<PartitionName, i64>,
         isolation: Isolation,
         wait: Duration,
-    ) -> Result<Vec<Read>, Failure> {
+    ) -> Result<Vec<PartitionRead>, ClientError> {
         let mut all = Vec::new();
         for (leader, wanted) in self.by_leader(from).await? {
-            let answer = self.ask_node(leader, 4..=12, &request(&wanted, isolation, (wait, WHOLE))).await?;
+            let answer = self.call_node(leader, 4..=12, &request(&wanted, isolation, (wait, WHOLE))).await?;
             refused(answer.error_code)?;
             for (part, offset) in wanted {
                 let read = self.taken(part, offset, isolation, &answer)?;
-                all.push(read.ok_or_else(|| Failure::foreign("Fetch", "a partition is left out"))?);
+                all.push(read.ok_or_else(|| ClientError::protocol("Fetch", "a partition is left out"))?);
             }
         }
         Ok(all)
@@ -127,16 +132,17 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::read`].
-    pub async fn read_on(
+    pub async fn read_in_session(
         &mut self,
-        session: &mut Session,
-        from: &BTreeMap<Part, i64>,
-        (isolation, wait): (Isolation, Duration),
-    ) -> Result<Vec<Read>, Failure> {
+        session: &mut ReadSessions,
+        from: &BTreeMap<PartitionName, i64>,
+        isolation: Isolation,
+        wait: Duration,
+    ) -> Result<Vec<PartitionRead>, ClientError> {
         let mut all = Vec::new();
         for (leader, wanted) in self.by_leader(from).await? {
             let asked = request(&wanted, isolation, (wait, session.of(leader)));
-            let answer = self.ask_node(leader, 7..=12, &asked).await?;
+            let answer = self.call_node(leader, 7..=12, &asked).await?;
             if matches!(answer.error_code, FETCH_SESSION_ID_NOT_FOUND | INVALID_FETCH_SESSION_EPOCH) {
                 session.0.remove(&leader);
                 continue;
@@ -152,11 +158,11 @@ impl Cluster {
 
     async fn by_leader<'a>(
         &mut self,
-        from: &'a BTreeMap<Part, i64>,
-    ) -> Result<BTreeMap<i32, Vec<(&'a Part, i64)>>, Failure> {
-        let mut by_leader: BTreeMap<i32, Vec<(&Part, i64)>> = BTreeMap::new();
+        from: &'a BTreeMap<PartitionName, i64>,
+    ) -> Result<BTreeMap<i32, Vec<(&'a PartitionName, i64)>>, ClientError> {
+        let mut by_leader: BTreeMap<i32, Vec<(&PartitionName, i64)>> = BTreeMap::new();
         for (part, offset) in from {
-            let leader = self.find(&Whom::Leader(part.clone())).await?;
+            let leader = self.find(&Recipient::Leader(part.clone())).await?;
             by_leader.entry(leader).or_default().push((part, *offset));
         }
         Ok(by_leader)
@@ -165,35 +171,35 @@ impl Cluster {
     /// What the answer says of a partition, if it says anything.
     fn taken(
         &mut self,
-        part: &Part,
+        part: &PartitionName,
         offset: i64,
         isolation: Isolation,
         answer: &FetchResponse,
-    ) -> Result<Option<Read>, Failure> {
+    ) -> Result<Option<PartitionRead>, ClientError> {
         let topics = answer.responses.iter().filter(|topic| topic.topic.as_str() == &*part.topic);
         let own = topics.flat_map(|topic| &topic.partitions).find(|own| own.partition_index == part.index);
         let Some(own) = own else { return Ok(None) };
-        refused(own.error_code).inspect_err(|_| self.forget(&Whom::Leader(part.clone())))?;
+        refused(own.error_code).inspect_err(|_| self.forget(&Recipient::Leader(part.clone())))?;
         let end = match isolation {
             Isolation::ReadUncommitted => own.high_watermark,
             Isolation::ReadCommitted => own.last_stable_offset,
         };
-        let mut read = Read { part: part.clone(), next: offset, end, shown: 0, values: Vec::new() };
-        show(own, isolation, &mut read).map_err(|why| Failure::foreign("Fetch", why))?;
+        let mut read = PartitionRead { part: part.clone(), next: offset, end, visible: 0, values: Vec::new() };
+        show(own, isolation, &mut read).map_err(|why| ClientError::protocol("Fetch", why))?;
         Ok(Some(read))
     }
 }
 
-fn refused(code: i16) -> Result<(), Failure> {
-    if code == 0 { Ok(()) } else { Err(Failure::Refused { what: "Fetch", code }) }
+fn refused(code: i16) -> Result<(), ClientError> {
+    if code == 0 { Ok(()) } else { Err(ClientError::Refused { what: "Fetch", code }) }
 }
 
 fn request(
-    wanted: &[(&Part, i64)],
+    wanted: &[(&PartitionName, i64)],
     isolation: Isolation,
     (wait, (session_id, session_epoch)): (Duration, (i32, i32)),
 ) -> FetchRequest {
-    let topic = |(part, offset): &(&Part, i64)| {
+    let topic = |(part, offset): &(&PartitionName, i64)| {
         let own = FetchPartition::default().with_partition(part.index).with_fetch_offset(*offset);
         let own = own.with_partition_max_bytes(MAX_BYTES);
         FetchTopic::default().with_topic(text(&part.topic).into()).with_partitions(vec![own])
@@ -210,7 +216,7 @@ fn request(
 }
 
 /// Leaves out markers and, for who reads committed, the records of aborted transactions (KIP-98).
-fn show(own: &PartitionData, isolation: Isolation, read: &mut Read) -> Result<(), &'static str> {
+fn show(own: &PartitionData, isolation: Isolation, read: &mut PartitionRead) -> Result<(), &'static str> {
     let listed = own.aborted_transactions.iter().flatten();
     let mut begins: Vec<(i64, i64)> = listed.map(|txn| (txn.first_offset, txn.producer_id.0)).collect();
     begins.sort_unstable();
@@ -236,7 +242,7 @@ fn show(own: &PartitionData, isolation: Isolation, read: &mut Read) -> Result<()
         // A batch is given whole, also to who has read a part of it.
         let new = header.next_offset().saturating_sub(from.max(header.base_offset));
         let count = new.min(i64::from(header.count));
-        read.shown = read.shown.saturating_add(u64::try_from(count).unwrap_or(0));
+        read.visible = read.visible.saturating_add(u64::try_from(count).unwrap_or(0));
         let values = records::values(&header, &batch)?;
         read.values.extend(values.into_iter().filter(|(offset, _)| *offset >= from));
     }

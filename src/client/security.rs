@@ -10,7 +10,7 @@ use rustls::ClientConfig;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::Failure;
+use super::ClientError;
 use super::cluster::text;
 use super::connection::{Connection, Stream};
 use crate::auth::{advice, oauth, plain, scram, tls};
@@ -45,35 +45,40 @@ impl Security {
     ///
     /// # Errors
     /// Why the handshake failed, and which flag helps.
-    pub async fn encrypt(&self, host: &str, socket: TcpStream, within: Duration) -> Result<Box<dyn Stream>, Failure> {
+    pub async fn encrypt(
+        &self,
+        host: &str,
+        socket: TcpStream,
+        within: Duration,
+    ) -> Result<Box<dyn Stream>, ClientError> {
         let Some(config) = &self.tls else { return Ok(Box::new(socket)) };
         let done = timeout(within, tls::connect(Arc::clone(config), host, socket)).await;
         match done.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
             Ok(stream) => Ok(Box::new(stream)),
-            Err(error) => Err(Failure::Tls(advice::on_handshake(&error))),
+            Err(error) => Err(ClientError::Tls(advice::on_handshake(&error))),
         }
     }
 }
 
 impl Login {
     /// Authenticates, and gives the lifetime of the session if it has one (KIP-368).
-    pub(super) async fn present(&self, connection: &mut Connection) -> Result<Option<Duration>, Failure> {
+    pub(super) async fn authenticate(&self, connection: &mut Connection) -> Result<Option<Duration>, ClientError> {
         let name = self.mechanism.as_str();
         let answer = connection.ask(1..=1, &SaslHandshakeRequest::default().with_mechanism(text(name))).await?;
         match answer.error_code {
             0 => {}
             UNSUPPORTED_SASL_MECHANISM => {
                 let offered = answer.mechanisms.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");
-                return Err(Failure::Sasl(format!(
+                return Err(ClientError::Sasl(format!(
                     "the listener does not offer {name}: choose from {offered} with --mechanism"
                 )));
             }
             ILLEGAL_SASL_STATE => {
-                return Err(Failure::Sasl(
+                return Err(ClientError::Sasl(
                     "the listener does not use SASL: leave out --user and --token-file".to_owned(),
                 ));
             }
-            code => return Err(Failure::Refused { what: "SaslHandshake", code }),
+            code => return Err(ClientError::Refused { what: "SaslHandshake", code }),
         }
         let last = match self.mechanism {
             Mechanism::Plain => step(connection, plain::message(&self.user, self.secret.expose())).await?,
@@ -88,8 +93,8 @@ impl Login {
         &self,
         connection: &mut Connection,
         hash: ScramMechanism,
-    ) -> Result<SaslAuthenticateResponse, Failure> {
-        let unproven = |why| Failure::Sasl(format!("the broker did not prove that it knows the user: {why}"));
+    ) -> Result<SaslAuthenticateResponse, ClientError> {
+        let unproven = |why| ClientError::Sasl(format!("the broker did not prove that it knows the user: {why}"));
         let mut client = scram::Client::new(hash, &self.user, self.secret.expose());
         let first = step(connection, client.first()).await?;
         let proof = client.prove(&first.auth_bytes).map_err(unproven)?;
@@ -98,21 +103,21 @@ impl Login {
         Ok(last)
     }
 
-    async fn bearer(&self, connection: &mut Connection) -> Result<SaslAuthenticateResponse, Failure> {
+    async fn bearer(&self, connection: &mut Connection) -> Result<SaslAuthenticateResponse, ClientError> {
         let answer = step(connection, oauth::message(self.secret.expose())).await?;
         if answer.auth_bytes.is_empty() {
             return Ok(answer);
         }
         // RFC 7628: a refusal comes as a challenge, and the error code follows once that is acknowledged.
         step(connection, vec![1]).await?;
-        Err(Failure::Sasl("the token is refused".to_owned()))
+        Err(ClientError::Sasl("the token is refused".to_owned()))
     }
 }
 
-async fn step(connection: &mut Connection, message: Vec<u8>) -> Result<SaslAuthenticateResponse, Failure> {
+async fn step(connection: &mut Connection, message: Vec<u8>) -> Result<SaslAuthenticateResponse, ClientError> {
     let answer =
         connection.ask(0..=2, &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(message))).await?;
-    Failure::unless_none("SaslAuthenticate", answer.error_code, answer.error_message.as_ref())
-        .map_err(|refusal| Failure::Sasl(refusal.to_string()))?;
+    ClientError::check_code("SaslAuthenticate", answer.error_code, answer.error_message.as_ref())
+        .map_err(|refusal| ClientError::Sasl(refusal.to_string()))?;
     Ok(answer)
 }

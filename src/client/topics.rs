@@ -8,8 +8,8 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{BrokerId, DescribeConfigsRequest, ListOffsetsRequest, ListOffsetsResponse};
 
-use super::cluster::{Whom, text};
-use super::{Cluster, Failure, Isolation, Part, Position, TOPIC};
+use super::cluster::{Recipient, text};
+use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, TOPIC};
 
 /// A topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,8 +24,8 @@ pub struct Topic {
 
 impl Topic {
     /// Its partitions by their names.
-    pub fn parts(&self) -> impl Iterator<Item = Part> {
-        self.partitions.iter().map(|own| Part::new(&self.name, own.index))
+    pub fn parts(&self) -> impl Iterator<Item = PartitionName> {
+        self.partitions.iter().map(|own| PartitionName::new(&self.name, own.index))
     }
 }
 
@@ -48,12 +48,12 @@ pub struct Setting {
     /// Its value, unless the broker keeps it secret.
     pub value: Option<String>,
     /// Who set it.
-    pub source: Source,
+    pub source: SettingOrigin,
 }
 
 /// Who set a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Source {
+pub enum SettingOrigin {
     /// It was set for this topic.
     Topic,
     /// It was set for the brokers.
@@ -68,18 +68,18 @@ impl Cluster {
     /// The cluster's own id, which stays for as long as its data do.
     ///
     /// # Errors
-    /// As [`Cluster::ask`].
-    pub async fn id(&mut self) -> Result<String, Failure> {
+    /// As [`Cluster::call`].
+    pub async fn id(&mut self) -> Result<String, ClientError> {
         let own = self.metadata(None).await?.cluster_id;
-        own.map(|id| id.to_string()).ok_or_else(|| Failure::foreign("Metadata", "the cluster does not say its id"))
+        own.map(|id| id.to_string()).ok_or_else(|| ClientError::protocol("Metadata", "the cluster does not say its id"))
     }
 
     /// All topics, by name.
     ///
     /// # Errors
-    /// As [`Cluster::ask`].
-    pub async fn topics(&mut self) -> Result<Vec<Topic>, Failure> {
-        let answer = self.learn(None).await?;
+    /// As [`Cluster::call`].
+    pub async fn topics(&mut self) -> Result<Vec<Topic>, ClientError> {
+        let answer = self.fetch_metadata(None).await?;
         let mut topics: Vec<Topic> = answer.topics.iter().map(topic).collect();
         topics.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(topics)
@@ -88,25 +88,25 @@ impl Cluster {
     /// One topic.
     ///
     /// # Errors
-    /// As [`Cluster::ask`], or refused, as when there is none of this name.
-    pub async fn topic(&mut self, name: &str) -> Result<Topic, Failure> {
+    /// As [`Cluster::call`], or refused, as when there is none of this name.
+    pub async fn topic(&mut self, name: &str) -> Result<Topic, ClientError> {
         let answer = self.metadata(Some(name)).await?;
-        let own = answer.topics.first().ok_or_else(|| Failure::foreign("Metadata", "the topic is left out"))?;
-        Failure::unless_none("Metadata", own.error_code, None)?;
+        let own = answer.topics.first().ok_or_else(|| ClientError::protocol("Metadata", "the topic is left out"))?;
+        ClientError::check_code("Metadata", own.error_code, None)?;
         Ok(topic(own))
     }
 
     /// All settings of a topic, by name.
     ///
     /// # Errors
-    /// As [`Cluster::ask`], or refused.
-    pub async fn settings(&mut self, topic: &str) -> Result<Vec<Setting>, Failure> {
+    /// As [`Cluster::call`], or refused.
+    pub async fn settings(&mut self, topic: &str) -> Result<Vec<Setting>, ClientError> {
         const WHAT: &str = "DescribeConfigs";
         let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(text(topic));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
-        let answer = self.ask(&Whom::Anyone, 1..=4, &request).await?;
-        let own = answer.results.first().ok_or_else(|| Failure::foreign(WHAT, "the topic is left out"))?;
-        Failure::unless_none(WHAT, own.error_code, own.error_message.as_ref())?;
+        let answer = self.call(&Recipient::AnyBroker, 1..=4, &request).await?;
+        let own = answer.results.first().ok_or_else(|| ClientError::protocol(WHAT, "the topic is left out"))?;
+        ClientError::check_code(WHAT, own.error_code, own.error_message.as_ref())?;
         let mut settings: Vec<Setting> = own.configs.iter().map(setting).collect();
         settings.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(settings)
@@ -115,26 +115,26 @@ impl Cluster {
     /// Where these partitions begin or end, or have their first record of a time; those that have none are left out.
     ///
     /// # Errors
-    /// As [`Cluster::insist`].
+    /// As [`Cluster::call_with_retry`].
     pub async fn offsets(
         &mut self,
-        parts: &[Part],
+        parts: &[PartitionName],
         isolation: Isolation,
-        at: Position,
-    ) -> Result<BTreeMap<Part, i64>, Failure> {
+        at: OffsetSpec,
+    ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
         self.offsets_but(None, parts, isolation, at).await
     }
 
     /// The same for people to see: a partition whose files are damaged is left out, so that the others can be shown.
     ///
     /// # Errors
-    /// As [`Cluster::insist`].
-    pub async fn sound_offsets(
+    /// As [`Cluster::call_with_retry`].
+    pub async fn readable_offsets(
         &mut self,
-        parts: &[Part],
+        parts: &[PartitionName],
         isolation: Isolation,
-        at: Position,
-    ) -> Result<BTreeMap<Part, i64>, Failure> {
+        at: OffsetSpec,
+    ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
         self.offsets_but(Some(KAFKA_STORAGE_ERROR), parts, isolation, at).await
     }
 
@@ -142,13 +142,13 @@ impl Cluster {
     async fn offsets_but(
         &mut self,
         without: Option<i16>,
-        parts: &[Part],
+        parts: &[PartitionName],
         isolation: Isolation,
-        at: Position,
-    ) -> Result<BTreeMap<Part, i64>, Failure> {
-        let mut by_leader: BTreeMap<i32, Vec<&Part>> = BTreeMap::new();
+        at: OffsetSpec,
+    ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
+        let mut by_leader: BTreeMap<i32, Vec<&PartitionName>> = BTreeMap::new();
         for part in parts {
-            by_leader.entry(self.find(&Whom::Leader(part.clone())).await?).or_default().push(part);
+            by_leader.entry(self.find(&Recipient::Leader(part.clone())).await?).or_default().push(part);
         }
         let mut offsets = BTreeMap::new();
         for own in by_leader.values() {
@@ -158,10 +158,10 @@ impl Cluster {
                 let mut codes = answer.topics.iter().flat_map(|topic| &topic.partitions).map(|own| own.error_code);
                 codes.find(|code| *code != 0 && Some(*code) != without).unwrap_or(0)
             };
-            let answer = self.insist(&Whom::Leader((*first).clone()), (2..=7, &request), code).await?;
+            let answer = self.call_with_retry(&Recipient::Leader((*first).clone()), 2..=7, &request, code).await?;
             let found = answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(|own| (&topic.name, own)));
             let found = found.filter(|(_, own)| own.offset >= 0);
-            offsets.extend(found.map(|(topic, own)| (Part::new(topic, own.partition_index), own.offset)));
+            offsets.extend(found.map(|(topic, own)| (PartitionName::new(topic, own.partition_index), own.offset)));
         }
         Ok(offsets)
     }
@@ -181,18 +181,18 @@ fn topic(own: &MetadataResponseTopic) -> Topic {
 
 fn setting(own: &DescribeConfigsResourceResult) -> Setting {
     let source = match own.config_source {
-        1 => Source::Topic,
-        2..=4 => Source::Broker,
-        _ => Source::Default,
+        1 => SettingOrigin::Topic,
+        2..=4 => SettingOrigin::Broker,
+        _ => SettingOrigin::Default,
     };
     Setting { name: own.name.to_string(), value: own.value.as_ref().map(ToString::to_string), source }
 }
 
-fn request(parts: &[&Part], isolation: Isolation, at: Position) -> ListOffsetsRequest {
+fn request(parts: &[&PartitionName], isolation: Isolation, at: OffsetSpec) -> ListOffsetsRequest {
     let timestamp = match at {
-        Position::Start => -2,
-        Position::End => -1,
-        Position::Since(unix_ms) => unix_ms,
+        OffsetSpec::Start => -2,
+        OffsetSpec::End => -1,
+        OffsetSpec::Since(unix_ms) => unix_ms,
     };
     let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for part in parts {

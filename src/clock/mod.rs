@@ -10,10 +10,10 @@ use crate::engine::Now;
 
 /// A handle on the two clocks: cheap to clone, the same clock in every clone.
 #[derive(Clone, Debug)]
-pub struct Clock(Source);
+pub struct Clock(ClockSource);
 
 #[derive(Clone, Debug)]
-enum Source {
+enum ClockSource {
     /// The machine's clocks; the monotonic one counts from here.
     System { start: Instant },
     /// A clock that moves only when it is told to.
@@ -30,14 +30,14 @@ impl Clock {
     #[must_use]
     #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
     pub fn system() -> Self {
-        Self(Source::System { start: Instant::now() })
+        Self(ClockSource::System { start: Instant::now() })
     }
 
     /// A clock for tests: monotonic time 0, wall time `start_wall_ms`; it stands still until it is moved.
     #[must_use]
     pub fn manual(start_wall_ms: i64) -> Self {
         let now = Mutex::new(Now { mono_ms: 0, wall_ms: start_wall_ms });
-        Self(Source::Manual(Arc::new(Manual { now, watchers: Mutex::new(Vec::new()) })))
+        Self(ClockSource::Manual(Arc::new(Manual { now, watchers: Mutex::new(Vec::new()) })))
     }
 
     /// Reads both clocks. A machine whose wall clock lies before 1970 reads as 0 there.
@@ -45,11 +45,11 @@ impl Clock {
     #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
     pub fn now(&self) -> Now {
         match &self.0 {
-            Source::System { start } => {
+            ClockSource::System { start } => {
                 let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 Now { mono_ms: whole_ms(start.elapsed()), wall_ms: whole_ms(wall) }
             }
-            Source::Manual(manual) => *manual.now.lock(),
+            ClockSource::Manual(manual) => *manual.now.lock(),
         }
     }
 
@@ -57,8 +57,8 @@ impl Clock {
     #[must_use]
     pub fn exact(&self) -> Duration {
         match &self.0 {
-            Source::System { start } => start.elapsed(),
-            Source::Manual(manual) => Duration::from_millis(u64::try_from(manual.now.lock().mono_ms).unwrap_or(0)),
+            ClockSource::System { start } => start.elapsed(),
+            ClockSource::Manual(manual) => Duration::from_millis(u64::try_from(manual.now.lock().mono_ms).unwrap_or(0)),
         }
     }
 
@@ -68,11 +68,11 @@ impl Clock {
     #[must_use]
     pub fn sleep_until(&self, deadline_ms: i64) -> Option<Duration> {
         match &self.0 {
-            Source::System { .. } => {
+            ClockSource::System { .. } => {
                 let left_ms = deadline_ms.saturating_sub(self.now().mono_ms);
                 Some(Duration::from_millis(u64::try_from(left_ms).unwrap_or(0)))
             }
-            Source::Manual(_) => None,
+            ClockSource::Manual(_) => None,
         }
     }
 
@@ -80,8 +80,8 @@ impl Clock {
     /// whoever waits on it sleeps for [`Clock::sleep_until`].
     pub fn subscribe(&self, told: Box<dyn Fn() + Send + Sync>) {
         match &self.0 {
-            Source::System { .. } => drop(told),
-            Source::Manual(manual) => manual.watchers.lock().push(Arc::from(told)),
+            ClockSource::System { .. } => drop(told),
+            ClockSource::Manual(manual) => manual.watchers.lock().push(Arc::from(told)),
         }
     }
 
@@ -100,8 +100,8 @@ impl Clock {
 
     fn moved(&self, next: impl FnOnce(Now) -> Now) {
         match &self.0 {
-            Source::System { .. } => {}
-            Source::Manual(manual) => {
+            ClockSource::System { .. } => {}
+            ClockSource::Manual(manual) => {
                 {
                     let mut now = manual.now.lock();
                     *now = next(*now);

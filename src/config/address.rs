@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::sources::Surroundings;
+use super::sources::Environment;
 
 /// `host:port`, the host a name or a number.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -92,7 +92,7 @@ impl Advertised {
     }
 
     /// Reads `host` or `host:port` after its templates have been filled in.
-    fn resolve(template: &str, around: &Surroundings) -> Result<Self, String> {
+    fn resolve(template: &str, around: &Environment) -> Result<Self, String> {
         let text = expand(template, around)?;
         let (host, port) = split(&text)?;
         if host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
@@ -116,7 +116,7 @@ impl Advertised {
     }
 
     /// What was said in place of this one. A port without a host, as `KAFKA_ADVERTISED_PORT` gives it, leaves the host.
-    pub(super) fn or(&self, template: &str, around: &Surroundings) -> Result<Self, String> {
+    pub(super) fn or(&self, template: &str, around: &Environment) -> Result<Self, String> {
         if !template.starts_with(':') {
             return Self::resolve(template, around);
         }
@@ -150,7 +150,7 @@ fn split(text: &str) -> Result<(String, Option<u16>), String> {
 const TEMPLATES: &str = "{hostname}, {pod_name}, {pod_ip}, {node_ip} and {ordinal}";
 
 /// Fills in `{hostname}` and its like.
-fn expand(template: &str, around: &Surroundings) -> Result<String, String> {
+fn expand(template: &str, around: &Environment) -> Result<String, String> {
     let mut out = String::new();
     let mut rest = template;
     while let Some((before, after)) = rest.split_once('{') {
@@ -163,7 +163,7 @@ fn expand(template: &str, around: &Surroundings) -> Result<String, String> {
     Ok(out)
 }
 
-fn filled(name: &str, around: &Surroundings) -> Result<String, String> {
+fn filled(name: &str, around: &Environment) -> Result<String, String> {
     let variable = |name: &str| around.vars.get(name).filter(|value| !value.is_empty()).cloned();
     let needed = |var: &str| variable(var).ok_or_else(|| format!("{{{name}}} needs the environment variable {var}"));
     match name {

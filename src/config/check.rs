@@ -6,24 +6,25 @@ use figment::Figment;
 use figment::providers::Serialized;
 use figment::value::Value;
 
-use super::declared::Declared;
+use super::declared::DeclaredTopics;
 use super::flags::Flags;
-use super::settings::{Accepts, SETTINGS, Setting, Settings, find};
-use super::sources::{Entry, Origin, Surroundings, gather};
+use super::settings::{Accepts, RawConfig, SETTINGS, Setting, find};
+use super::sources::{Entry, Environment, Origin, collect};
 use super::{
-    Config, ConfigError, Endpoint, HostPort, Loaded, Ratio, Shown, console, limits, listeners, securing, shares,
+    Config, ConfigError, EffectiveSetting, Endpoint, HostPort, LoadedConfig, Ratio, console, limits, listeners,
+    securing, shares,
 };
 
 /// See [`Config::load`].
-pub(super) fn load(flags: &Flags, around: &Surroundings) -> Result<Loaded, ConfigError> {
-    let said = gather(flags, around)?;
-    let mut figment = Figment::from(Serialized::defaults(Settings::default()));
+pub(super) fn load(flags: &Flags, around: &Environment) -> Result<LoadedConfig, ConfigError> {
+    let said = collect(flags, around)?;
+    let mut figment = Figment::from(Serialized::defaults(RawConfig::default()));
     let mut winners = BTreeMap::new();
     for entry in said.entries {
         winners.insert(entry.key.clone(), entry);
     }
     let mut notes = said.notes;
-    for (entry, why) in said.unread {
+    for (entry, why) in said.invalid {
         match winners.get(&entry.key) {
             Some(winner) if winner.origin != entry.origin => {
                 notes.push(format!("{why}; it has no effect now, for {} comes from {}", entry.key, winner.origin));
@@ -37,25 +38,25 @@ pub(super) fn load(flags: &Flags, around: &Surroundings) -> Result<Loaded, Confi
         }
         figment = figment.merge(Serialized::default(&entry.key, entry.value.clone()));
     }
-    let figment = limits::agree(figment, &winners, &mut notes)?;
+    let figment = limits::reconcile(figment, &winners, &mut notes)?;
     let (figment, derived) = shares::derive(figment, (&winners, around.memory), &mut notes);
-    let settings = figment.extract::<Settings>().map_err(|error| ConfigError(error.to_string()))?;
+    let settings = figment.extract::<RawConfig>().map_err(|error| ConfigError(error.to_string()))?;
     let listeners = listeners::resolve(&settings, &winners, around)?;
     let set = |key: &&str| winners.get(*key).is_some_and(|entry| entry.origin != Origin::Default);
     let given = SETTINGS.iter().map(|setting| setting.key).filter(set).collect();
     let mut config = Config { given, ..settings.clone().with_listeners(listeners) };
     config.console.bind = config.console.bind.set_by(winners.get("console.bind").map(|entry| &entry.origin));
-    listeners::apart(&config)?;
+    listeners::check_distinct(&config)?;
     securing::secure(&mut config, &settings, &around.dir).map_err(ConfigError)?;
     notes.extend(securing::warnings(&config, &settings));
-    Ok(Loaded { values: shown(&figment, &winners, &derived), config, notes })
+    Ok(LoadedConfig { values: effective_values(&figment, &winners, &derived), config, notes })
 }
 
 /// Whether one value can be.
 fn check(setting: &Setting, entry: &Entry) -> Result<(), ConfigError> {
     let value = &entry.value;
     let wrong =
-        |why| ConfigError(format!("{} ({}): {why}: write {}", entry.key, entry.origin, wanted(setting.accepts)));
+        |why| ConfigError(format!("{} ({}): {why}: write {}", entry.key, entry.origin, expected(setting.accepts)));
     let good = match setting.accepts {
         Accepts::Switch => value.to_bool().is_some(),
         Accepts::Number { min, max, .. } => {
@@ -76,10 +77,10 @@ fn check(setting: &Setting, entry: &Entry) -> Result<(), ConfigError> {
         Accepts::Endpoint => value.as_str().is_some_and(|text| Endpoint::read(text).is_some()),
         Accepts::Ratio => Ratio::read(value).is_some(),
         Accepts::Words(words) => value.as_str().is_some_and(|list| are_words(list, words)),
-        Accepts::Topics => return Declared::read(value).map(drop).map_err(wrong),
+        Accepts::Topics => return DeclaredTopics::read(value).map(drop).map_err(wrong),
         Accepts::Parsed(syntax) => return syntax.show(value).map(drop).map_err(wrong),
     };
-    if good { Ok(()) } else { Err(refuse(entry, &wanted(setting.accepts))) }
+    if good { Ok(()) } else { Err(refuse(entry, &expected(setting.accepts))) }
 }
 
 /// Whether a variable of Kafka's images said it.
@@ -104,7 +105,7 @@ fn is_level(text: &str) -> bool {
 }
 
 /// What may be written, as the end of a sentence that begins with "write".
-pub(super) fn wanted(accepts: Accepts) -> String {
+pub(super) fn expected(accepts: Accepts) -> String {
     match accepts {
         Accepts::Switch => "true or false".to_owned(),
         Accepts::Number { unit: "", min, max } => format!("a whole number from {min} to {max}"),
@@ -116,7 +117,7 @@ pub(super) fn wanted(accepts: Accepts) -> String {
         Accepts::AddressOrOff => "an address with a port, such as 127.0.0.1:9645, or off".to_owned(),
         Accepts::Hosts => "host names without scheme or port, such as oncelog,console.example.com".to_owned(),
         Accepts::Advertised => "a name clients can reach, such as broker.example.com:9092 or {hostname}".to_owned(),
-        Accepts::Parsed(syntax) => syntax.wanted().to_owned(),
+        Accepts::Parsed(syntax) => syntax.expected().to_owned(),
         Accepts::Directory => "a directory".to_owned(),
         Accepts::Level => "error, warn, info, debug or trace, or directives like info,oncelog::net=debug".to_owned(),
         Accepts::Endpoint => "where to post traces, such as http://localhost:4318; https is not spoken".to_owned(),
@@ -134,13 +135,17 @@ fn refuse(entry: &Entry, instead: &str) -> ConfigError {
 }
 
 /// Every setting in the order of the reference, the listeners that the user named behind the two that are always there.
-fn shown(figment: &Figment, winners: &BTreeMap<String, Entry>, derived: &BTreeMap<&'static str, Origin>) -> Vec<Shown> {
+fn effective_values(
+    figment: &Figment,
+    winners: &BTreeMap<String, Entry>,
+    derived: &BTreeMap<&'static str, Origin>,
+) -> Vec<EffectiveSetting> {
     let nobody = |key: &str| derived.get(key).cloned().unwrap_or(Origin::Default);
-    let line = |key: &str, setting: &Setting| Shown {
+    let line = |key: &str, setting: &Setting| EffectiveSetting {
         key: key.to_owned(),
         value: figment.find_value(key).map(|value| readable(setting, &value)).unwrap_or_default(),
         origin: winners.get(key).map_or_else(|| nobody(key), |entry| entry.origin.clone()),
-        meaning: setting.meaning,
+        description: setting.description,
     };
     let mut lines = Vec::new();
     for setting in SETTINGS {
@@ -155,7 +160,7 @@ fn shown(figment: &Figment, winners: &BTreeMap<String, Entry>, derived: &BTreeMa
 
 fn readable(setting: &Setting, value: &Value) -> String {
     match setting.accepts {
-        Accepts::Topics => Declared::read(value).map(|topics| topics.to_string()).unwrap_or_default(),
+        Accepts::Topics => DeclaredTopics::read(value).map(|topics| topics.to_string()).unwrap_or_default(),
         Accepts::Hosts => console::hosts(value).unwrap_or_default().join(","),
         Accepts::Parsed(syntax) => syntax.show(value).unwrap_or_default(),
         Accepts::Switch
@@ -182,7 +187,7 @@ pub(super) fn plain(value: &Value) -> String {
 fn quoted(value: &Value) -> String {
     match value {
         Value::String(_, text) => format!("{text:?}"),
-        Value::Char(_, letter) => format!("{letter:?}"),
+        Value::Char(_, character) => format!("{character:?}"),
         Value::Bool(_, on) => on.to_string(),
         Value::Num(_, number) => match whole(value) {
             Some(whole) => whole.to_string(),

@@ -46,20 +46,20 @@ impl ConsoleBind {
 /// The settings as they are written. Each has been checked when they are resolved.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct WrittenConsole {
+pub(super) struct RawConsole {
     bind: String,
     read_only: Option<bool>,
     hosts: Value,
     pub(super) tls: bool,
 }
 
-impl Default for WrittenConsole {
+impl Default for RawConsole {
     fn default() -> Self {
         Self { bind: "127.0.0.1:9645".to_owned(), read_only: None, hosts: Value::from(""), tls: false }
     }
 }
 
-impl WrittenConsole {
+impl RawConsole {
     pub(super) fn resolve(self) -> Console {
         let bind = self.bind.parse::<HostPort>();
         Console {

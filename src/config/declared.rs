@@ -23,9 +23,9 @@ pub struct DeclaredTopic {
 
 /// All of them, in the order they are written.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Declared(pub(super) Vec<DeclaredTopic>);
+pub(super) struct DeclaredTopics(pub(super) Vec<DeclaredTopic>);
 
-impl Declared {
+impl DeclaredTopics {
     /// Reads tables with `name`, `partitions` and `configs`, or `name:partitions:replicas:cleanup.policy` with commas or
     /// line ends between topics. On error, what is wrong.
     pub(super) fn read(value: &Value) -> Result<Self, String> {
@@ -43,7 +43,7 @@ impl Declared {
     }
 }
 
-impl fmt::Display for Declared {
+impl fmt::Display for DeclaredTopics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>().join(","))
     }
@@ -124,13 +124,13 @@ fn partitions(name: &str, text: &str) -> Result<i32, String> {
     count.ok_or_else(|| format!("{text:?} is no number of partitions for {name:?}"))
 }
 
-impl Serialize for Declared {
+impl Serialize for DeclaredTopics {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for Declared {
+impl<'de> Deserialize<'de> for DeclaredTopics {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let value = <Value as Deserialize>::deserialize(from)?;
         Self::read(&value).map_err(serde::de::Error::custom)

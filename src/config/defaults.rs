@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use super::sources::{Entry, Origin, Said, Surroundings, entry, from_toml};
+use super::sources::{Entry, Environment, Origin, SourceEntries, entry, from_toml};
 use super::{ConfigError, HostPort, listeners, volumes};
 
 /// Names the file.
@@ -18,7 +18,7 @@ const EXTERNAL_BIND: &str = "listeners.external.bind";
 const META: &str = "meta.db";
 
 /// What holds where the user says nothing: the built-in listener, then what the file says, if one is named.
-pub(super) fn gather(around: &Surroundings) -> Result<Vec<Entry>, ConfigError> {
+pub(super) fn load(around: &Environment) -> Result<Vec<Entry>, ConfigError> {
     let mut entries = vec![entry(EXTERNAL_BIND, "127.0.0.1:9092", Origin::Default)?];
     if let Some(path) = around.vars.get(VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from) {
         let text = std::fs::read_to_string(around.dir.join(&path)).map_err(|error| {
@@ -30,11 +30,12 @@ pub(super) fn gather(around: &Surroundings) -> Result<Vec<Entry>, ConfigError> {
 }
 
 /// Takes out what would contradict the user's own words.
-pub(super) fn give_way(said: &mut Said, around: &Surroundings) {
+pub(super) fn yield_to_user(said: &mut SourceEntries, around: &Environment) {
     take_volume(said, around);
     keep_data(said, around);
-    let by_user = Names::of(said.entries.iter().filter(|entry| !is_default(entry)));
-    let gone = |entry: &&Entry| is_default(entry) && listener(entry).is_some_and(|name| !by_user.leave(name, entry));
+    let by_user = UserListeners::of(said.entries.iter().filter(|entry| !is_default(entry)));
+    let gone =
+        |entry: &&Entry| is_default(entry) && listener(entry).is_some_and(|name| !by_user.keeps_default(name, entry));
     let gone = said.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect::<BTreeSet<_>>();
     let published = if by_user.is_secure { Vec::new() } else { published(&said.entries, &by_user.ports) };
     said.entries.retain(|entry| !is_default(entry) || listener(entry).is_none_or(|name| !gone.contains(name)));
@@ -58,7 +59,7 @@ fn published(entries: &[Entry], taken: &BTreeSet<u16>) -> Vec<Entry> {
 
 /// What a user says of listeners.
 #[derive(Default)]
-struct Names {
+struct UserListeners {
     /// Those of which anything is said.
     mentioned: BTreeSet<String>,
     /// Those that are bound where listeners are listed.
@@ -69,7 +70,7 @@ struct Names {
     is_secure: bool,
 }
 
-impl Names {
+impl UserListeners {
     fn of<'e>(entries: impl Iterator<Item = &'e Entry>) -> Self {
         let mut names = Self::default();
         for entry in entries {
@@ -86,7 +87,7 @@ impl Names {
 
     /// Whether a default listener stays open beside those of the user. The external one does beside an internal one, as
     /// it is open by default wherever the broker runs.
-    fn leave(&self, name: &str, entry: &Entry) -> bool {
+    fn keeps_default(&self, name: &str, entry: &Entry) -> bool {
         let wanted = self.listed.is_empty() || (name == "external" && self.listed.iter().eq(["internal"]));
         self.mentioned.contains(name)
             || (wanted && !self.is_secure && port(entry).is_none_or(|port| !self.ports.contains(&port)))
@@ -111,12 +112,12 @@ fn is_list(origin: &Origin) -> bool {
     match origin {
         Origin::File(_) => true,
         Origin::Env(name) => name.starts_with("KAFKA_"),
-        Origin::Default | Origin::Found(_) | Origin::Share | Origin::Defaults(_) | Origin::Flag(_) => false,
+        Origin::Default | Origin::Detected(_) | Origin::Share | Origin::Defaults(_) | Origin::Flag(_) => false,
     }
 }
 
 /// Where nobody names a data directory, a volume that was mounted for Kafka's image is it, unless there is data already.
-fn take_volume(said: &mut Said, around: &Surroundings) {
+fn take_volume(said: &mut SourceEntries, around: &Environment) {
     let places = said.entries.iter().filter(|entry| entry.key == "data_dir").collect::<Vec<_>>();
     let [own] = places.as_slice() else { return };
     let Some(path) = own.value.as_str().filter(|_| is_default(own)).map(|path| around.dir.join(path)) else { return };
@@ -129,7 +130,7 @@ fn take_volume(said: &mut Said, around: &Surroundings) {
 
 /// Records that are in the default directory must be found again by the user whose compose file names another one that
 /// is empty: Kafka's examples set `KAFKA_LOG_DIRS` to a directory that no volume holds.
-fn keep_data(said: &mut Said, around: &Surroundings) {
+fn keep_data(said: &mut SourceEntries, around: &Environment) {
     let directory = |entry: &Entry| entry.value.as_str().map(|path| around.dir.join(path));
     let holds_data = |entry: &Entry| directory(entry).is_some_and(|path| path.join(META).exists());
     let mut places = said.entries.iter().filter(|entry| entry.key == "data_dir");

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::kafka_names::{ALSO, SAME, Unit, is_usual};
-use super::kafka_security::{self, Asked};
+use super::kafka_names::{ALIASES, SAME, Unit, is_ignored};
+use super::kafka_security::{self, RequestedSecurity};
 use super::settings::{Accepts, find};
-use super::sources::{Origin, Said, entry, unquoted};
+use super::sources::{Origin, SourceEntries, entry, unquoted};
 use super::{ConfigError, kafka_listeners};
 
 type Vars = BTreeMap<String, String>;
 
 /// Settings that decide what is kept, and for how long: a value for one of them is taken as it is, or stops the start.
-const KEEPING: &[&str] = &[
+const RETENTION_KEYS: &[&str] = &[
     "groups.offsets_retention_minutes",
     "producers.id_expiration_ms",
     "topics.cleanup_policy",
@@ -27,18 +27,18 @@ pub(super) struct Variable<'a> {
 }
 
 /// Adds what the variables say; those without a meaning here are named in one note.
-pub(super) fn add(vars: &Vars, asked: Option<&Asked>, said: &mut Said) -> Result<(), ConfigError> {
+pub(super) fn add(vars: &Vars, asked: Option<&RequestedSecurity>, said: &mut SourceEntries) -> Result<(), ConfigError> {
     let topics = topics(vars);
     let mut given = by_property(vars);
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
         variable.value = topics;
     }
-    for (property, key, unit) in ALSO {
+    for (property, key, unit) in ALIASES {
         if let Some(variable) = given.get(*property) {
             match unit {
                 Unit::Same => take(variable, key, said)?,
-                Unit::Minutes => take_longer(variable, key, ("minutes", 60_000), said)?,
-                Unit::Hours => take_longer(variable, key, ("hours", 3_600_000), said)?,
+                Unit::Minutes => take_duration(variable, key, "minutes", 60_000, said)?,
+                Unit::Hours => take_duration(variable, key, "hours", 3_600_000, said)?,
             }
         }
     }
@@ -47,11 +47,11 @@ pub(super) fn add(vars: &Vars, asked: Option<&Asked>, said: &mut Said) -> Result
             take(variable, key, said)?;
         }
     }
-    said.entries.extend(kafka_listeners::doors(vars)?);
+    said.entries.extend(kafka_listeners::entries(vars)?);
     if let Some(asked) = asked {
         kafka_security::add(&mut given, asked, &kafka_listeners::renamed(vars)?, said)?;
     }
-    remark(&given, said);
+    warn_ignored(&given, said);
     Ok(())
 }
 
@@ -86,14 +86,14 @@ fn plain_name(name: &str) -> String {
     name.replacen("KAFKA_CFG_", "KAFKA_", 1)
 }
 
-fn take(variable: &Variable<'_>, key: &str, said: &mut Said) -> Result<(), ConfigError> {
+fn take(variable: &Variable<'_>, key: &str, said: &mut SourceEntries) -> Result<(), ConfigError> {
     let Variable { name, value } = variable;
     if key == "data_dir" && value.contains(',') {
         let instead = "write one directory: partitions are not spread over several";
-        return unread(variable, key, format!("{name} is {value:?}, a list: {instead}"), said);
+        return defer_error(variable, key, format!("{name} is {value:?}, a list: {instead}"), said);
     }
     let text = match (find(key).map(|setting| setting.accepts), unquoted(value).parse::<i64>()) {
-        (Some(Accepts::Number { min, max, .. }), Ok(number)) => match within(key, number, (min, max)) {
+        (Some(Accepts::Number { min, max, .. }), Ok(number)) => match within(key, number, min, max) {
             Some(fits) if fits != number && number >= 0 => {
                 said.notes.push(format!("{name} is {number}: {fits} is used, the nearest that is possible here"));
                 fits.to_string()
@@ -110,24 +110,25 @@ fn take(variable: &Variable<'_>, key: &str, said: &mut Said) -> Result<(), Confi
 }
 
 /// The number that a setting gets: Kafka takes more of them for some. `None` leaves the setting as it is.
-fn within(key: &str, number: i64, (min, max): (i64, i64)) -> Option<i64> {
+fn within(key: &str, number: i64, min: i64, max: i64) -> Option<i64> {
     match key {
         // Any negative number is no limit.
         "topics.retention_bytes" => Some(number.max(-1)),
         "net.idle_timeout_ms" if number < 0 => Some(max),
         // No limit is Kafka's default. Here there always is one.
         "net.request_memory_bytes" if number < 0 => None,
-        _ if number < 0 || KEEPING.contains(&key) => Some(number),
+        _ if number < 0 || RETENTION_KEYS.contains(&key) => Some(number),
         _ => Some(number.clamp(min, max)),
     }
 }
 
 /// A time in minutes or hours for a setting in milliseconds.
-fn take_longer(
+fn take_duration(
     variable: &Variable<'_>,
     key: &str,
-    (unit, length_ms): (&str, i64),
-    said: &mut Said,
+    unit: &str,
+    length_ms: i64,
+    said: &mut SourceEntries,
 ) -> Result<(), ConfigError> {
     let Variable { name, value } = variable;
     let for_ever = key == "topics.retention_ms";
@@ -138,7 +139,7 @@ fn take_longer(
         Ok(_) | Err(_) => {
             let end = if for_ever { ", or -1 for ever" } else { "" };
             let why = format!("{name} is {value:?}: write a whole number of {unit}, 1 or more{end}");
-            return unread(variable, key, why, said);
+            return defer_error(variable, key, why, said);
         }
     };
     said.entries.push(entry(key, &ms.to_string(), Origin::Env((*name).to_owned()))?);
@@ -146,21 +147,21 @@ fn take_longer(
 }
 
 /// Leaves a value that cannot be in its place, for it matters only if nothing else sets `key`.
-fn unread(variable: &Variable<'_>, key: &str, why: String, said: &mut Said) -> Result<(), ConfigError> {
+fn defer_error(variable: &Variable<'_>, key: &str, why: String, said: &mut SourceEntries) -> Result<(), ConfigError> {
     let entry = entry(key, variable.value, Origin::Env(variable.name.to_owned()))?;
     said.entries.push(entry.clone());
-    said.unread.push((entry, ConfigError(why)));
+    said.invalid.push((entry, ConfigError(why)));
     Ok(())
 }
 
-fn remark(given: &BTreeMap<String, Variable<'_>>, said: &mut Said) {
+fn warn_ignored(given: &BTreeMap<String, Variable<'_>>, said: &mut SourceEntries) {
     let known = |property: &str| {
         let same = SAME.iter().any(|(name, _)| *name == property);
-        same || ALSO.iter().any(|(name, ..)| *name == property) || is_usual(property)
+        same || ALIASES.iter().any(|(name, ..)| *name == property) || is_ignored(property)
     };
     let unknown = |(property, variable): (&String, &Variable<'_>)| {
         let plain = plain_name(variable.name);
-        let heard = known(property) || kafka_listeners::is_about(variable.name) || of_kubernetes(&plain);
+        let heard = known(property) || kafka_listeners::is_listener_variable(variable.name) || of_kubernetes(&plain);
         (!heard).then(|| variable.name.to_owned())
     };
     let ignored = given.iter().filter_map(unknown).collect::<Vec<_>>();

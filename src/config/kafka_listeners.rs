@@ -1,4 +1,4 @@
-//! Kafka's variables about listeners, read as Kafka and its images read them: any letter case, blanks around what is
+//! Kafka's variables about listeners, read as Kafka and its images read them: any message case, blanks around what is
 //! listed, empty hosts, and the listeners of controllers left out, for they have nobody to serve here.
 
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ const PREFIXES: [&str; 2] = ["KAFKA_", "KAFKA_CFG_"];
 type Vars = BTreeMap<String, String>;
 
 /// Whether a variable is read here.
-pub(super) fn is_about(name: &str) -> bool {
+pub(super) fn is_listener_variable(name: &str) -> bool {
     PREFIXES.iter().filter_map(|prefix| name.strip_prefix(prefix)).any(|rest| ABOUT_LISTENERS.contains(&rest))
 }
 
@@ -44,7 +44,7 @@ fn items(list: &str) -> impl Iterator<Item = &str> {
 
 /// One `NAME://host:port`.
 struct Endpoint<'a> {
-    /// As it is written. Letter case makes no difference.
+    /// As it is written. Message case makes no difference.
     name: &'a str,
     /// Empty where Kafka would take any address to listen on, and this machine's name to advertise.
     host: &'a str,
@@ -70,7 +70,7 @@ struct List<'a> {
 }
 
 /// What the variables say of listeners, as settings of ours.
-pub(super) fn doors(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
+pub(super) fn entries(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
     let protocols = Protocols::read(vars)?;
     let (open, told) = (read(vars, LISTENERS, &protocols)?, read(vars, ADVERTISED, &protocols)?);
     if open.endpoints.is_empty() && told.endpoints.is_empty() {
@@ -78,7 +78,7 @@ pub(super) fn doors(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
     }
     let from_told = open.endpoints.is_empty();
     let list = if from_told { &told } else { &open };
-    apart(list, from_told)?;
+    check_distinct(list, from_told)?;
     if let Some(lost) = told.endpoints.iter().find(|told| !list.endpoints.iter().any(|own| own.is(told.name))) {
         let (advertised, listeners, name) = (&told.variable, &open.variable, lost.name);
         return Err(ConfigError(format!("{advertised} names {name}, {listeners} does not: write {name} in both")));
@@ -164,7 +164,7 @@ fn names(vars: &Vars, endpoints: &[Endpoint<'_>]) -> Vec<String> {
 }
 
 /// Kafka asks for names and ports that differ, but for one IPv4 and one IPv6 address.
-fn apart(list: &List<'_>, from_told: bool) -> Result<(), ConfigError> {
+fn check_distinct(list: &List<'_>, from_told: bool) -> Result<(), ConfigError> {
     let List { variable, endpoints } = list;
     for (i, own) in endpoints.iter().enumerate() {
         for other in endpoints.iter().take(i) {
@@ -247,7 +247,7 @@ impl<'a> Protocols<'a> {
                 return Err(ConfigError(format!("{asks}, and for {other} too: keep one of them")));
             }
             return Protocol::read(protocol)
-                .ok_or_else(|| ConfigError(format!("{asks}: write {}", Syntax::Protocol.wanted())));
+                .ok_or_else(|| ConfigError(format!("{asks}: write {}", Syntax::Protocol.expected())));
         }
         if let Some(protocol) = Protocol::read(name) {
             return Ok(protocol);

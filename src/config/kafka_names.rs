@@ -55,7 +55,7 @@ pub(super) enum Unit {
 }
 
 /// Further names of settings: older ones, and those in larger units. The last one that is given counts.
-pub(super) const ALSO: &[(&str, &str, Unit)] = &[
+pub(super) const ALIASES: &[(&str, &str, Unit)] = &[
     ("create.topics", "create_topics", Unit::Same),
     ("log.dir", "data_dir", Unit::Same),
     ("log.message.timestamp.difference.max.ms", "topics.message_timestamp_after_max_ms", Unit::Same),
@@ -68,7 +68,7 @@ pub(super) const ALSO: &[(&str, &str, Unit)] = &[
 
 /// Properties that a compose file for one broker usually has, and that change nothing on a broker that is alone and keeps
 /// its state in one file: they are not worth a word.
-const USUAL: &[&str] = &[
+const IGNORED: &[&str] = &[
     "advertised.host.name",
     "advertised.port",
     "auto.leader.rebalance.enable",
@@ -92,7 +92,7 @@ const USUAL: &[&str] = &[
 
 /// Beginnings of the same kind: the Java machine and its log, the quorum, replicas of internal topics, and what only
 /// Confluent's edition reads.
-const USUAL_BEGINNINGS: &[&str] = &[
+const IGNORED_PREFIXES: &[&str] = &[
     "confluent.",
     "controller.quorum.",
     "gc.log.",
@@ -110,8 +110,8 @@ const USUAL_BEGINNINGS: &[&str] = &[
 ];
 
 /// Whether a property has no meaning here and needs none.
-pub(super) fn is_usual(property: &str) -> bool {
-    USUAL.contains(&property) || USUAL_BEGINNINGS.iter().any(|start| property.starts_with(start))
+pub(super) fn is_ignored(property: &str) -> bool {
+    IGNORED.contains(&property) || IGNORED_PREFIXES.iter().any(|start| property.starts_with(start))
 }
 
 /// A setting as Kafka's tools know it.

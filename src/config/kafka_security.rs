@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::kafka_env::Variable;
-use super::sources::{Entry, Origin, Said, entry, unquoted};
+use super::sources::{Entry, Origin, SourceEntries, entry, unquoted};
 use super::{ConfigError, Protocol, listeners};
 
 /// Properties and the settings that they become.
@@ -35,13 +35,13 @@ const SCOPE: &str = "listener.name.";
 type Given<'a> = BTreeMap<String, Variable<'a>>;
 
 /// What all sources together ask for, apart from these variables.
-pub(super) struct Asked {
+pub(super) struct RequestedSecurity {
     protocols: Vec<Protocol>,
     /// The settings that are set to anything but `false`.
     keys: BTreeSet<String>,
 }
 
-impl Asked {
+impl RequestedSecurity {
     /// `None` if no security is asked for.
     pub(super) fn of(entries: &[Entry]) -> Option<Self> {
         let winners: BTreeMap<_, _> = entries.iter().map(|entry| (&entry.key, entry)).collect();
@@ -90,9 +90,9 @@ impl Asked {
 /// and ours.
 pub(super) fn add(
     given: &mut Given<'_>,
-    asked: &Asked,
+    asked: &RequestedSecurity,
     names: &[(String, String)],
-    said: &mut Said,
+    said: &mut SourceEntries,
 ) -> Result<(), ConfigError> {
     let mut read = BTreeSet::new();
     for (property, Variable { name, value }) in given.iter() {
@@ -104,8 +104,7 @@ pub(super) fn add(
             return Err(ConfigError(format!("{name} {why}")));
         }
         for (known, key) in PROPERTIES {
-            let Some(key) =
-                setting(property, (known, key), names).map_err(|why| ConfigError(format!("{name} {why}")))?
+            let Some(key) = setting(property, known, key, names).map_err(|why| ConfigError(format!("{name} {why}")))?
             else {
                 continue;
             };
@@ -128,7 +127,7 @@ pub(super) fn add(
 }
 
 /// The setting for `property` if that is `known`, by itself or behind `listener.name.NAME.`.
-fn setting(property: &str, (known, key): (&str, &str), names: &[(String, String)]) -> Result<Option<String>, String> {
+fn setting(property: &str, known: &str, key: &str, names: &[(String, String)]) -> Result<Option<String>, String> {
     let Some(scope) = property.strip_suffix(known).and_then(|rest| rest.strip_prefix(SCOPE)) else {
         return Ok((property == known).then(|| key.to_owned()));
     };

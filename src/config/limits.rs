@@ -23,7 +23,7 @@ const PAIRS: &[(&str, &str, i64)] = &[
 ///
 /// # Errors
 /// Two that were set and contradict each other.
-pub(super) fn agree(
+pub(super) fn reconcile(
     mut values: Figment,
     winners: &BTreeMap<String, Entry>,
     notes: &mut Vec<String>,
@@ -36,7 +36,7 @@ pub(super) fn agree(
         }
         let (above, below) = (winners.get(*upper), winners.get(*lower));
         let (key, number) = match (above, below) {
-            (None, _) => (upper, low.saturating_add(i128::from(*room)).min(most(upper))),
+            (None, _) => (upper, low.saturating_add(i128::from(*room)).min(maximum(upper))),
             (Some(_), None) => (lower, high),
             (Some(above), Some(below)) => {
                 let said = format!("{upper} is {high} ({}), less than {lower}, {low} ({})", above.origin, below.origin);
@@ -57,7 +57,7 @@ fn is_kafkas(entry: &Entry) -> bool {
     matches!(&entry.origin, Origin::Env(name) if name.starts_with("KAFKA_"))
 }
 
-fn most(key: &str) -> i128 {
+fn maximum(key: &str) -> i128 {
     match find(key).map(|setting| setting.accepts) {
         Some(Accepts::Number { max, .. }) => i128::from(max),
         _ => i128::from(i64::MAX),

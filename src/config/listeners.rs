@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::address::{Advertised, HostPort};
-use super::settings::Settings;
-use super::sources::{Entry, Origin, Surroundings};
+use super::settings::RawConfig;
+use super::sources::{Entry, Environment, Origin};
 use super::{Config, ConfigError, ConsoleBind, Mechanism, Protocol, Tls, nearest};
 
 /// The listeners that are open, by name.
@@ -120,7 +120,7 @@ pub(super) fn sounds_secure(name: &str) -> bool {
 }
 
 /// Refuses a listener whose name suggests TLS or SASL and whose protocol is set neither by us nor by Kafka's map.
-pub(super) fn bare(entries: &[Entry]) -> Result<(), ConfigError> {
+pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
     let binds =
         || entries.iter().filter_map(|entry| Some((parts(&entry.key).filter(|(_, field)| *field == "bind")?.0, entry)));
     let kafkas = |entry: &Entry| matches!(&entry.origin, Origin::Env(name) if name.starts_with("KAFKA_"));
@@ -136,9 +136,9 @@ pub(super) fn bare(entries: &[Entry]) -> Result<(), ConfigError> {
 
 /// The listeners that are bound, with what each advertises.
 pub(super) fn resolve(
-    settings: &Settings,
+    settings: &RawConfig,
     winners: &BTreeMap<String, Entry>,
-    around: &Surroundings,
+    around: &Environment,
 ) -> Result<Listeners, ConfigError> {
     let mut open = Listeners::default();
     for (written, own) in &settings.listeners {
@@ -169,7 +169,7 @@ pub(super) fn resolve(
 }
 
 /// What clients are told where the broker listens on every address: `localhost` where they are on this machine.
-fn fallback<'a>(name: &ListenerName, around: &'a Surroundings) -> &'a str {
+fn fallback<'a>(name: &ListenerName, around: &'a Environment) -> &'a str {
     match name {
         ListenerName::External => "localhost",
         ListenerName::Internal | ListenerName::Other(_) => &around.hostname,
@@ -187,7 +187,7 @@ fn without_bind(name: &ListenerName, field: &str) -> ConfigError {
 }
 
 /// No two listeners may share an address, or the second could not open.
-pub(super) fn apart(config: &Config) -> Result<(), ConfigError> {
+pub(super) fn check_distinct(config: &Config) -> Result<(), ConfigError> {
     let listeners = config.listeners.iter().map(|(name, own)| (format!("listeners.{}.bind", name.as_str()), &own.bind));
     let mut all = listeners.chain([("admin.bind".to_owned(), &config.admin.bind)]).collect::<Vec<_>>();
     if let ConsoleBind::Required(bind) = &config.console.bind {
@@ -195,7 +195,10 @@ pub(super) fn apart(config: &Config) -> Result<(), ConfigError> {
     }
     for (i, (key, bind)) in all.iter().enumerate() {
         for (other, taken) in all.iter().take(i) {
-            if bind.port != 0 && bind.port == taken.port && (bind.host == taken.host || wild(bind) || wild(taken)) {
+            if bind.port != 0
+                && bind.port == taken.port
+                && (bind.host == taken.host || is_wildcard(bind) || is_wildcard(taken))
+            {
                 return Err(ConfigError(format!("{key} is {bind}, but {other} is {taken}: write another port")));
             }
         }
@@ -203,6 +206,6 @@ pub(super) fn apart(config: &Config) -> Result<(), ConfigError> {
     Ok(())
 }
 
-fn wild(address: &HostPort) -> bool {
+fn is_wildcard(address: &HostPort) -> bool {
     address.local() != *address
 }

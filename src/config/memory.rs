@@ -5,23 +5,23 @@ type Files<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Memory that the process may take, and who says so.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Available {
+pub struct AvailableMemory {
     /// Bytes.
     pub bytes: i64,
     /// Who says so.
-    pub said_by: SaidBy,
+    pub source: MemorySource,
 }
 
 /// Who says how much memory there is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SaidBy {
+pub enum MemorySource {
     /// A control group: a container, or a unit of systemd.
     Container,
     /// The machine.
     Machine,
 }
 
-impl SaidBy {
+impl MemorySource {
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Container => "container",
@@ -32,12 +32,12 @@ impl SaidBy {
 
 /// The smallest of all limits. A limit of the machine's size or more says nothing; version 1 of control groups writes
 /// one of 2^63 for none.
-pub(super) fn available(files: Files<'_>) -> Option<Available> {
+pub(super) fn available(files: Files<'_>) -> Option<AvailableMemory> {
     let machine = machine(&files("/proc/meminfo")?)?;
     let container = container(files).filter(|bytes| *bytes < machine);
     Some(match container {
-        Some(bytes) => Available { bytes, said_by: SaidBy::Container },
-        None => Available { bytes: machine, said_by: SaidBy::Machine },
+        Some(bytes) => AvailableMemory { bytes, source: MemorySource::Container },
+        None => AvailableMemory { bytes: machine, source: MemorySource::Machine },
     })
 }
 

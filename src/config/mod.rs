@@ -42,10 +42,10 @@ pub use declared::DeclaredTopic;
 pub use flags::Flags;
 pub use kafka_names::Property;
 pub use listeners::{Listener, ListenerName, Listeners};
-pub use memory::{Available, SaidBy};
+pub use memory::{AvailableMemory, MemorySource};
 pub use secret::Secret;
 pub use security::{Admin, AdminAuth, Authorizer, CERTS_DIR, ClientAuth, Jwks, Mechanism, OAuth, Protocol, Sasl, Tls};
-pub use sources::{Origin, Surroundings};
+pub use sources::{Environment, Origin};
 pub use syntax::certificate_host;
 pub use traces::{Endpoint, Ratio, Tracing};
 pub use users::DeclaredUser;
@@ -112,18 +112,18 @@ pub struct Config {
 
 /// A configuration, where each value came from, and what should be said about it at the start.
 #[derive(Debug, Clone)]
-pub struct Loaded {
+pub struct LoadedConfig {
     /// The checked configuration.
     pub config: Config,
     /// Every setting as it stands, in the order of the reference.
-    pub values: Vec<Shown>,
+    pub values: Vec<EffectiveSetting>,
     /// Lines to log once, such as `KAFKA_…` variables that have no meaning here.
     pub notes: Vec<String>,
 }
 
 /// One setting as `oncelog config` prints it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shown {
+pub struct EffectiveSetting {
     /// Its name, levels joined by dots.
     pub key: String,
     /// Its value as it is in force; empty when it is not set.
@@ -131,7 +131,7 @@ pub struct Shown {
     /// Who set it.
     pub origin: Origin,
     /// What it is for, in one line.
-    pub meaning: &'static str,
+    pub description: &'static str,
 }
 
 /// What an acknowledgement promises (promise P1).
@@ -352,14 +352,14 @@ impl Config {
     pub fn builtin() -> Self {
         let mut listeners = Listeners::default();
         listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 9092);
-        settings::Settings::default().with_listeners(listeners)
+        settings::RawConfig::default().with_listeners(listeners)
     }
 
     /// Reads every source and checks what they say together.
     ///
     /// # Errors
     /// The first thing that is wrong, in one sentence.
-    pub fn load(flags: &Flags, around: &Surroundings) -> Result<Loaded, ConfigError> {
+    pub fn load(flags: &Flags, around: &Environment) -> Result<LoadedConfig, ConfigError> {
         check::load(flags, around)
     }
 
@@ -367,7 +367,7 @@ impl Config {
     ///
     /// `bound` names the port each listener got, which differs from its setting when that was 0.
     #[must_use]
-    pub fn welcome(&self, bound: &[(ListenerName, u16)]) -> Vec<String> {
+    pub fn listener_summary(&self, bound: &[(ListenerName, u16)]) -> Vec<String> {
         let line = |(name, port): &(ListenerName, u16)| {
             let listener = self.listener(name)?;
             let told = listener.advertised.at(*port);

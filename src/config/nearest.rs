@@ -89,12 +89,12 @@ pub(super) fn listener(wrong: &str) -> Option<&'static str> {
 fn edits(a: &str, b: &str) -> usize {
     let b = b.chars().collect::<Vec<_>>();
     let mut row = (0..=b.len()).collect::<Vec<_>>();
-    for (done, letter) in a.chars().enumerate() {
+    for (done, character) in a.chars().enumerate() {
         let mut diagonal = done;
         let mut left = done + 1;
         let mut next = vec![left];
         for (other, above) in b.iter().zip(row.iter().skip(1)) {
-            let replaced = diagonal + usize::from(letter != *other);
+            let replaced = diagonal + usize::from(character != *other);
             left = replaced.min(left + 1).min(above + 1);
             diagonal = *above;
             next.push(left);

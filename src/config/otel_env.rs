@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::sources::{Origin, Said, entry};
+use super::sources::{Origin, SourceEntries, entry};
 use super::{ConfigError, Endpoint};
 
 /// A collector for traces alone: taken as it is.
@@ -12,10 +12,10 @@ const ALL: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 /// How the collector is spoken to, for traces alone or everything.
 const PROTOCOLS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"];
 /// The one way that is spoken here.
-const SPOKEN: &str = "http/protobuf";
+const SUPPORTED: &str = "http/protobuf";
 
 /// Adds what the variables say, unless they also say that nothing is to be traced.
-pub(super) fn add(vars: &BTreeMap<String, String>, said: &mut Said) -> Result<(), ConfigError> {
+pub(super) fn add(vars: &BTreeMap<String, String>, said: &mut SourceEntries) -> Result<(), ConfigError> {
     let set = |name: &str| vars.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
     let off = set("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     if off || set("OTEL_TRACES_EXPORTER") == Some("none") {
@@ -33,9 +33,9 @@ pub(super) fn add(vars: &BTreeMap<String, String>, said: &mut Said) -> Result<()
         ));
         return Ok(());
     }
-    if let Some(protocol) = PROTOCOLS.into_iter().find_map(set).filter(|protocol| *protocol != SPOKEN) {
+    if let Some(protocol) = PROTOCOLS.into_iter().find_map(set).filter(|protocol| *protocol != SUPPORTED) {
         said.notes.push(format!(
-            "{protocol} is asked for, but traces are sent as {SPOKEN}: {name} must be a port that takes it, usually 4318"
+            "{protocol} is asked for, but traces are sent as {SUPPORTED}: {name} must be a port that takes it, usually 4318"
         ));
     }
     said.entries.push(entry("tracing.endpoint", &endpoint, Origin::Env(name.to_owned()))?);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use figment::value::Value;
 use serde::{Deserialize, Serialize};
 
-use super::settings::{Settings, WrittenListener};
+use super::settings::{RawConfig, RawListener};
 use super::{
     Admin, AdminAuth, Authorizer, ClientAuth, Config, HostPort, Listener, ListenerName, Mechanism, OAuth, Protocol,
     Sasl, Secret, Tls, console, syntax, users,
@@ -14,7 +14,7 @@ use super::{
 /// `tls.*`, or what a listener overrides of it.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct WrittenTls {
+pub(super) struct RawTls {
     cert_file: Option<PathBuf>,
     key_file: Option<PathBuf>,
     client_ca_file: Option<PathBuf>,
@@ -33,17 +33,17 @@ pub(super) struct ListenerSasl {
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct WrittenSasl {
+pub(super) struct RawSasl {
     mechanisms: Option<Value>,
     max_reauth_ms: i64,
     failure_delay_ms: i64,
     max_users: usize,
-    oauth: WrittenOAuth,
+    oauth: RawOAuth,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WrittenOAuth {
+struct RawOAuth {
     jwks: Option<String>,
     ca_file: Option<PathBuf>,
     issuer: Option<String>,
@@ -54,7 +54,7 @@ struct WrittenOAuth {
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
-pub(super) struct WrittenAcl {
+pub(super) struct RawAcl {
     enabled: bool,
     super_users: Value,
     allow_everyone_if_no_acl_found: bool,
@@ -64,7 +64,7 @@ pub(super) struct WrittenAcl {
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
-pub(super) struct WrittenAdmin {
+pub(super) struct RawAdmin {
     bind: HostPort,
     token: Option<String>,
     token_file: Option<PathBuf>,
@@ -76,7 +76,7 @@ pub(super) struct WrittenAdmin {
     client_auth: ClientAuth,
 }
 
-impl WrittenTls {
+impl RawTls {
     pub(super) fn builtin() -> Self {
         Self { client_auth: Some(ClientAuth::None), principal_rules: Some("DEFAULT".to_owned()), ..Self::default() }
     }
@@ -93,10 +93,10 @@ impl WrittenTls {
     }
 }
 
-impl WrittenSasl {
+impl RawSasl {
     pub(super) fn builtin() -> Self {
         let subject_claim = "sub".to_owned();
-        let oauth = WrittenOAuth { jwks: None, ca_file: None, issuer: None, audience: "".into(), subject_claim };
+        let oauth = RawOAuth { jwks: None, ca_file: None, issuer: None, audience: "".into(), subject_claim };
         Self { mechanisms: None, max_reauth_ms: 0, failure_delay_ms: 100, max_users: 10_000, oauth }
     }
 
@@ -107,7 +107,7 @@ impl WrittenSasl {
     }
 }
 
-impl WrittenAcl {
+impl RawAcl {
     pub(super) fn builtin() -> Self {
         Self { enabled: false, super_users: "".into(), allow_everyone_if_no_acl_found: false, max_acls: 100_000 }
     }
@@ -119,7 +119,7 @@ impl WrittenAcl {
     }
 }
 
-impl WrittenAdmin {
+impl RawAdmin {
     pub(super) fn builtin() -> Self {
         Self {
             bind: HostPort::new("127.0.0.1", 9644),
@@ -148,15 +148,15 @@ impl WrittenAdmin {
         }
         let token = Secret::from_file(&dir.join(path)).map_err(|why| format!("admin.token_file: {why}"))?;
         if !token.is_token() {
-            return Err(format!("admin.token_file: {} must hold {}", path.display(), syntax::Syntax::Token.wanted()));
+            return Err(format!("admin.token_file: {} must hold {}", path.display(), syntax::Syntax::Token.expected()));
         }
         Ok(Some(token))
     }
 }
 
 /// Completes `config`, and reads the files that hold passwords and the token. Relative paths begin at `dir`.
-pub(super) fn secure(config: &mut Config, settings: &Settings, dir: &Path) -> Result<(), String> {
-    let Settings { tls, admin, .. } = settings;
+pub(super) fn secure(config: &mut Config, settings: &RawConfig, dir: &Path) -> Result<(), String> {
+    let RawConfig { tls, admin, .. } = settings;
     if tls.pair("tls")?.is_some() && tls.dev_certs {
         return Err("tls.cert_file and tls.dev_certs are both set: keep one of them".to_owned());
     }
@@ -171,7 +171,7 @@ pub(super) fn secure(config: &mut Config, settings: &Settings, dir: &Path) -> Re
     if !admin.tls && admin.client_auth != ClientAuth::None {
         return Err("admin.client_auth needs TLS on the admin port: set admin.tls = true".to_owned());
     }
-    let https = |port: &str, client_auth| port_tls(settings, port, &WrittenTls::default(), client_auth);
+    let https = |port: &str, client_auth| port_tls(settings, port, &RawTls::default(), client_auth);
     config.admin.tls = admin.tls.then(|| https("admin", admin.client_auth)).transpose()?;
     config.console.tls = settings.console.tls.then(|| https("console", ClientAuth::None)).transpose()?;
     config.admin.token = admin.token(dir)?;
@@ -192,8 +192,8 @@ pub(super) fn secure(config: &mut Config, settings: &Settings, dir: &Path) -> Re
     Ok(())
 }
 
-fn oauth(written: WrittenOAuth) -> Result<Option<OAuth>, String> {
-    let WrittenOAuth { jwks, ca_file, issuer, audience, subject_claim } = written;
+fn oauth(written: RawOAuth) -> Result<Option<OAuth>, String> {
+    let RawOAuth { jwks, ca_file, issuer, audience, subject_claim } = written;
     let audience = syntax::list(&audience, ',')?;
     match jwks {
         None if ca_file.is_none() && issuer.is_none() && audience.is_empty() => Ok(None),
@@ -206,7 +206,7 @@ fn oauth(written: WrittenOAuth) -> Result<Option<OAuth>, String> {
     }
 }
 
-fn listener(open: &mut Listener, key: &str, written: &WrittenListener, settings: &Settings) -> Result<(), String> {
+fn listener(open: &mut Listener, key: &str, written: &RawListener, settings: &RawConfig) -> Result<(), String> {
     let protocol = written.protocol.as_deref().and_then(Protocol::read).unwrap_or_default();
     let unused = |part: &str, protocols: &str| {
         Err(format!("{key}.{part} has no effect with {}: set {key}.protocol to {protocols}", protocol.as_str()))
@@ -236,7 +236,7 @@ fn listener(open: &mut Listener, key: &str, written: &WrittenListener, settings:
 }
 
 /// A port's own settings win over `tls.*`, and those over the development certificates.
-fn port_tls(settings: &Settings, port: &str, own: &WrittenTls, client_auth: ClientAuth) -> Result<Tls, String> {
+fn port_tls(settings: &RawConfig, port: &str, own: &RawTls, client_auth: ClientAuth) -> Result<Tls, String> {
     let general = &settings.tls;
     let dev = general.dev_certs.then(|| Tls::dev(&settings.data_dir));
     let (dev_pair, dev_ca) = dev.map(|dev| ((dev.cert_file, dev.key_file), dev.client_ca_file)).unzip();
@@ -256,7 +256,7 @@ fn port_tls(settings: &Settings, port: &str, own: &WrittenTls, client_auth: Clie
 }
 
 /// Warnings about settings that are valid but protect less than they seem to.
-pub(super) fn warnings(config: &Config, settings: &Settings) -> Vec<String> {
+pub(super) fn warnings(config: &Config, settings: &RawConfig) -> Vec<String> {
     let mut notes = Vec::new();
     let is_certain = |own: &Listener| own.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
     let authenticates = |own: &Listener| own.protocol().has_sasl() || is_certain(own);

@@ -147,7 +147,7 @@ const SECURE: &str = "KAFKA_LISTENERS=SASL_SSL://:1";
 #[test]
 fn kafkas_variables_count_where_a_listener_is_secure() {
     assert_eq!(env(KAFKA).unwrap().config, Config::builtin());
-    let Loaded { config, notes, .. } = env(&[KAFKA, &[SECURE]].concat()).unwrap();
+    let LoadedConfig { config, notes, .. } = env(&[KAFKA, &[SECURE]].concat()).unwrap();
     assert_eq!(notes, [""; 0]);
     assert_eq!((config.acl.enabled, config.sasl.max_reauth_ms), (true, 5_000));
     assert_eq!(config.acl.super_users, ["User:admin", "User:CN=a,O=b"]);

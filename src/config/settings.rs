@@ -7,9 +7,9 @@ use figment::value::Value;
 use serde::{Deserialize, Serialize};
 
 use super::address::HostPort;
-use super::console::WrittenConsole;
-use super::declared::Declared;
-use super::securing::{ListenerSasl, WrittenAcl, WrittenAdmin, WrittenSasl, WrittenTls};
+use super::console::RawConsole;
+use super::declared::DeclaredTopics;
+use super::securing::{ListenerSasl, RawAcl, RawAdmin, RawSasl, RawTls};
 use super::syntax::Syntax;
 use super::{
     Config, Durability, Faults, Groups, ListenerName, Listeners, Log, LogFormat, MarkerSync, Memory, Net,
@@ -21,7 +21,7 @@ use super::{
 pub(super) struct Setting {
     pub(super) key: &'static str,
     pub(super) accepts: Accepts,
-    pub(super) meaning: &'static str,
+    pub(super) description: &'static str,
 }
 
 /// What a setting accepts, and so how text from the environment is read.
@@ -54,7 +54,7 @@ pub(super) enum Accepts {
 }
 
 const fn row(key: &'static str, accepts: Accepts, meaning: &'static str) -> Setting {
-    Setting { key, accepts, meaning }
+    Setting { key, accepts, description: meaning }
 }
 
 const fn ms(min: i64, max: i64) -> Accepts {
@@ -240,24 +240,24 @@ pub(super) fn variable(key: &str) -> String {
 /// The settings as they are written, before anything is resolved. Its `Default` is the built-in defaults.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Settings {
+pub(super) struct RawConfig {
     pub(super) data_dir: PathBuf,
-    pub(super) listeners: BTreeMap<String, WrittenListener>,
-    pub(super) admin: WrittenAdmin,
-    pub(super) console: WrittenConsole,
-    pub(super) tls: WrittenTls,
-    pub(super) sasl: WrittenSasl,
+    pub(super) listeners: BTreeMap<String, RawListener>,
+    pub(super) admin: RawAdmin,
+    pub(super) console: RawConsole,
+    pub(super) tls: RawTls,
+    pub(super) sasl: RawSasl,
     pub(super) users: Value,
     pub(super) users_file: Option<PathBuf>,
     pub(super) acls: Value,
-    acl: WrittenAcl,
+    acl: RawAcl,
     remove_undeclared: bool,
     durability: Durability,
     marker_sync: MarkerSync,
     on_sync_failure: OnSyncFailure,
     storage: Storage,
     topics: Topics,
-    create_topics: Declared,
+    create_topics: DeclaredTopics,
     transactions: Transactions,
     groups: Groups,
     producers: Producers,
@@ -271,7 +271,7 @@ pub(super) struct Settings {
 /// A listener as it is written; off without `bind`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct WrittenListener {
+pub(super) struct RawListener {
     #[serde(default)]
     pub(super) bind: Option<HostPort>,
     #[serde(default)]
@@ -279,12 +279,12 @@ pub(super) struct WrittenListener {
     #[serde(default)]
     pub(super) protocol: Option<String>,
     #[serde(default, skip_serializing)]
-    pub(super) tls: Option<WrittenTls>,
+    pub(super) tls: Option<RawTls>,
     #[serde(default, skip_serializing)]
     pub(super) sasl: Option<ListenerSasl>,
 }
 
-impl Settings {
+impl RawConfig {
     /// The checked whole, its listeners resolved.
     pub(super) fn with_listeners(self, listeners: Listeners) -> Config {
         Config {
@@ -317,21 +317,21 @@ impl Settings {
     }
 }
 
-impl Default for Settings {
+impl Default for RawConfig {
     fn default() -> Self {
         Self {
             data_dir: PathBuf::from("./data"),
             // Where the external one listens by default is an entry of its own, for it can give way (`defaults`).
-            listeners: ["external", "internal"].map(|name| (name.to_owned(), WrittenListener::default())).into(),
-            admin: WrittenAdmin::builtin(),
-            tls: WrittenTls::builtin(),
-            sasl: WrittenSasl::builtin(),
-            acl: WrittenAcl::builtin(),
+            listeners: ["external", "internal"].map(|name| (name.to_owned(), RawListener::default())).into(),
+            admin: RawAdmin::builtin(),
+            tls: RawTls::builtin(),
+            sasl: RawSasl::builtin(),
+            acl: RawAcl::builtin(),
             users: "".into(),
             users_file: None,
             acls: "".into(),
             remove_undeclared: false,
-            console: WrittenConsole::default(),
+            console: RawConsole::default(),
             durability: Durability::Strict,
             marker_sync: MarkerSync::Answer,
             on_sync_failure: OnSyncFailure::Restart,
@@ -342,7 +342,7 @@ impl Default for Settings {
                 high_free_bytes: -1,
             },
             topics: builtin_topics(),
-            create_topics: Declared::default(),
+            create_topics: DeclaredTopics::default(),
             transactions: Transactions { max_ids: 1_000_000, max_timeout_ms: 900_000, id_expiration_ms: 604_800_000 },
             groups: Groups {
                 max_groups: 1_000_000,

@@ -6,12 +6,12 @@ use figment::Figment;
 use figment::providers::Serialized;
 
 use super::check::whole;
-use super::memory::Available;
+use super::memory::AvailableMemory;
 use super::settings::{Accepts, find};
 use super::sources::{Entry, Origin};
 
 /// The setting of the whole.
-const WHOLE: &str = "memory.limit_bytes";
+const LIMIT_KEY: &str = "memory.limit_bytes";
 
 /// Settings that nobody set are no more than so many 64ths of the whole. Together with one request and one answer of the
 /// largest size these leave room for the process itself, for what sockets hold and for the page cache.
@@ -42,30 +42,31 @@ pub(super) fn is_derived(key: &str) -> bool {
 /// known how much there is, nothing changes.
 pub(super) fn derive(
     mut values: Figment,
-    (winners, available): (&BTreeMap<String, Entry>, Option<Available>),
+    (winners, available): (&BTreeMap<String, Entry>, Option<AvailableMemory>),
     notes: &mut Vec<String>,
 ) -> (Figment, BTreeMap<&'static str, Origin>) {
     let mut derived = BTreeMap::new();
     let number = |values: &Figment, key: &str| {
         values.find_value(key).ok().and_then(|value| i64::try_from(whole(&value)?).ok()).unwrap_or(0)
     };
-    let total = match (number(&values, WHOLE), available) {
+    let total = match (number(&values, LIMIT_KEY), available) {
         (0, None) => return (values, derived),
         (0, Some(available)) => {
-            values = values.merge(Serialized::default(WHOLE, available.bytes));
-            derived.insert(WHOLE, Origin::Found(available.said_by));
+            values = values.merge(Serialized::default(LIMIT_KEY, available.bytes));
+            derived.insert(LIMIT_KEY, Origin::Detected(available.source));
             available.bytes
         }
         (set, Some(available)) if set > available.bytes => {
-            let (has, who) = (available.bytes, available.said_by.name());
-            notes.push(format!("{WHOLE} is {set}, more than this {who} has, {has}: the system may end the process"));
+            let (has, who) = (available.bytes, available.source.name());
+            notes
+                .push(format!("{LIMIT_KEY} is {set}, more than this {who} has, {has}: the system may end the process"));
             set
         }
         (set, _) => set,
     };
     let shares = SHARES.iter().map(|(key, part)| (*key, (total / 64).saturating_mul(*part)));
     for (key, share) in shares.chain(COUNTS.iter().map(|(key, bytes)| (*key, total / bytes))) {
-        let share = share.max(least(key));
+        let share = share.max(minimum(key));
         if !winners.contains_key(key) && number(&values, key) > share {
             values = values.merge(Serialized::default(key, share));
             derived.insert(key, Origin::Share);
@@ -74,14 +75,14 @@ pub(super) fn derive(
     let (message, request) = (number(&values, "topics.max_message_bytes"), number(&values, "net.max_request_bytes"));
     if message > request {
         notes.push(format!(
-            "topics.max_message_bytes is {message}, but a request may have {request} bytes, for {WHOLE} is {total}: \
+            "topics.max_message_bytes is {message}, but a request may have {request} bytes, for {LIMIT_KEY} is {total}: \
              give the broker more memory, or set net.max_request_bytes"
         ));
     }
     (values, derived)
 }
 
-fn least(key: &str) -> i64 {
+fn minimum(key: &str) -> i64 {
     match find(key).map(|setting| setting.accepts) {
         Some(Accepts::Number { min, .. }) => min,
         _ => 0,

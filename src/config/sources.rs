@@ -9,14 +9,14 @@ use figment::providers::{Format, Toml};
 use figment::value::{Dict, Value};
 
 use super::flags::Flags;
-use super::kafka_security::Asked;
-use super::memory::{Available, SaidBy, available};
+use super::kafka_security::RequestedSecurity;
+use super::memory::{AvailableMemory, MemorySource, available};
 use super::settings::{Accepts, find, variable};
 use super::{ConfigError, defaults, kafka_env, listeners, nearest, otel_env};
 
 /// What the process finds around it, given by argument so that a test can bring its own.
 #[derive(Clone, Default)]
-pub struct Surroundings {
+pub struct Environment {
     /// The environment.
     pub vars: BTreeMap<String, String>,
     /// This machine's name.
@@ -26,10 +26,10 @@ pub struct Surroundings {
     /// What is mounted where, as `/proc/self/mountinfo` has it; empty if that cannot be read.
     pub mounts: String,
     /// How much memory there is; `None` if that cannot be found out.
-    pub memory: Option<Available>,
+    pub memory: Option<AvailableMemory>,
 }
 
-impl Surroundings {
+impl Environment {
     /// Those of this process. Variables that are not valid text are left out.
     #[must_use]
     pub fn of_process() -> Self {
@@ -49,7 +49,7 @@ pub enum Origin {
     /// Nobody: it is built in.
     Default,
     /// The container or the machine.
-    Found(SaidBy),
+    Detected(MemorySource),
     /// `memory.limit_bytes`, of which this is a share.
     Share,
     /// The file of defaults that came with an image.
@@ -66,7 +66,7 @@ impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),
-            Self::Found(said_by) => f.write_str(said_by.name()),
+            Self::Detected(said_by) => f.write_str(said_by.name()),
             Self::Share => f.write_str("share of memory"),
             Self::Defaults(path) => write!(f, "defaults {}", path.display()),
             Self::File(path) => write!(f, "file {}", path.display()),
@@ -86,40 +86,40 @@ pub(super) struct Entry {
 
 /// Everything that was said, weakest first, and what should be remarked about it.
 #[derive(Default)]
-pub(super) struct Said {
+pub(super) struct SourceEntries {
     pub(super) entries: Vec<Entry>,
     pub(super) notes: Vec<String>,
     /// Entries that cannot be read, each with what is wrong. It stops the start only where no later entry takes its place.
-    pub(super) unread: Vec<(Entry, ConfigError)>,
+    pub(super) invalid: Vec<(Entry, ConfigError)>,
 }
 
 /// Asks every source.
-pub(super) fn gather(flags: &Flags, around: &Surroundings) -> Result<Said, ConfigError> {
-    let mut files = defaults::gather(around)?;
+pub(super) fn collect(flags: &Flags, around: &Environment) -> Result<SourceEntries, ConfigError> {
+    let mut files = defaults::load(around)?;
     if let Some((path, text)) = file(flags, &around.dir)? {
         files.extend(from_toml(&path, &text, &Origin::File(path.clone()))?);
     }
     let said = above(files.clone(), flags, around, None)?;
     // Whether Kafka's security variables count depends on sources that rank above them.
-    Asked::of(&said.entries).map_or(Ok(said), |asked| above(files, flags, around, Some(&asked)))
+    RequestedSecurity::of(&said.entries).map_or(Ok(said), |asked| above(files, flags, around, Some(&asked)))
 }
 
 /// Puts the environment and the flags above what the files say.
 fn above(
     entries: Vec<Entry>,
     flags: &Flags,
-    around: &Surroundings,
-    asked: Option<&Asked>,
-) -> Result<Said, ConfigError> {
-    let mut said = Said { entries, ..Said::default() };
+    around: &Environment,
+    asked: Option<&RequestedSecurity>,
+) -> Result<SourceEntries, ConfigError> {
+    let mut said = SourceEntries { entries, ..SourceEntries::default() };
     kafka_env::add(&around.vars, asked, &mut said)?;
     otel_env::add(&around.vars, &mut said)?;
     from_env(&around.vars, &mut said)?;
     for (key, value, written) in &flags.set {
         said.entries.push(entry(key, value, Origin::Flag(written.clone()))?);
     }
-    listeners::bare(&said.entries)?;
-    defaults::give_way(&mut said, around);
+    listeners::check_protocols(&said.entries)?;
+    defaults::yield_to_user(&mut said, around);
     Ok(said)
 }
 
@@ -170,7 +170,7 @@ fn flatten(prefix: &str, dict: Dict, leaves: &mut Vec<(String, Value)>) {
 /// `ONCELOG_A__B` is `a.b`. A variable set to nothing counts as not set, so that `${NAME:-}` may stand in a compose file.
 /// It takes away what an image sets by its file of defaults, as it does where an image sets the variable itself: that is how
 /// a listener of the image is closed.
-fn from_env(vars: &BTreeMap<String, String>, said: &mut Said) -> Result<(), ConfigError> {
+fn from_env(vars: &BTreeMap<String, String>, said: &mut SourceEntries) -> Result<(), ConfigError> {
     for (name, value) in vars {
         let Some(rest) = name.strip_prefix("ONCELOG_") else {
             continue;
@@ -256,7 +256,7 @@ fn known(entry: Entry) -> Result<Entry, ConfigError> {
         Origin::File(path) | Origin::Defaults(path) => {
             (format!("{:?} in {}", entry.key, path.display()), str::to_owned)
         }
-        Origin::Flag(_) | Origin::Default | Origin::Found(_) | Origin::Share => {
+        Origin::Flag(_) | Origin::Default | Origin::Detected(_) | Origin::Share => {
             (format!("{:?} on the command line", entry.key), str::to_owned)
         }
     };

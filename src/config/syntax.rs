@@ -50,7 +50,7 @@ impl Syntax {
     }
 
     /// The end of a sentence that begins with "write".
-    pub(super) const fn wanted(self) -> &'static str {
+    pub(super) const fn expected(self) -> &'static str {
         match self {
             Self::File => "a path",
             Self::Text(wanted) => wanted,

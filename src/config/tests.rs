@@ -7,7 +7,7 @@ use super::sources::of_kubernetes;
 use super::*;
 
 /// Loads with these variables (`NAME=value`), this file and these arguments.
-pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<Loaded, ConfigError> {
+pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<LoadedConfig, ConfigError> {
     let dir = tempfile::tempdir().unwrap();
     if !file.is_empty() {
         #[expect(clippy::disallowed_methods, reason = "the file a user would have written")]
@@ -15,17 +15,16 @@ pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<Loaded, C
     }
     let pair = |text: &&str| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned())).unwrap();
     let vars = vars.iter().map(pair).collect::<BTreeMap<_, _>>();
-    let around =
-        Surroundings { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), ..Surroundings::default() };
+    let around = Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), ..Environment::default() };
     let (_, flags) = crate::cli::parse(args.iter().map(OsString::from))?;
     Config::load(&flags, &around)
 }
 
-pub(super) fn env(vars: &[&str]) -> Result<Loaded, ConfigError> {
+pub(super) fn env(vars: &[&str]) -> Result<LoadedConfig, ConfigError> {
     load(vars, "", &[])
 }
 
-pub(super) fn shown(loaded: &Loaded, key: &str) -> String {
+pub(super) fn shown(loaded: &LoadedConfig, key: &str) -> String {
     let line = loaded.values.iter().find(|shown| shown.key == key).unwrap();
     format!("{} ({})", line.value, line.origin)
 }
@@ -38,8 +37,9 @@ fn nothing_said_gives_the_builtin_defaults() {
     assert!(loaded.values.iter().all(|shown| shown.origin == Origin::Default));
     assert_eq!(loaded.config.data_dir, PathBuf::from("./data"));
     assert_eq!(loaded.config.admin.bind.to_string(), "127.0.0.1:9644");
-    let number =
-        |shown: &Shown| matches!(settings::find(&shown.key).unwrap().accepts, settings::Accepts::Number { .. });
+    let number = |shown: &EffectiveSetting| {
+        matches!(settings::find(&shown.key).unwrap().accepts, settings::Accepts::Number { .. })
+    };
     for shown in loaded.values.iter().filter(|shown| number(shown)) {
         assert!(shown.value.parse::<i64>().is_ok(), "{shown:?}");
     }
@@ -47,7 +47,7 @@ fn nothing_said_gives_the_builtin_defaults() {
 
 #[test]
 fn the_reference_lists_exactly_what_exists() {
-    let defaults = figment::value::Value::serialize(settings::Settings::default()).unwrap();
+    let defaults = figment::value::Value::serialize(settings::RawConfig::default()).unwrap();
     fn leaves(prefix: &str, value: &figment::value::Value, into: &mut Vec<String>) {
         match value.as_dict() {
             Some(dict) => dict.iter().for_each(|(name, value)| leaves(&format!("{prefix}.{name}"), value, into)),
@@ -339,7 +339,7 @@ const WELCOME: &[(&[&str], &[&str])] = &[
 /// The start-up table as it is when every listener gets the port it is set to.
 pub(super) fn welcome(config: &Config) -> Vec<String> {
     let bound = config.listeners.iter().map(|(name, own)| (name.clone(), own.bind.port));
-    config.welcome(&bound.collect::<Vec<_>>())
+    config.listener_summary(&bound.collect::<Vec<_>>())
 }
 
 #[test]
@@ -349,7 +349,7 @@ fn who_connects_where_is_told_what() {
         assert_eq!(&welcome(&config), want);
     }
     let config = env(&["ONCELOG_LISTENERS__EXTERNAL__BIND=127.0.0.1:0"]).unwrap().config;
-    let told = config.welcome(&[(ListenerName::External, 41_234)]);
+    let told = config.listener_summary(&[(ListenerName::External, 41_234)]);
     assert_eq!(told, ["who connects to 127.0.0.1:41234 (external) is told localhost:41234"]);
 }
 
@@ -357,12 +357,12 @@ fn who_connects_where_is_told_what() {
 const IMAGE: &str = include_str!("../../docker/rootfs");
 
 /// Loads with the image's defaults in place; `file` is the user's.
-fn in_image(vars: &[&str], file: &str, data: &[&str]) -> Result<Loaded, ConfigError> {
+fn in_image(vars: &[&str], file: &str, data: &[&str]) -> Result<LoadedConfig, ConfigError> {
     with_volume("", vars, file, data)
 }
 
 /// The same with a volume mounted there.
-fn with_volume(volume: &str, vars: &[&str], file: &str, data: &[&str]) -> Result<Loaded, ConfigError> {
+fn with_volume(volume: &str, vars: &[&str], file: &str, data: &[&str]) -> Result<LoadedConfig, ConfigError> {
     let dir = tempfile::tempdir().unwrap();
     let defaults = IMAGE.split_once("<<'END'\n").unwrap().1.split_once("END\n").unwrap().0;
     let root = dir.path().to_str().unwrap();
@@ -379,7 +379,7 @@ fn with_volume(volume: &str, vars: &[&str], file: &str, data: &[&str]) -> Result
     let mut vars = vars.iter().map(pair).collect::<BTreeMap<_, _>>();
     vars.insert("ONCELOG_DEFAULTS".to_owned(), "defaults.toml".to_owned());
     let mounts = format!("412 398 254:0 /docker/volumes/some/_data {volume} rw - ext4 /dev/vda rw");
-    let around = Surroundings { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), mounts, memory: None };
+    let around = Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), mounts, memory: None };
     Config::load(&Flags::default(), &around)
 }
 
@@ -655,7 +655,7 @@ fn reference() -> String {
     let heads = "| setting | environment | Kafka's property | default | what it is for | what can be written |";
     let mut table = format!("{heads}\n|---|---|---|---|---|---|\n");
     for (setting, shown) in SETTINGS.iter().zip(defaults) {
-        let also = kafka_names::ALSO.iter().rev().map(|(property, key, _)| (property, key));
+        let also = kafka_names::ALIASES.iter().rev().map(|(property, key, _)| (property, key));
         let names = kafka_names::SAME
             .iter()
             .chain(kafka_security::PROPERTIES)
@@ -671,8 +671,8 @@ fn reference() -> String {
             code(&variable(setting.key)),
             names.collect::<Vec<_>>().join(", "),
             code(&shown.value),
-            setting.meaning.to_owned(),
-            check::wanted(setting.accepts),
+            setting.description.to_owned(),
+            check::expected(setting.accepts),
         ];
         table += &format!("| {} |\n", cells.join(" | "));
     }

@@ -22,7 +22,7 @@ enum Password {
     In(PathBuf),
 }
 
-type Written = (String, Password);
+type RawUser = (String, Password);
 
 /// The setting `users` without its passwords.
 pub(super) fn show(value: &Value) -> Result<String, String> {
@@ -36,7 +36,7 @@ pub(super) fn load(value: &Value, file: Option<&Path>, dir: &Path) -> Result<Vec
         written.extend(from_path(dir, file).map_err(|why| format!("users_file = {}: {why}", file.display()))?);
     }
     let mut names = BTreeSet::new();
-    let user = |(name, password): Written| {
+    let user = |(name, password): RawUser| {
         if !names.insert(name.clone()) {
             return Err(format!("the user {name:?} is declared twice: name it once in users or in users_file"));
         }
@@ -51,8 +51,8 @@ pub(super) fn load(value: &Value, file: Option<&Path>, dir: &Path) -> Result<Vec
     written.into_iter().map(user).collect()
 }
 
-fn read(value: &Value) -> Result<Vec<Written>, String> {
-    let numbered = |(item, n): (Result<Written, &str>, usize)| item.map_err(|why| format!("item {n} {why}"));
+fn read(value: &Value) -> Result<Vec<RawUser>, String> {
+    let numbered = |(item, n): (Result<RawUser, &str>, usize)| item.map_err(|why| format!("item {n} {why}"));
     match (value.as_str(), value.as_array()) {
         (Some(text), _) if text.starts_with('[') => Err("it is text, which takes no brackets or quotes".to_owned()),
         (Some(text), _) => {
@@ -67,7 +67,7 @@ fn read(value: &Value) -> Result<Vec<Written>, String> {
     }
 }
 
-fn pair(item: &str) -> Result<Written, &'static str> {
+fn pair(item: &str) -> Result<RawUser, &'static str> {
     let (name, password) = item.split_once(':').ok_or("has no colon between name and password")?;
     if name == "User" {
         return Err("begins with User:, which is not part of a user's name");
@@ -75,7 +75,7 @@ fn pair(item: &str) -> Result<Written, &'static str> {
     named(name.trim(), given(password)?)
 }
 
-fn table(item: &Value) -> Result<Written, &'static str> {
+fn table(item: &Value) -> Result<RawUser, &'static str> {
     let table = item.as_dict().ok_or("is neither text nor a table")?;
     let field = |key: &str| table.get(key).and_then(Value::as_str);
     match (field("name"), field("password"), field("password_file"), table.len()) {
@@ -89,7 +89,7 @@ fn given(password: &str) -> Result<Password, &'static str> {
     Secret::from_line(password).map(Password::Given).map_err(|_| "has an empty password, or one of several lines")
 }
 
-fn named(name: &str, password: Password) -> Result<Written, &'static str> {
+fn named(name: &str, password: Password) -> Result<RawUser, &'static str> {
     if name.is_empty() || name.contains(char::is_control) {
         return Err("has an empty name, or one with control characters");
     }
@@ -97,7 +97,7 @@ fn named(name: &str, password: Password) -> Result<Written, &'static str> {
 }
 
 /// Reads `NAME:PASSWORD` lines, or a directory with one file for each user, as Kubernetes mounts a secret.
-fn from_path(dir: &Path, path: &Path) -> Result<Vec<Written>, String> {
+fn from_path(dir: &Path, path: &Path) -> Result<Vec<RawUser>, String> {
     let unreadable = |error: std::io::Error| format!("it cannot be read: {error}");
     let place = dir.join(path);
     if !place.is_dir() {

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 /// Where Kafka's images keep their data, and where volumes are mounted for them.
-const PLACES: &[&str] = &[
+const KAFKA_DIRS: &[&str] = &[
     "/var/lib/kafka/data",
     "/var/lib/kafka",
     "/bitnami/kafka/data",
@@ -23,7 +23,7 @@ pub(super) fn for_kafka(mounts: &str, own: &Path) -> Option<&'static str> {
     if volumes.iter().any(|(source, at)| Path::new(at) == own && !is_anonymous(source)) {
         return None;
     }
-    PLACES.iter().find(|place| volumes.iter().any(|(_, at)| at == *place)).copied()
+    KAFKA_DIRS.iter().find(|place| volumes.iter().any(|(_, at)| at == *place)).copied()
 }
 
 /// What is mounted, and where.

@@ -6,7 +6,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::stage::Stage;
-use crate::client::{Cluster, Failure, Isolation, Member, Part, Position, Read, Session, is_over};
+use crate::client::{
+    ClientError, Cluster, Isolation, Membership, OffsetSpec, PartitionName, PartitionRead, ReadSessions, must_rejoin,
+};
 
 /// How often a member says that it is there.
 const BEAT: Duration = Duration::from_secs(3);
@@ -16,12 +18,12 @@ const OFFSET_OUT_OF_RANGE: i16 = 1;
 pub(super) struct Follower {
     cluster: Cluster,
     group: &'static str,
-    parts: Vec<Part>,
+    parts: Vec<PartitionName>,
     isolation: Isolation,
-    member: Option<Member>,
+    member: Option<Membership>,
     /// Where to read on in each partition that is this member's.
-    positions: BTreeMap<Part, i64>,
-    session: Session,
+    positions: BTreeMap<PartitionName, i64>,
+    session: ReadSessions,
     beaten: Instant,
 }
 
@@ -30,9 +32,9 @@ impl Follower {
     pub(super) async fn new(
         stage: &Stage,
         group: &'static str,
-        parts: &[Part],
+        parts: &[PartitionName],
         isolation: Isolation,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, ClientError> {
         Ok(Self {
             cluster: stage.connect(group).await?,
             group,
@@ -40,13 +42,13 @@ impl Follower {
             isolation,
             member: None,
             positions: BTreeMap::new(),
-            session: Session::default(),
+            session: ReadSessions::default(),
             beaten: Instant::now(),
         })
     }
 
-    /// Says that it is there; joins, anew if need be.
-    pub(super) async fn keep(&mut self) -> Result<(), Failure> {
+    /// Says that it is there; joins, again if need be.
+    pub(super) async fn keep(&mut self) -> Result<(), ClientError> {
         if let Some(member) = &self.member {
             if self.beaten.elapsed() < BEAT {
                 return Ok(());
@@ -56,7 +58,7 @@ impl Follower {
                     self.beaten = Instant::now();
                     return Ok(());
                 }
-                Err(failure) if is_over(&failure) => {}
+                Err(failure) if must_rejoin(&failure) => {}
                 Err(failure) => return Err(failure),
             }
         }
@@ -64,9 +66,9 @@ impl Follower {
     }
 
     /// Joins, for the first time or because the place is lost.
-    pub(super) async fn join(&mut self) -> Result<(), Failure> {
+    pub(super) async fn join(&mut self) -> Result<(), ClientError> {
         let member = match self.cluster.join(self.group, &self.parts, self.member.as_ref()).await {
-            Err(failure) if is_over(&failure) && self.member.is_some() => {
+            Err(failure) if must_rejoin(&failure) && self.member.is_some() => {
                 self.member = None;
                 self.cluster.join(self.group, &self.parts, None).await?
             }
@@ -78,7 +80,7 @@ impl Follower {
         for part in &member.assigned {
             let at = match self.cluster.committed(self.group, part).await? {
                 Some(offset) => offset,
-                None => self.cluster.offset(part, self.isolation, Position::Start).await?,
+                None => self.cluster.offset(part, self.isolation, OffsetSpec::Start).await?,
             };
             self.positions.insert(part.clone(), at);
         }
@@ -87,13 +89,13 @@ impl Follower {
     }
 
     /// What is new, waited for as long as this. Does not go on by itself: see [`Self::advance`].
-    pub(super) async fn poll(&mut self, wait: Duration) -> Result<Vec<Read>, Failure> {
+    pub(super) async fn poll(&mut self, wait: Duration) -> Result<Vec<PartitionRead>, ClientError> {
         self.keep().await?;
         if self.positions.is_empty() {
             sleep(wait).await;
             return Ok(Vec::new());
         }
-        match self.cluster.read_on(&mut self.session, &self.positions, (self.isolation, wait)).await {
+        match self.cluster.read_in_session(&mut self.session, &self.positions, self.isolation, wait).await {
             Err(failure) if failure.code() == Some(OFFSET_OUT_OF_RANGE) => {
                 self.begin_again().await?;
                 Ok(Vec::new())
@@ -103,15 +105,15 @@ impl Follower {
     }
 
     /// Old records are gone, or the topic is another one.
-    async fn begin_again(&mut self) -> Result<(), Failure> {
+    async fn begin_again(&mut self) -> Result<(), ClientError> {
         for (part, at) in &mut self.positions {
-            *at = self.cluster.offset(part, self.isolation, Position::Start).await?;
+            *at = self.cluster.offset(part, self.isolation, OffsetSpec::Start).await?;
         }
         Ok(())
     }
 
     /// Goes on to behind what was read; says whether that is anywhere else.
-    pub(super) fn advance(&mut self, reads: &[Read]) -> bool {
+    pub(super) fn advance(&mut self, reads: &[PartitionRead]) -> bool {
         let mut moved = false;
         for read in reads {
             if let Some(at) = self.positions.get_mut(&read.part) {
@@ -123,25 +125,25 @@ impl Follower {
     }
 
     /// Stores how far it has come. Whose place is taken learns it at the next poll.
-    pub(super) async fn commit(&mut self) -> Result<(), Failure> {
+    pub(super) async fn commit(&mut self) -> Result<(), ClientError> {
         let Some(member) = self.member.as_ref().filter(|_| !self.positions.is_empty()) else {
             return Ok(());
         };
         match self.cluster.commit(member, &self.positions).await {
-            Err(failure) if is_over(&failure) => self.join().await,
+            Err(failure) if must_rejoin(&failure) => self.join().await,
             done => done,
         }
     }
 
     /// Gives its place up; the next poll takes one again.
-    pub(super) async fn leave(&mut self) -> Result<(), Failure> {
+    pub(super) async fn leave(&mut self) -> Result<(), ClientError> {
         match self.member.take() {
             Some(member) => self.cluster.leave(&member).await,
             None => Ok(()),
         }
     }
 
-    pub(super) fn member(&self) -> Option<&Member> {
+    pub(super) fn member(&self) -> Option<&Membership> {
         self.member.as_ref()
     }
 }

@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep};
 
 use crate::cli::Demo;
-use crate::client::{Bootstrap, Failure};
+use crate::client::{Bootstrap, ClientError};
 use stage::Stage;
 
 /// How often a line is written.
@@ -33,7 +33,7 @@ const GOOD_WHILE: Duration = Duration::from_secs(10);
 
 /// Why the demo ends with anything but a success.
 #[derive(Debug, thiserror::Error)]
-pub enum Stopped {
+pub enum DemoError {
     /// It was to run for a time, and nothing came about in it.
     #[error("no transaction was committed: {0}")]
     Idle(String),
@@ -52,8 +52,8 @@ pub enum Stopped {
 ///
 /// # Errors
 /// Nothing came about in the time that was given, an answered transaction is not there, or a line could not be written.
-pub fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
-    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(Stopped::Credentials)?;
+pub fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
+    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DemoError::Credentials)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let ended = runtime.block_on(async {
         if flags.verify { verify::run(flags, bootstrap, out).await } else { play(flags, bootstrap, out).await }
@@ -63,7 +63,7 @@ pub fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
     ended
 }
 
-async fn play(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
+async fn play(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let stage = Arc::new(Stage::new(bootstrap));
     let mut actors = JoinSet::new();
@@ -91,13 +91,13 @@ async fn play(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) 
     actors.shutdown().await;
     let written = writeln!(out, "ended: {}", stage.tally);
     let idle = stage.tally.committed() == 0 && !told;
-    if idle { Err(Stopped::Idle(stage.tally.last_failure())) } else { Ok(written?) }
+    if idle { Err(DemoError::Idle(stage.tally.last_failure())) } else { Ok(written?) }
 }
 
 /// Lets an actor begin again whenever it has met a failure.
 async fn forever<F>(stage: Arc<Stage>, act: impl Fn(Arc<Stage>) -> F)
 where
-    F: Future<Output = Result<Infallible, Failure>>,
+    F: Future<Output = Result<Infallible, ClientError>>,
 {
     let mut pause = SHORTEST_PAUSE;
     loop {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::follower::Follower;
 use super::forever;
 use super::stage::Stage;
-use crate::client::{Failure, Isolation};
+use crate::client::{ClientError, Isolation};
 
 /// How long it is waited for records.
 const WAIT: Duration = Duration::from_millis(500);
@@ -40,12 +40,12 @@ pub(super) fn enter(stage: &Arc<Stage>, actors: &mut JoinSet<()>) {
     actors.spawn(forever(Arc::clone(stage), now_and_then));
 }
 
-async fn steadily(stage: &Stage, mut own: Follower, isolation: Isolation) -> Result<Infallible, Failure> {
+async fn steadily(stage: &Stage, mut own: Follower, isolation: Isolation) -> Result<Infallible, ClientError> {
     let mut committed = Instant::now();
     let mut owes = false;
     loop {
         let reads = own.poll(WAIT).await?;
-        stage.tally.read(isolation, reads.iter().map(|read| read.shown).sum());
+        stage.tally.read(isolation, reads.iter().map(|read| read.visible).sum());
         owes |= own.advance(&reads);
         if owes && committed.elapsed() >= Duration::from_secs(1) {
             own.commit().await?;
@@ -57,14 +57,14 @@ async fn steadily(stage: &Stage, mut own: Follower, isolation: Isolation) -> Res
 }
 
 /// A group that is behind more and more, catches up at once, and loses its only member and gets it back.
-async fn now_and_then(stage: Arc<Stage>) -> Result<Infallible, Failure> {
+async fn now_and_then(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
     let isolation = Isolation::ReadCommitted;
     let mut own = Follower::new(&stage, "demo-report", &stage.payments, isolation).await?;
     loop {
         let began = Instant::now();
         while began.elapsed() < SPURT {
             let reads = own.poll(WAIT).await?;
-            let shown: u64 = reads.iter().map(|read| read.shown).sum();
+            let shown: u64 = reads.iter().map(|read| read.visible).sum();
             stage.tally.read(isolation, shown);
             own.advance(&reads);
             own.commit().await?;

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::follower::Follower;
 use super::forever;
 use super::stage::{Stage, every, pick};
-use crate::client::{Failure, Isolation, Part, Producer, Read, is_over};
+use crate::client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, must_rejoin};
 
 const TIMEOUT_MS: i32 = 30_000;
 const SETTLEMENT: &str = "demo-settlement";
@@ -27,7 +27,7 @@ pub(super) fn enter(stage: &Arc<Stage>, actors: &mut JoinSet<()>) {
 }
 
 /// Orders of a producer without any guarantee: 40 a second.
-async fn web_shop(stage: Arc<Stage>) -> Result<Infallible, Failure> {
+async fn web_shop(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
     let mut producer = Producer::plain(stage.connect("demo-web-shop").await?);
     let mut ticks = every(Duration::from_millis(100));
     for n in 0_usize.. {
@@ -39,7 +39,7 @@ async fn web_shop(stage: Arc<Stage>) -> Result<Infallible, Failure> {
 }
 
 /// Orders of an idempotent producer: 4 a second.
-async fn branch(stage: Arc<Stage>) -> Result<Infallible, Failure> {
+async fn branch(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
     let mut producer = Producer::idempotent(stage.connect("demo-branch").await?).await?;
     let mut ticks = every(Duration::from_millis(250));
     for n in 0_usize.. {
@@ -51,7 +51,7 @@ async fn branch(stage: Arc<Stage>) -> Result<Infallible, Failure> {
 }
 
 /// Short transactions over two topics, one in eight aborted: 12 a second.
-async fn pay(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, Failure> {
+async fn pay(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, ClientError> {
     let mut producer = Producer::transactional(stage.connect(id).await?, id, TIMEOUT_MS).await?;
     let mut ticks = every(Duration::from_millis(80));
     for n in 0_usize.. {
@@ -67,21 +67,21 @@ async fn pay(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, Failure>
 }
 
 /// Reads orders, writes payments, and commits the offsets in the same transaction; one in ten is aborted and done again.
-async fn settle(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, Failure> {
+async fn settle(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, ClientError> {
     let mut producer = Producer::transactional(stage.connect(id).await?, id, TIMEOUT_MS).await?;
     let mut orders = Follower::new(&stage, SETTLEMENT, &stage.orders, Isolation::ReadCommitted).await?;
     for n in 0_usize.. {
-        let reads: Vec<Read> = orders.poll(Duration::from_millis(300)).await?;
-        let settled: u64 = reads.iter().map(|read| read.shown).sum();
+        let reads: Vec<PartitionRead> = orders.poll(Duration::from_millis(300)).await?;
+        let settled: u64 = reads.iter().map(|read| read.visible).sum();
         if settled == 0 {
             orders.advance(&reads);
             continue;
         }
         stage.tally.read(Isolation::ReadCommitted, settled);
         producer.send(&pick(&stage.payments, n), vec![format!("{{\"settled\":{settled},\"by\":\"{id}\"}}")]).await?;
-        let offsets: Vec<(Part, i64)> = reads.iter().map(|read| (read.part.clone(), read.next)).collect();
+        let offsets: Vec<(PartitionName, i64)> = reads.iter().map(|read| (read.part.clone(), read.next)).collect();
         match producer.send_offsets(SETTLEMENT, orders.member(), &offsets).await {
-            Err(failure) if is_over(&failure) => {
+            Err(failure) if must_rejoin(&failure) => {
                 producer.end(false).await?;
                 stage.tally.ended(false);
                 orders.join().await?;
@@ -100,6 +100,6 @@ async fn settle(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, Failu
 }
 
 /// What is said when a number has no next one.
-fn counted_out() -> Failure {
-    Failure::Unreachable("counted to the end of all numbers".to_owned())
+fn counted_out() -> ClientError {
+    ClientError::Unreachable("counted to the end of all numbers".to_owned())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::tally::Tally;
-use crate::client::{Bootstrap, Cluster, Failure, Part};
+use crate::client::{Bootstrap, ClientError, Cluster, PartitionName};
 
 /// How long one answer may take; a member that joins waits for the others.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -24,14 +24,14 @@ pub(super) struct Stage {
     /// Whether the topics are there, as far as is known.
     made: AtomicBool,
     pub(super) tally: Tally,
-    pub(super) orders: Vec<Part>,
-    pub(super) payments: Vec<Part>,
-    pub(super) audit: Vec<Part>,
+    pub(super) orders: Vec<PartitionName>,
+    pub(super) payments: Vec<PartitionName>,
+    pub(super) audit: Vec<PartitionName>,
 }
 
 impl Stage {
     pub(super) fn new(bootstrap: Bootstrap) -> Self {
-        let parts = |(name, count): (&str, i32)| (0..count).map(|index| Part::new(name, index)).collect();
+        let parts = |(name, count): (&str, i32)| (0..count).map(|index| PartitionName::new(name, index)).collect();
         Self {
             bootstrap,
             made: AtomicBool::new(false),
@@ -43,11 +43,11 @@ impl Stage {
     }
 
     /// A connection to a broker that has the topics.
-    pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, Failure> {
+    pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, ClientError> {
         let mut cluster = Cluster::connect(&self.bootstrap, client_id, PATIENCE).await?;
         if !self.made.load(Ordering::Relaxed) {
             for (name, count) in [ORDERS, PAYMENTS, AUDIT] {
-                cluster.make_topic(name, count, SETTINGS).await?;
+                cluster.ensure_topic(name, count, SETTINGS).await?;
             }
             self.made.store(true, Ordering::Relaxed);
         }
@@ -55,15 +55,15 @@ impl Stage {
     }
 
     /// An actor met something that was not meant, and begins again. Perhaps the topics are gone.
-    pub(super) fn failed(&self, failure: &Failure) {
+    pub(super) fn failed(&self, failure: &ClientError) {
         self.made.store(false, Ordering::Relaxed);
         self.tally.failed(failure);
     }
 }
 
 /// One of these after the other.
-pub(super) fn pick(parts: &[Part], n: usize) -> Part {
-    parts.get(n.checked_rem(parts.len()).unwrap_or(0)).cloned().unwrap_or_else(|| Part::new("", 0))
+pub(super) fn pick(parts: &[PartitionName], n: usize) -> PartitionName {
+    parts.get(n.checked_rem(parts.len()).unwrap_or(0)).cloned().unwrap_or_else(|| PartitionName::new("", 0))
 }
 
 /// Ticks that are not made up for when some were missed.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::client::{Failure, Isolation};
+use crate::client::{ClientError, Isolation};
 
 /// One thing that is counted.
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ impl Tally {
     }
 
     /// Something came about that was not meant.
-    pub(super) fn failed(&self, failure: &Failure) {
+    pub(super) fn failed(&self, failure: &ClientError) {
         self.failures.add(1);
         *self.last.lock() = failure.to_string();
     }

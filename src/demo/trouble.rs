@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::forever;
 use super::stage::{Stage, every, pick};
-use crate::client::{Failure, Producer};
+use crate::client::{ClientError, Producer};
 
 /// Starts them.
 pub(super) fn enter(stage: &Arc<Stage>, actors: &mut JoinSet<()>) {
@@ -24,8 +24,8 @@ const HANGING_MS: i32 = 20_000;
 const HANGING: Duration = Duration::from_secs(24);
 
 /// Leaves a transaction open until the broker ends it, and with it holds back who reads committed records of `audit`.
-/// Then it is told so, begins anew and behaves for a while.
-async fn hang(stage: Arc<Stage>) -> Result<Infallible, Failure> {
+/// Then it is told so, begins again and behaves for a while.
+async fn hang(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
     const ID: &str = "demo-hanging";
     loop {
         let mut producer = Producer::transactional(stage.connect(ID).await?, ID, HANGING_MS).await?;
@@ -47,7 +47,7 @@ async fn hang(stage: Arc<Stage>) -> Result<Infallible, Failure> {
 }
 
 /// Two producers with one id: the second fences the first, whose requests are refused from then on.
-async fn share_an_id(stage: Arc<Stage>) -> Result<Infallible, Failure> {
+async fn share_an_id(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
     const ID: &str = "demo-shared-id";
     const TIMEOUT_MS: i32 = 30_000;
     let mut ticks = every(Duration::from_secs(3));
@@ -79,7 +79,7 @@ async fn share_an_id(stage: Arc<Stage>) -> Result<Infallible, Failure> {
 }
 
 /// Sends one batch in five twice, and one in twenty with a sequence too far ahead.
-async fn stutter(stage: Arc<Stage>) -> Result<Infallible, Failure> {
+async fn stutter(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
     const AHEAD: i32 = 7;
     let mut producer = Producer::idempotent(stage.connect("demo-stutter").await?).await?;
     let mut ticks = every(Duration::from_millis(250));
@@ -104,7 +104,7 @@ async fn stutter(stage: Arc<Stage>) -> Result<Infallible, Failure> {
 }
 
 /// The code of a refusal, which is what was asked for; any other failure is one.
-fn refusal<T>(outcome: Result<T, Failure>) -> Result<Option<i16>, Failure> {
+fn refusal<T>(outcome: Result<T, ClientError>) -> Result<Option<i16>, ClientError> {
     match outcome {
         Ok(_) => Ok(None),
         Err(failure) => failure.code().map(Some).ok_or(failure),

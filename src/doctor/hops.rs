@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::report::Report;
 use crate::client::connection::Connection;
-use crate::client::{Bootstrap, Failure, Security, dial};
+use crate::client::{Bootstrap, ClientError, Security, dial};
 use crate::config::HostPort;
 
 /// How long one address may take to be connected to, or to answer.
@@ -58,7 +58,7 @@ pub(super) async fn look(bootstrap: &Bootstrap, report: &mut Report<'_>) {
     for ((node, at), told) in &told {
         report.heading(format!("node {node}, advertised as {at}"));
         match walk(at, &bootstrap.security, report).await {
-            Ok(heard) => compare((*node, at), &heard, told, report),
+            Ok(heard) => compare(*node, at, &heard, told, report),
             Err(lost) => report.wrong(short(&lost), advertised_lost(at, told, &lost)),
         }
     }
@@ -80,7 +80,7 @@ fn listed(at: &HostPort, heard: Heard, told: &mut BTreeMap<(i32, HostPort), Told
     }
 }
 
-fn compare((node, at): (i32, &HostPort), heard: &Heard, told: &Told, report: &mut Report<'_>) {
+fn compare(node: i32, at: &HostPort, heard: &Heard, told: &Told, report: &mut Report<'_>) {
     let Told { via, cluster } = told;
     let lead = format!("{via} answers, but tells clients to connect to {at}");
     if heard.cluster != *cluster {
@@ -133,7 +133,7 @@ async fn hear(host: &str, address: SocketAddr, security: &Security, report: &mut
     if security.tls.is_some() {
         report.ok(format!("TLS: the certificate is trusted and valid for {host}"));
     }
-    let mut connection = Connection::begin(stream, "oncelog-doctor", STEP).await.map_err(failed)?;
+    let mut connection = Connection::open(stream, "oncelog-doctor", STEP).await.map_err(failed)?;
     if let Some(login) = &security.login {
         connection.log_in(login.clone()).await.map_err(failed)?;
         report.ok(format!("SASL: authenticated with {}", login.mechanism.as_str()));
@@ -147,13 +147,13 @@ async fn hear(host: &str, address: SocketAddr, security: &Security, report: &mut
     })
 }
 
-fn failed(failure: Failure) -> Lost {
+fn failed(failure: ClientError) -> Lost {
     let why = failure.to_string();
-    if matches!(failure, Failure::Tls(_) | Failure::Sasl(_)) { Lost::Refused(why) } else { Lost::Stranger(why) }
+    if matches!(failure, ClientError::Tls(_) | ClientError::Sasl(_)) { Lost::Refused(why) } else { Lost::Stranger(why) }
 }
 
 fn unconnected(error: &io::Error) -> String {
-    let why = dial::unconnected(error);
+    let why = dial::explain_connect_error(error);
     if error.kind() == io::ErrorKind::TimedOut { format!("{why} within {} s", STEP.as_secs()) } else { why }
 }
 

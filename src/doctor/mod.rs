@@ -19,10 +19,10 @@ const CLEANING: Duration = Duration::from_secs(3);
 
 /// Why the doctor is not content.
 #[derive(Debug, thiserror::Error)]
-pub enum Unwell {
+pub enum DoctorError {
     /// What is wrong, in one sentence.
     #[error("{0}")]
-    Found(String),
+    Problem(String),
     /// The report could not be written, or nothing could be asked at all.
     #[error("the report cannot be written: {0}")]
     Output(#[from] io::Error),
@@ -32,8 +32,8 @@ pub enum Unwell {
 ///
 /// # Errors
 /// The first thing that is wrong.
-pub fn run(flags: &Doctor, out: &mut (dyn Write + Send)) -> Result<(), Unwell> {
-    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(Unwell::Found)?;
+pub fn run(flags: &Doctor, out: &mut (dyn Write + Send)) -> Result<(), DoctorError> {
+    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DoctorError::Problem)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut report = Report::new(out);
     runtime.block_on(look(flags, bootstrap, &mut report));

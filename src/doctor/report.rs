@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use super::Unwell;
+use super::DoctorError;
 
 /// What was written so far, and what was found wrong.
 pub(super) struct Report<'a> {
@@ -50,7 +50,7 @@ impl<'a> Report<'a> {
     }
 
     /// The end of the report, and the first thing that is wrong; the others are written here.
-    pub(super) fn verdict(mut self) -> Result<(), Unwell> {
+    pub(super) fn verdict(mut self) -> Result<(), DoctorError> {
         let mut wrong = std::mem::take(&mut self.wrong).into_iter();
         let first = wrong.next();
         for sentence in wrong {
@@ -61,7 +61,7 @@ impl<'a> Report<'a> {
         }
         // What is wrong with the broker matters more than a report that nobody reads to its end.
         match first {
-            Some(sentence) => Err(Unwell::Found(sentence)),
+            Some(sentence) => Err(DoctorError::Problem(sentence)),
             None => Ok(self.written?),
         }
     }

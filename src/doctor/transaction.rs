@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::report::Report;
-use crate::client::{Bootstrap, Cluster, Failure, Isolation, Part, Position, Producer};
+use crate::client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Producer};
 
 /// How long one answer may take, and how long what passes by itself is asked again.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -18,7 +18,7 @@ pub(super) struct Trial {
     bootstrap: Bootstrap,
     /// Topic, group and transactional id alike.
     name: String,
-    parts: [Part; 2],
+    parts: [PartitionName; 2],
 }
 
 /// What must be read of the two partitions, in this order.
@@ -27,7 +27,7 @@ type Values = Vec<String>;
 impl Trial {
     pub(super) fn new(bootstrap: Bootstrap) -> Self {
         let name = format!("oncelog-doctor-{:08x}", uuid::Uuid::new_v4().as_fields().0);
-        let parts = [Part::new(&name, 0), Part::new(&name, 1)];
+        let parts = [PartitionName::new(&name, 0), PartitionName::new(&name, 1)];
         Self { bootstrap, name, parts }
     }
 
@@ -40,14 +40,14 @@ impl Trial {
         }
     }
 
-    async fn connect(&self) -> Result<Cluster, Failure> {
+    async fn connect(&self) -> Result<Cluster, ClientError> {
         Cluster::connect(&self.bootstrap, "oncelog-doctor", PATIENCE).await
     }
 
-    async fn steps(&self, report: &mut Report<'_>) -> Result<(), Failure> {
+    async fn steps(&self, report: &mut Report<'_>) -> Result<(), ClientError> {
         let mut watch = Watch(Instant::now());
         let mut cluster = self.connect().await?;
-        cluster.make_topic(&self.name, 2, &[]).await?;
+        cluster.ensure_topic(&self.name, 2, &[]).await?;
         report.ok(format!("topic {} with two partitions {}", self.name, watch.lap()));
         let mut producer = Producer::transactional(self.connect().await?, &self.name, TIMEOUT_MS).await?;
         report.ok(format!("producer of the same transactional.id {}", watch.lap()));
@@ -76,7 +76,7 @@ impl Trial {
         Ok(())
     }
 
-    async fn write(&self, producer: &mut Producer, value: &str, offset: i64) -> Result<(), Failure> {
+    async fn write(&self, producer: &mut Producer, value: &str, offset: i64) -> Result<(), ClientError> {
         for part in &self.parts {
             producer.send(part, vec![value.to_owned()]).await?;
         }
@@ -91,7 +91,7 @@ impl Trial {
         isolation: Isolation,
         want: &[&str],
         report: &mut Report<'_>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ClientError> {
         for part in &self.parts {
             let found = read_all(cluster, part, isolation).await?;
             if found != want {
@@ -110,8 +110,8 @@ impl Trial {
     pub(super) async fn clean(&self, report: &mut Report<'_>) {
         let removed = async {
             let mut cluster = self.connect().await?;
-            cluster.remove_group(&self.name).await?;
-            cluster.remove_topic(&self.name).await
+            cluster.delete_group(&self.name).await?;
+            cluster.delete_topic(&self.name).await
         };
         match removed.await {
             Ok(()) => report.ok("topic and group are removed"),
@@ -120,9 +120,9 @@ impl Trial {
     }
 }
 
-async fn read_all(cluster: &mut Cluster, part: &Part, isolation: Isolation) -> Result<Values, Failure> {
-    let end = cluster.offset(part, isolation, Position::End).await?;
-    let start = cluster.offset(part, isolation, Position::Start).await?;
+async fn read_all(cluster: &mut Cluster, part: &PartitionName, isolation: Isolation) -> Result<Values, ClientError> {
+    let end = cluster.offset(part, isolation, OffsetSpec::End).await?;
+    let start = cluster.offset(part, isolation, OffsetSpec::Start).await?;
     let mut from = BTreeMap::from([(part.clone(), start)]);
     let mut values = Values::new();
     while let Some(next) = from.get_mut(part).filter(|next| **next < end) {
@@ -132,7 +132,7 @@ async fn read_all(cluster: &mut Cluster, part: &Part, isolation: Isolation) -> R
             from.insert(part.clone(), read.next);
         }
         if from.get(part) == Some(&at) {
-            return Err(Failure::Foreign { what: "Fetch", why: format!("nothing comes from offset {at} on") });
+            return Err(ClientError::Protocol { what: "Fetch", why: format!("nothing comes from offset {at} on") });
         }
     }
     Ok(values)

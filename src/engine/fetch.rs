@@ -6,12 +6,12 @@ pub mod sessions;
 use crate::engine::{Offset, Refusal};
 
 /// Most bytes of one Fetch answer, whatever the client asks for: Kafka's `fetch.max.bytes` (F-721).
-pub const FETCH_MOST_BYTES: usize = 57_671_680;
+pub const FETCH_MAX_BYTES: usize = 57_671_680;
 
 /// Which records a reader wants (T-510).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
-    /// Everything up to the watermark.
+    /// Everything up to the high watermark.
     ReadUncommitted,
     /// What is decided, up to the last stable offset.
     ReadCommitted,
@@ -33,22 +33,22 @@ impl Isolation {
 
 /// The offsets of a partition that readers go by, taken once (T-503).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Bounds {
+pub struct ReadBounds {
     /// First offset.
     pub log_start: Offset,
     /// End of what is on disk.
-    pub watermark: Offset,
+    pub high_watermark: Offset,
     /// End of what is decided.
     pub last_stable: Offset,
 }
 
-impl Bounds {
+impl ReadBounds {
     /// Where a reader's records end. Never below the log start (T-541).
     #[must_use]
     pub fn limit(&self, isolation: Isolation) -> Offset {
         match isolation {
-            Isolation::ReadUncommitted => self.watermark,
-            Isolation::ReadCommitted => self.last_stable.min(self.watermark).max(self.log_start),
+            Isolation::ReadUncommitted => self.high_watermark,
+            Isolation::ReadCommitted => self.last_stable.min(self.high_watermark).max(self.log_start),
         }
     }
 }
@@ -68,7 +68,7 @@ pub fn check_leader_epoch(believed: i32, current: i32) -> Result<(), Refusal> {
 
 /// Where a client reads on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Position {
+pub struct FetchPosition {
     /// The offset it wants next.
     pub offset: Offset,
     /// The leader epoch it believes the partition to be in, -1 for none.
@@ -79,7 +79,7 @@ pub struct Position {
 
 /// What a position is worth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
+pub enum PositionCheck {
     /// Records may follow.
     Valid,
     /// The client's log parted from ours: it must go back to this epoch's end (F-731).
@@ -96,12 +96,12 @@ pub enum Standing {
 ///
 /// # Errors
 /// `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `OffsetOutOfRange`.
-pub fn judge(
-    position: &Position,
-    bounds: &Bounds,
+pub fn check_position(
+    position: &FetchPosition,
+    bounds: &ReadBounds,
     current_epoch: i32,
     epoch_end: impl FnOnce(i32) -> (i32, Offset),
-) -> Result<Standing, Refusal> {
+) -> Result<PositionCheck, Refusal> {
     check_leader_epoch(position.leader_epoch, current_epoch)?;
     if position.last_epoch > current_epoch || position.offset < bounds.log_start {
         return Err(Refusal::OffsetOutOfRange);
@@ -109,24 +109,24 @@ pub fn judge(
     if position.last_epoch >= 0 {
         let (epoch, end) = epoch_end(position.last_epoch);
         if epoch < position.last_epoch || end < position.offset {
-            return Ok(Standing::Diverged { epoch, end });
+            return Ok(PositionCheck::Diverged { epoch, end });
         }
     }
-    if position.offset > bounds.watermark {
+    if position.offset > bounds.high_watermark {
         return Err(Refusal::OffsetOutOfRange);
     }
-    Ok(Standing::Valid)
+    Ok(PositionCheck::Valid)
 }
 
 /// The bytes that are left of one Fetch (F-721 to F-725).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Room {
+pub struct FetchBudget {
     left: usize,
-    first: First,
+    first: FirstBatch,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum First {
+enum FirstBatch {
     /// The first batch of the next partition comes whatever its size.
     Exempt,
     /// Some partition had its batch.
@@ -135,32 +135,32 @@ enum First {
 
 /// What one partition may have of the room.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Offer {
+pub struct ReadAllowance {
     /// Not more bytes than this.
     pub max_bytes: usize,
     /// Whether its first batch comes even if it alone is larger (F-723).
     pub at_least_one: bool,
 }
 
-impl Room {
+impl FetchBudget {
     /// Room for this many bytes.
     #[must_use]
     pub fn of(bytes: usize) -> Self {
-        Self { left: bytes, first: First::Exempt }
+        Self { left: bytes, first: FirstBatch::Exempt }
     }
 
     /// What a partition may have that asks for `partition_max` bytes; `None` when nothing is left.
     #[must_use]
-    pub fn offer(&self, partition_max: usize) -> Option<Offer> {
-        let at_least_one = self.first == First::Exempt;
+    pub fn allowance(&self, partition_max: usize) -> Option<ReadAllowance> {
+        let at_least_one = self.first == FirstBatch::Exempt;
         let max_bytes = partition_max.min(self.left);
-        (at_least_one || max_bytes > 0).then_some(Offer { max_bytes, at_least_one })
+        (at_least_one || max_bytes > 0).then_some(ReadAllowance { max_bytes, at_least_one })
     }
 
     /// A partition had this many bytes.
-    pub fn took(&mut self, bytes: usize) {
+    pub fn consume(&mut self, bytes: usize) {
         if bytes > 0 {
-            self.first = First::Served;
+            self.first = FirstBatch::Served;
             self.left = self.left.saturating_sub(bytes);
         }
     }

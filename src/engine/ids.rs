@@ -12,7 +12,7 @@ pub type Epoch = i16;
 /// A partition, for ever: never used again after its topic is deleted, so nothing of a topic's earlier life can meet
 /// its namesake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PartId(pub i64);
+pub struct PartitionId(pub i64);
 
 /// A topic's uuid, as Kafka's own sixteen bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -61,7 +61,7 @@ impl Now {
 
 /// What a client says of its place in a group when it commits, syncs or heartbeats (T-244, G-428).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Claim {
+pub struct MemberClaim {
     /// The generation it believes in; negative when it claims none.
     pub generation: i32,
     /// Its member id, empty when it claims none.

@@ -28,13 +28,13 @@ impl<K: Ord, V> FromIterator<(K, V)> for Layered<K, V> {
 
 /// One row's change, as `commit` reports it: the key, what stood before, what stands now.
 #[derive(Debug)]
-pub struct Changed<K, V> {
+pub struct RowChange<K, V> {
     /// The row's key.
     pub key: K,
     /// The committed row before this turn.
     pub before: Option<V>,
     /// Whether a row stands now.
-    pub stands: bool,
+    pub exists: bool,
 }
 
 impl<K: Ord + Clone, V: Clone> Layered<K, V> {
@@ -101,7 +101,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
     }
 
     /// The store has the upper layer: it becomes the state. Tells what changed.
-    pub fn commit(&mut self) -> Vec<Changed<K, V>> {
+    pub fn commit(&mut self) -> Vec<RowChange<K, V>> {
         let mut changes = Vec::with_capacity(self.over.len());
         for (key, row) in std::mem::take(&mut self.over) {
             let stands = row.is_some();
@@ -109,7 +109,7 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
                 Some(row) => self.base.insert(key.clone(), row),
                 None => self.base.remove(&key),
             };
-            changes.push(Changed { key, before, stands });
+            changes.push(RowChange { key, before, exists: stands });
         }
         changes
     }

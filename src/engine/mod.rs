@@ -9,11 +9,11 @@
 pub mod access;
 pub mod batch;
 pub mod catalog;
+pub mod coordinator;
 pub mod fetch;
 pub mod group;
 pub mod ids;
 pub mod layered;
-pub mod ledger;
 pub mod log;
 pub mod partition;
 pub mod refusal;
@@ -21,7 +21,7 @@ mod shared_map;
 pub mod txn;
 
 pub use ids::{
-    Claim, Epoch, GroupId, InstanceId, MemberId, Now, Offset, Outcome, PartId, Producer, ReplyTo, TopicId, TopicName,
-    TransactionalId,
+    Epoch, GroupId, InstanceId, MemberClaim, MemberId, Now, Offset, Outcome, PartitionId, Producer, ReplyTo, TopicId,
+    TopicName, TransactionalId,
 };
 pub use refusal::Refusal;

@@ -26,16 +26,16 @@ pub enum BackupStep {
 /// What came of it.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum BackupTold {
+pub enum BackupResponse {
     /// It has begun.
-    Begun(Box<Begun>),
+    Begun(Box<BackupStart>),
     /// It was held all the time until now.
-    Held(BackupHeld),
+    Held(BackupLease),
 }
 
 /// A moment, and what belongs to it.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Begun {
+pub struct BackupStart {
     /// Which backup this is: to be said with all that follows.
     pub backup: i64,
     /// It is over if nothing is heard of it for so long.
@@ -77,7 +77,7 @@ pub struct PartitionFiles {
 
 /// What is known of a backup that is still held.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct BackupHeld {
+pub struct BackupLease {
     /// Segments whose end was cut off since the moment; a crash had torn it.
     pub cut: Vec<CutSegment>,
 }

@@ -7,7 +7,7 @@ use hyper::header::HeaderMap;
 
 use super::console::ApiError;
 use super::sessions::Session;
-use super::v1::{Holder, Transaction, Who};
+use super::v1::{Holder, Requester, Transaction};
 use crate::engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
 use crate::runtime::broker::Broker;
 
@@ -60,7 +60,7 @@ impl Caller {
     }
 
     /// The name for the audit log. The header is only a claim, so a known principal replaces it.
-    pub(super) fn who(&self, headers: &HeaderMap) -> Result<Who, String> {
+    pub(super) fn who(&self, headers: &HeaderMap) -> Result<Requester, String> {
         let claimed = claimed_operator(headers)?;
         let operator = match &self.identity {
             Identity::Unchecked => claimed,
@@ -68,7 +68,7 @@ impl Caller {
             Identity::Token => format!("token:{claimed}"),
             Identity::User(principal) | Identity::SignedIn(principal, _) => principal.to_string(),
         };
-        Ok(Who { operator, address: self.address.to_string() })
+        Ok(Requester { operator, address: self.address.to_string() })
     }
 
     pub(crate) fn is_unrestricted(&self) -> bool {

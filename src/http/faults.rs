@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::v1::{Acted, Page, decoded};
-use crate::api::faulty::{LOSABLE, TRANSACTIONAL, takes_errors};
+use super::v1::{ActionReport, Page, decoded};
+use crate::api::faults::{LOSABLE, TRANSACTIONAL, can_inject_error};
 use crate::engine::{Now, TransactionalId};
-use crate::runtime::faults::{Active, COUNT_MOST, Fault, LASTS_MOST_MS, Requests};
+use crate::runtime::faults::{ActiveFault, Fault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
 use crate::wire::{Api, codes};
 
 /// What is answered where they are not switched on.
@@ -16,7 +16,7 @@ pub(super) const OFF: &str = "faults on demand are switched off: start a broker 
 
 /// What somebody wants the broker to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wanted {
+pub enum FaultRequest {
     /// End the id's transaction as its timeout would.
     TimeOut(String),
     /// Fence the id's producer.
@@ -24,7 +24,7 @@ pub enum Wanted {
     /// Forget everything.
     Reset,
     /// Meet what comes with this fault, so often and for so long.
-    Meet {
+    Inject {
         /// The fault.
         fault: Fault,
         /// How often.
@@ -39,20 +39,20 @@ pub enum Wanted {
 /// What came of it.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Done {
+pub enum FaultResponse {
     /// To a transaction.
-    Acted(Box<Acted>),
+    Acted(Box<ActionReport>),
     /// A fault waits or lasts.
-    Added(FaultShown),
+    Added(FaultView),
     /// These are taken away.
-    Lifted(Page<FaultShown>),
+    Lifted(Page<FaultView>),
     /// The broker is empty.
-    Emptied(Emptied),
+    Emptied(ResetReport),
 }
 
 /// How much there was before a reset.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Emptied {
+pub struct ResetReport {
     /// Topics.
     pub topics: usize,
     /// Their partitions.
@@ -67,7 +67,7 @@ pub struct Emptied {
 
 /// A fault that waits or lasts.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct FaultShown {
+pub struct FaultView {
     /// By which it is lifted.
     pub number: u64,
     /// What it is: the name by which it was asked for.
@@ -88,11 +88,11 @@ pub struct FaultShown {
     pub operator: String,
 }
 
-impl FaultShown {
+impl FaultView {
     /// A fault as it is shown now.
     #[must_use]
-    pub fn of(active: Active, now: Now) -> Self {
-        let Active { number, fault, left, until_mono_ms, operator, .. } = active;
+    pub fn of(active: ActiveFault, now: Now) -> Self {
+        let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
         let name = fault.name();
         let (requests, code) = match fault {
             Fault::HoldMarkers { id, .. } => (Err(id), None),
@@ -101,7 +101,9 @@ impl FaultShown {
             Fault::DiskFull => (Err(None), None),
         };
         let (api, transactional_id, client_id) = match requests {
-            Ok(Requests { api, transactional_id, client_id }) => (Api::from_key(api), transactional_id, client_id),
+            Ok(RequestPattern { api, transactional_id, client_id }) => {
+                (Api::from_key(api), transactional_id, client_id)
+            }
             Err(id) => (None, id.map(|id| id.to_string()), None),
         };
         Self {
@@ -143,7 +145,7 @@ const FAULTS: &[(&str, &[&str])] = &[
     (LIFT, &["number"]),
 ];
 
-impl Wanted {
+impl FaultRequest {
     /// The name by which it was asked for.
     #[must_use]
     pub fn name(&self) -> &'static str {
@@ -151,7 +153,7 @@ impl Wanted {
             Self::TimeOut(_) => TIMEOUT,
             Self::Fence(_) => FENCE,
             Self::Reset => RESET,
-            Self::Meet { fault, .. } => fault.name(),
+            Self::Inject { fault, .. } => fault.name(),
             Self::Lift(_) => LIFT,
         }
     }
@@ -174,9 +176,9 @@ impl Wanted {
             HOLD_MARKERS => {
                 let id = said.text("transactional_id").map(|id| TransactionalId::from(id.as_str()));
                 let fault = Fault::HoldMarkers { id, hold_ms: said.lasts_ms()? };
-                Self::Meet { fault, count: 1, lasts_ms: LASTS_MOST_MS }
+                Self::Inject { fault, count: 1, lasts_ms: MAX_FAULT_MS }
             }
-            DISK_FULL => Self::Meet { fault: Fault::DiskFull, count: 1, lasts_ms: said.lasts_ms()? },
+            DISK_FULL => Self::Inject { fault: Fault::DiskFull, count: 1, lasts_ms: said.lasts_ms()? },
             _ => {
                 let requests = said.requests(name)?;
                 let fault = if name == ERROR {
@@ -188,9 +190,9 @@ impl Wanted {
                 } else {
                     Fault::LoseAnswer(requests)
                 };
-                let count = said.number("count", u64::from(COUNT_MOST))?.unwrap_or(1);
-                let count = u32::try_from(count).unwrap_or(COUNT_MOST);
-                Self::Meet { fault, count, lasts_ms: LASTS_MOST_MS }
+                let count = said.number("count", u64::from(MAX_FAULT_COUNT))?.unwrap_or(1);
+                let count = u32::try_from(count).unwrap_or(MAX_FAULT_COUNT);
+                Self::Inject { fault, count, lasts_ms: MAX_FAULT_MS }
             }
         })
     }
@@ -237,11 +239,11 @@ impl<'a> Said<'a> {
     }
 
     fn lasts_ms(&self) -> Result<i64, String> {
-        let lasts_ms = self.number("for_ms", LASTS_MOST_MS.unsigned_abs())?;
-        Ok(lasts_ms.and_then(|ms| i64::try_from(ms).ok()).unwrap_or(LASTS_MOST_MS))
+        let lasts_ms = self.number("for_ms", MAX_FAULT_MS.unsigned_abs())?;
+        Ok(lasts_ms.and_then(|ms| i64::try_from(ms).ok()).unwrap_or(MAX_FAULT_MS))
     }
 
-    fn requests(&self, fault: &str) -> Result<Requests, String> {
+    fn requests(&self, fault: &str) -> Result<RequestPattern, String> {
         let named = self.needed("api")?;
         let is_named = |api: &Api| api.name().eq_ignore_ascii_case(&named) || api.key().to_string() == named;
         let Some(api) = Api::ALL.iter().copied().find(is_named) else {
@@ -250,7 +252,7 @@ impl<'a> Said<'a> {
         if fault == LOSE_ANSWER && !LOSABLE.contains(&api) {
             return Err(format!("the answer to {} cannot be lost: those to {} can", api.name(), names(LOSABLE)));
         }
-        if fault == ERROR && !takes_errors(api) {
+        if fault == ERROR && !can_inject_error(api) {
             return Err(format!("{} is not served with errors of your choice: only tools ask it", api.name()));
         }
         let transactional_id = self.text("transactional_id");
@@ -258,7 +260,7 @@ impl<'a> Said<'a> {
             let those = names(TRANSACTIONAL);
             return Err(format!("{} names no transactional id, only {those} do: leave it out", api.name()));
         }
-        Ok(Requests { api: api.key(), transactional_id, client_id: self.text("client_id") })
+        Ok(RequestPattern { api: api.key(), transactional_id, client_id: self.text("client_id") })
     }
 }
 
@@ -269,5 +271,5 @@ fn names(apis: &[Api]) -> String {
 fn error(said: &str) -> Result<i16, String> {
     let unknown =
         || format!("{said} is not an error of Kafka's: say its name or number, such as NOT_COORDINATOR or 16");
-    codes::of_name(said).ok_or_else(unknown)
+    codes::from_name(said).ok_or_else(unknown)
 }

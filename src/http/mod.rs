@@ -3,7 +3,7 @@
 //! Nothing here can hold the broker up: requests have no body worth reading, heads are small and must come in time, and
 //! there are only so many connections.
 
-pub mod ask;
+pub mod admin_client;
 mod attempts;
 pub mod backup;
 pub(crate) mod caller;
@@ -32,9 +32,9 @@ pub use caller::Caller;
 pub use gate::Gate;
 
 use crate::metrics::Metrics;
-use backup::{BackupStep, BackupTold};
-use faults::{Done, FaultShown, Wanted};
-use v1::{Acted, Action, Blocked, Filter, ListenerShown, NotActed, Page, Transaction, Who};
+use backup::{BackupResponse, BackupStep};
+use faults::{FaultRequest, FaultResponse, FaultView};
+use v1::{Action, ActionReport, BlockedPartition, Filter, ListenerView, OpsError, Page, Requester, Transaction};
 
 /// An answer that may take a moment.
 pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -51,29 +51,35 @@ pub trait Admin: Send + Sync {
     fn metrics(&self) -> &Metrics;
 
     /// Transactional ids and their transactions, the one open for longest first; else why they are not known.
-    fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, NotActed>>;
+    fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, OpsError>>;
 
     /// One of them.
-    fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, NotActed>>;
+    fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, OpsError>>;
 
     /// Partitions whose read_committed readers are held back, and by whom; the one held back for longest first;
     /// else why that is not known.
-    fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<Blocked>, NotActed>>;
+    fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<BlockedPartition>, OpsError>>;
 
     /// The doors, and what clients are told behind them.
-    fn listeners(&self) -> Vec<ListenerShown>;
+    fn listeners(&self) -> Vec<ListenerView>;
 
     /// Does what an operator asks for, if the caller has the right to it.
-    fn act(&self, action: Action, id: String, who: Who, caller: Caller) -> Pending<'_, Result<Acted, NotActed>>;
+    fn act(
+        &self,
+        action: Action,
+        id: String,
+        who: Requester,
+        caller: Caller,
+    ) -> Pending<'_, Result<ActionReport, OpsError>>;
 
     /// Takes a step of a backup.
-    fn backup(&self, step: BackupStep, who: Who) -> Pending<'_, Result<BackupTold, NotActed>>;
+    fn backup(&self, step: BackupStep, who: Requester) -> Pending<'_, Result<BackupResponse, OpsError>>;
 
     /// The faults that wait or last; `None` where they are not switched on.
-    fn faults(&self) -> Option<Page<FaultShown>>;
+    fn faults(&self) -> Option<Page<FaultView>>;
 
     /// Does to the broker what somebody tests an application with.
-    fn fault(&self, wanted: Wanted, who: Who) -> Pending<'_, Result<Done, NotActed>>;
+    fn fault(&self, wanted: FaultRequest, who: Requester) -> Pending<'_, Result<FaultResponse, OpsError>>;
 }
 
 /// Whether clients can be served.

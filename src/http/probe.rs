@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::ask::{AdminPort, Request, ask};
+use super::admin_client::{AdminPort, AdminRequest, call_admin};
 
 /// Asks `/readyz` of the broker whose `admin.bind` is given. Gives what it says when it is ready, warnings included.
 ///
@@ -13,8 +13,8 @@ pub fn ready(admin: &AdminPort) -> Result<String, String> {
         return Err("admin.bind has port 0, which any free port may be: write a port to make it known".to_owned());
     }
     let address = &admin.address;
-    let request = Request { method: "GET", path: "/readyz", operator: None };
-    let answer = ask(admin, &request, Duration::ZERO).map_err(|why| why.to_string())?;
+    let request = AdminRequest { method: "GET", path: "/readyz", operator: None };
+    let answer = call_admin(admin, &request, Duration::ZERO).map_err(|why| why.to_string())?;
     match answer.status {
         200 => Ok(answer.body),
         403 | 503 => Err(answer.body.trim_end().replace("\n- ", "; ")),

@@ -10,8 +10,8 @@ use hyper::{Method, Request, Response, StatusCode};
 use super::backup::BackupStep;
 use super::connections::Remote;
 use super::console::ApiError;
-use super::faults::{self, Done, Wanted};
-use super::v1::{Action, Filter, STOPS, Who, acted, decoded, json, not_acted, problem};
+use super::faults::{self, FaultRequest, FaultResponse};
+use super::v1::{Action, Filter, Requester, SHUTTING_DOWN, acted, decoded, json, not_acted, problem};
 use super::{Admin, Caller, Gate, answer, health, text};
 use crate::engine::access::{Operation, ResourceType};
 use crate::metrics;
@@ -135,7 +135,7 @@ async fn admit<B: Sync>(
         return Err(ApiError::forbidden("the admin port only reads: admin.read_only is set"));
     }
     page.authorize(&caller).inspect_err(|ApiError { sentence: why, .. }| {
-        if let (true, Ok(Who { operator, address })) = (is_change, who(request, &caller)) {
+        if let (true, Ok(Requester { operator, address })) = (is_change, who(request, &caller)) {
             let action = format!("{:.128}", request.uri().path());
             tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "refused to an operator");
         }
@@ -161,13 +161,13 @@ async fn serve<B: Sync>(
             Err(why) => not_acted(why),
         },
         Page::Listeners => json(StatusCode::OK, &admin.listeners()),
-        Page::Act(id, action) => act(shared, (id, action), (request, caller)).await,
+        Page::Act(id, action) => act(shared, id, action, request, caller).await,
         Page::Faults => match admin.faults() {
             Some(page) => json(StatusCode::OK, &page),
             None => problem(StatusCode::FORBIDDEN, faults::OFF),
         },
-        Page::Fault(name) => fault(shared, name, (request, caller)).await,
-        Page::Backup(name) => backup(shared, name, (request, caller)).await,
+        Page::Fault(name) => fault(shared, name, request, caller).await,
+        Page::Backup(name) => backup(shared, name, request, caller).await,
     }
 }
 
@@ -211,7 +211,7 @@ async fn transaction(admin: &dyn Admin, id: &str, caller: &Caller) -> Response<F
 ///
 /// # Errors
 /// Why nothing is done for them.
-fn who<B>(request: &Request<B>, caller: &Caller) -> Result<Who, String> {
+fn who<B>(request: &Request<B>, caller: &Caller) -> Result<Requester, String> {
     // Pages in a browser send it with every POST, whatever name they were reached by: nothing here is for them.
     if request.headers().contains_key(ORIGIN) {
         return Err("pages in a browser are not served".to_owned());
@@ -219,7 +219,7 @@ fn who<B>(request: &Request<B>, caller: &Caller) -> Result<Who, String> {
     caller.who(request.headers())
 }
 
-/// Runs to its end by itself: whoever asked may hang up, and what the ledger has been asked for is counted and told all the
+/// Runs to its end by itself: whoever asked may hang up, and what the coordinator has been asked for is counted and told all the
 /// same. `None` when the broker ends under it.
 pub(super) async fn outliving<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Option<T> {
     #[expect(clippy::disallowed_methods, reason = "it outlives its connection")]
@@ -229,8 +229,10 @@ pub(super) async fn outliving<T: Send + 'static>(work: impl Future<Output = T> +
 
 async fn act<B: Sync>(
     admin: &Arc<dyn Admin>,
-    (id, action): (&str, Action),
-    (request, caller): (&Request<B>, Caller),
+    id: &str,
+    action: Action,
+    request: &Request<B>,
+    caller: Caller,
 ) -> Response<Full<Bytes>> {
     let who = match who(request, &caller) {
         Ok(who) => who,
@@ -243,14 +245,15 @@ async fn act<B: Sync>(
     let admin = Arc::clone(admin);
     match outliving(async move { admin.act(action, id, who, caller).await }).await {
         Some(result) => acted(result),
-        None => problem(StatusCode::SERVICE_UNAVAILABLE, STOPS),
+        None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
     }
 }
 
 async fn fault<B: Sync>(
     admin: &Arc<dyn Admin>,
     name: &str,
-    (request, caller): (&Request<B>, Caller),
+    request: &Request<B>,
+    caller: Caller,
 ) -> Response<Full<Bytes>> {
     if admin.faults().is_none() {
         return problem(StatusCode::FORBIDDEN, faults::OFF);
@@ -259,27 +262,28 @@ async fn fault<B: Sync>(
         Ok(who) => who,
         Err(why) => return problem(StatusCode::FORBIDDEN, why),
     };
-    let wanted = match Wanted::of(name, request.uri().query().unwrap_or_default()) {
+    let wanted = match FaultRequest::of(name, request.uri().query().unwrap_or_default()) {
         Ok(wanted) => wanted,
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
     let admin = Arc::clone(admin);
     match outliving(async move { admin.fault(wanted, who).await }).await {
         Some(Ok(mut done)) => {
-            if let Done::Acted(acted) = &mut done {
+            if let FaultResponse::Acted(acted) = &mut done {
                 caller.redact(&mut acted.transaction);
             }
             json(StatusCode::OK, &done)
         }
         Some(Err(why)) => not_acted(why),
-        None => problem(StatusCode::SERVICE_UNAVAILABLE, STOPS),
+        None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
     }
 }
 
 async fn backup<B: Sync>(
     admin: &Arc<dyn Admin>,
     name: &str,
-    (request, caller): (&Request<B>, Caller),
+    request: &Request<B>,
+    caller: Caller,
 ) -> Response<Full<Bytes>> {
     let who = match who(request, &caller) {
         Ok(who) => who,
@@ -293,14 +297,14 @@ async fn backup<B: Sync>(
     match outliving(async move { admin.backup(step, who).await }).await {
         Some(Ok(told)) => json(StatusCode::OK, &told),
         Some(Err(why)) => not_acted(why),
-        None => problem(StatusCode::SERVICE_UNAVAILABLE, STOPS),
+        None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::ledger::show::Shown;
+    use crate::engine::coordinator::describe::KafkaTxnState;
 
     #[test]
     fn addresses() {
@@ -332,7 +336,10 @@ mod tests {
         assert!(all.states.is_empty() && all.limit == 1_000);
         let some =
             filter("state=ongoing&state=PrepareCommit&prefix=a%20b+c&open_longer_than_ms=5&limit=99999").unwrap();
-        assert_eq!((&*some.states, &*some.prefix), (&[Shown::Ongoing, Shown::PrepareCommit][..], "a b c"));
+        assert_eq!(
+            (&*some.states, &*some.prefix),
+            (&[KafkaTxnState::Ongoing, KafkaTxnState::PrepareCommit][..], "a b c")
+        );
         assert_eq!((some.open_longer_than_ms, some.limit), (Some(5), 10_000));
         for wrong in ["state=open", "limit=x", "age=5", "prefix=%FF"] {
             assert!(filter(wrong).is_err(), "{wrong}");

@@ -6,7 +6,7 @@ use tokio::task::JoinHandle;
 use super::connections::MAX_HEAD_BYTES;
 use super::*;
 use crate::config::{Config, HostPort};
-use crate::engine::ledger::show::Shown;
+use crate::engine::coordinator::describe::KafkaTxnState;
 
 struct Broker {
     readiness: Mutex<Readiness>,
@@ -28,10 +28,10 @@ impl Admin for Broker {
         &self.metrics
     }
 
-    fn transactions(&self, filter: Filter, _: Caller) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
+    fn transactions(&self, filter: Filter, _: Caller) -> Pending<'_, Result<Page<Transaction>, OpsError>> {
         Box::pin(async move {
             let wanted = |txn: &Transaction| {
-                let state = filter.states.is_empty() || filter.states.contains(&Shown::Ongoing);
+                let state = filter.states.is_empty() || filter.states.contains(&KafkaTxnState::Ongoing);
                 state && txn.transactional_id.starts_with(&filter.prefix)
             };
             let items: Vec<Transaction> = ["b", "a"].map(transaction).into_iter().filter(wanted).collect();
@@ -39,38 +39,44 @@ impl Admin for Broker {
         })
     }
 
-    fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, NotActed>> {
-        Box::pin(async move { if id == "a/b" { Ok(transaction(&id)) } else { Err(NotActed::Unknown) } })
+    fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, OpsError>> {
+        Box::pin(async move { if id == "a/b" { Ok(transaction(&id)) } else { Err(OpsError::Unknown) } })
     }
 
-    fn blocked(&self, _: Caller) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
+    fn blocked(&self, _: Caller) -> Pending<'_, Result<Page<BlockedPartition>, OpsError>> {
         Box::pin(async { Ok(Page { total: 0, items: Vec::new() }) })
     }
 
-    fn listeners(&self) -> Vec<ListenerShown> {
-        vec![ListenerShown { name: "external".to_owned(), bind: "x:1".to_owned(), advertised: "y:2".to_owned() }]
+    fn listeners(&self) -> Vec<ListenerView> {
+        vec![ListenerView { name: "external".to_owned(), bind: "x:1".to_owned(), advertised: "y:2".to_owned() }]
     }
 
-    fn backup(&self, step: BackupStep, who: Who) -> Pending<'_, Result<BackupTold, NotActed>> {
+    fn backup(&self, step: BackupStep, who: Requester) -> Pending<'_, Result<BackupResponse, OpsError>> {
         self.acted.lock().push(format!("{} {}", step.path(), who.operator));
-        Box::pin(async { Err(NotActed::Conflict("another one is made".to_owned())) })
+        Box::pin(async { Err(OpsError::Conflict("another one is made".to_owned())) })
     }
 
-    fn faults(&self) -> Option<Page<FaultShown>> {
+    fn faults(&self) -> Option<Page<FaultView>> {
         None
     }
 
-    fn fault(&self, _wanted: Wanted, _who: Who) -> Pending<'_, Result<Done, NotActed>> {
-        Box::pin(async { Err(NotActed::Unknown) })
+    fn fault(&self, _wanted: FaultRequest, _who: Requester) -> Pending<'_, Result<FaultResponse, OpsError>> {
+        Box::pin(async { Err(OpsError::Unknown) })
     }
 
-    fn act(&self, action: Action, id: String, who: Who, _: Caller) -> Pending<'_, Result<Acted, NotActed>> {
+    fn act(
+        &self,
+        action: Action,
+        id: String,
+        who: Requester,
+        _: Caller,
+    ) -> Pending<'_, Result<ActionReport, OpsError>> {
         self.acted.lock().push(format!("{} {id} {}", action.name(), who.operator));
         Box::pin(async move {
             match id.as_str() {
-                "unknown" => Err(NotActed::Unknown),
-                "idle" => Err(NotActed::Conflict("nothing is open".to_owned())),
-                _ => Ok(Acted {
+                "unknown" => Err(OpsError::Unknown),
+                "idle" => Err(OpsError::Conflict("nothing is open".to_owned())),
+                _ => Ok(ActionReport {
                     action: action.name().to_owned(),
                     fenced: true,
                     done: id != "slow",
@@ -142,7 +148,9 @@ impl Running {
 
     async fn probe(&self) -> Result<String, String> {
         let address = HostPort::new("0.0.0.0", self.port);
-        tokio::task::spawn_blocking(move || probe::ready(&super::ask::AdminPort::open(&address))).await.unwrap()
+        tokio::task::spawn_blocking(move || probe::ready(&super::admin_client::AdminPort::open(&address)))
+            .await
+            .unwrap()
     }
 }
 
@@ -235,7 +243,7 @@ async fn it_ends_when_told_though_a_connection_is_kept_open() {
     running.stop.send(true).unwrap();
     running.serving.await.unwrap();
     assert!(TcpStream::connect(("127.0.0.1", port)).await.is_err());
-    let admin = super::ask::AdminPort::open(&HostPort::new("127.0.0.1", port));
+    let admin = super::admin_client::AdminPort::open(&HostPort::new("127.0.0.1", port));
     let probed = tokio::task::spawn_blocking(move || probe::ready(&admin)).await.unwrap();
     let why = probed.unwrap_err();
     assert!(why.starts_with(&format!("nobody answers at 127.0.0.1:{port} (admin.bind): ")), "{why}");

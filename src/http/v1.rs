@@ -7,12 +7,12 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
 use super::answer;
-use crate::engine::ledger::show::Shown;
+use crate::engine::coordinator::describe::KafkaTxnState;
 
 /// Items on a page, unless it is said.
-pub(super) const LIMIT: usize = 1_000;
+pub(super) const DEFAULT_LIMIT: usize = 1_000;
 /// Most items on a page.
-pub(crate) const LIMIT_MOST: usize = 10_000;
+pub(crate) const MAX_LIMIT: usize = 10_000;
 
 /// Some of what there is, and how much that is.
 #[derive(Debug, Serialize, Deserialize)]
@@ -45,7 +45,7 @@ pub struct Transaction {
     pub age_ms: Option<i64>,
     /// The producer's `transaction.timeout.ms`.
     pub timeout_ms: i32,
-    /// Until it is aborted by the broker; `null` if it is not open. Counted anew after a restart.
+    /// Until it is aborted by the broker; `null` if it is not open. Counted again after a restart.
     pub time_left_ms: Option<i64>,
     /// Its partitions: all while it is open; those that lack their marker afterwards.
     pub partitions: Vec<TopicPartition>,
@@ -86,10 +86,10 @@ pub struct TakenOver {
 
 /// A partition whose read_committed readers are held back.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Blocked {
+pub struct BlockedPartition {
     /// Which.
     #[serde(flatten)]
-    pub place: TopicPartition,
+    pub location: TopicPartition,
     /// What readers have reached, at most.
     pub last_stable_offset: i64,
     /// What they could have.
@@ -134,7 +134,7 @@ pub struct Holder {
 
 /// A door, and what is said behind it.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct ListenerShown {
+pub struct ListenerView {
     /// Its name.
     pub name: String,
     /// Where it listens.
@@ -147,7 +147,7 @@ pub struct ListenerShown {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Filter {
     /// Those in these states; all if it is empty.
-    pub states: Vec<Shown>,
+    pub states: Vec<KafkaTxnState>,
     /// Those whose id begins with it.
     pub prefix: String,
     /// Those open for longer.
@@ -167,7 +167,7 @@ pub enum Action {
 
 /// Who wants it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Who {
+pub struct Requester {
     /// The authenticated principal, or else the name that the request gives.
     pub operator: String,
     /// Where it came from.
@@ -177,7 +177,7 @@ pub struct Who {
 /// It is done.
 #[derive(Debug, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "two facts that a script asks for")]
-pub struct Acted {
+pub struct ActionReport {
     /// What.
     pub action: String,
     /// Whether the producer that held the id is fenced: not by an abort that was its own.
@@ -190,7 +190,7 @@ pub struct Acted {
 
 /// It is not.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NotActed {
+pub enum OpsError {
     /// There is no such id.
     Unknown,
     /// The caller lacks the right.
@@ -202,7 +202,7 @@ pub enum NotActed {
 }
 
 /// Why nothing can be said or done any more.
-pub const STOPS: &str = "the broker is about to stop";
+pub const SHUTTING_DOWN: &str = "the broker is about to stop";
 
 /// An error in words.
 #[derive(Debug, Serialize, Deserialize)]
@@ -228,7 +228,8 @@ impl Filter {
     /// # Errors
     /// What is not understood: a filter that is not applied would show what was not asked for.
     pub fn of(query: &str) -> Result<Self, String> {
-        let mut filter = Self { states: Vec::new(), prefix: String::new(), open_longer_than_ms: None, limit: LIMIT };
+        let mut filter =
+            Self { states: Vec::new(), prefix: String::new(), open_longer_than_ms: None, limit: DEFAULT_LIMIT };
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let value = decoded(&value.replace('+', " "))?;
@@ -237,7 +238,7 @@ impl Filter {
                 "state" => filter.states.push(state(&value)?),
                 "prefix" => filter.prefix = value,
                 "open_longer_than_ms" => filter.open_longer_than_ms = Some(number()?),
-                "limit" => filter.limit = usize::try_from(number()?).unwrap_or(0).min(LIMIT_MOST),
+                "limit" => filter.limit = usize::try_from(number()?).unwrap_or(0).min(MAX_LIMIT),
                 _ => return Err(format!("{name} is not a filter: state, prefix, open_longer_than_ms and limit are")),
             }
         }
@@ -245,9 +246,11 @@ impl Filter {
     }
 }
 
-fn state(written: &str) -> Result<Shown, String> {
-    let same = Shown::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(written));
-    same.ok_or_else(|| format!("{written} is not a state: {} are", Shown::ALL.map(Shown::name).join(", ")))
+fn state(written: &str) -> Result<KafkaTxnState, String> {
+    let same = KafkaTxnState::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(written));
+    same.ok_or_else(|| {
+        format!("{written} is not a state: {} are", KafkaTxnState::ALL.map(KafkaTxnState::name).join(", "))
+    })
 }
 
 /// What a piece of an address stands for.
@@ -273,18 +276,18 @@ pub(super) fn problem(status: StatusCode, error: impl Into<String>) -> Response<
     json(status, &Problem { error: error.into() })
 }
 
-pub(super) fn acted(result: Result<Acted, NotActed>) -> Response<Full<Bytes>> {
+pub(super) fn acted(result: Result<ActionReport, OpsError>) -> Response<Full<Bytes>> {
     match result {
         Ok(acted) => json(if acted.done { StatusCode::OK } else { StatusCode::ACCEPTED }, &acted),
         Err(why) => not_acted(why),
     }
 }
 
-pub(super) fn not_acted(why: NotActed) -> Response<Full<Bytes>> {
+pub(super) fn not_acted(why: OpsError) -> Response<Full<Bytes>> {
     match why {
-        NotActed::Unknown => problem(StatusCode::NOT_FOUND, "there is no such transactional id"),
-        NotActed::Forbidden(why) => problem(StatusCode::FORBIDDEN, why),
-        NotActed::Conflict(why) => problem(StatusCode::CONFLICT, why),
-        NotActed::Unavailable(why) => problem(StatusCode::SERVICE_UNAVAILABLE, why),
+        OpsError::Unknown => problem(StatusCode::NOT_FOUND, "there is no such transactional id"),
+        OpsError::Forbidden(why) => problem(StatusCode::FORBIDDEN, why),
+        OpsError::Conflict(why) => problem(StatusCode::CONFLICT, why),
+        OpsError::Unavailable(why) => problem(StatusCode::SERVICE_UNAVAILABLE, why),
     }
 }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 
 use super::labels::Label;
-use super::series::{Gauges, Table};
+use super::series::{Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, count};
 use crate::engine::GroupId;
@@ -43,7 +43,7 @@ impl Sum for GroupLag {
 
 /// What is shown of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct GroupShown {
+pub struct GroupGauges {
     /// How far it is behind; `None` while that is not known.
     pub lag: Option<GroupLag>,
     /// Whether it has members, or committed lately.
@@ -70,7 +70,7 @@ fn is_label(group: &GroupId) -> bool {
 }
 
 impl Groups {
-    pub(super) fn new(table: &Table, dropped: IntCounter) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
         let lag = "Records that a consumer group has not read yet, counted from the log's start in partitions that its members \
                    share and where it never committed; absent after a restart until all ends of its partitions are known";
         let active = "1 while a consumer group has members or has committed offsets in the last ten minutes";
@@ -96,9 +96,9 @@ impl Groups {
 
     /// Replaces what was there. A group keeps its series while it exists; of new ones those that are furthest behind get some
     /// of what is free. All others share one.
-    pub(super) fn fill(&self, mut lags: Vec<(GroupId, GroupShown)>) -> Result<(), Error> {
+    pub(super) fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
         let mut own = self.own.lock();
-        let rank = |shown: &GroupShown| shown.lag.map(|lag| (lag.to_watermark, lag.to_stable));
+        let rank = |shown: &GroupGauges| shown.lag.map(|lag| (lag.to_watermark, lag.to_stable));
         lags.sort_by(|(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
         let there: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect();
         own.retain(|group| there.contains(group));
@@ -108,7 +108,7 @@ impl Groups {
             }
         }
         let (kept, folded): (Vec<_>, Vec<_>) = lags.into_iter().partition(|(group, _)| own.contains(group));
-        let rest = GroupShown { lag: folded.iter().map(|(_, shown)| shown.lag).sum(), is_active: false };
+        let rest = GroupGauges { lag: folded.iter().map(|(_, shown)| shown.lag).sum(), is_active: false };
         self.lag.reset();
         self.active.reset();
         self.put(OTHER, rest)?;
@@ -120,14 +120,14 @@ impl Groups {
         Ok(())
     }
 
-    pub(super) fn still<T>(&self, read: impl FnOnce() -> T) -> T {
+    pub(super) fn with_lock<T>(&self, read: impl FnOnce() -> T) -> T {
         let _held = self.own.lock();
         read()
     }
 
     // Exact up to 2^53 records.
     #[expect(clippy::cast_precision_loss, reason = "a gauge is a float")]
-    fn put(&self, group: &str, GroupShown { lag, is_active }: GroupShown) -> Result<(), Error> {
+    fn put(&self, group: &str, GroupGauges { lag, is_active }: GroupGauges) -> Result<(), Error> {
         self.active.get_metric_with_label_values(&[group])?.set(f64::from(u8::from(is_active)));
         let Some(lag) = lag else { return Ok(()) };
         for (to, records) in [(LagTo::LastStableOffset, lag.to_stable), (LagTo::Watermark, lag.to_watermark)] {

@@ -192,11 +192,11 @@ labels! {
 
     /// What must never be.
     Invariant {
-        /// A transaction open in a log that the ledger knows nothing of.
+        /// A transaction open in a log that the coordinator knows nothing of.
         OrphanTransaction = "orphan_transaction",
-        /// A last stable offset above its watermark.
+        /// A last stable offset above its high watermark.
         StableAboveWatermark = "stable_above_watermark",
-        /// A watermark that was lower than before.
+        /// A high watermark that was lower than before.
         WatermarkMovedBack = "watermark_moved_back",
     }
 
@@ -250,8 +250,8 @@ labels! {
     SyncedFile {
         /// A partition's log.
         Log = "log",
-        /// The ledger, `meta.db`.
-        Ledger = "ledger",
+        /// The coordinator, `meta.db`.
+        MetaDb = "ledger",
         /// The journal.
         Journal = "journal",
     }

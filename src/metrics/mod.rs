@@ -22,14 +22,14 @@ use parking_lot::Mutex;
 use prometheus::proto::MetricType;
 use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEncoder};
 
-pub use groups::{GroupLag, GroupShown};
+pub use groups::{GroupGauges, GroupLag};
 pub use labels::{
     AuthenticationResult, ConnectionRefusal, Credential, DeniedResource, EndReason, FaultKind, FencingReason,
     GroupState, Invariant, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, SequenceError,
     SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
-pub use storage::{DiskRoom, LogSizes};
+pub use storage::{DiskGauges, LogSizes};
 pub use topics::StableLag;
 pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, OpenTransactions};
@@ -39,7 +39,7 @@ use crate::engine::{GroupId, Refusal, TopicName};
 use groups::Groups;
 use requests::Requests;
 use security::Security;
-use series::{Counters, Gauges, Table};
+use series::{Counters, Gauges, Registrar};
 use storage::Storage;
 use topics::ByTopic;
 use traffic::Traffic;
@@ -58,7 +58,7 @@ const LONG_BUCKETS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.
 /// The process goes on when the broker starts itself over, so its own start time does not tell.
 const STARTED: &str = "When the broker last started, as a Unix timestamp";
 
-const WRONG_DOORS: &str =
+const WRONG_LISTENERS: &str =
     "Connections from other machines to a listener that advertises an address of this machine only";
 
 /// The broker's metrics. One for the process, shared by reference.
@@ -77,7 +77,7 @@ pub struct Metrics {
     requests: Requests,
     security: Security,
     connections: Gauges<ListenerName>,
-    wrong_doors: Counters<ListenerName>,
+    wrong_listeners: Counters<ListenerName>,
     topics: IntGauge,
     partitions: IntGauge,
     groups: Groups,
@@ -102,8 +102,8 @@ impl Metrics {
     /// # Errors
     /// A name that is malformed or given twice: a mistake in this file.
     pub fn new(config: &Config, apis: &[(i16, &'static str)]) -> Result<Self, Error> {
-        let table = Table(Registry::new());
-        facts(&table, config)?;
+        let table = Registrar(Registry::new());
+        register_info(&table, config)?;
         #[cfg(target_os = "linux")]
         table.0.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))?;
         let folded = "Times a topic or group was counted as (other) because 200 others have series of their own";
@@ -119,8 +119,13 @@ impl Metrics {
             producers: Producers::new(&table)?,
             requests: Requests::new(&table, apis)?,
             security: Security::new(&table)?,
-            connections: table.gauges_named(("connections", "Open client connections", "listener"), &listeners)?,
-            wrong_doors: table.counters_named(("wrong_door_connections_total", WRONG_DOORS, "listener"), &listeners)?,
+            connections: table.gauges_named("connections", "Open client connections", "listener", &listeners)?,
+            wrong_listeners: table.counters_named(
+                "wrong_door_connections_total",
+                WRONG_LISTENERS,
+                "listener",
+                &listeners,
+            )?,
             topics: table.int_gauge("topics", "Number of topics")?,
             partitions: table.int_gauge("partitions", "Number of partitions of all topics")?,
             groups: Groups::new(&table, dropped)?,
@@ -191,7 +196,7 @@ impl Metrics {
     ///
     /// # Errors
     /// Never for what is registered here; the library's own check of label counts.
-    pub fn set_group_lag(&self, lags: Vec<(GroupId, GroupShown)>) -> Result<(), Error> {
+    pub fn set_group_lag(&self, lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
         self.groups.fill(lags)
     }
 
@@ -252,8 +257,8 @@ impl Metrics {
     }
 
     /// A connection came from another machine through a listener whose clients are told to connect to their own.
-    pub fn wrong_door(&self, listener: &ListenerName) {
-        self.wrong_doors.inc(listener);
+    pub fn wrong_listener(&self, listener: &ListenerName) {
+        self.wrong_listeners.inc(listener);
     }
 
     /// How long the start took, recovery included.
@@ -265,7 +270,7 @@ impl Metrics {
     /// A listener's open connections, and how many since the start were given an address that they cannot reach.
     #[must_use]
     pub fn connections_of(&self, listener: &ListenerName) -> (i64, u64) {
-        (self.connections.get(listener), self.wrong_doors.get(listener))
+        (self.connections.get(listener), self.wrong_listeners.get(listener))
     }
 
     /// Everything as Prometheus reads it; its type is [`CONTENT_TYPE`].
@@ -273,9 +278,9 @@ impl Metrics {
     /// # Errors
     /// A family without series, which the library will not write.
     pub fn render(&self) -> Result<Vec<u8>, Error> {
-        let mut families = self.lag.still(|| self.groups.still(|| self.registry.gather()));
+        let mut families = self.lag.with_lock(|| self.groups.with_lock(|| self.registry.gather()));
         if self.hides_state.load(Ordering::Acquire) {
-            families.retain(|family| family.get_field_type() != MetricType::GAUGE || is_fact(family.name()));
+            families.retain(|family| family.get_field_type() != MetricType::GAUGE || is_always_valid(family.name()));
         }
         let mut text = Vec::new();
         TextEncoder::new().encode(&families, &mut text)?;
@@ -284,7 +289,7 @@ impl Metrics {
 }
 
 impl Fetches {
-    fn new(table: &Table) -> Result<Self, Error> {
+    fn new(table: &Registrar) -> Result<Self, Error> {
         let held = "Partitions for which a read_committed fetch returned nothing because of an open transaction";
         Ok(Self {
             sessions: table.int_gauge("fetch_sessions", "Open fetch sessions")?,
@@ -307,12 +312,12 @@ fn listeners(config: &Config) -> BTreeSet<ListenerName> {
 }
 
 /// What stays as it is for the life of the process.
-fn facts(table: &Table, config: &Config) -> Result<(), Error> {
+fn register_info(table: &Registrar, config: &Config) -> Result<(), Error> {
     let version = env!("CARGO_PKG_VERSION");
     let revision = option_env!("ONCELOG_REVISION").unwrap_or("unknown");
     let rustc = env!("ONCELOG_RUSTC");
     let labels = [("version", version), ("revision", revision), ("rustc", rustc)];
-    table.fact("build_info", "Version, revision and compiler of the broker", &labels)?;
+    table.info("build_info", "Version, revision and compiler of the broker", &labels)?;
     let durability = match config.durability {
         Durability::Strict => "strict",
         Durability::Relaxed => "relaxed",
@@ -322,11 +327,11 @@ fn facts(table: &Table, config: &Config) -> Result<(), Error> {
         MarkerSync::Redo => "redo",
     };
     let labels = [("durability", durability), ("marker_sync", marker_sync)];
-    table.fact("durability_info", "Settings that decide what is on disk when a request is acknowledged", &labels)
+    table.info("durability_info", "Settings that decide what is on disk when a request is acknowledged", &labels)
 }
 
 /// Gauges that are right though nobody has looked: settings, and what is counted where it happens.
-fn is_fact(name: &str) -> bool {
+fn is_always_valid(name: &str) -> bool {
     const ALWAYS: [&str; 3] = ["oncelog_ready", "oncelog_connections", "oncelog_transaction_max_timeout_seconds"];
     name.starts_with("process_") || name.ends_with("_info") || ALWAYS.contains(&name)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 
-use super::series::{Counters, Table};
+use super::series::{Counters, Registrar};
 use super::{BUCKETS, DeniedResource};
 use crate::engine::Refusal;
 
@@ -32,10 +32,10 @@ pub(super) struct Requests {
 
 impl Requests {
     /// `apis`: the key and Kafka's name of every API that is served.
-    pub(super) fn new(table: &Table, apis: &[(i16, &'static str)]) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar, apis: &[(i16, &'static str)]) -> Result<Self, Error> {
         let requests = table.open_counters("requests_total", "Requests by type", &["api"])?;
         let help = "Time from reading a request until its response is ready";
-        let duration = table.open_histograms(("request_duration_seconds", help), &["api"], BUCKETS)?;
+        let duration = table.open_histograms("request_duration_seconds", help, &["api"], BUCKETS)?;
         // Not filled in from the start: APIs times refusals are thousands. Bounded all the same, by those two tables.
         let errors = table.open_counters(
             "request_errors_total",
@@ -82,11 +82,11 @@ fn snake(refusal: Refusal) -> String {
         return "other".to_owned();
     }
     let mut snake = String::new();
-    for letter in camel.chars() {
-        if letter.is_ascii_uppercase() && !snake.is_empty() {
+    for character in camel.chars() {
+        if character.is_ascii_uppercase() && !snake.is_empty() {
             snake.push('_');
         }
-        snake.push(letter.to_ascii_lowercase());
+        snake.push(character.to_ascii_lowercase());
     }
     snake
 }

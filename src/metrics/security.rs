@@ -3,7 +3,7 @@
 use prometheus::{Error, Gauge, GaugeVec};
 
 use super::labels::{AuthenticationResult, ConnectionRefusal, Credential};
-use super::series::{Counters, Table};
+use super::series::{Counters, Registrar};
 use super::{Metrics, seconds};
 
 #[derive(Debug)]
@@ -14,7 +14,7 @@ pub(super) struct Security {
 }
 
 impl Security {
-    pub(super) fn new(table: &Table) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar) -> Result<Self, Error> {
         let authentications = "Authentications of Kafka clients, by mechanism and result";
         let refused = "Connections closed for lack of authentication or at the limit per address, by reason";
         let expiry = "When the certificate that a port with TLS uses expires, as a Unix timestamp";

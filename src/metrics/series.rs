@@ -14,9 +14,9 @@ use super::labels::Label;
 
 /// A registry that knows the prefix of every name.
 #[derive(Debug)]
-pub(super) struct Table(pub(super) Registry);
+pub(super) struct Registrar(pub(super) Registry);
 
-impl Table {
+impl Registrar {
     fn add<C: Collector + Clone + 'static>(&self, family: C) -> Result<C, Error> {
         self.0.register(Box::new(family.clone()))?;
         Ok(family)
@@ -35,11 +35,11 @@ impl Table {
     }
 
     pub(super) fn histogram(&self, name: &str, help: &str, buckets: &[f64]) -> Result<Histogram, Error> {
-        self.add(Histogram::with_opts(shape(name, help, buckets))?)
+        self.add(Histogram::with_opts(histogram_opts(name, help, buckets))?)
     }
 
     /// A gauge that is 1 and says what it has to say in its labels.
-    pub(super) fn fact(&self, name: &str, help: &str, labels: &[(&str, &str)]) -> Result<(), Error> {
+    pub(super) fn info(&self, name: &str, help: &str, labels: &[(&str, &str)]) -> Result<(), Error> {
         let options = labels.iter().fold(opts(name, help), |all, (label, value)| all.const_label(*label, *value));
         let gauge = self.add(IntGauge::with_opts(options)?)?;
         gauge.set(1);
@@ -74,7 +74,9 @@ impl Table {
     /// Counters for names that the configuration gives; so many as are in it.
     pub(super) fn counters_named<L: Ord + Clone + AsRef<str>>(
         &self,
-        (name, help, label): (&str, &str, &str),
+        name: &str,
+        help: &str,
+        label: &str,
         values: &BTreeSet<L>,
     ) -> Result<Counters<L>, Error> {
         let family = self.add(IntCounterVec::new(opts(name, help), &[label])?)?;
@@ -85,7 +87,9 @@ impl Table {
     /// Gauges for names that the configuration gives; so many as are in it.
     pub(super) fn gauges_named<L: Ord + Clone + AsRef<str>>(
         &self,
-        (name, help, label): (&str, &str, &str),
+        name: &str,
+        help: &str,
+        label: &str,
         values: &BTreeSet<L>,
     ) -> Result<Gauges<L>, Error> {
         let family = self.add(IntGaugeVec::new(opts(name, help), &[label])?)?;
@@ -99,7 +103,7 @@ impl Table {
         label: &str,
         buckets: &[f64],
     ) -> Result<Histograms<L>, Error> {
-        let family = self.add(HistogramVec::new(shape(name, help, buckets), &[label])?)?;
+        let family = self.add(HistogramVec::new(histogram_opts(name, help, buckets), &[label])?)?;
         let series = L::ALL.iter().map(|value| Ok((*value, family.get_metric_with_label_values(&[value.text()])?)));
         Ok(Histograms(series.collect::<Result<_, Error>>()?))
     }
@@ -117,11 +121,12 @@ impl Table {
     /// A family whose label set is not an enum; whoever calls bounds it.
     pub(super) fn open_histograms(
         &self,
-        (name, help): (&str, &str),
+        name: &str,
+        help: &str,
         labels: &[&str],
         buckets: &[f64],
     ) -> Result<HistogramVec, Error> {
-        self.add(HistogramVec::new(shape(name, help, buckets), labels)?)
+        self.add(HistogramVec::new(histogram_opts(name, help, buckets), labels)?)
     }
 }
 
@@ -129,7 +134,7 @@ fn opts(name: &str, help: &str) -> Opts {
     Opts::new(name, help).namespace("oncelog")
 }
 
-fn shape(name: &str, help: &str, buckets: &[f64]) -> HistogramOpts {
+fn histogram_opts(name: &str, help: &str, buckets: &[f64]) -> HistogramOpts {
     HistogramOpts::new(name, help).namespace("oncelog").buckets(buckets.to_vec())
 }
 

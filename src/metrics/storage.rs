@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use prometheus::{Error, IntCounter, IntGauge};
 
-use super::series::{Histograms, Table};
+use super::series::{Histograms, Registrar};
 use super::{BUCKETS, Metrics, SyncedFile, count};
 
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub(super) struct Storage {
     bytes_removed: IntCounter,
     log_bytes: IntGauge,
     log_segments: IntGauge,
-    checkpoint_debt: IntGauge,
+    unverified_bytes: IntGauge,
     disk_total_bytes: IntGauge,
     disk_free_bytes: IntGauge,
     disk_low_free_bytes: IntGauge,
@@ -33,12 +33,12 @@ pub struct LogSizes {
     /// Segments.
     pub segments: u64,
     /// Bytes that a recovery would have to verify.
-    pub debt_bytes: u64,
+    pub unverified_bytes: u64,
 }
 
 /// The disk that the data directory is on, at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct DiskRoom {
+pub struct DiskGauges {
     /// Bytes of the whole disk.
     pub total_bytes: u64,
     /// Bytes that may still be written.
@@ -50,7 +50,7 @@ pub struct DiskRoom {
 }
 
 impl Storage {
-    pub(super) fn new(table: &Table) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar) -> Result<Self, Error> {
         Ok(Self {
             fsync: table.histograms(
                 (
@@ -80,7 +80,7 @@ impl Storage {
                 .counter("log_bytes_removed_total", "Bytes deleted from partition logs, by retention or on request")?,
             log_bytes: table.int_gauge("log_bytes", "Size of the logs of partitions used since the start")?,
             log_segments: table.int_gauge("log_segments", "Segment files of partitions used since the start")?,
-            checkpoint_debt: table.int_gauge(
+            unverified_bytes: table.int_gauge(
                 "checkpoint_debt_bytes",
                 "Bytes of partition logs that the next start would have to verify if the broker crashed now",
             )?,
@@ -143,11 +143,11 @@ impl Metrics {
     pub fn set_log_sizes(&self, sizes: &LogSizes) {
         self.storage.log_bytes.set(count(sizes.bytes));
         self.storage.log_segments.set(count(sizes.segments));
-        self.storage.checkpoint_debt.set(count(sizes.debt_bytes));
+        self.storage.unverified_bytes.set(count(sizes.unverified_bytes));
     }
 
     /// Sets how much room the disk has.
-    pub fn set_disk(&self, disk: &DiskRoom) {
+    pub fn set_disk(&self, disk: &DiskGauges) {
         self.storage.disk_total_bytes.set(count(disk.total_bytes));
         self.storage.disk_free_bytes.set(count(disk.free_bytes));
         self.storage.disk_low_free_bytes.set(count(disk.low_free_bytes));

@@ -130,7 +130,7 @@ fn each_deed_moves_its_own_series() {
             "oncelog_transaction_verifications_total{result=\"refused\"}",
         ),
         (|m| m.request_queued(Duration::ZERO), "oncelog_request_queue_seconds_count"),
-        (|m| m.ledger_refused(), "oncelog_transaction_log_append_retries_total"),
+        (|m| m.coordinator_refused(), "oncelog_transaction_log_append_retries_total"),
         (
             |m| m.invariant_violated(Invariant::WatermarkMovedBack),
             "oncelog_invariant_violations_total{invariant=\"watermark_moved_back\"}",
@@ -163,7 +163,10 @@ fn each_look_sets_its_own_series() {
         (|m| m.set_held_back(&HeldBack { producers: 1, ..HeldBack::default() }), "oncelog_producer_ids"),
         (|m| m.set_log_sizes(&LogSizes { bytes: 1, ..LogSizes::default() }), "oncelog_log_bytes"),
         (|m| m.set_log_sizes(&LogSizes { segments: 1, ..LogSizes::default() }), "oncelog_log_segments"),
-        (|m| m.set_log_sizes(&LogSizes { debt_bytes: 1, ..LogSizes::default() }), "oncelog_checkpoint_debt_bytes"),
+        (
+            |m| m.set_log_sizes(&LogSizes { unverified_bytes: 1, ..LogSizes::default() }),
+            "oncelog_checkpoint_debt_bytes",
+        ),
         (|m| m.topic(&TopicName::from("t")).produced(1, 7), "oncelog_produced_records_total{topic=\"t\"}"),
         (|m| m.topic(&TopicName::from("t")).fetched(1), "oncelog_fetched_bytes_total{topic=\"t\"}"),
         (|m| m.topic(&TopicName::from("t")).aborted(1, 7), "oncelog_aborted_batches_total{topic=\"t\"}"),
@@ -174,13 +177,13 @@ fn each_look_sets_its_own_series() {
             "oncelog_request_errors_total{api=\"EndTxn\",error=\"concurrent_transactions\"}",
         ),
         (|m| m.connection_opened(&ListenerName::Internal), "oncelog_connections{listener=\"internal\"}"),
-        (|m| m.synced(SyncedFile::Ledger, Duration::ZERO), "oncelog_fsync_duration_seconds_count{file=\"ledger\"}"),
+        (|m| m.synced(SyncedFile::MetaDb, Duration::ZERO), "oncelog_fsync_duration_seconds_count{file=\"ledger\"}"),
         (|m| m.set_partitions_offline(1), "oncelog_partitions_offline"),
         (|m| m.log_verified(1), "oncelog_log_verified_bytes_total"),
-        (|m| m.set_disk(&DiskRoom { total_bytes: 1, ..DiskRoom::default() }), "oncelog_disk_total_bytes"),
-        (|m| m.set_disk(&DiskRoom { free_bytes: 1, ..DiskRoom::default() }), "oncelog_disk_free_bytes"),
-        (|m| m.set_disk(&DiskRoom { low_free_bytes: 1, ..DiskRoom::default() }), "oncelog_disk_low_free_bytes"),
-        (|m| m.set_disk(&DiskRoom { is_low: true, ..DiskRoom::default() }), "oncelog_disk_space_low"),
+        (|m| m.set_disk(&DiskGauges { total_bytes: 1, ..DiskGauges::default() }), "oncelog_disk_total_bytes"),
+        (|m| m.set_disk(&DiskGauges { free_bytes: 1, ..DiskGauges::default() }), "oncelog_disk_free_bytes"),
+        (|m| m.set_disk(&DiskGauges { low_free_bytes: 1, ..DiskGauges::default() }), "oncelog_disk_low_free_bytes"),
+        (|m| m.set_disk(&DiskGauges { is_low: true, ..DiskGauges::default() }), "oncelog_disk_space_low"),
         (Metrics::disk_reserve_spent, "oncelog_disk_reserve_spent_total"),
         (|m| m.trace_spans_dropped(1), "oncelog_trace_spans_dropped_total"),
         (|m| m.set_transactions(&[(TransactionState::Ongoing, 1)]), "oncelog_transactions{state=\"ongoing\"}"),
@@ -233,7 +236,7 @@ fn groups_beyond_the_cap_share_one_sum() {
     let metrics = metrics();
     let lag = |n: usize| {
         let lag = Some(GroupLag { to_stable: 1, to_watermark: u64::try_from(n).unwrap() });
-        GroupShown { lag, is_active: true }
+        GroupGauges { lag, is_active: true }
     };
     let many = (0..CAP + 3).map(|n| (GroupId::from(format!("g-{n}").as_str()), lag(n))).collect();
     metrics.set_group_lag(many).unwrap();
@@ -247,11 +250,11 @@ fn groups_beyond_the_cap_share_one_sum() {
 
 #[test]
 fn a_lag_that_is_not_known_is_not_shown_and_makes_no_sum_too_small() {
-    let known = GroupShown { lag: Some(GroupLag { to_stable: 1, to_watermark: 5 }), is_active: true };
+    let known = GroupGauges { lag: Some(GroupLag { to_stable: 1, to_watermark: 5 }), is_active: true };
     for (count, other) in [(3, Some(0.0)), (CAP, None)] {
         let groups = (0..count).map(|n| (GroupId::from(format!("g-{n}").as_str()), known));
         let metrics = metrics();
-        metrics.set_group_lag(groups.chain([("x".into(), GroupShown::default())]).collect()).unwrap();
+        metrics.set_group_lag(groups.chain([("x".into(), GroupGauges::default())]).collect()).unwrap();
         let shown = series(&metrics);
         let lag = |group: &str| {
             shown.get(&format!("oncelog_group_lag_records{{group=\"{group}\",to=\"watermark\"}}")).copied()

@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter};
 
-use super::series::Table;
+use super::series::Registrar;
 use crate::engine::TopicName;
 
 /// Topics that have series of their own.
@@ -12,7 +12,7 @@ pub(super) const CAP: usize = 200;
 /// The series of all other topics. The brackets keep it apart from any topic's name.
 pub(super) const OTHER: &str = "(other)";
 
-/// How far a topic's worst partition holds read_committed readers back: watermark minus last stable offset.
+/// How far a topic's worst partition holds read_committed readers back: high watermark minus last stable offset.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd, Default)]
 pub struct StableLag {
     /// Records a read_committed reader may not have yet.
@@ -32,7 +32,7 @@ pub(super) struct ByTopic {
 }
 
 impl ByTopic {
-    pub(super) fn new(table: &Table, dropped: IntCounter) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
         let records = "partition_lso_lag_records";
         let seconds = "partition_lso_lag_seconds";
         let by = &["topic"];
@@ -77,7 +77,7 @@ impl ByTopic {
     }
 
     /// Runs `read` while nobody fills.
-    pub(super) fn still<T>(&self, read: impl FnOnce() -> T) -> T {
+    pub(super) fn with_lock<T>(&self, read: impl FnOnce() -> T) -> T {
         let _held = self.filling.lock();
         read()
     }

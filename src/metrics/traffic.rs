@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 use prometheus::{Error, IntCounter, IntCounterVec};
 
-use super::series::Table;
+use super::series::Registrar;
 use super::topics::{CAP, OTHER};
 use crate::engine::TopicName;
 
@@ -50,20 +50,20 @@ struct Families([IntCounterVec; 6]);
 pub(super) struct Traffic {
     families: Families,
     other: Arc<TopicTraffic>,
-    known: RwLock<Known>,
+    known: RwLock<TrackedTopics>,
     /// Rises when a topic may have found room for series of its own.
     generation: AtomicU64,
     dropped: IntCounter,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct TrackedTopics {
     own: BTreeMap<TopicName, Arc<TopicTraffic>>,
     /// Those that share one series.
     folded: BTreeSet<TopicName>,
 }
 
-impl Known {
+impl TrackedTopics {
     fn get(&self, name: &TopicName, other: &Arc<TopicTraffic>) -> Option<Arc<TopicTraffic>> {
         self.own.get(name).or_else(|| self.folded.contains(name).then_some(other)).map(Arc::clone)
     }
@@ -85,7 +85,7 @@ impl Families {
 }
 
 impl Traffic {
-    pub(super) fn new(table: &Table, dropped: IntCounter) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
         let family = |name, help| table.open_counters(name, help, &["topic"]);
         let families = Families([
             family("produced_batches_total", "Batches written by producers")?,
@@ -126,7 +126,7 @@ impl Traffic {
 
     /// Forgets topics that are gone; others that found no room may find some then.
     pub(super) fn keep(&self, exists: impl Fn(&TopicName) -> bool) {
-        let is_gone = |known: &Known| known.own.keys().chain(&known.folded).any(|name| !exists(name));
+        let is_gone = |known: &TrackedTopics| known.own.keys().chain(&known.folded).any(|name| !exists(name));
         if !is_gone(&self.known.read()) {
             return;
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use prometheus::{Error, Gauge, Histogram, IntCounter, IntGauge};
 
 use super::labels::Label;
-use super::series::{Counters, Gauges, Histograms, Table};
+use super::series::{Counters, Gauges, Histograms, Registrar};
 use super::{
     BUCKETS, EndReason, FaultKind, FencingReason, Invariant, LONG_BUCKETS, MarkerError, MarkerResult, Metrics,
     OperatorAction, Phase, PreviousClient, SequenceError, TransactionState, Verified, count, seconds,
@@ -27,7 +27,7 @@ pub(super) struct Transactions {
     marker_writes: Counters<(Outcome, MarkerResult)>,
     marker_retries: Counters<MarkerError>,
     pending_offsets: IntGauge,
-    ledger_refused: IntCounter,
+    coordinator_refused: IntCounter,
     invariants: Counters<Invariant>,
     operator: Counters<OperatorAction>,
     faults: Counters<FaultKind>,
@@ -47,7 +47,7 @@ pub(super) struct Producers {
     exhausted_soon: IntGauge,
 }
 
-/// What the ledger holds at one moment, as the gauges show it.
+/// What the coordinator holds at one moment, as the gauges show it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct OpenTransactions {
     /// When the oldest open transaction began, in wall-clock milliseconds; `None` when none is open.
@@ -69,7 +69,7 @@ pub struct OpenTransactions {
 /// What partitions show of transactions at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HeldBack {
-    /// Partitions whose last stable offset is below their watermark.
+    /// Partitions whose last stable offset is below their high watermark.
     pub partitions: u64,
     /// Partitions with a transaction open longer than any may be (KIP-664).
     pub late: u64,
@@ -132,9 +132,9 @@ impl Metrics {
         self.transactions.marker_retries.inc(error);
     }
 
-    /// The ledger's store found no room for a commit.
-    pub fn ledger_refused(&self) {
-        self.transactions.ledger_refused.inc();
+    /// The coordinator's store found no room for a commit.
+    pub fn coordinator_refused(&self) {
+        self.transactions.coordinator_refused.inc();
     }
 
     /// Something is seen that must never be.
@@ -190,7 +190,7 @@ impl OpenTransactions {
 }
 
 impl Transactions {
-    pub(super) fn new(table: &Table, max_timeout_ms: i64) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar, max_timeout_ms: i64) -> Result<Self, Error> {
         let since = "When the oldest open transaction started, as a Unix timestamp; 0 if none is open";
         let age = "Age of the oldest open transaction; 0 if none is open";
         let late = "Partitions with a transaction that has been open for longer than any timeout allows";
@@ -236,7 +236,7 @@ impl Transactions {
                 "pending_transactional_offset_commits",
                 "Offsets committed in transactions that have not finished yet",
             )?,
-            ledger_refused: table.counter("transaction_log_append_retries_total", refused)?,
+            coordinator_refused: table.counter("transaction_log_append_retries_total", refused)?,
             invariants: table.counters(
                 "invariant_violations_total",
                 "Internal consistency checks that failed, each a bug in oncelog",
@@ -253,7 +253,7 @@ impl Transactions {
 }
 
 impl Producers {
-    pub(super) fn new(table: &Table) -> Result<Self, Error> {
+    pub(super) fn new(table: &Registrar) -> Result<Self, Error> {
         let duplicates = "Batches that producers sent again and that were not stored a second time";
         let verified = "Times a partition asked the coordinator whether a producer has an open transaction";
         let unguarded = "Transactional offset commits that did not name the generation of their consumer group";

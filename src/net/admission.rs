@@ -18,24 +18,24 @@ const GRACE: Duration = Duration::from_millis(250);
 
 /// Counts the open connections of each address.
 #[derive(Default)]
-pub(super) struct Addresses(Mutex<BTreeMap<IpAddr, usize>>);
+pub(super) struct AddressCounts(Mutex<BTreeMap<IpAddr, usize>>);
 
 /// One counted connection.
-pub(super) struct Counted(Arc<Addresses>, IpAddr);
+pub(super) struct AddressPermit(Arc<AddressCounts>, IpAddr);
 
-impl Addresses {
+impl AddressCounts {
     /// `None` if the address has `limit` connections already; 0 means no limit.
-    pub(super) fn count(self: &Arc<Self>, address: IpAddr, limit: usize) -> Option<Counted> {
+    pub(super) fn count(self: &Arc<Self>, address: IpAddr, limit: usize) -> Option<AddressPermit> {
         let (address, mut all) = (address.to_canonical(), self.0.lock());
         let open = all.entry(address).or_default();
         (limit == 0 || *open < limit).then(|| {
             *open += 1;
-            Counted(Arc::clone(self), address)
+            AddressPermit(Arc::clone(self), address)
         })
     }
 }
 
-impl Drop for Counted {
+impl Drop for AddressPermit {
     fn drop(&mut self) {
         let mut all = self.0.0.lock();
         if let Some(open @ 2..) = all.remove(&self.1) {
@@ -45,39 +45,39 @@ impl Drop for Counted {
 }
 
 /// The connections that have not authenticated yet. They take nothing of `net.max_connections`.
-pub(super) struct Lobby {
+pub(super) struct LoginSlots {
     seats: Arc<Semaphore>,
     /// So many of the oldest connections are never displaced. Handshakes and passwords are worked on in order, so when
     /// clients arrive faster than that, each would otherwise be closed just as its turn comes.
     spared: usize,
     /// By origin, then by the connection's number, so the oldest comes first.
-    waiting: Mutex<BTreeMap<IpAddr, BTreeMap<u64, Waiting>>>,
+    waiting: Mutex<BTreeMap<IpAddr, BTreeMap<u64, PendingLogin>>>,
 }
 
-struct Waiting {
+struct PendingLogin {
     since: Instant,
     /// Dropping it closes the connection.
     _stay: oneshot::Sender<()>,
 }
 
 /// A place in the lobby.
-pub(super) struct Seat {
+pub(super) struct LoginSlot {
     /// Resolves when the connection must give up its place.
     pub(super) displaced: oneshot::Receiver<()>,
-    lobby: Arc<Lobby>,
+    lobby: Arc<LoginSlots>,
     origin: IpAddr,
     connection: u64,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Lobby {
+impl LoginSlots {
     pub(super) fn new(seats: usize) -> Arc<Self> {
         Arc::new(Self { seats: Arc::new(Semaphore::new(seats)), spared: seats / 4, waiting: Mutex::default() })
     }
 
     /// Takes a place. If none is free, the origin that has the most gives up its oldest one that is not spared, so
     /// connections that stay silent cannot keep others out.
-    pub(super) async fn enter(self: &Arc<Self>, peer: &Peer) -> Seat {
+    pub(super) async fn acquire(self: &Arc<Self>, peer: &Peer) -> LoginSlot {
         let mut acquire = std::pin::pin!(Arc::clone(&self.seats).acquire_owned());
         let permit = loop {
             let again = if self.seats.available_permits() == 0 { self.displace() } else { Instant::now() };
@@ -91,9 +91,9 @@ impl Lobby {
             .lock()
             .entry(origin)
             .or_default()
-            .insert(connection, Waiting { since: Instant::now(), _stay: stay });
+            .insert(connection, PendingLogin { since: Instant::now(), _stay: stay });
         // The semaphore is never closed.
-        Seat { displaced, lobby: Arc::clone(self), origin, connection, _permit: permit.ok() }
+        LoginSlot { displaced, lobby: Arc::clone(self), origin, connection, _permit: permit.ok() }
     }
 
     /// Displaces one connection if it is old enough, and says when to try again.
@@ -118,7 +118,7 @@ impl Lobby {
     }
 }
 
-impl Drop for Seat {
+impl Drop for LoginSlot {
     fn drop(&mut self) {
         let mut waiting = self.lobby.waiting.lock();
         if let Some(own) = waiting.get_mut(&self.origin) {
@@ -138,10 +138,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_origin_with_most_connections_makes_room_after_the_grace() {
-        let (lobby, began) = (Lobby::new(3), Instant::now());
+        let (lobby, began) = (LoginSlots::new(3), Instant::now());
         let enter = async |host, connection| {
             let (address, principal) = (([192, 0, 2, host], 1).into(), Principal::anonymous());
-            lobby.enter(&Peer { address, listener: ListenerName::External, connection, local_port: 0, principal }).await
+            lobby
+                .acquire(&Peer { address, listener: ListenerName::External, connection, local_port: 0, principal })
+                .await
         };
         let (mut oldest, mut crowd, younger) = (enter(1, 0).await, enter(2, 1).await, enter(2, 2).await);
         let (newest, ()) = tokio::join!(enter(3, 3), async move {

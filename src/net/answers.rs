@@ -1,12 +1,12 @@
 //! The writing half: requests to answers, in the order of the requests.
 
-use super::budget::Share;
+use super::budget::BudgetPermit;
 use super::connection::Activity;
-use super::end::End;
-use super::frames::{Ready, Work};
-use super::listener::Edge;
-use super::outlet::Outlet;
-use crate::api::service::{Peer, Pending, Piece, Reply};
+use super::end::CloseReason;
+use super::frames::{FrameAction, ReadyRequest};
+use super::listener::Network;
+use super::outlet::ResponseWriter;
+use crate::api::service::{Peer, Piece, Reply, ReplyFuture};
 use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
 use std::collections::VecDeque;
@@ -19,22 +19,22 @@ use tokio::time::Instant;
 
 /// Starts requests as they come and writes their answers until there are no more of either.
 pub(super) async fn write<W: AsyncWrite + Unpin>(
-    mut outlet: Outlet<W>,
-    mut requests: mpsc::Receiver<Ready>,
+    mut outlet: ResponseWriter<W>,
+    mut requests: mpsc::Receiver<ReadyRequest>,
     peer: &Arc<Peer>,
-    edge: &Edge,
+    edge: &Network,
     activity: &Activity,
-) -> End {
-    let mut started = Started::default();
+) -> CloseReason {
+    let mut started = InFlightRequests::default();
     let mut more = true;
     while more || !started.0.is_empty() {
         tokio::select! {
             biased;
-            done = started.answered(), if !started.0.is_empty() => {
+            done = started.next_completed(), if !started.0.is_empty() => {
                 if let Err(end) = send(&mut outlet, done, edge, activity).await {
                     return end;
                 }
-                activity.note();
+                activity.touch();
             }
             ready = requests.recv(), if more => match ready {
                 Some(ready) => started.0.push_back(start(ready, peer, edge)),
@@ -42,12 +42,12 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
             },
         }
     }
-    End::Left
+    CloseReason::ClientClosed
 }
 
-fn start(ready: Ready, peer: &Arc<Peer>, edge: &Edge) -> (Place, State) {
+fn start(ready: ReadyRequest, peer: &Arc<Peer>, edge: &Network) -> (RequestSlot, RequestState) {
     let (api, version, correlation_id, state, decoded) = match ready.work {
-        Work::Ask { request, decoded, is_long } => {
+        FrameAction::Dispatch { request, decoded, is_long } => {
             let (api, version, correlation_id) = (request.api, request.version, request.correlation_id);
             let reply = if is_long {
                 edge.complaints.long_request(peer, ready.frame_bytes, edge.limits.frame.max_bytes);
@@ -55,45 +55,45 @@ fn start(ready: Ready, peer: &Arc<Peer>, edge: &Edge) -> (Place, State) {
             } else {
                 edge.service.call(peer, request)
             };
-            (api, version, correlation_id, State::Running(reply), Some(decoded))
+            (api, version, correlation_id, RequestState::Running(reply), Some(decoded))
         }
-        Work::Answer { api, version, correlation_id, body } => {
-            (api, version, correlation_id, State::Done(Reply::Answer(vec![body])), None)
+        FrameAction::Respond { api, version, correlation_id, body } => {
+            (api, version, correlation_id, RequestState::Done(Reply::Response(vec![body])), None)
         }
     };
     edge.observer.started(api, ready.frame_bytes);
     let since = Instant::now();
-    (Place { api, version, correlation_id, since, decoded, _turn: ready.turn }, state)
+    (RequestSlot { api, version, correlation_id, since, decoded, _turn: ready.turn }, state)
 }
 
 /// A request's place in the order of answers. Its turn goes back when its answer is written.
-struct Place {
+struct RequestSlot {
     api: Api,
     version: i16,
     correlation_id: i32,
     since: Instant,
     /// Goes back when the answer is made: a client that does not read it holds nobody up with it.
-    decoded: Option<Share>,
+    decoded: Option<BudgetPermit>,
     _turn: OwnedSemaphorePermit,
 }
 
-enum State {
-    Running(Pending),
+enum RequestState {
+    Running(ReplyFuture),
     Done(Reply),
 }
 
 /// Requests that are started and not answered, the oldest first.
 #[derive(Default)]
-struct Started(VecDeque<(Place, State)>);
+struct InFlightRequests(VecDeque<(RequestSlot, RequestState)>);
 
-impl Started {
+impl InFlightRequests {
     /// Drives every request and comes with the oldest ones that are done, as soon as the very oldest is. A request
     /// is polled for the first time here, and so in its order.
-    async fn answered(&mut self) -> Vec<(Place, Reply)> {
+    async fn next_completed(&mut self) -> Vec<(RequestSlot, Reply)> {
         poll_fn(|context| {
             for (place, state) in &mut self.0 {
                 state.poll(context);
-                if matches!(state, State::Done(_)) {
+                if matches!(state, RequestState::Done(_)) {
                     place.decoded = None;
                 }
             }
@@ -103,10 +103,10 @@ impl Started {
         .await
     }
 
-    fn take_done(&mut self) -> Vec<(Place, Reply)> {
+    fn take_done(&mut self) -> Vec<(RequestSlot, Reply)> {
         let mut done = Vec::new();
-        while let Some((_, State::Done(_))) = self.0.front()
-            && let Some((place, State::Done(reply))) = self.0.pop_front()
+        while let Some((_, RequestState::Done(_))) = self.0.front()
+            && let Some((place, RequestState::Done(reply))) = self.0.pop_front()
         {
             done.push((place, reply));
         }
@@ -114,7 +114,7 @@ impl Started {
     }
 }
 
-impl State {
+impl RequestState {
     fn poll(&mut self, context: &mut Context<'_>) {
         if let Self::Running(reply) = self
             && let Poll::Ready(reply) = reply.as_mut().poll(context)
@@ -126,23 +126,23 @@ impl State {
 
 /// Writes answers with as few calls as it takes, up to the first reply that closes the connection.
 async fn send<W: AsyncWrite + Unpin>(
-    outlet: &mut Outlet<W>,
-    done: Vec<(Place, Reply)>,
-    edge: &Edge,
+    outlet: &mut ResponseWriter<W>,
+    done: Vec<(RequestSlot, Reply)>,
+    edge: &Network,
     activity: &Activity,
-) -> Result<(), End> {
+) -> Result<(), CloseReason> {
     let mut pieces = VecDeque::new();
     let mut end = None;
     let mut places = Vec::with_capacity(done.len());
     for (place, reply) in done {
         let bytes = match reply {
-            Reply::Answer(body) => push_answer(&mut pieces, &place, body),
-            Reply::WithFiles(body) => push_answer(&mut pieces, &place, body),
+            Reply::Response(body) => push_response(&mut pieces, &place, body),
+            Reply::WithFiles(body) => push_response(&mut pieces, &place, body),
             Reply::Nothing => Ok(0),
-            Reply::Close(reason) => Err(End::Refused(reason)),
+            Reply::Close(reason) => Err(CloseReason::Refused(reason)),
         };
         match bytes {
-            Ok(bytes) => edge.observer.answered(place.api, place.since.elapsed(), bytes),
+            Ok(bytes) => edge.observer.responded(place.api, place.since.elapsed(), bytes),
             Err(reason) => {
                 end = Some(reason);
                 break;
@@ -155,14 +155,14 @@ async fn send<W: AsyncWrite + Unpin>(
 }
 
 /// Takes over an answer's pieces behind its length and header, and says how many bytes that is.
-fn push_answer<P: Payload + Into<Piece>>(
+fn push_response<P: Payload + Into<Piece>>(
     pieces: &mut VecDeque<Piece>,
-    place: &Place,
+    place: &RequestSlot,
     body: Vec<P>,
-) -> Result<usize, End> {
+) -> Result<usize, CloseReason> {
     let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.size()));
     let head = header::response(place.api, place.version, place.correlation_id, body_bytes)
-        .ok_or(End::LongAnswer(place.api))?;
+        .ok_or(CloseReason::ResponseTooLong(place.api))?;
     let bytes = head.len().saturating_add(body_bytes);
     pieces.push_back(head.into());
     pieces.extend(body.into_iter().filter(|piece| piece.size() > 0).map(Into::into));

@@ -1,12 +1,12 @@
 //! One connection: its two halves, its clock, and what becomes of requests in flight when it ends.
 
 use super::answers;
-use super::end::End;
-use super::frames::{self, Frames};
-use super::listener::Edge;
-use super::outlet::Outlet;
+use super::end::CloseReason;
+use super::frames::{self, FrameReader};
+use super::listener::Network;
+use super::outlet::ResponseWriter;
 use super::repoll::repolled;
-use super::session::Session;
+use super::session::SaslSession;
 use crate::api::service::Peer;
 use std::ops::ControlFlow::{Break, Continue};
 use std::pin::pin;
@@ -29,7 +29,7 @@ impl Activity {
         Self { opened: Instant::now(), last_ms: AtomicU64::new(0) }
     }
 
-    pub(super) fn note(&self) {
+    pub(super) fn touch(&self) {
         let since = u64::try_from(self.opened.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.last_ms.store(since, Ordering::Relaxed);
     }
@@ -48,19 +48,19 @@ impl Activity {
 
 /// Serves a connection to its end.
 pub(super) async fn run<R, W>(
-    (read, write): (R, Outlet<W>),
-    session: Option<&mut Session<'_>>,
+    (read, write): (R, ResponseWriter<W>),
+    session: Option<&mut SaslSession<'_>>,
     peer: &Arc<Peer>,
-    edge: &Edge,
+    edge: &Network,
     shutdown: watch::Receiver<bool>,
-) -> End
+) -> CloseReason
 where
     R: AsyncRead + Unpin + Send,
     W: AsyncWrite + Unpin + Send,
 {
     let activity = Activity::new();
     let (ready, requests) = mpsc::channel(usize::try_from(edge.limits.max_ahead).unwrap_or(1).max(1));
-    let reading = frames::read(Frames::new(read, &activity, edge.limits.linger), session, edge, ready, shutdown);
+    let reading = frames::read(FrameReader::new(read, &activity, edge.limits.linger), session, edge, ready, shutdown);
     let answering = answers::write(write, requests, peer, edge, &activity);
     tokio::pin!(reading, answering);
     let both = async {
@@ -68,7 +68,7 @@ where
             biased;
             end = &mut answering => Break(end),
             end = &mut reading => Continue(end),
-            () = activity.idle(edge.limits.idle_timeout) => Break(End::Idle(edge.limits.idle_timeout)),
+            () = activity.idle(edge.limits.idle_timeout) => Break(CloseReason::Idle(edge.limits.idle_timeout)),
         }
     };
     let end = match repolled(pin!(both)).await {
@@ -76,22 +76,22 @@ where
         Continue(end) => end,
     };
     let patience = match end {
-        End::Left => edge.limits.linger,
+        CloseReason::ClientClosed => edge.limits.linger,
         // What was asked while the session lasted is answered, and so is a re-authentication that failed.
-        End::Stopping | End::Denied(_) => edge.limits.drain,
+        CloseReason::Stopping | CloseReason::Denied(_) => edge.limits.drain,
         // A broken or hostile connection: what is in flight is lost with it (V-104).
-        End::Broken(_)
-        | End::Idle(_)
-        | End::SlowFrame(_)
-        | End::SlowReader
-        | End::Foreign(_)
-        | End::Malformed { .. }
-        | End::Refused(_)
-        | End::LongAnswer(_) => return end,
+        CloseReason::Broken(_)
+        | CloseReason::Idle(_)
+        | CloseReason::SlowFrame(_)
+        | CloseReason::SlowReader
+        | CloseReason::BadFrame(_)
+        | CloseReason::Malformed { .. }
+        | CloseReason::Refused(_)
+        | CloseReason::ResponseTooLong(_) => return end,
     };
     // Reading is over, so answering ends by itself once everything is answered; what is not answered in time is dropped.
     match tokio::time::timeout(patience, answering).await {
-        Ok(End::Left) | Err(_) => end,
+        Ok(CloseReason::ClientClosed) | Err(_) => end,
         Ok(other) => other,
     }
 }

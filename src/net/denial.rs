@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::auth::Failure;
+use crate::auth::AuthError;
 use crate::config::{Mechanism, Protocol};
 use crate::metrics::ConnectionRefusal;
 use crate::wire::Api;
 
 /// Why a connection is refused.
 #[derive(Debug, thiserror::Error)]
-pub enum Denial {
+pub enum ConnectionDenial {
     /// Either side refused the TLS handshake.
     #[error("the TLS handshake failed: {why} (this listener's security.protocol is {})", .protocol.as_str())]
     Tls {
@@ -44,7 +44,7 @@ pub enum Denial {
         /// What the client tried.
         mechanism: Mechanism,
         /// Why it failed.
-        failure: Failure,
+        failure: AuthError,
     },
     /// Re-authentication with another principal or mechanism (S-816).
     #[error("the client tried to change {0} during re-authentication")]
@@ -65,7 +65,7 @@ pub enum Denial {
     AddressLimit(usize),
 }
 
-impl Denial {
+impl ConnectionDenial {
     /// Its label in the log, which is limited for each label separately, and in metrics.
     #[must_use]
     pub const fn labels(&self) -> (&'static str, ConnectionRefusal) {

@@ -1,12 +1,12 @@
 //! The reading half: bytes to requests, each in its turn.
 
-use super::budget::Share;
+use super::budget::BudgetPermit;
 use super::connection::Activity;
-use super::end::End;
-use super::listener::{Edge, stopped};
-use super::session::Session;
+use super::end::CloseReason;
+use super::listener::{Network, stopped};
+use super::session::SaslSession;
 use crate::api::service::Incoming;
-use crate::wire::frame::{self, LENGTH_BYTES, Opening};
+use crate::wire::frame::{self, FrameKind, LENGTH_BYTES};
 use crate::wire::skim::{KEPT_BYTES, Skim};
 use crate::wire::{Api, Malformed, Order, guard, header};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -24,26 +24,26 @@ const READ_AHEAD_BYTES: usize = 8 << 10;
 const OPENING_BYTES: usize = LENGTH_BYTES + 4;
 
 /// A request whose turn it is.
-pub(super) struct Ready {
-    pub(super) work: Work,
+pub(super) struct ReadyRequest {
+    pub(super) work: FrameAction,
     pub(super) frame_bytes: usize,
     /// Given back when the answer is written: then the next may start.
     pub(super) turn: OwnedSemaphorePermit,
 }
 
 /// What is to be done about a frame.
-pub(super) enum Work {
+pub(super) enum FrameAction {
     /// Ask the service.
-    Ask {
+    Dispatch {
         /// The request.
         request: Incoming,
         /// What decoding may allocate.
-        decoded: Share,
+        decoded: BudgetPermit,
         /// Whether it was too long, and its records are left out: it is refused.
         is_long: bool,
     },
     /// Send an answer that the edge made itself: a step of re-authentication, or the versions of ApiVersions (V-120).
-    Answer { api: Api, version: i16, correlation_id: i32, body: Bytes },
+    Respond { api: Api, version: i16, correlation_id: i32, body: Bytes },
 }
 
 /// Reads requests until the connection ends, and hands on each when its turn has come.
@@ -52,35 +52,38 @@ pub(super) enum Work {
 /// takes all, first come, first served. So the one that takes all waits for every answer before it, and holds back
 /// whatever is behind it (V-131). A frame whose turn has not come stays in the socket.
 pub(super) async fn read<R: AsyncRead + Unpin>(
-    mut frames: Frames<'_, R>,
-    mut session: Option<&mut Session<'_>>,
-    edge: &Edge,
-    ready: mpsc::Sender<Ready>,
+    mut frames: FrameReader<'_, R>,
+    mut session: Option<&mut SaslSession<'_>>,
+    edge: &Network,
+    ready: mpsc::Sender<ReadyRequest>,
     mut shutdown: watch::Receiver<bool>,
-) -> End {
+) -> CloseReason {
     let turns = Arc::new(Semaphore::new(usize::try_from(edge.limits.max_ahead).unwrap_or(1).max(1)));
     loop {
         let next = tokio::select! {
             biased;
-            () = stopped(&mut shutdown) => return End::Stopping,
-            next = next_turn(&mut frames, edge, &turns) => next,
+            () = stopped(&mut shutdown) => return CloseReason::Stopping,
+            next = next_frame(&mut frames, edge, &turns) => next,
         };
         let served = async {
             let (length, opening, turn) = next?;
             if let Some(session) = &session {
                 session.admit(opening.api(), length)?;
             }
-            let (work, denial) = match (request(&mut frames, edge, length, opening).await?, &mut session) {
+            let (work, denial) = match (read_request(&mut frames, edge, length, opening).await?, &mut session) {
                 // It holds all turns: earlier requests are answered, and later ones stay unread until it is decided.
-                (Work::Ask { request, .. }, Some(session)) if Session::answers(request.api) => {
+                (FrameAction::Dispatch { request, .. }, Some(session)) if SaslSession::handles(request.api) => {
                     let Incoming { api, version, correlation_id, .. } = request;
-                    let (body, denial) = Box::pin(session.answer(request)).await?;
-                    (Work::Answer { api, version, correlation_id, body }, denial)
+                    let (body, denial) = Box::pin(session.respond(request)).await?;
+                    (FrameAction::Respond { api, version, correlation_id, body }, denial)
                 }
                 (work, _) => (work, None),
             };
-            ready.send(Ready { work, frame_bytes: length, turn }).await.map_err(|_| End::Left)?;
-            denial.map_or(Ok(()), |denial| Err(End::Denied(denial)))
+            ready
+                .send(ReadyRequest { work, frame_bytes: length, turn })
+                .await
+                .map_err(|_| CloseReason::ClientClosed)?;
+            denial.map_or(Ok(()), |denial| Err(CloseReason::Denied(denial)))
         };
         if let Err(end) = served.await {
             return end;
@@ -89,33 +92,33 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
 }
 
 /// What the next frame is, once it may be read.
-async fn next_turn<R: AsyncRead + Unpin>(
-    frames: &mut Frames<'_, R>,
-    edge: &Edge,
+async fn next_frame<R: AsyncRead + Unpin>(
+    frames: &mut FrameReader<'_, R>,
+    edge: &Network,
     turns: &Arc<Semaphore>,
-) -> Result<(usize, Opening, OwnedSemaphorePermit), End> {
+) -> Result<(usize, FrameKind, OwnedSemaphorePermit), CloseReason> {
     frames.fill_to(LENGTH_BYTES).await?;
     let length = frame::length(frames.peek(0)?, &edge.limits.frame)?;
     frames.fill_to(OPENING_BYTES).await?;
-    let opening = frame::opening(frames.peek(LENGTH_BYTES)?, length, &edge.limits.frame)?;
+    let opening = frame::classify(frames.peek(LENGTH_BYTES)?, length, &edge.limits.frame)?;
     let count = match opening.api().versions().order {
         Order::Ahead => 1,
         Order::Alone => edge.limits.max_ahead.max(1),
     };
     let turn = frames.while_connected(Arc::clone(turns).acquire_many_owned(count)).await?;
     // The semaphore is never closed.
-    turn.map(|turn| (length, opening, turn)).map_err(|_| End::Left)
+    turn.map(|turn| (length, opening, turn)).map_err(|_| CloseReason::ClientClosed)
 }
 
 /// Reads the frame whose turn it is and proves that it may be decoded.
-async fn request<R: AsyncRead + Unpin>(
-    frames: &mut Frames<'_, R>,
-    edge: &Edge,
+async fn read_request<R: AsyncRead + Unpin>(
+    frames: &mut FrameReader<'_, R>,
+    edge: &Network,
     length: usize,
-    opening: Opening,
-) -> Result<Work, End> {
+    opening: FrameKind,
+) -> Result<FrameAction, CloseReason> {
     let asked = tokio::time::Instant::now();
-    let is_long = matches!(opening, Opening::LongProduce(_));
+    let is_long = matches!(opening, FrameKind::LongProduce(_));
     let room = if is_long { KEPT_BYTES } else { length };
     let share = frames.while_connected(edge.budget.frame(room)).await?;
     edge.observer.queued(asked.elapsed());
@@ -123,31 +126,36 @@ async fn request<R: AsyncRead + Unpin>(
     let most_bytes = edge.limits.frame.max_bytes;
     let reading = async {
         match opening {
-            Opening::LongProduce(version) => frames.skimmed(length, Skim::new(version, most_bytes)).await,
-            Opening::Request(..) | Opening::UnknownApiVersions => frames.frame(length).await,
+            FrameKind::LongProduce(version) => frames.skimmed(length, Skim::new(version, most_bytes)).await,
+            FrameKind::Request(..) | FrameKind::UnknownApiVersions => frames.frame(length).await,
         }
     };
     let bytes = match tokio::time::timeout(time, reading).await {
         Ok(read) => read?,
-        Err(_late) => return Err(End::SlowFrame(time)),
+        Err(_late) => return Err(CloseReason::SlowFrame(time)),
     };
     let frame = share.bind(bytes);
     let (api, version) = match opening {
-        Opening::Request(api, version) => (api, version),
-        Opening::LongProduce(version) => (Api::Produce, version),
-        Opening::UnknownApiVersions => {
+        FrameKind::Request(api, version) => (api, version),
+        FrameKind::LongProduce(version) => (Api::Produce, version),
+        FrameKind::UnknownApiVersions => {
             let (correlation_id, body) = (correlation_id(&frame)?, header::unsupported_api_versions());
-            return Ok(Work::Answer { api: Api::ApiVersions, version: 0, correlation_id, body });
+            return Ok(FrameAction::Respond { api: Api::ApiVersions, version: 0, correlation_id, body });
         }
     };
-    let (request, decoded_bytes) = checked(api, version, frame, edge)?;
+    let (request, decoded_bytes) = parse_request(api, version, frame, edge)?;
     let decoded = frames.while_connected(edge.budget.decoded(decoded_bytes)).await?;
-    Ok(Work::Ask { request, decoded, is_long })
+    Ok(FrameAction::Dispatch { request, decoded, is_long })
 }
 
 /// The request in a frame, and how many bytes decoding it may allocate.
-pub(super) fn checked(api: Api, version: i16, mut body: Bytes, edge: &Edge) -> Result<(Incoming, usize), End> {
-    let malformed = |client: Option<&str>, why| End::Malformed { api, version, client: shorten(client), why };
+pub(super) fn parse_request(
+    api: Api,
+    version: i16,
+    mut body: Bytes,
+    edge: &Network,
+) -> Result<(Incoming, usize), CloseReason> {
+    let malformed = |client: Option<&str>, why| CloseReason::Malformed { api, version, client: shorten(client), why };
     let head = header::take_request(api, version, &mut body).map_err(|why| malformed(None, why))?;
     let passed = guard::check(api, version, &body).map_err(|why| malformed(head.client_id.as_deref(), why))?;
     if passed.decoded_bytes > edge.limits.decoded_bytes {
@@ -158,8 +166,9 @@ pub(super) fn checked(api: Api, version: i16, mut body: Bytes, edge: &Edge) -> R
 }
 
 /// The correlation id of an ApiVersions in an unknown version.
-pub(super) fn correlation_id(frame: &Bytes) -> Result<i32, End> {
-    let unreadable = |why: Malformed| End::Malformed { api: Api::ApiVersions, version: -1, client: String::new(), why };
+pub(super) fn correlation_id(frame: &Bytes) -> Result<i32, CloseReason> {
+    let unreadable =
+        |why: Malformed| CloseReason::Malformed { api: Api::ApiVersions, version: -1, client: String::new(), why };
     header::correlation_id(frame).map_err(unreadable)
 }
 
@@ -169,32 +178,32 @@ fn shorten(client: Option<&str>) -> String {
 }
 
 /// The bytes of a connection as they come in.
-pub(super) struct Frames<'a, R> {
+pub(super) struct FrameReader<'a, R> {
     stream: R,
     ahead: BytesMut,
     activity: &'a Activity,
     linger: Duration,
 }
 
-impl<'a, R: AsyncRead + Unpin> Frames<'a, R> {
+impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     pub(super) fn new(stream: R, activity: &'a Activity, linger: Duration) -> Self {
         Self { stream, ahead: BytesMut::new(), activity, linger }
     }
 
     /// Reads once, no further ahead than it may. Nothing is lost if it is dropped while it waits.
-    async fn fill(&mut self) -> Result<(), End> {
+    async fn fill(&mut self) -> Result<(), CloseReason> {
         let room = READ_AHEAD_BYTES.saturating_sub(self.ahead.len());
         self.ahead.reserve(room);
         let read = self.stream.read_buf(&mut (&mut self.ahead).limit(room)).await;
-        self.activity.note();
+        self.activity.touch();
         match read {
-            Ok(0) => Err(End::Left),
+            Ok(0) => Err(CloseReason::ClientClosed),
             Ok(_) => Ok(()),
-            Err(error) => Err(End::of_read(error)),
+            Err(error) => Err(CloseReason::from_read_error(error)),
         }
     }
 
-    async fn fill_to(&mut self, length: usize) -> Result<(), End> {
+    async fn fill_to(&mut self, length: usize) -> Result<(), CloseReason> {
         while self.ahead.len() < length {
             self.fill().await?;
         }
@@ -202,27 +211,27 @@ impl<'a, R: AsyncRead + Unpin> Frames<'a, R> {
     }
 
     /// Four bytes that have come in and stay where they are.
-    fn peek(&self, at: usize) -> Result<[u8; 4], End> {
-        self.ahead.get(at..).and_then(|bytes| bytes.first_chunk()).copied().ok_or(End::Left)
+    fn peek(&self, at: usize) -> Result<[u8; 4], CloseReason> {
+        self.ahead.get(at..).and_then(|bytes| bytes.first_chunk()).copied().ok_or(CloseReason::ClientClosed)
     }
 
     /// Waits for something else, and ends when the client is gone first (V-134). What it sent before it left is still
     /// owed a try: a producer with acks = 0 may well send and leave.
-    async fn while_connected<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, End> {
+    async fn while_connected<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, CloseReason> {
         tokio::pin!(wait);
         let end = tokio::select! {
             biased;
             done = &mut wait => return Ok(done),
-            end = self.gone() => end,
+            end = self.disconnected() => end,
         };
-        if !matches!(end, End::Left) {
+        if !matches!(end, CloseReason::ClientClosed) {
             return Err(end);
         }
         tokio::time::timeout(self.linger, wait).await.map_err(|_| end)
     }
 
     /// Comes when the client is gone. It is not seen behind more bytes than are read ahead.
-    async fn gone(&mut self) -> End {
+    async fn disconnected(&mut self) -> CloseReason {
         while self.ahead.len() < READ_AHEAD_BYTES {
             if let Err(end) = self.fill().await {
                 return end;
@@ -232,7 +241,7 @@ impl<'a, R: AsyncRead + Unpin> Frames<'a, R> {
     }
 
     /// Takes a frame out without its length and its records, which are never held.
-    async fn skimmed(&mut self, length: usize, mut skim: Skim) -> Result<BytesMut, End> {
+    async fn skimmed(&mut self, length: usize, mut skim: Skim) -> Result<BytesMut, CloseReason> {
         self.ahead.advance(LENGTH_BYTES.min(self.ahead.len()));
         let mut missing = length;
         while missing > 0 {
@@ -241,7 +250,7 @@ impl<'a, R: AsyncRead + Unpin> Frames<'a, R> {
             }
             let piece = self.ahead.split_to(missing.min(self.ahead.len()));
             missing = missing.saturating_sub(piece.len());
-            skim.take(&piece).map_err(|why| End::Malformed {
+            skim.take(&piece).map_err(|why| CloseReason::Malformed {
                 api: Api::Produce,
                 version: skim.version(),
                 client: String::new(),
@@ -252,18 +261,18 @@ impl<'a, R: AsyncRead + Unpin> Frames<'a, R> {
     }
 
     /// Takes a frame out, without its length. Its room has been asked for before: here it is allocated.
-    async fn frame(&mut self, length: usize) -> Result<BytesMut, End> {
+    async fn frame(&mut self, length: usize) -> Result<BytesMut, CloseReason> {
         self.ahead.advance(LENGTH_BYTES.min(self.ahead.len()));
         let mut frame = BytesMut::with_capacity(length);
         frame.put((&mut self.ahead).take(length));
         while frame.len() < length {
             let missing = length.saturating_sub(frame.len());
             let read = self.stream.read_buf(&mut (&mut frame).limit(missing)).await;
-            self.activity.note();
+            self.activity.touch();
             match read {
-                Ok(0) => return Err(End::Left),
+                Ok(0) => return Err(CloseReason::ClientClosed),
                 Ok(_) => {}
-                Err(error) => return Err(End::of_read(error)),
+                Err(error) => return Err(CloseReason::from_read_error(error)),
             }
         }
         Ok(frame)

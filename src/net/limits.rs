@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Bounds of a listener and its connections.
 #[derive(Debug, Clone)]
-pub struct Limits {
+pub struct NetLimits {
     /// Length of a request.
     pub frame: FrameLimits,
     /// Connections of all listeners, not counting those that have yet to authenticate; more wait (V-142).
@@ -37,7 +37,7 @@ pub struct Limits {
     pub drain: Duration,
 }
 
-impl Default for Limits {
+impl Default for NetLimits {
     fn default() -> Self {
         Self {
             frame: FrameLimits::default(),
@@ -57,7 +57,7 @@ impl Default for Limits {
     }
 }
 
-impl Limits {
+impl NetLimits {
     /// How many connections may be authenticating at one time.
     pub(super) fn max_unauthenticated(&self) -> usize {
         (self.max_connections / 16).clamp(64, 1024)

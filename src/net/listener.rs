@@ -1,14 +1,14 @@
 //! Accepts connections, as many as it may, and sees them off when the broker stops.
 
-use super::admission::{Addresses, Counted, Lobby, Seat};
-use super::budget::Budget;
+use super::admission::{AddressCounts, AddressPermit, LoginSlot, LoginSlots};
+use super::budget::RequestBudget;
 use super::connection;
-use super::denial::Denial;
-use super::end::{Complaints, End};
-use super::limits::Limits;
+use super::denial::ConnectionDenial;
+use super::end::{CloseReason, ConnectionLog};
+use super::limits::NetLimits;
 use super::observer::Observer;
-use super::outlet::{Outlet, Socket};
-use super::secured::{Candidate, Security};
+use super::outlet::{ResponseWriter, Socket};
+use super::secured::{PendingConnection, Security};
 use crate::api::service::{Peer, Service};
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
@@ -24,31 +24,31 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// What all listeners share.
-pub struct Edge {
+pub struct Network {
     pub(super) service: Arc<dyn Service>,
     pub(super) observer: Arc<dyn Observer>,
-    pub(super) limits: Limits,
-    pub(super) budget: Budget,
-    pub(super) complaints: Complaints,
+    pub(super) limits: NetLimits,
+    pub(super) budget: RequestBudget,
+    pub(super) complaints: ConnectionLog,
     connections: AtomicU64,
     places: Arc<Semaphore>,
-    addresses: Arc<Addresses>,
-    lobby: Arc<Lobby>,
+    addresses: Arc<AddressCounts>,
+    lobby: Arc<LoginSlots>,
 }
 
-impl Edge {
+impl Network {
     /// An edge in front of `service`.
     #[must_use]
-    pub fn new(service: Arc<dyn Service>, observer: Arc<dyn Observer>, limits: Limits) -> Arc<Self> {
+    pub fn new(service: Arc<dyn Service>, observer: Arc<dyn Observer>, limits: NetLimits) -> Arc<Self> {
         Arc::new(Self {
             service,
             observer,
-            budget: Budget::new(&limits),
+            budget: RequestBudget::new(&limits),
             places: Arc::new(Semaphore::new(limits.max_connections.min(Semaphore::MAX_PERMITS))),
             addresses: Arc::default(),
-            lobby: Lobby::new(limits.max_unauthenticated()),
+            lobby: LoginSlots::new(limits.max_unauthenticated()),
             limits,
-            complaints: Complaints::default(),
+            complaints: ConnectionLog::default(),
             connections: AtomicU64::new(0),
         })
     }
@@ -66,14 +66,14 @@ impl Edge {
     }
 
     /// Waits for one of `net.max_connections`. The semaphore is never closed.
-    pub(super) async fn place(&self, listener: &ListenerName) -> Option<OwnedSemaphorePermit> {
+    pub(super) async fn connection_permit(&self, listener: &ListenerName) -> Option<OwnedSemaphorePermit> {
         if self.places.available_permits() == 0 {
             self.complaints.full(listener.as_str(), self.limits.max_connections);
         }
         Arc::clone(&self.places).acquire_owned().await.ok()
     }
 
-    fn closed(&self, peer: &Peer, end: &End) {
+    fn closed(&self, peer: &Peer, end: &CloseReason) {
         self.complaints.connection_ended(peer, end);
         self.observer.closed(peer, end);
     }
@@ -91,24 +91,24 @@ impl Edge {
         let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal });
         let (_never, shutdown) = watch::channel(false);
         let (read, stream) = tokio::io::split(stream);
-        let end = connection::run((read, Outlet { stream, socket: None }), None, &peer, self, shutdown).await;
+        let end = connection::run((read, ResponseWriter { stream, socket: None }), None, &peer, self, shutdown).await;
         self.complaints.connection_ended(&peer, &end);
     }
 
     /// The memory that requests in flight may take.
     #[must_use]
-    pub const fn budget(&self) -> &Budget {
+    pub const fn budget(&self) -> &RequestBudget {
         &self.budget
     }
 }
 
 /// Serves one listener until `shutdown` says true (or its sender is gone): then accepts no more, lets requests in
-/// flight finish within [`Limits::drain`], and returns when every connection is closed.
+/// flight finish within [`NetLimits::drain`], and returns when every connection is closed.
 pub async fn serve(
     listener: TcpListener,
     name: ListenerName,
     security: Security,
-    edge: Arc<Edge>,
+    edge: Arc<Network>,
     mut shutdown: watch::Receiver<bool>,
 ) {
     let security = Arc::new(security);
@@ -128,7 +128,12 @@ pub async fn serve(
         match accepted {
             Ok(accepted) => {
                 pause = SHORTEST_PAUSE;
-                connections.spawn(attend(accepted, Arc::clone(&security), Arc::clone(&edge), shutdown.clone()));
+                connections.spawn(serve_connection(
+                    accepted,
+                    Arc::clone(&security),
+                    Arc::clone(&edge),
+                    shutdown.clone(),
+                ));
             }
             Err(error) => {
                 edge.complaints.accept_failed(name.as_str(), &error);
@@ -156,52 +161,63 @@ pub(super) async fn stopped(shutdown: &mut watch::Receiver<bool>) {
     drop(shutdown.wait_for(|stop| *stop).await);
 }
 
-struct Accepted {
+struct AcceptedConnection {
     stream: TcpStream,
     peer: Arc<Peer>,
-    room: Room,
-    _counted: Counted,
+    room: ConnectionSlot,
+    _counted: AddressPermit,
 }
 
-enum Room {
+enum ConnectionSlot {
     /// One of `net.max_connections`, on a listener that asks nothing of its clients.
-    Place(Option<OwnedSemaphorePermit>),
-    Lobby(Seat),
+    Admitted(Option<OwnedSemaphorePermit>),
+    Login(LoginSlot),
 }
 
 /// The next connection that there is room for. While it waits for room, later ones wait in the kernel's backlog.
-async fn accept(listener: &TcpListener, name: &ListenerName, security: &Security, edge: &Edge) -> io::Result<Accepted> {
+async fn accept(
+    listener: &TcpListener,
+    name: &ListenerName,
+    security: &Security,
+    edge: &Network,
+) -> io::Result<AcceptedConnection> {
     loop {
         let (stream, address) = listener.accept().await?;
         let (peer, limit) = (edge.peer(&stream, address, name), edge.limits.max_connections_per_ip);
         let Some(counted) = edge.addresses.count(address.ip(), limit) else {
             edge.observer.opened(&peer);
-            edge.closed(&peer, &Denial::AddressLimit(limit).into());
+            edge.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());
             continue;
         };
         let room = match security {
-            Security { tls: None, sasl: None } => Room::Place(edge.place(name).await),
-            Security { .. } => Room::Lobby(edge.lobby.enter(&peer).await),
+            Security { tls: None, sasl: None } => ConnectionSlot::Admitted(edge.connection_permit(name).await),
+            Security { .. } => ConnectionSlot::Login(edge.lobby.acquire(&peer).await),
         };
-        return Ok(Accepted { stream, peer, room, _counted: counted });
+        return Ok(AcceptedConnection { stream, peer, room, _counted: counted });
     }
 }
 
 /// Serves one connection and says how it ended.
-async fn attend(accepted: Accepted, security: Arc<Security>, edge: Arc<Edge>, shutdown: watch::Receiver<bool>) {
+async fn serve_connection(
+    accepted: AcceptedConnection,
+    security: Arc<Security>,
+    edge: Arc<Network>,
+    shutdown: watch::Receiver<bool>,
+) {
     let (stream, peer, edge) = (accepted.stream, &accepted.peer, &*edge);
     edge.observer.opened(peer);
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(address = %peer.address, "answers may be delayed: {error}");
     }
     match accepted.room {
-        Room::Place(_place) => {
+        ConnectionSlot::Admitted(_place) => {
             let (read, socket) = Socket::split(stream);
-            let outlet = Outlet { stream: socket.clone(), socket: Some(socket) };
+            let outlet = ResponseWriter { stream: socket.clone(), socket: Some(socket) };
             edge.closed(peer, &connection::run((read, outlet), None, peer, edge, shutdown).await)
         }
-        Room::Lobby(seat) => {
-            let candidate = Candidate { peer, edge, security: &security, seat, since: Instant::now(), shutdown };
+        ConnectionSlot::Login(seat) => {
+            let candidate =
+                PendingConnection { peer, edge, security: &security, seat, since: Instant::now(), shutdown };
             let (Ok(end) | Err(end)) = Box::pin(candidate.run(stream)).await;
             edge.closed(peer, &end);
         }

@@ -7,14 +7,14 @@ use bytes::{BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::Instant;
 
-use super::denial::Denial;
-use super::end::End;
+use super::denial::ConnectionDenial;
+use super::end::CloseReason;
 use super::frames;
-use super::listener::Edge;
-use super::session::Session;
+use super::listener::Network;
+use super::session::SaslSession;
 use crate::api::service::{Peer, Reply};
 use crate::engine::access::Principal;
-use crate::wire::frame::{self, Foreign, Opening};
+use crate::wire::frame::{self, FrameError, FrameKind};
 use crate::wire::{Api, header};
 
 /// How often a client may ask for ApiVersions until it finds a version that is served (S-803).
@@ -23,7 +23,7 @@ const VERSION_TRIES: u8 = 4;
 struct Login<'a, S> {
     stream: &'a mut S,
     peer: &'a Arc<Peer>,
-    edge: &'a Edge,
+    edge: &'a Network,
     version_tries: u8,
     /// After SaslHandshake v0, messages travel without Kafka's headers (S-805).
     is_raw: bool,
@@ -32,17 +32,17 @@ struct Login<'a, S> {
 /// Serves the connection until it has proved who it is.
 pub(super) async fn run<S>(
     stream: &mut S,
-    session: &mut Session<'_>,
+    session: &mut SaslSession<'_>,
     peer: &Arc<Peer>,
-    edge: &Edge,
-) -> Result<Principal, End>
+    edge: &Network,
+) -> Result<Principal, CloseReason>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let mut login = Login { stream, peer, edge, version_tries: VERSION_TRIES, is_raw: false };
     loop {
         let served = if login.is_raw { login.raw_message(session).await } else { login.request(session).await };
-        served.map_err(|end| session.take_failure().map_or(end, End::Denied))?;
+        served.map_err(|end| session.take_failure().map_or(end, CloseReason::Denied))?;
         if let Some(principal) = session.principal() {
             return Ok(principal.clone());
         }
@@ -50,43 +50,45 @@ where
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
-    async fn request(&mut self, session: &mut Session<'_>) -> Result<(), End> {
+    async fn request(&mut self, session: &mut SaslSession<'_>) -> Result<(), CloseReason> {
         let limits = &self.edge.limits.frame;
         let length = match frame::length(self.four_bytes().await?, limits) {
-            Err(Foreign::Tls) => return Err(Denial::UnexpectedTls.into()),
-            length => self.allowed(length?)?,
+            Err(FrameError::Tls) => return Err(ConnectionDenial::UnexpectedTls.into()),
+            length => self.check_length(length?)?,
         };
         let first = self.four_bytes().await?;
-        let opening = frame::opening(first, length, limits)?;
+        let opening = frame::classify(first, length, limits)?;
         let api = opening.api();
         session.admit(api, length)?;
         if api == Api::ApiVersions {
-            self.version_tries = self.version_tries.checked_sub(1).ok_or(Denial::OutOfOrder(api))?;
+            self.version_tries = self.version_tries.checked_sub(1).ok_or(ConnectionDenial::OutOfOrder(api))?;
         }
-        let frame = self.rest(&first, length).await?;
-        let Opening::Request(_, version) = opening else {
-            return self.answer(api, 0, frames::correlation_id(&frame)?, &header::unsupported_api_versions()).await;
+        let frame = self.read_frame(&first, length).await?;
+        let FrameKind::Request(_, version) = opening else {
+            return self.respond(api, 0, frames::correlation_id(&frame)?, &header::unsupported_api_versions()).await;
         };
-        let (request, _) = frames::checked(api, version, frame, self.edge)?;
+        let (request, _) = frames::parse_request(api, version, frame, self.edge)?;
         let (correlation_id, since) = (request.correlation_id, Instant::now());
         self.edge.observer.started(api, length);
         let (body, denial) = if api == Api::ApiVersions {
             let reply = self.edge.service.call(self.peer, request).await;
             (self.versions(reply)?, None)
         } else {
-            session.answer(request).await?
+            session.respond(request).await?
         };
-        self.edge.observer.answered(api, since.elapsed(), body.len());
+        self.edge.observer.responded(api, since.elapsed(), body.len());
         self.is_raw = api == Api::SaslHandshake && version == 0;
-        let sent = self.answer(api, version, correlation_id, &body).await;
+        let sent = self.respond(api, version, correlation_id, &body).await;
         denial.map_or(sent, |denial| Err(denial.into()))
     }
 
-    fn versions(&mut self, reply: Reply) -> Result<Bytes, End> {
+    fn versions(&mut self, reply: Reply) -> Result<Bytes, CloseReason> {
         let body = match reply {
-            Reply::Answer(pieces) => pieces.concat(),
-            Reply::WithFiles(_) | Reply::Nothing => return Err(End::Refused("ApiVersions got no answer".into())),
-            Reply::Close(why) => return Err(End::Refused(why)),
+            Reply::Response(pieces) => pieces.concat(),
+            Reply::WithFiles(_) | Reply::Nothing => {
+                return Err(CloseReason::Refused("ApiVersions got no answer".into()));
+            }
+            Reply::Close(why) => return Err(CloseReason::Refused(why)),
         };
         // The error code comes first in every version.
         if body.starts_with(&[0, 0]) {
@@ -95,42 +97,48 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         Ok(body.into())
     }
 
-    async fn raw_message(&mut self, session: &mut Session<'_>) -> Result<(), End> {
+    async fn raw_message(&mut self, session: &mut SaslSession<'_>) -> Result<(), CloseReason> {
         let length = usize::try_from(u32::from_be_bytes(self.four_bytes().await?)).unwrap_or(usize::MAX);
-        let message = self.rest(&[], self.allowed(length)?).await?;
+        let message = self.read_frame(&[], self.check_length(length)?).await?;
         let (answer, _) = session.exchange(&message).await?;
-        let length = i32::try_from(answer.len()).map_err(|_| End::LongAnswer(Api::SaslAuthenticate))?;
+        let length = i32::try_from(answer.len()).map_err(|_| CloseReason::ResponseTooLong(Api::SaslAuthenticate))?;
         self.send(&length.to_be_bytes(), &answer).await
     }
 
-    const fn allowed(&self, length: usize) -> Result<usize, Denial> {
-        if length > self.edge.limits.unauthenticated_bytes { Err(Denial::LongFrame(length)) } else { Ok(length) }
+    const fn check_length(&self, length: usize) -> Result<usize, ConnectionDenial> {
+        if length > self.edge.limits.unauthenticated_bytes {
+            Err(ConnectionDenial::LongFrame(length))
+        } else {
+            Ok(length)
+        }
     }
 
-    async fn four_bytes(&mut self) -> Result<[u8; 4], End> {
-        self.stream.read_u32().await.map(u32::to_be_bytes).map_err(End::of_read)
+    async fn four_bytes(&mut self) -> Result<[u8; 4], CloseReason> {
+        self.stream.read_u32().await.map(u32::to_be_bytes).map_err(CloseReason::from_read_error)
     }
 
     /// The frame that begins with `first`.
-    async fn rest(&mut self, first: &[u8], length: usize) -> Result<Bytes, End> {
+    async fn read_frame(&mut self, first: &[u8], length: usize) -> Result<Bytes, CloseReason> {
         let share = self.edge.budget.unauthenticated(length).await;
         let mut frame = BytesMut::with_capacity(length);
         frame.put(first);
         while let missing @ 1.. = length.saturating_sub(frame.len()) {
-            if self.stream.read_buf(&mut (&mut frame).limit(missing)).await.map_err(End::of_read)? == 0 {
-                return Err(End::Left);
+            if self.stream.read_buf(&mut (&mut frame).limit(missing)).await.map_err(CloseReason::from_read_error)? == 0
+            {
+                return Err(CloseReason::ClientClosed);
             }
         }
         Ok(share.bind(frame))
     }
 
-    async fn answer(&mut self, api: Api, version: i16, correlation_id: i32, body: &[u8]) -> Result<(), End> {
-        let head = header::response(api, version, correlation_id, body.len()).ok_or(End::LongAnswer(api))?;
+    async fn respond(&mut self, api: Api, version: i16, correlation_id: i32, body: &[u8]) -> Result<(), CloseReason> {
+        let head =
+            header::response(api, version, correlation_id, body.len()).ok_or(CloseReason::ResponseTooLong(api))?;
         self.send(&head, body).await
     }
 
-    async fn send(&mut self, head: &[u8], body: &[u8]) -> Result<(), End> {
-        self.stream.write_all(&[head, body].concat()).await.map_err(End::Broken)?;
-        self.stream.flush().await.map_err(End::Broken)
+    async fn send(&mut self, head: &[u8], body: &[u8]) -> Result<(), CloseReason> {
+        self.stream.write_all(&[head, body].concat()).await.map_err(CloseReason::Broken)?;
+        self.stream.flush().await.map_err(CloseReason::Broken)
     }
 }

@@ -24,12 +24,12 @@ mod repoll;
 mod secured;
 mod session;
 
-pub use budget::Budget;
-pub use denial::Denial;
-pub use end::End;
-pub use limits::Limits;
-pub use listener::{Edge, serve};
-pub use observer::{Observer, Unobserved};
+pub use budget::RequestBudget;
+pub use denial::ConnectionDenial;
+pub use end::CloseReason;
+pub use limits::NetLimits;
+pub use listener::{Network, serve};
+pub use observer::{NoopObserver, Observer};
 pub use secured::Security;
 pub use session::Sasl;
 

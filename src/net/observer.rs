@@ -1,6 +1,6 @@
 //! What the edge tells whoever counts.
 
-use super::end::End;
+use super::end::CloseReason;
 use crate::api::service::Peer;
 use crate::metrics::{AuthenticationResult, Credential};
 use crate::wire::Api;
@@ -11,8 +11,8 @@ use std::time::Duration;
 pub trait Observer: Send + Sync + 'static {
     /// A connection was accepted.
     fn opened(&self, _peer: &Peer) {}
-    /// A connection is over; [`End::cause`] is a label.
-    fn closed(&self, _peer: &Peer, _end: &End) {}
+    /// A connection is over; [`CloseReason::cause`] is a label.
+    fn closed(&self, _peer: &Peer, _end: &CloseReason) {}
     /// A client's credential was checked.
     fn authenticated(&self, _credential: Credential, _result: AuthenticationResult) {}
     /// A connection could not be accepted.
@@ -22,11 +22,11 @@ pub trait Observer: Send + Sync + 'static {
     /// A request of this many bytes is started.
     fn started(&self, _api: Api, _bytes: usize) {}
     /// A request was answered with this many bytes, after `elapsed` from its start; none when acks = 0.
-    fn answered(&self, _api: Api, _elapsed: Duration, _bytes: usize) {}
+    fn responded(&self, _api: Api, _elapsed: Duration, _bytes: usize) {}
 }
 
 /// Counts nothing.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Unobserved;
+pub struct NoopObserver;
 
-impl Observer for Unobserved {}
+impl Observer for NoopObserver {}

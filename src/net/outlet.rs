@@ -14,8 +14,8 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::{Instant, timeout_at};
 
 use super::connection::Activity;
-use super::end::End;
-use super::listener::Edge;
+use super::end::CloseReason;
+use super::listener::Network;
 use crate::api::service::Piece;
 use crate::wire::fetch_response::Payload;
 
@@ -23,21 +23,21 @@ use crate::wire::fetch_response::Payload;
 const SLICES: usize = 64;
 
 /// Where a connection's answers go.
-pub(super) struct Outlet<W> {
+pub(super) struct ResponseWriter<W> {
     pub(super) stream: W,
     /// The socket below, if the stream passes bytes to it unchanged and keeps none back.
     pub(super) socket: Option<Socket>,
 }
 
-impl<W: AsyncWrite + Unpin> Outlet<W> {
+impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
     /// Writes all pieces, each of which is let go when it is written. See [`stall`](super::Limits::stall) for clients that
     /// do not take them.
     pub(super) async fn write(
         &mut self,
         mut pieces: VecDeque<Piece>,
-        edge: &Edge,
+        edge: &Network,
         activity: &Activity,
-    ) -> Result<(), End> {
+    ) -> Result<(), CloseReason> {
         let remaining = |pieces: &VecDeque<Piece>| pieces.iter().map(Piece::size).sum::<usize>();
         let mut before = remaining(&pieces);
         let least = (before / 30).max(1);
@@ -45,18 +45,18 @@ impl<W: AsyncWrite + Unpin> Outlet<W> {
             let taken = before.saturating_sub(remaining(&pieces));
             before -= taken;
             if taken > 0 {
-                activity.note();
+                activity.touch();
             }
             let is_deleted = |piece: &Piece| matches!(piece, Piece::File(transfer) if transfer.is_deleted());
-            if taken < least && (edge.service.is_memory_wanted() || pieces.iter().any(is_deleted)) {
-                return Err(End::SlowReader);
+            if taken < least && (edge.service.has_memory_waiters() || pieces.iter().any(is_deleted)) {
+                return Err(CloseReason::SlowReader);
             }
         }
-        self.stream.flush().await.map_err(End::Broken)
+        self.stream.flush().await.map_err(CloseReason::Broken)
     }
 
     /// Says whether all was written. The deadline ends only waits for the client: a transfer must not be interrupted.
-    async fn write_until(&mut self, pieces: &mut VecDeque<Piece>, deadline: Instant) -> Result<bool, End> {
+    async fn write_until(&mut self, pieces: &mut VecDeque<Piece>, deadline: Instant) -> Result<bool, CloseReason> {
         let mut direct = self.socket.as_ref();
         while let Some(front) = pieces.front_mut() {
             match (front, direct) {
@@ -64,18 +64,19 @@ impl<W: AsyncWrite + Unpin> Outlet<W> {
                 (Piece::Bytes(_), _) => {
                     let write = poll_fn(|context| write_front(&mut self.stream, pieces, context));
                     let Ok(written) = timeout_at(deadline, write).await else { return Ok(false) };
-                    written.map_err(End::Broken)?;
+                    written.map_err(CloseReason::Broken)?;
                 }
                 (Piece::File(transfer), Some(socket)) => {
                     let Ok(ready) = timeout_at(deadline, socket.as_ref().writable()).await else { return Ok(false) };
-                    ready.map_err(End::Broken)?;
+                    ready.map_err(CloseReason::Broken)?;
                     if let Err(error) = transfer.send(socket.clone()).await {
                         tracing::debug!("records are copied, because sendfile failed: {error}");
                         direct = None;
                     }
                 }
                 (Piece::File(transfer), None) => {
-                    let failed = |error| End::Refused(format!("the rest of an answer cannot be read: {error}").into());
+                    let failed =
+                        |error| CloseReason::Refused(format!("the rest of an answer cannot be read: {error}").into());
                     let chunk = transfer.chunk().await.map_err(failed)?;
                     pieces.push_front(Piece::Bytes(chunk));
                 }

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use parking_lot::Mutex;
 
 /// After this many polls in a row other tasks get their turn.
-const MOST_POLLS: usize = 8;
+const MAX_POLLS: usize = 8;
 
 enum State {
     Polling,
@@ -34,7 +34,7 @@ pub(super) async fn repolled<F: Future>(mut future: Pin<&mut F>) -> F::Output {
     let relay = Arc::new(Relay(Mutex::new(State::Polling)));
     let waker = Waker::from(Arc::clone(&relay));
     poll_fn(|task| {
-        for _ in 0..MOST_POLLS {
+        for _ in 0..MAX_POLLS {
             *relay.0.lock() = State::Polling;
             if let ready @ Poll::Ready(_) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
                 return ready;
@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn a_future_that_wakes_itself_goes_on_but_not_for_ever() {
-        for (wakes, is_ready) in [(MOST_POLLS - 1, true), (MOST_POLLS, false)] {
+        for (wakes, is_ready) in [(MAX_POLLS - 1, true), (MAX_POLLS, false)] {
             let mut left = 0..wakes;
             let future = pin!(poll_fn(|context| {
                 context.waker().wake_by_ref();

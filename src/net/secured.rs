@@ -9,12 +9,12 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::admission::Seat;
-use super::denial::Denial;
-use super::end::End;
-use super::listener::{Edge, stopped};
-use super::outlet::{Outlet, Socket};
-use super::session::{Sasl, Session};
+use super::admission::LoginSlot;
+use super::denial::ConnectionDenial;
+use super::end::CloseReason;
+use super::listener::{Network, stopped};
+use super::outlet::{ResponseWriter, Socket};
+use super::session::{Sasl, SaslSession};
 use super::{connection, login};
 use crate::api::service::Peer;
 use crate::auth::tls::Acceptor;
@@ -32,18 +32,18 @@ pub struct Security {
 }
 
 /// A connection that has not authenticated yet.
-pub(super) struct Candidate<'a> {
+pub(super) struct PendingConnection<'a> {
     pub(super) peer: &'a Arc<Peer>,
-    pub(super) edge: &'a Edge,
+    pub(super) edge: &'a Network,
     pub(super) security: &'a Security,
-    pub(super) seat: Seat,
+    pub(super) seat: LoginSlot,
     pub(super) since: Instant,
     pub(super) shutdown: watch::Receiver<bool>,
 }
 
-impl Candidate<'_> {
+impl PendingConnection<'_> {
     /// Serves the connection to its end. An error is an end before it was admitted.
-    pub(super) async fn run(mut self, socket: TcpStream) -> Result<End, End> {
+    pub(super) async fn run(mut self, socket: TcpStream) -> Result<CloseReason, CloseReason> {
         let Security { tls, sasl } = self.security;
         let Some(acceptor) = tls else {
             let (read, socket) = Socket::split(socket);
@@ -52,7 +52,11 @@ impl Candidate<'_> {
         let protocol = sasl.as_ref().map_or(Protocol::Ssl, |sasl| sasl.protocol);
         let failed = |error: io::Error| {
             let is_refusal = error.kind() == io::ErrorKind::InvalidData;
-            if is_refusal { Denial::Tls { why: error.to_string(), protocol }.into() } else { End::of_read(error) }
+            if is_refusal {
+                ConnectionDenial::Tls { why: error.to_string(), protocol }.into()
+            } else {
+                CloseReason::from_read_error(error)
+            }
         };
         let stream = Box::new(self.in_time(Box::pin(acceptor.handshake(socket))).await?.map_err(failed)?);
         // With SASL the certificate's name is not used (S-801).
@@ -69,38 +73,43 @@ impl Candidate<'_> {
         mut stream: S,
         socket: Option<Socket>,
         principal: Principal,
-    ) -> Result<End, End> {
+    ) -> Result<CloseReason, CloseReason> {
         let end = self.admit(&mut stream, socket, principal).await;
         // TLS announces its end if the socket takes that at once. The connection is closed either way.
         drop(timeout(Duration::ZERO, stream.shutdown()).await);
         end
     }
 
-    async fn admit<S>(mut self, stream: &mut S, socket: Option<Socket>, mut principal: Principal) -> Result<End, End>
+    async fn admit<S>(
+        mut self,
+        stream: &mut S,
+        socket: Option<Socket>,
+        mut principal: Principal,
+    ) -> Result<CloseReason, CloseReason>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send,
     {
         let (peer, edge) = (self.peer, self.edge);
-        let mut session = self.security.sasl.as_ref().map(|sasl| Session::new(sasl, edge, peer.address));
+        let mut session = self.security.sasl.as_ref().map(|sasl| SaslSession::new(sasl, edge, peer.address));
         if let Some(session) = &mut session {
             principal = self.in_time(Box::pin(login::run(stream, session, peer, edge))).await??;
         }
-        let _place = self.in_time(edge.place(&peer.listener)).await?;
+        let _place = self.in_time(edge.connection_permit(&peer.listener)).await?;
         drop(self.seat);
         let peer = Arc::new(Peer { principal, ..Peer::clone(peer) });
         let (read, stream) = tokio::io::split(stream);
-        let halves = (read, Outlet { stream, socket });
+        let halves = (read, ResponseWriter { stream, socket });
         Ok(Box::pin(connection::run(halves, session.as_mut(), &peer, edge, self.shutdown)).await)
     }
 
-    async fn in_time<T>(&mut self, step: impl Future<Output = T>) -> Result<T, End> {
+    async fn in_time<T>(&mut self, step: impl Future<Output = T>) -> Result<T, CloseReason> {
         let limit = self.edge.limits.authentication_timeout;
         tokio::select! {
             biased;
             done = step => Ok(done),
-            () = stopped(&mut self.shutdown) => Err(End::Stopping),
-            _dropped = &mut self.seat.displaced => Err(Denial::Displaced.into()),
-            () = sleep(limit.saturating_sub(self.since.elapsed())) => Err(Denial::Timeout(limit).into()),
+            () = stopped(&mut self.shutdown) => Err(CloseReason::Stopping),
+            _dropped = &mut self.seat.displaced => Err(ConnectionDenial::Displaced.into()),
+            () = sleep(limit.saturating_sub(self.since.elapsed())) => Err(ConnectionDenial::Timeout(limit).into()),
         }
     }
 }

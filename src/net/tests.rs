@@ -1,5 +1,5 @@
-use super::{Edge, End, Limits, Observer, Security, Unobserved, serve};
-use crate::api::service::{Incoming, Peer, Pending, Reply, Service};
+use super::{CloseReason, NetLimits, Network, NoopObserver, Observer, Security, serve};
+use crate::api::service::{Incoming, Peer, Reply, ReplyFuture, Service};
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
 use crate::wire::Api;
@@ -41,7 +41,7 @@ impl Drop for Watched {
 }
 
 impl Service for Scripted {
-    fn call(&self, _peer: &Arc<Peer>, request: Incoming) -> Pending {
+    fn call(&self, _peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
         let id = request.correlation_id;
         let (reply, replied) = oneshot::channel();
         self.waiting.lock().insert(id, reply);
@@ -57,13 +57,13 @@ impl Service for Scripted {
         })
     }
 
-    fn refuse_long(&self, _peer: &Arc<Peer>, request: Incoming) -> Pending {
-        Box::pin(async move { Reply::Answer(vec![request.body]) })
+    fn refuse_long(&self, _peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+        Box::pin(async move { Reply::Response(vec![request.body]) })
     }
 }
 
 impl Observer for Scripted {
-    fn closed(&self, _peer: &Peer, end: &End) {
+    fn closed(&self, _peer: &Peer, end: &CloseReason) {
         drop(self.events.send(Event::Ended(end.cause())));
     }
 }
@@ -73,16 +73,16 @@ struct Broker {
     address: std::net::SocketAddr,
     script: Arc<Scripted>,
     events: mpsc::UnboundedReceiver<Event>,
-    edge: Arc<Edge>,
+    edge: Arc<Network>,
     stop: watch::Sender<bool>,
     serving: JoinHandle<()>,
 }
 
 impl Broker {
-    async fn start(limits: Limits) -> Self {
+    async fn start(limits: NetLimits) -> Self {
         let (sender, events) = mpsc::unbounded_channel();
         let script = Arc::new(Scripted { events: sender, waiting: Mutex::default() });
-        let edge = Edge::new(script.clone(), script.clone(), limits);
+        let edge = Network::new(script.clone(), script.clone(), limits);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopping) = watch::channel(false);
@@ -119,7 +119,7 @@ impl Broker {
     }
 
     fn answer(&self, id: i32) {
-        self.reply(id, Reply::Answer(vec![Bytes::from(format!("answer {id}"))]));
+        self.reply(id, Reply::Response(vec![Bytes::from(format!("answer {id}"))]));
     }
 
     async fn stopped(self) {
@@ -174,7 +174,7 @@ async fn expect_answers(stream: &mut TcpStream, ids: impl IntoIterator<Item = i3
 /// V-131, V-133: Produces start in order beside each other, are finished in any order, and answered in theirs.
 #[tokio::test]
 async fn produces_run_ahead_and_are_answered_in_order() {
-    let mut broker = Broker::start(Limits::default()).await;
+    let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     let all: Vec<u8> = (1..=5).flat_map(|id| produce(id, 100)).collect();
     client.write_all(&all).await.unwrap();
@@ -191,7 +191,7 @@ async fn produces_run_ahead_and_are_answered_in_order() {
 /// V-131, V-132: whatever is not a Produce waits for all before it and holds back all behind it.
 #[tokio::test]
 async fn other_requests_run_alone() {
-    let mut broker = Broker::start(Limits::default()).await;
+    let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     let all = [produce(1, 10), produce(2, 10), alone(3), produce(4, 10), alone(5), alone(6)].concat();
     client.write_all(&all).await.unwrap();
@@ -212,7 +212,7 @@ async fn other_requests_run_alone() {
 
 #[tokio::test]
 async fn no_more_run_ahead_than_may() {
-    let mut broker = Broker::start(Limits { max_ahead: 3, ..Limits::default() }).await;
+    let mut broker = Broker::start(NetLimits { max_ahead: 3, ..NetLimits::default() }).await;
     let mut client = broker.connect().await;
     let all: Vec<u8> = (1..=5).flat_map(|id| produce(id, 10)).collect();
     client.write_all(&all).await.unwrap();
@@ -232,7 +232,7 @@ async fn no_more_run_ahead_than_may() {
 /// V-120, C-108: the answer is in version 0, whatever follows the correlation id, and the connection goes on.
 #[tokio::test]
 async fn a_future_api_versions_is_told_our_range() {
-    let mut broker = Broker::start(Limits::default()).await;
+    let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     let mut future = frame(Api::ApiVersions, 3, 1, b"\xff\xff\xff\xff garbage");
     future[6..8].copy_from_slice(&127_i16.to_be_bytes());
@@ -248,7 +248,7 @@ async fn a_future_api_versions_is_told_our_range() {
 /// V-101, V-104, C-107, C-112: closed without an answer, and others are served as before.
 #[tokio::test]
 async fn hostile_frames_close_their_connection_and_no_other() {
-    let mut broker = Broker::start(Limits::default()).await;
+    let mut broker = Broker::start(NetLimits::default()).await;
     let mut good = broker.connect().await;
     let mut huge_count = frame(Api::Metadata, 1, 1, &i32::MAX.to_be_bytes());
     huge_count.extend([0; 4]);
@@ -285,7 +285,7 @@ async fn hostile_frames_close_their_connection_and_no_other() {
 /// A frame that is cut off is never started; its share of the budget comes back.
 #[tokio::test]
 async fn a_truncated_frame_is_forgotten() {
-    let mut broker = Broker::start(Limits::default()).await;
+    let mut broker = Broker::start(NetLimits::default()).await;
     let free = broker.edge.budget().free_bytes();
     let mut client = broker.connect().await;
     let whole = produce(1, 200_000);
@@ -298,7 +298,7 @@ async fn a_truncated_frame_is_forgotten() {
 /// V-134: a parked request is dropped when the client is gone, also behind requests that came after it.
 #[tokio::test]
 async fn a_parked_request_is_dropped_with_its_client() {
-    let mut broker = Broker::start(Limits { linger: Duration::from_millis(20), ..Limits::default() }).await;
+    let mut broker = Broker::start(NetLimits { linger: Duration::from_millis(20), ..NetLimits::default() }).await;
     for (id, behind) in [(1, vec![]), (2, [alone(3), produce(4, 100)].concat())] {
         let mut client = broker.connect().await;
         client.write_all(&[alone(id), behind].concat()).await.unwrap();
@@ -312,7 +312,7 @@ async fn a_parked_request_is_dropped_with_its_client() {
 /// A client may shut down its side and wait: what it asked before is answered, if it does not take too long.
 #[tokio::test]
 async fn a_half_closed_client_gets_its_answers() {
-    let mut broker = Broker::start(Limits { linger: Duration::from_secs(20), ..Limits::default() }).await;
+    let mut broker = Broker::start(NetLimits { linger: Duration::from_secs(20), ..NetLimits::default() }).await;
     let mut client = broker.connect().await;
     client.write_all(&[produce(1, 10), alone(2), produce(3, 10)].concat()).await.unwrap();
     client.shutdown().await.unwrap();
@@ -328,7 +328,7 @@ async fn a_half_closed_client_gets_its_answers() {
 /// V-135, T-312: acks = 0 gets no answer, and its error closes the connection behind the answers before it.
 #[tokio::test]
 async fn what_has_no_answer_gets_none() {
-    let mut broker = Broker::start(Limits::default()).await;
+    let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     let all: Vec<u8> = (1..=4).flat_map(|id| produce(id, 10)).collect();
     client.write_all(&all).await.unwrap();
@@ -345,10 +345,10 @@ async fn what_has_no_answer_gets_none() {
 /// A full budget stops reading, short frames have room of their own, and what is given back serves the next.
 #[tokio::test]
 async fn the_budget_holds() {
-    let limits = Limits {
+    let limits = NetLimits {
         in_flight_bytes: 4 << 20,
         frame: crate::wire::frame::FrameLimits { max_bytes: 3 << 20, plain_max_bytes: 1 << 20 },
-        ..Limits::default()
+        ..NetLimits::default()
     };
     let mut broker = Broker::start(limits).await;
     let free = broker.edge.budget().free_bytes();
@@ -382,13 +382,13 @@ async fn the_budget_holds() {
 /// Large answers in several pieces arrive whole though the socket takes them bit by bit.
 #[tokio::test]
 async fn answers_in_pieces_arrive_whole() {
-    let mut broker = Broker::start(Limits::default()).await;
+    let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     client.write_all(&alone(1)).await.unwrap();
     broker.expect_started([1]).await;
     let pieces: Vec<Bytes> = (0..200_u8).map(|n| Bytes::from(vec![b'a' + n % 26; usize::from(n) * 400])).collect();
     let whole = pieces.concat();
-    broker.reply(1, Reply::Answer(pieces));
+    broker.reply(1, Reply::Response(pieces));
     let (id, body) = read_answer(&mut client).await.unwrap();
     assert_eq!((id, body.len()), (1, whole.len()));
     assert!(body.as_bytes() == whole, "the pieces are in order");
@@ -397,7 +397,7 @@ async fn answers_in_pieces_arrive_whole() {
 /// Stopping lets what is in flight finish, within its time, and accepts nothing more.
 #[tokio::test]
 async fn stopping_drains() {
-    let mut broker = Broker::start(Limits { drain: Duration::from_millis(200), ..Limits::default() }).await;
+    let mut broker = Broker::start(NetLimits { drain: Duration::from_millis(200), ..NetLimits::default() }).await;
     let (mut quick, mut slow, idle) = (broker.connect().await, broker.connect().await, broker.connect().await);
     quick.write_all(&produce(1, 10)).await.unwrap();
     broker.expect_started([1]).await;
@@ -418,7 +418,7 @@ async fn stopping_drains() {
 
 #[tokio::test]
 async fn no_more_connections_than_may() {
-    let mut broker = Broker::start(Limits { max_connections: 1, ..Limits::default() }).await;
+    let mut broker = Broker::start(NetLimits { max_connections: 1, ..NetLimits::default() }).await;
     let mut first = broker.connect().await;
     first.write_all(&alone(1)).await.unwrap();
     broker.expect_started([1]).await;
@@ -439,7 +439,7 @@ mod memory;
 mod in_paused_time {
     use super::*;
     use crate::net::connection;
-    use crate::net::outlet::Outlet;
+    use crate::net::outlet::ResponseWriter;
     use std::net::SocketAddr;
     use tokio::io::{DuplexStream, ReadHalf, WriteHalf};
     use tokio::time::Instant;
@@ -447,11 +447,11 @@ mod in_paused_time {
     struct Never;
 
     impl Service for Never {
-        fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> Pending {
+        fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> ReplyFuture {
             Box::pin(std::future::pending())
         }
 
-        fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> Pending {
+        fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
             self.call(peer, request)
         }
     }
@@ -472,7 +472,7 @@ mod in_paused_time {
         pause: Duration,
         then: impl AsyncFnOnce(&mut DuplexStream),
     ) -> (&'static str, Duration) {
-        let edge = Edge::new(service, Arc::new(Unobserved), Limits::default());
+        let edge = Network::new(service, Arc::new(NoopObserver), NetLimits::default());
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
         let peer = Arc::new(Peer {
             address,
@@ -493,7 +493,7 @@ mod in_paused_time {
             std::future::pending::<()>().await;
         };
         let end = tokio::select! {
-            end = connection::run((read, Outlet { stream: write, socket: None }), None, &peer, &edge, stopping) => end,
+            end = connection::run((read, ResponseWriter { stream: write, socket: None }), None, &peer, &edge, stopping) => end,
             () = writing => unreachable!("the client stays"),
         };
         (end.cause(), started.elapsed())

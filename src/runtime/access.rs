@@ -1,4 +1,4 @@
-//! ACLs and credentials for the layers above: the published snapshot, and changes through the ledger.
+//! ACLs and credentials for the layers above: the published snapshot, and changes through the coordinator.
 //!
 //! A change checks no permission; `by` only names its author in the audit log. When the call returns, the change is on
 //! disk and in force.
@@ -9,12 +9,12 @@ use std::sync::Arc;
 use crate::config::Authorizer;
 use crate::engine::Refusal;
 use crate::engine::access::{
-    Access, Acl, AclFilter, CredentialChange, Permissions, Policy, Principal, Refused, SaltSecret,
+    Access, AccessError, Acl, AclFilter, CredentialChange, Permissions, Policy, Principal, SaltSecret,
 };
-use crate::runtime::broker::{Broker, misplaced};
-use crate::runtime::post::{Answer, Command};
+use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::messages::{Command, Reply};
 
-/// A change that the ledger is asked for.
+/// A change that the coordinator is asked for.
 #[derive(Debug, Clone)]
 pub enum AccessChange {
     /// CreateAcls.
@@ -26,7 +26,7 @@ pub enum AccessChange {
 }
 
 /// The result for each user, sorted by name.
-pub type AlteredUsers = Vec<(String, Result<(), Refused>)>;
+pub type AlteredUsers = Vec<(String, Result<(), AccessError>)>;
 
 impl Broker {
     /// The same broker, which enforces ACLs if these settings enable them.
@@ -64,9 +64,9 @@ impl Broker {
     ///
     /// # Errors
     /// `KafkaStorageError` if the disk is full. `RequestTimedOut` if the broker stops; the outcome is unknown then.
-    pub async fn create_acls(&self, by: &Principal, acls: Vec<Acl>) -> Result<Vec<Result<(), Refused>>, Refusal> {
+    pub async fn create_acls(&self, by: &Principal, acls: Vec<Acl>) -> Result<Vec<Result<(), AccessError>>, Refusal> {
         let answer = self.change_access(by, AccessChange::CreateAcls(acls)).await?;
-        if let Answer::AclsCreated(results) = answer { Ok(results) } else { Err(misplaced()) }
+        if let Reply::AclsCreated(results) = answer { Ok(results) } else { Err(unexpected_reply()) }
     }
 
     /// Deletes ACLs in one commit, and gives those that each filter matched.
@@ -75,7 +75,7 @@ impl Broker {
     /// Those of [`Broker::create_acls`], and `PolicyViolation` for too many broad filters.
     pub async fn delete_acls(&self, by: &Principal, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Refusal> {
         let answer = self.change_access(by, AccessChange::DeleteAcls(filters)).await?;
-        if let Answer::AclsDeleted(matched) = answer { Ok(matched) } else { Err(misplaced()) }
+        if let Reply::AclsDeleted(matched) = answer { Ok(matched) } else { Err(unexpected_reply()) }
     }
 
     /// Sets and deletes credentials in one commit. The changes of one user succeed or fail together.
@@ -88,12 +88,12 @@ impl Broker {
         changes: Vec<CredentialChange>,
     ) -> Result<AlteredUsers, Refusal> {
         let answer = self.change_access(by, AccessChange::AlterCredentials(changes, fresh_secret())).await?;
-        if let Answer::UsersAltered(results) = answer { Ok(results) } else { Err(misplaced()) }
+        if let Reply::UsersAltered(results) = answer { Ok(results) } else { Err(unexpected_reply()) }
     }
 
     /// Admin clients do not expect a coordinator's error from these requests.
-    async fn change_access(&self, by: &Principal, change: AccessChange) -> Result<Answer, Refusal> {
-        let answer = self.ask(Command::ChangeAccess(by.clone(), change)).await;
+    async fn change_access(&self, by: &Principal, change: AccessChange) -> Result<Reply, Refusal> {
+        let answer = self.request(Command::ChangeAccess(by.clone(), change)).await;
         answer.map_err(|refusal| if refusal == Refusal::NotCoordinator { Refusal::RequestTimedOut } else { refusal })
     }
 }

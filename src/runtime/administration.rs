@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::engine::catalog::{ChangeConfigs, Cleanup, GrowTopic, Refused, Topic};
+use crate::engine::catalog::{CatalogError, ChangeConfigs, Cleanup, GrowTopic, Topic};
+use crate::engine::coordinator::progress::{GroupProgress, OffsetReset};
 use crate::engine::group::{GroupDescription, GroupListing};
-use crate::engine::ledger::progress::{GroupProgress, OffsetReset};
-use crate::engine::{GroupId, PartId, Refusal};
-use crate::runtime::broker::{Broker, misplaced};
-use crate::runtime::post::{Answer, Command, Show};
+use crate::engine::{GroupId, PartitionId, Refusal};
+use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::messages::{Command, Reply, StateQuery};
 
 impl Broker {
     /// DescribeGroups, in the order asked for; none for a group that there is not.
@@ -18,7 +18,9 @@ impl Broker {
         &self,
         ids: Vec<GroupId>,
     ) -> Result<Vec<(GroupId, Option<GroupDescription>)>, Refusal> {
-        let Answer::Groups(groups) = self.ask(Command::Show(Show::Groups(ids))).await? else { return Err(misplaced()) };
+        let Reply::Groups(groups) = self.request(Command::Query(StateQuery::Groups(ids))).await? else {
+            return Err(unexpected_reply());
+        };
         Ok(groups)
     }
 
@@ -27,8 +29,8 @@ impl Broker {
     /// # Errors
     /// Only when the process stops.
     pub async fn list_groups(&self) -> Result<Vec<(GroupId, GroupListing)>, Refusal> {
-        let Answer::GroupList(groups) = self.ask(Command::Show(Show::AllGroups)).await? else {
-            return Err(misplaced());
+        let Reply::GroupList(groups) = self.request(Command::Query(StateQuery::AllGroups)).await? else {
+            return Err(unexpected_reply());
         };
         Ok(groups)
     }
@@ -38,8 +40,8 @@ impl Broker {
     /// # Errors
     /// Only when the process stops.
     pub async fn group_progress(&self, ids: Vec<GroupId>) -> Result<Vec<GroupProgress>, Refusal> {
-        let Answer::Progress(groups) = self.ask(Command::Show(Show::Progress(ids))).await? else {
-            return Err(misplaced());
+        let Reply::Progress(groups) = self.request(Command::Query(StateQuery::Progress(ids))).await? else {
+            return Err(unexpected_reply());
         };
         Ok(groups)
     }
@@ -47,9 +49,9 @@ impl Broker {
     /// Replaces offsets of a group without members, all or none.
     ///
     /// # Errors
-    /// As [`Ledger::reset_offsets`](crate::engine::ledger::Ledger::reset_offsets).
+    /// As [`CoordinatorState::reset_offsets`](crate::engine::coordinator::CoordinatorState::reset_offsets).
     pub async fn reset_offsets(&self, group: GroupId, resets: Vec<OffsetReset>) -> Result<(), Refusal> {
-        self.ask(Command::ResetOffsets(group, resets)).await.map(drop)
+        self.request(Command::ResetOffsets(group, resets)).await.map(drop)
     }
 
     /// Whether records of this topic may be deleted by offset: not where they go by key alone (T-540).
@@ -68,7 +70,9 @@ impl Broker {
     /// # Errors
     /// Only when the process stops or has no room; each group has its own result.
     pub async fn delete_groups(&self, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        let Answer::Each(deleted) = self.ask(Command::DeleteGroups(ids)).await? else { return Err(misplaced()) };
+        let Reply::Each(deleted) = self.request(Command::DeleteGroups(ids)).await? else {
+            return Err(unexpected_reply());
+        };
         Ok(deleted)
     }
 
@@ -79,10 +83,10 @@ impl Broker {
     pub async fn delete_offsets(
         &self,
         group: GroupId,
-        parts: Vec<PartId>,
+        parts: Vec<PartitionId>,
     ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        let Answer::Each(deleted) = self.ask(Command::DeleteOffsets(group, parts)).await? else {
-            return Err(misplaced());
+        let Reply::Each(deleted) = self.request(Command::DeleteOffsets(group, parts)).await? else {
+            return Err(unexpected_reply());
         };
         Ok(deleted)
     }
@@ -95,12 +99,12 @@ impl Broker {
         &self,
         specs: Vec<GrowTopic>,
         validate_only: bool,
-    ) -> Result<Vec<(String, Result<(), Refused>)>, Refusal> {
-        if self.is_short_of_room() && !validate_only {
+    ) -> Result<Vec<(String, Result<(), CatalogError>)>, Refusal> {
+        if self.is_disk_low() && !validate_only {
             return Err(Refusal::KafkaStorageError);
         }
-        let Answer::Grown(grown) = self.ask(Command::GrowTopics { specs, validate_only }).await? else {
-            return Err(misplaced());
+        let Reply::Grown(grown) = self.request(Command::GrowTopics { specs, validate_only }).await? else {
+            return Err(unexpected_reply());
         };
         Ok(grown)
     }
@@ -114,9 +118,9 @@ impl Broker {
         &self,
         resources: Vec<ChangeConfigs>,
         validate_only: bool,
-    ) -> Result<Vec<Result<(), Refused>>, Refusal> {
-        let Answer::Changed(changed) = self.ask(Command::ChangeConfigs { resources, validate_only }).await? else {
-            return Err(misplaced());
+    ) -> Result<Vec<Result<(), CatalogError>>, Refusal> {
+        let Reply::Changed(changed) = self.request(Command::ChangeConfigs { resources, validate_only }).await? else {
+            return Err(unexpected_reply());
         };
         Ok(changed)
     }

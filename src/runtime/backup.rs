@@ -16,45 +16,45 @@ use tokio::sync::oneshot;
 
 use crate::clock::Clock;
 use crate::engine::log::segments::parse_file_name;
-use crate::engine::{Now, Offset, PartId, TopicId};
+use crate::engine::{Now, Offset, PartitionId, TopicId};
 use crate::runtime::broker::Broker;
-use crate::runtime::ledger::LedgerOwner;
-use crate::runtime::partition::load::Source;
-use crate::runtime::post::{LedgerLetter, PartLetter};
+use crate::runtime::coordinator::Coordinator;
+use crate::runtime::messages::{CoordinatorMessage, PartitionMessage};
+use crate::runtime::partition::load::PartitionSource;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-use crate::store::log::{Keeps, Span, remove_condemned};
-use crate::store::space::Room;
+use crate::store::log::{KeepSnapshots, LogSpan, remove_condemned};
+use crate::store::space::SpaceLevel;
 
 /// A backup that is not heard of for so long is over, in milliseconds.
 pub const LEASE_MS: i64 = 30_000;
 /// How long turns that are under way may keep the others waiting, which wait for the moment behind them.
-const PATIENCE: Duration = Duration::from_millis(4);
+const QUIESCE_TIMEOUT: Duration = Duration::from_millis(4);
 /// Between two tries, and how many there are: a turn that opens a partition after a crash may take long.
 const PAUSE: Duration = Duration::from_millis(25);
 const TRIES: u32 = 2_000;
-/// How long the ledger's thread may take to hear of it; one that has ended never does.
-const ANSWER: Duration = Duration::from_secs(10);
+/// How long the coordinator's thread may take to hear of it; one that has ended never does.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A partition's files at the moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Located {
+pub struct BackupFiles {
     /// Its directory.
     pub dir: PathBuf,
     /// Its topic: the name may be another's when the directory is copied.
     pub topic: TopicId,
     /// What of the files holds the log.
-    pub span: Span,
+    pub span: LogSpan,
 }
 
 /// What was found of a partition: nothing where it has no files yet, or why they cannot be looked at.
-pub type Look = Result<Option<Located>, String>;
+pub type FilesLookup = Result<Option<BackupFiles>, String>;
 
 /// The end of a log that a crash had torn, and that was cut off since the moment, when the partition was first used: from
 /// there on the file holds what came later.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Cut {
+pub struct TailCut {
     /// The partition's directory.
     pub dir: PathBuf,
     /// Its topic.
@@ -67,7 +67,7 @@ pub struct Cut {
 
 /// What there was.
 #[derive(Debug)]
-pub struct Moment {
+pub struct BackupPoint {
     /// Which backup this is.
     pub number: i64,
     /// When it was, wall clock.
@@ -77,20 +77,20 @@ pub struct Moment {
     /// How much of the front of `meta.db-wal` belongs to it.
     pub log_bytes: u64,
     /// Partitions that have files.
-    pub parts: Vec<Located>,
+    pub parts: Vec<BackupFiles>,
 }
 
 /// Why there is no backup, or none any more.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NoBackup {
+pub enum BackupRefusal {
     /// Another one is being made.
     Busy,
     /// Turns did not come to rest for long enough.
-    NoRest,
+    NotIdle,
     /// The broker does not know it: it was given up, or belonged to an earlier start.
-    Over,
+    Expired,
     /// It would lack a partition, for this reason.
-    Unread(String),
+    Unreadable(String),
     /// The process stops.
     Stopping,
 }
@@ -100,56 +100,56 @@ pub enum NoBackup {
 pub struct Backups {
     /// Held for reading by whoever changes a partition's files.
     still: RwLock<()>,
-    held: Mutex<Option<Held>>,
+    held: Mutex<Option<ActiveBackup>>,
     /// Whether `held` is something, for those who only want to know that.
     is_held: AtomicBool,
-    wish: Mutex<Option<Wish>>,
+    wish: Mutex<Option<CaptureRequest>>,
 }
 
-struct Held {
+struct ActiveBackup {
     number: i64,
     until_mono_ms: i64,
     /// Whether `meta.db` is still to be copied.
-    meta: Meta,
+    meta: MetaCopy,
     /// Partitions with segments that are to be removed.
-    segments: BTreeSet<PartId>,
+    segments: BTreeSet<PartitionId>,
     /// Directories that are to be removed.
     dirs: Vec<(Arc<dyn Disk>, PathBuf)>,
-    cuts: Vec<Cut>,
+    cuts: Vec<TailCut>,
 }
 
-impl Held {
+impl ActiveBackup {
     /// Whether there would be more room without it.
-    fn keeps_some(&self) -> bool {
+    fn keeps_files(&self) -> bool {
         !(self.segments.is_empty() && self.dirs.is_empty())
     }
 }
 
 #[derive(PartialEq, Eq)]
-enum Meta {
+enum MetaCopy {
     Wanted,
     Copied,
 }
 
-/// What the ledger's thread is asked for, and what partitions held that are not open.
-struct Wish {
+/// What the coordinator's thread is asked for, and what partitions held that are not open.
+struct CaptureRequest {
     number: i64,
-    unopened: Arc<BTreeMap<PartId, Look>>,
-    to: oneshot::Sender<Option<Result<Moment, String>>>,
+    unopened: Arc<BTreeMap<PartitionId, FilesLookup>>,
+    to: oneshot::Sender<Option<Result<BackupPoint, String>>>,
 }
 
-impl Located {
+impl BackupFiles {
     /// Of the partition whose files are there.
     #[must_use]
-    pub fn new(source: &Source, span: Span) -> Self {
+    pub fn new(source: &PartitionSource, span: LogSpan) -> Self {
         Self { dir: source.dir.clone(), topic: source.topic.id, span }
     }
 }
 
-impl Cut {
+impl TailCut {
     /// Of a partition's segment.
     #[must_use]
-    pub fn of(source: &Source, segment: &Path, position: u64) -> Self {
+    pub fn of(source: &PartitionSource, segment: &Path, position: u64) -> Self {
         let name = segment.file_name().and_then(|name| name.to_str());
         let base = name.and_then(parse_file_name).map_or(0, |(base, _)| base);
         Self { dir: source.dir.clone(), topic: source.topic.id, base, position }
@@ -157,7 +157,7 @@ impl Cut {
 }
 
 impl Backups {
-    /// To be held by a partition's turn for as long as it may write. The ledger's thread needs none: it is the one that takes
+    /// To be held by a partition's turn for as long as it may write. The coordinator's thread needs none: it is the one that takes
     /// the moment.
     pub fn writing(&self) -> RwLockReadGuard<'_, ()> {
         self.still.read()
@@ -166,17 +166,18 @@ impl Backups {
     /// Whether the database must stay as it is.
     #[must_use]
     pub fn keeps_meta(&self) -> bool {
-        self.is_held.load(Ordering::Acquire) && self.held.lock().as_ref().is_some_and(|held| held.meta == Meta::Wanted)
+        self.is_held.load(Ordering::Acquire)
+            && self.held.lock().as_ref().is_some_and(|held| held.meta == MetaCopy::Wanted)
     }
 
     /// Which snapshots are to stay.
     #[must_use]
-    pub fn keeps_snapshots(&self) -> Keeps {
-        if self.is_held.load(Ordering::Acquire) { Keeps::All } else { Keeps::Newest }
+    pub fn keeps_snapshots(&self) -> KeepSnapshots {
+        if self.is_held.load(Ordering::Acquire) { KeepSnapshots::All } else { KeepSnapshots::Newest }
     }
 
     /// Whether a partition's segments that left its log are to stay. It is told when they need not any more.
-    pub fn keeps_segments(&self, part: PartId) -> bool {
+    pub fn keeps_segments(&self, part: PartitionId) -> bool {
         self.held.lock().as_mut().map(|held| held.segments.insert(part)).is_some()
     }
 
@@ -193,39 +194,39 @@ impl Backups {
     }
 
     /// Notes that a torn end was cut off.
-    pub fn note_cut(&self, cut: Cut) {
+    pub fn record_cut(&self, cut: TailCut) {
         if let Some(held) = &mut *self.held.lock() {
             held.cuts.push(cut);
         }
     }
 
-    fn hold(&self, now: Now) -> Result<i64, NoBackup> {
+    fn begin(&self, now: Now) -> Result<i64, BackupRefusal> {
         let mut held = self.held.lock();
         if held.is_some() {
-            return Err(NoBackup::Busy);
+            return Err(BackupRefusal::Busy);
         }
         let (number, until_mono_ms) = (now.wall_ms, now.mono_ms.saturating_add(LEASE_MS));
         let (segments, dirs, cuts) = (BTreeSet::new(), Vec::new(), Vec::new());
-        *held = Some(Held { number, until_mono_ms, meta: Meta::Wanted, segments, dirs, cuts });
+        *held = Some(ActiveBackup { number, until_mono_ms, meta: MetaCopy::Wanted, segments, dirs, cuts });
         self.is_held.store(true, Ordering::Release);
         Ok(number)
     }
 
-    /// Takes the moment if somebody asked for it, between two turns of the ledger and with no other under way. Those that
+    /// Takes the moment if somebody asked for it, between two turns of the coordinator and with no other under way. Those that
     /// take long are not waited for: whoever asked does it again.
     ///
     /// # Errors
     /// `Broken`.
-    pub fn take_moment(&self, ledger: &LedgerOwner, clock: &Clock, router: &Router) -> Result<(), StoreError> {
-        let Some(Wish { number, unopened, to }) = self.wish.lock().take() else { return Ok(()) };
+    pub fn capture(&self, coordinator: &Coordinator, clock: &Clock, router: &Router) -> Result<(), StoreError> {
+        let Some(CaptureRequest { number, unopened, to }) = self.wish.lock().take() else { return Ok(()) };
         let began = clock.exact();
-        let taken = match self.still.try_write_for(PATIENCE) {
+        let taken = match self.still.try_write_for(QUIESCE_TIMEOUT) {
             None => None,
             Some(still) => {
-                let (log_bytes, parts) = (ledger.log_bytes()?, router.partitions.spans(&unopened));
+                let (log_bytes, parts) = (coordinator.wal_bytes()?, router.partitions.files(&unopened));
                 drop(still);
                 let (wall_ms, pause) = (clock.now().wall_ms, clock.exact().saturating_sub(began));
-                Some(parts.map(|parts| Moment { number, wall_ms, pause, log_bytes, parts }))
+                Some(parts.map(|parts| BackupPoint { number, wall_ms, pause, log_bytes, parts }))
             }
         };
         // Whoever asked may have gone; the backup is over then, sooner or later.
@@ -234,30 +235,32 @@ impl Backups {
     }
 
     /// Ends a backup that is not heard of any more, or that keeps files where there is no room.
-    pub fn look(&self, now: Now, room: Room, router: &Router) {
+    pub fn expire(&self, now: Now, room: SpaceLevel, router: &Router) {
         let mut held = self.held.lock();
         let why = match &*held {
             Some(held) if held.until_mono_ms <= now.mono_ms => "it was not heard of for 30 s",
-            Some(held) if room == Room::Low && held.keeps_some() => "it keeps files, and the disk is nearly full",
+            Some(held) if room == SpaceLevel::Low && held.keeps_files() => {
+                "it keeps files, and the disk is nearly full"
+            }
             Some(_) | None => return,
         };
         let over = self.take(&mut held);
         drop(held);
         tracing::warn!(why, "a backup is given up");
-        let_go(over, router);
+        remove_retained(over, router);
     }
 
-    fn take(&self, held: &mut Option<Held>) -> Option<Held> {
+    fn take(&self, held: &mut Option<ActiveBackup>) -> Option<ActiveBackup> {
         self.is_held.store(false, Ordering::Release);
         held.take()
     }
 }
 
 /// Removes what stayed for a backup's sake.
-fn let_go(held: Option<Held>, router: &Router) {
-    let Some(Held { segments, dirs, .. }) = held else { return };
+fn remove_retained(held: Option<ActiveBackup>, router: &Router) {
+    let Some(ActiveBackup { segments, dirs, .. }) = held else { return };
     for part in segments {
-        router.partitions.send(part, PartLetter::Unlink, router);
+        router.partitions.send(part, PartitionMessage::Unlink, router);
     }
     for (disk, dir) in dirs {
         if let Err(error) = remove_condemned(&*disk, &dir) {
@@ -271,45 +274,45 @@ impl Broker {
     ///
     /// # Errors
     /// Why there is none.
-    pub async fn begin_backup(&self) -> Result<Moment, NoBackup> {
+    pub async fn begin_backup(&self) -> Result<BackupPoint, BackupRefusal> {
         let router = Arc::clone(self.router());
-        let number = router.partitions.backups().hold(self.clock().now())?;
-        let taken = self.take_moment(number).await;
+        let number = router.partitions.backups().begin(self.clock().now())?;
+        let taken = self.request_capture(number).await;
         if taken.is_err() {
             self.end_backup(number)?;
         }
         taken
     }
 
-    async fn take_moment(&self, number: i64) -> Result<Moment, NoBackup> {
+    async fn request_capture(&self, number: i64) -> Result<BackupPoint, BackupRefusal> {
         let looking = Arc::clone(self.router());
         // Their files do not change before they are opened, and there may be thousands: nobody waits for this look.
         let unopened = tokio::task::spawn_blocking(move || unopened(&looking)).await;
-        let unopened = Arc::new(unopened.map_err(|_| NoBackup::Stopping)?);
+        let unopened = Arc::new(unopened.map_err(|_| BackupRefusal::Stopping)?);
         for _ in 0..TRIES {
             let (to, taken) = oneshot::channel();
-            let wish = Wish { number, unopened: Arc::clone(&unopened), to };
+            let wish = CaptureRequest { number, unopened: Arc::clone(&unopened), to };
             *self.router().partitions.backups().wish.lock() = Some(wish);
-            self.router().to_ledger(LedgerLetter::Wake);
-            let taken = tokio::time::timeout(ANSWER, taken).await.map_err(|_| NoBackup::Stopping)?;
-            if let Some(taken) = taken.map_err(|_| NoBackup::Stopping)? {
-                return taken.map_err(NoBackup::Unread);
+            self.router().to_coordinator(CoordinatorMessage::Wake);
+            let taken = tokio::time::timeout(REPLY_TIMEOUT, taken).await.map_err(|_| BackupRefusal::Stopping)?;
+            if let Some(taken) = taken.map_err(|_| BackupRefusal::Stopping)? {
+                return taken.map_err(BackupRefusal::Unreadable);
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Err(NoBackup::NoRest)
+        Err(BackupRefusal::NotIdle)
     }
 
     /// Hears of a backup: it goes on. `meta_copied` says that `meta.db` may change again.
     ///
     /// # Errors
     /// It is over, and not whole.
-    pub fn renew_backup(&self, number: i64, meta_copied: bool) -> Result<(), NoBackup> {
+    pub fn renew_backup(&self, number: i64, meta_copied: bool) -> Result<(), BackupRefusal> {
         let mut held = self.router().partitions.backups().held.lock();
-        let held = held.as_mut().filter(|held| held.number == number).ok_or(NoBackup::Over)?;
+        let held = held.as_mut().filter(|held| held.number == number).ok_or(BackupRefusal::Expired)?;
         held.until_mono_ms = self.clock().now().mono_ms.saturating_add(LEASE_MS);
         if meta_copied {
-            held.meta = Meta::Copied;
+            held.meta = MetaCopy::Copied;
         }
         Ok(())
     }
@@ -318,25 +321,25 @@ impl Broker {
     ///
     /// # Errors
     /// It was over before, and is not whole.
-    pub fn end_backup(&self, number: i64) -> Result<Vec<Cut>, NoBackup> {
+    pub fn end_backup(&self, number: i64) -> Result<Vec<TailCut>, BackupRefusal> {
         let router = Arc::clone(self.router());
         let over = {
             let backups = router.partitions.backups();
             let mut held = backups.held.lock();
             if held.as_ref().is_none_or(|held| held.number != number) {
-                return Err(NoBackup::Over);
+                return Err(BackupRefusal::Expired);
             }
             backups.take(&mut held)
         };
         let cuts = over.as_ref().map(|held| held.cuts.clone()).unwrap_or_default();
         // Large files take long to remove, and nobody waits for it.
-        drop(tokio::task::spawn_blocking(move || let_go(over, &router)));
+        drop(tokio::task::spawn_blocking(move || remove_retained(over, &router)));
         Ok(cuts)
     }
 }
 
 /// What partitions hold that have not been opened since the start.
-fn unopened(router: &Router) -> BTreeMap<PartId, Look> {
+fn unopened(router: &Router) -> BTreeMap<PartitionId, FilesLookup> {
     let starts = router.partitions.starts();
     let slots = router.partitions.all().into_iter();
     slots.filter_map(|(part, slot)| Some((part, router.partitions.unopened(&slot)?.locate(starts)))).collect()

@@ -9,30 +9,33 @@ use crate::clock::Clock;
 use crate::config::Memory;
 use crate::engine::access::Policy;
 use crate::engine::batch::Header;
-use crate::engine::batch::check::Times;
+use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::{Catalog, CreateTopic, Defaults, LogSettings, Topic};
-use crate::engine::group::{GroupAnswer, Join, JoinAnswer, LeaveAnswer, LeavingMember, Sync, SyncAnswer};
-use crate::engine::ledger::offsets::Seen;
-use crate::engine::ledger::show::Described;
+use crate::engine::coordinator::describe::TxnDescription;
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
 use crate::engine::partition::ProducerState;
-use crate::engine::{Claim, GroupId, MemberId, Offset, PartId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId};
+use crate::engine::{
+    GroupId, MemberClaim, MemberId, Offset, PartitionId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
+};
 use crate::metrics::{Metrics, Verified};
+use crate::runtime::codec_pool::CodecPool;
 use crate::runtime::denials::Denials;
 use crate::runtime::events::sequence_error;
 use crate::runtime::faults::Faults;
-use crate::runtime::fencing::Connected;
-use crate::runtime::figures::LedgerGauges;
-use crate::runtime::mailroom::Waiting;
-use crate::runtime::post::{
-    Answer, Append, Command, CommitOffsets, Created, LedgerLetter, PartLetter, Post, Produced, Show, TopicKey,
+use crate::runtime::fencing::ConnectedClients;
+use crate::runtime::fetch_sessions::FetchSessions;
+use crate::runtime::figures::CoordinatorGauges;
+use crate::runtime::messages::{
+    Append, Command, CommitOffsets, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Produced, Reply,
+    StateQuery, TopicKey,
 };
+use crate::runtime::pending_replies::PendingReply;
 pub use crate::runtime::readable::Readable;
 use crate::runtime::reading::Reads;
 use crate::runtime::router::Router;
-use crate::runtime::sessions::FetchSessions;
-use crate::runtime::settings::InEffect;
-use crate::runtime::unpacking::Unpacking;
-use crate::store::space::Room;
+use crate::runtime::settings::SettingsCache;
+use crate::store::space::SpaceLevel;
 
 /// Every owner's address, and what no owner is needed for.
 pub struct Broker {
@@ -43,9 +46,9 @@ pub struct Broker {
     pub(super) reads: Reads,
     pub(super) fetches: FetchSessions,
     pub(super) denials: Denials,
-    connected: Arc<Connected>,
-    unpacking: Unpacking,
-    settings: InEffect,
+    connected: Arc<ConnectedClients>,
+    codec_pool: CodecPool,
+    settings: SettingsCache,
     pub(super) faults: Option<Arc<Faults>>,
     /// Set if ACLs are enforced.
     pub(super) policy: Option<Policy>,
@@ -77,12 +80,12 @@ pub struct Batch {
     /// Whether the answer waits for the disk (acks=all).
     pub durable: bool,
     /// Whose timestamps the topic keeps.
-    pub times: Times,
+    pub timestamp_type: TimestampType,
 }
 
 /// Why a batch was not stored, and whether the partition's first offset is shown with it (T-318).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct NotProduced {
+pub struct AppendRefusal {
     /// Why.
     pub refusal: Refusal,
     /// The first offset, where it is shown.
@@ -102,8 +105,8 @@ impl Broker {
             fetches: FetchSessions::of(memory.session_bytes),
             denials: Denials::default(),
             connected: Arc::default(),
-            unpacking: Unpacking::of(memory.unpacking_bytes),
-            settings: InEffect::default(),
+            codec_pool: CodecPool::of(memory.unpacking_bytes),
+            settings: SettingsCache::default(),
             faults: None,
             policy: None,
             stopping: watch::Sender::new(false),
@@ -118,18 +121,18 @@ impl Broker {
 
     /// The same broker, which says of each connection here that it is open.
     #[must_use]
-    pub fn with_connected(self, connected: Arc<Connected>) -> Self {
+    pub fn with_connected(self, connected: Arc<ConnectedClients>) -> Self {
         Self { connected, ..self }
     }
 
     /// Which clients are connected, for whoever hears of them.
     #[must_use]
-    pub fn connected(&self) -> &Connected {
+    pub fn connected(&self) -> &ConnectedClients {
         &self.connected
     }
 
     /// Lets go whoever waits for something that may never come: the broker is about to end.
-    pub fn let_go(&self) {
+    pub fn begin_shutdown(&self) {
         self.stopping.send_replace(true);
     }
 
@@ -153,14 +156,14 @@ impl Broker {
     }
 
     /// Adds a fact of this start to the broker's settings as clients see them.
-    pub fn state(&mut self, property: &str, value: String) {
-        self.defaults.levels.stated.insert(property.to_owned(), value);
+    pub fn set_property(&mut self, property: &str, value: String) {
+        self.defaults.levels.configured.insert(property.to_owned(), value);
     }
 
     /// The settings that a topic's batches are held to.
     #[must_use]
     pub fn settings_of(&self, topic: &Arc<Topic>) -> Arc<LogSettings> {
-        self.settings.of(topic, &self.defaults.levels, || self.catalog())
+        self.settings.get(topic, &self.defaults.levels, || self.catalog())
     }
 
     /// The clock.
@@ -171,8 +174,8 @@ impl Broker {
 
     /// Where batches are worked on that take long.
     #[must_use]
-    pub fn unpacking(&self) -> &Unpacking {
-        &self.unpacking
+    pub fn codec_pool(&self) -> &CodecPool {
+        &self.codec_pool
     }
 
     /// Figures.
@@ -187,26 +190,26 @@ impl Broker {
         self.router.catalog()
     }
 
-    /// The posts' carrier, for whoever starts and stops things.
+    /// The outgoing messages' carrier, for whoever starts and stops things.
     #[must_use]
     pub fn router(&self) -> &Arc<Router> {
         &self.router
     }
 
-    /// Whether the ledger refuses what has to be stored because the disk has no room for it.
+    /// Whether the coordinator refuses what has to be stored because the disk has no room for it.
     #[must_use]
-    pub fn finds_no_room(&self) -> bool {
-        self.router.why_refusing().is_some()
+    pub fn is_disk_full(&self) -> bool {
+        self.router.disk_full_reason().is_some()
     }
 
-    /// Asks the ledger.
+    /// Asks the coordinator.
     ///
     /// # Errors
     /// As the command; `NotCoordinator` when the process stops.
-    pub async fn ask(&self, command: Command) -> Result<Answer, Refusal> {
-        let waiting = self.router.mailroom.wait();
-        self.router.to_ledger(LedgerLetter::Ask(waiting.to, command));
-        answered(waiting, Refusal::NotCoordinator).await
+    pub async fn request(&self, command: Command) -> Result<Reply, Refusal> {
+        let waiting = self.router.pending_replies.register();
+        self.router.to_coordinator(CoordinatorMessage::Request(waiting.to, command));
+        await_reply(waiting, Refusal::NotCoordinator).await
     }
 
     /// DescribeTransactions.
@@ -216,8 +219,10 @@ impl Broker {
     pub async fn describe_txns(
         &self,
         ids: Vec<TransactionalId>,
-    ) -> Result<Vec<Result<Described, (TransactionalId, Refusal)>>, Refusal> {
-        let Answer::Txns(txns) = self.ask(Command::Show(Show::Txns(ids))).await? else { return Err(misplaced()) };
+    ) -> Result<Vec<Result<TxnDescription, (TransactionalId, Refusal)>>, Refusal> {
+        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::Txns(ids))).await? else {
+            return Err(unexpected_reply());
+        };
         Ok(txns)
     }
 
@@ -225,8 +230,10 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn list_txns(&self) -> Result<Vec<Described>, Refusal> {
-        let Answer::Txns(txns) = self.ask(Command::Show(Show::AllTxns)).await? else { return Err(misplaced()) };
+    pub async fn list_txns(&self) -> Result<Vec<TxnDescription>, Refusal> {
+        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::AllTxns)).await? else {
+            return Err(unexpected_reply());
+        };
         Ok(txns.into_iter().flatten().collect())
     }
 
@@ -234,10 +241,10 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn join(&self, group: GroupId, join: Join) -> Result<JoinAnswer, Refusal> {
-        match self.ask_group(Command::Join(group, Box::new(join))).await? {
-            GroupAnswer::Joined(answer) => Ok(answer),
-            GroupAnswer::Synced(_) | GroupAnswer::Heartbeat(_) | GroupAnswer::Left(_) => Err(Refusal::NotCoordinator),
+    pub async fn join(&self, group: GroupId, join: JoinRequest) -> Result<JoinReply, Refusal> {
+        match self.request_group(Command::Join(group, Box::new(join))).await? {
+            GroupReply::Joined(answer) => Ok(answer),
+            GroupReply::Synced(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
         }
     }
 
@@ -245,10 +252,10 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn sync(&self, group: GroupId, sync: Sync) -> Result<SyncAnswer, Refusal> {
-        match self.ask_group(Command::Sync(group, sync)).await? {
-            GroupAnswer::Synced(answer) => Ok(answer),
-            GroupAnswer::Joined(_) | GroupAnswer::Heartbeat(_) | GroupAnswer::Left(_) => Err(Refusal::NotCoordinator),
+    pub async fn sync(&self, group: GroupId, sync: SyncRequest) -> Result<SyncReply, Refusal> {
+        match self.request_group(Command::Sync(group, sync)).await? {
+            GroupReply::Synced(answer) => Ok(answer),
+            GroupReply::Joined(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
         }
     }
 
@@ -256,10 +263,10 @@ impl Broker {
     ///
     /// # Errors
     /// G-451.
-    pub async fn heartbeat(&self, group: GroupId, claim: Claim) -> Result<(), Refusal> {
-        match self.ask_group(Command::Heartbeat(group, claim)).await? {
-            GroupAnswer::Heartbeat(verdict) => verdict,
-            GroupAnswer::Joined(_) | GroupAnswer::Synced(_) | GroupAnswer::Left(_) => Err(Refusal::NotCoordinator),
+    pub async fn heartbeat(&self, group: GroupId, claim: MemberClaim) -> Result<(), Refusal> {
+        match self.request_group(Command::Heartbeat(group, claim)).await? {
+            GroupReply::Heartbeat(verdict) => verdict,
+            GroupReply::Joined(_) | GroupReply::Synced(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
         }
     }
 
@@ -267,15 +274,15 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn leave(&self, group: GroupId, leaving: Vec<LeavingMember>) -> Result<Vec<LeaveAnswer>, Refusal> {
-        match self.ask_group(Command::Leave(group, leaving)).await? {
-            GroupAnswer::Left(left) => Ok(left),
-            GroupAnswer::Joined(_) | GroupAnswer::Synced(_) | GroupAnswer::Heartbeat(_) => Err(Refusal::NotCoordinator),
+    pub async fn leave(&self, group: GroupId, leaving: Vec<LeavingMember>) -> Result<Vec<LeaveReply>, Refusal> {
+        match self.request_group(Command::Leave(group, leaving)).await? {
+            GroupReply::Left(left) => Ok(left),
+            GroupReply::Joined(_) | GroupReply::Synced(_) | GroupReply::Heartbeat(_) => Err(Refusal::NotCoordinator),
         }
     }
 
-    async fn ask_group(&self, command: Command) -> Result<GroupAnswer, Refusal> {
-        let Answer::Group(answer) = self.ask(command).await? else { return Err(misplaced()) };
+    async fn request_group(&self, command: Command) -> Result<GroupReply, Refusal> {
+        let Reply::Group(answer) = self.request(command).await? else { return Err(unexpected_reply()) };
         Ok(*answer)
     }
 
@@ -284,7 +291,7 @@ impl Broker {
     /// # Errors
     /// O-606, O-607.
     pub async fn commit_offsets(&self, commit: CommitOffsets) -> Result<(), Refusal> {
-        self.ask(Command::CommitOffsets(commit)).await.map(drop)
+        self.request(Command::CommitOffsets(commit)).await.map(drop)
     }
 
     /// OffsetFetch of one group; all its partitions for `None`.
@@ -294,11 +301,12 @@ impl Broker {
     pub async fn fetch_offsets(
         &self,
         group: GroupId,
-        parts: Option<Vec<PartId>>,
+        parts: Option<Vec<PartitionId>>,
         require_stable: bool,
-    ) -> Result<Vec<(PartId, Seen)>, Refusal> {
-        let Answer::Offsets(offsets) = self.ask(Command::FetchOffsets { group, parts, require_stable }).await? else {
-            return Err(misplaced());
+    ) -> Result<Vec<(PartitionId, OffsetLookup)>, Refusal> {
+        let Reply::Offsets(offsets) = self.request(Command::FetchOffsets { group, parts, require_stable }).await?
+        else {
+            return Err(unexpected_reply());
         };
         Ok(offsets)
     }
@@ -307,16 +315,18 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops; each name has its own result.
-    pub async fn create_topics(&self, specs: Vec<CreateTopic>) -> Result<Vec<Created>, Refusal> {
-        if self.is_short_of_room() && specs.iter().any(|spec| !spec.validate_only) {
+    pub async fn create_topics(&self, specs: Vec<CreateTopic>) -> Result<Vec<CreateResult>, Refusal> {
+        if self.is_disk_low() && specs.iter().any(|spec| !spec.validate_only) {
             let why = "the disk is nearly full: delete topics, or make room".to_owned();
             return Ok(specs
                 .into_iter()
                 .map(|spec| (spec.name, Err((Refusal::KafkaStorageError, why.clone()))))
                 .collect());
         }
-        let drawn = specs.into_iter().map(|spec| (spec, fresh_topic_id())).collect();
-        let Answer::Created(created) = self.ask(Command::CreateTopics(drawn)).await? else { return Err(misplaced()) };
+        let drawn = specs.into_iter().map(|spec| (spec, new_topic_id())).collect();
+        let Reply::Created(created) = self.request(Command::CreateTopics(drawn)).await? else {
+            return Err(unexpected_reply());
+        };
         Ok(created)
     }
 
@@ -328,74 +338,78 @@ impl Broker {
         &self,
         keys: Vec<TopicKey>,
     ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
-        let Answer::Deleted(deleted) = self.ask(Command::DeleteTopics(keys)).await? else { return Err(misplaced()) };
+        let Reply::Deleted(deleted) = self.request(Command::DeleteTopics(keys)).await? else {
+            return Err(unexpected_reply());
+        };
         Ok(deleted)
     }
 
-    /// The ledger in figures.
+    /// The coordinator in figures.
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn gauges(&self) -> Result<LedgerGauges, Refusal> {
-        let Answer::Gauges(gauges) = self.ask(Command::Show(Show::Gauges)).await? else { return Err(misplaced()) };
+    pub async fn gauges(&self) -> Result<CoordinatorGauges, Refusal> {
+        let Reply::Gauges(gauges) = self.request(Command::Query(StateQuery::Gauges)).await? else {
+            return Err(unexpected_reply());
+        };
         Ok(*gauges)
     }
 
     /// Stores a batch; answered when it is on disk if it is to be durable or transactional. Up to the first await the
-    /// letter is in the partition's mailbox, so calls made in order are stored in order.
+    /// message is in the partition's mailbox, so calls made in order are stored in order.
     ///
     /// # Errors
     /// T-352 to T-385.
-    pub async fn produce(&self, part: PartId, batch: Batch) -> Result<Produced, NotProduced> {
-        if self.is_short_of_room() {
-            self.missed(part, &batch.header);
-            return Err(NotProduced { refusal: Refusal::KafkaStorageError, log_start: None });
+    pub async fn produce(&self, part: PartitionId, batch: Batch) -> Result<Produced, AppendRefusal> {
+        if self.is_disk_low() {
+            self.report_missed(part, &batch.header);
+            return Err(AppendRefusal { refusal: Refusal::KafkaStorageError, log_start: None });
         }
-        for _ in 0..VERIFIED_AGAIN {
+        for _ in 0..MAX_VERIFICATIONS {
             match self.append(part, &batch).await? {
                 Some(produced) => return Ok(produced),
-                None => self.verify(part, &batch).await?,
+                None => self.verify_partition(part, &batch).await?,
             }
         }
-        Err(NotProduced { refusal: Refusal::ConcurrentTransactions, log_start: None })
+        Err(AppendRefusal { refusal: Refusal::ConcurrentTransactions, log_start: None })
     }
 
     /// Tells a partition of a batch that was refused before it came there, so that no later one of its producer gets in
     /// before it is sent again.
-    pub fn missed(&self, part: PartId, header: &Header) {
+    pub fn report_missed(&self, part: PartitionId, header: &Header) {
         if header.producer().is_some() {
-            self.router.deliver(Post::Part(part, PartLetter::Missed(Box::new(*header))));
+            self.router.deliver(Outgoing::Partition(part, PartitionMessage::Missed(Box::new(*header))));
         }
     }
 
     /// Whether the disk has less room than records may use: offsets, decisions and markers must go on fitting.
     #[must_use]
-    pub fn is_short_of_room(&self) -> bool {
-        self.router.partitions.space().room() == Room::Low || self.pretends_full_disk()
+    pub fn is_disk_low(&self) -> bool {
+        self.router.partitions.space().level() == SpaceLevel::Low || self.simulates_full_disk()
     }
 
-    async fn append(&self, part: PartId, batch: &Batch) -> Result<Option<Produced>, NotProduced> {
-        let waiting = self.router.mailroom.wait();
-        self.router.deliver(Post::Part(part, letter(Some(waiting.to), batch)));
-        let refused = |refusal, log_start| NotProduced { refusal, log_start };
-        match waiting.answer().await {
+    async fn append(&self, part: PartitionId, batch: &Batch) -> Result<Option<Produced>, AppendRefusal> {
+        let waiting = self.router.pending_replies.register();
+        self.router.deliver(Outgoing::Partition(part, append_message(Some(waiting.to), batch)));
+        let refused = |refusal, log_start| AppendRefusal { refusal, log_start };
+        match waiting.receive().await {
             None => Err(refused(Refusal::NotLeaderOrFollower, None)),
-            Some(Answer::Produced(produced)) => Ok(Some(produced)),
-            Some(Answer::Unverified) => Ok(None),
-            Some(Answer::RefusedAt(refusal, log_start)) => Err(refused(refusal, Some(log_start))),
-            Some(Answer::Refused(refusal)) => Err(refused(refusal, None)),
-            Some(_) => Err(refused(misplaced(), None)),
+            Some(Reply::Produced(produced)) => Ok(Some(produced)),
+            Some(Reply::Unverified) => Ok(None),
+            Some(Reply::RefusedAt(refusal, log_start)) => Err(refused(refusal, Some(log_start))),
+            Some(Reply::Refused(refusal)) => Err(refused(refusal, None)),
+            Some(_) => Err(refused(unexpected_reply(), None)),
         }
     }
 
-    /// The partition knows of no permission: the coordinator says why, or gives it anew (T-373).
-    async fn verify(&self, part: PartId, batch: &Batch) -> Result<(), NotProduced> {
-        let refused = |refusal| NotProduced { refusal, log_start: None };
+    /// The partition knows of no permission: the coordinator says why, or gives it again (T-373).
+    async fn verify_partition(&self, part: PartitionId, batch: &Batch) -> Result<(), AppendRefusal> {
+        let refused = |refusal| AppendRefusal { refusal, log_start: None };
         let (Some(id), Some(producer)) = (batch.id.clone(), batch.header.producer()) else {
             return Err(refused(Refusal::InvalidTxnState));
         };
         let began = self.clock.exact();
-        let verdict = self.ask(Command::Verify { id, producer, part }).await;
+        let verdict = self.request(Command::Verify { id, producer, part }).await;
         let result = if verdict.is_ok() { Verified::Ok } else { Verified::Refused };
         self.metrics().verified(result, self.clock.exact().saturating_sub(began));
         verdict.map(drop).map_err(|refusal| {
@@ -410,11 +424,11 @@ impl Broker {
     ///
     /// # Errors
     /// `UnknownTopicOrPartition`, `KafkaStorageError`.
-    pub async fn describe_producers(&self, part: PartId) -> Result<Vec<ProducerState>, Refusal> {
-        let waiting = self.router.mailroom.wait();
-        self.router.deliver(Post::Part(part, PartLetter::Describe(waiting.to)));
-        let Answer::Producers(producers) = answered(waiting, Refusal::NotLeaderOrFollower).await? else {
-            return Err(misplaced());
+    pub async fn describe_producers(&self, part: PartitionId) -> Result<Vec<ProducerState>, Refusal> {
+        let waiting = self.router.pending_replies.register();
+        self.router.deliver(Outgoing::Partition(part, PartitionMessage::Describe(waiting.to)));
+        let Reply::Producers(producers) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
+            return Err(unexpected_reply());
         };
         Ok(producers)
     }
@@ -423,56 +437,56 @@ impl Broker {
     /// partition's first offset, which is stored when this returns; files go afterwards.
     ///
     /// # Errors
-    /// `OffsetOutOfRange` beyond the watermark (T-540), `UnknownTopicOrPartition`, `KafkaStorageError`.
-    pub async fn delete_records(&self, part: PartId, offset: Offset) -> Result<Offset, Refusal> {
-        let waiting = self.router.mailroom.wait();
-        self.router.deliver(Post::Part(part, PartLetter::DeleteRecords { offset, to: waiting.to }));
-        let Answer::LogStart(log_start) = answered(waiting, Refusal::NotLeaderOrFollower).await? else {
-            return Err(misplaced());
+    /// `OffsetOutOfRange` beyond the high watermark (T-540), `UnknownTopicOrPartition`, `KafkaStorageError`.
+    pub async fn delete_records(&self, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
+        let waiting = self.router.pending_replies.register();
+        self.router.deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to: waiting.to }));
+        let Reply::LogStart(log_start) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
+            return Err(unexpected_reply());
         };
         Ok(log_start)
     }
 
     /// A member id never used before (G-414).
     #[must_use]
-    pub fn fresh_member(&self, front: &str) -> MemberId {
+    pub fn new_member_id(&self, front: &str) -> MemberId {
         MemberId::from(format!("{front}-{}", uuid::Uuid::new_v4()))
     }
 }
 
 /// How often a batch asks the coordinator for its permission before it is told to come again.
-const VERIFIED_AGAIN: u32 = 3;
+const MAX_VERIFICATIONS: u32 = 3;
 
-fn letter(to: Option<ReplyTo>, batch: &Batch) -> PartLetter {
-    PartLetter::Append(Box::new(Append {
+fn append_message(to: Option<ReplyTo>, batch: &Batch) -> PartitionMessage {
+    PartitionMessage::Append(Box::new(Append {
         to,
         header: batch.header,
         batch: batch.bytes.clone(),
         id: batch.id.clone(),
         durable: batch.durable,
-        times: batch.times,
+        timestamp_type: batch.timestamp_type,
     }))
 }
 
-pub(super) fn fresh_topic_id() -> TopicId {
+pub(super) fn new_topic_id() -> TopicId {
     loop {
         let id = TopicId(*uuid::Uuid::new_v4().as_bytes());
-        if crate::engine::catalog::is_fit_topic_id(id) {
+        if crate::engine::catalog::is_valid_topic_id(id) {
             return id;
         }
     }
 }
 
-pub(super) async fn answered(waiting: Waiting<'_>, gone: Refusal) -> Result<Answer, Refusal> {
-    match waiting.answer().await {
+pub(super) async fn await_reply(waiting: PendingReply<'_>, gone: Refusal) -> Result<Reply, Refusal> {
+    match waiting.receive().await {
         None => Err(gone),
-        Some(Answer::Refused(refusal)) => Err(refusal),
+        Some(Reply::Refused(refusal)) => Err(refusal),
         Some(answer) => Ok(answer),
     }
 }
 
 /// An answer of another kind than was asked for: ours is the mistake, and the client may ask again.
-pub(super) fn misplaced() -> Refusal {
+pub(super) fn unexpected_reply() -> Refusal {
     tracing::error!("an owner answered with another kind of answer");
     Refusal::CoordinatorNotAvailable
 }

@@ -72,7 +72,7 @@ impl Denials {
 
 impl Broker {
     /// Counts a denied request, and logs it unless that was done a moment ago.
-    pub fn note_denial(&self, denial: &Denial<'_>) {
+    pub fn record_denial(&self, denial: &Denial<'_>) {
         let Denial { principal, address, api, operation, resource_type, name } = *denial;
         self.metrics().request_denied(match resource_type {
             ResourceType::Topic => DeniedResource::Topic,

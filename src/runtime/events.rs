@@ -8,14 +8,14 @@ use parking_lot::Mutex;
 
 use crate::config::Durability;
 use crate::engine::access::Principal;
-use crate::engine::group::{Departure, Why};
-use crate::engine::txn::end::Cause;
-use crate::engine::{GroupId, Now, Outcome, PartId, Producer, Refusal, TransactionalId};
+use crate::engine::group::{Departure, DepartureReason};
+use crate::engine::txn::end::EndCause;
+use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 use crate::metrics::{EndReason, FencingReason, Invariant, MarkerError, Metrics, PreviousClient, SequenceError};
-use crate::runtime::complaints::Complaints;
-use crate::runtime::fencing::{Connected, Fencing, Fencings};
+use crate::runtime::fencing::{ConnectedClients, Fencing, FencingLog};
 use crate::runtime::history::History;
-use crate::runtime::tracks::{Moment, Tracks};
+use crate::runtime::tracks::{Moment, TxnTracer};
+use crate::runtime::warnings::WarningLog;
 
 /// Most groups whose unguarded offsets are told of.
 const UNGUARDED_TOLD: usize = 1_000;
@@ -30,7 +30,7 @@ pub enum Event {
         /// Which.
         outcome: Outcome,
         /// Why.
-        cause: Cause,
+        cause: EndCause,
         /// How long it was open, in milliseconds.
         open_ms: i64,
     },
@@ -57,23 +57,23 @@ pub enum Event {
         /// Whose.
         producer: Producer,
         /// Where.
-        part: PartId,
-        /// What is promised: in `relaxed` a power cut may take the ledger's row, and this is what comes of it.
+        part: PartitionId,
+        /// What is promised: in `relaxed` a power cut may take the coordinator's row, and this is what comes of it.
         durability: Durability,
     },
-    /// A transaction that the ledger knows nothing of was ended by an operator's marker.
-    EndedByTool {
+    /// A transaction that the coordinator knows nothing of was ended by an operator's marker.
+    EndedByAdminMarker {
         /// Whose.
         producer: Producer,
         /// Where.
-        part: PartId,
+        part: PartitionId,
     },
     /// A tool's marker was refused: the coordinator that it believes in is an earlier one (T-407).
     StaleCoordinator {
         /// Whose transaction it would have ended.
         producer: Producer,
         /// Where.
-        part: PartId,
+        part: PartitionId,
         /// The epoch it came with.
         coordinator_epoch: i32,
     },
@@ -109,9 +109,9 @@ pub enum Event {
 #[derive(Clone)]
 pub struct Events {
     metrics: Arc<Metrics>,
-    complaints: Arc<Complaints>,
-    fencings: Arc<Fencings>,
-    tracks: Option<Arc<dyn Tracks>>,
+    complaints: Arc<WarningLog>,
+    fencings: Arc<FencingLog>,
+    tracks: Option<Arc<dyn TxnTracer>>,
     history: Option<Arc<History>>,
     /// Groups whose unguarded offsets have been told of: once is enough.
     unguarded: Arc<Mutex<BTreeSet<GroupId>>>,
@@ -127,13 +127,13 @@ impl Events {
 
     /// The same, with the moments of transactions told to `tracks`.
     #[must_use]
-    pub fn tracked(self, tracks: Option<Arc<dyn Tracks>>) -> Self {
+    pub fn with_tracer(self, tracks: Option<Arc<dyn TxnTracer>>) -> Self {
         Self { tracks, ..self }
     }
 
     /// The same, with transactions and fencings remembered in `history`.
     #[must_use]
-    pub fn remembered(self, history: Option<Arc<History>>) -> Self {
+    pub fn with_history(self, history: Option<Arc<History>>) -> Self {
         Self { history, ..self }
     }
 
@@ -145,13 +145,13 @@ impl Events {
 
     /// Whether traces or the history are kept: what only they need is not gathered otherwise.
     #[must_use]
-    pub fn is_tracked(&self) -> bool {
+    pub fn is_recorded(&self) -> bool {
         self.tracks.is_some() || self.history.is_some()
     }
 
     /// Whether anybody keeps a trace of this transaction.
     #[must_use]
-    pub fn follows(&self, number: u64) -> bool {
+    pub fn is_traced(&self, number: u64) -> bool {
         self.tracks.as_ref().is_some_and(|tracks| tracks.follows(number))
     }
 
@@ -190,19 +190,19 @@ impl Events {
 
     /// Where it is said what storage refuses.
     #[must_use]
-    pub fn complaints(&self) -> &Complaints {
+    pub fn warnings(&self) -> &WarningLog {
         &self.complaints
     }
 
     /// The connections by which it is judged whether a client that lost its id is still there.
     #[must_use]
-    pub fn connected(&self) -> Arc<Connected> {
+    pub fn connected(&self) -> Arc<ConnectedClients> {
         Arc::clone(&self.fencings.connected)
     }
 
     /// Says what was left out so far, once nothing more of its kind comes. To be called now and again.
-    pub fn catch_up(&self, now: Now) {
-        self.fencings.look(now);
+    pub fn log_suppressed(&self, now: Now) {
+        self.fencings.log_suppressed(now);
     }
 
     /// An id changed hands with nothing open is no fencing to the metrics, for whoever had it may be long gone.
@@ -218,19 +218,19 @@ impl Events {
             self.history().inspect(|history| history.fenced(fencing));
         }
         previous.into_iter().for_each(|previous| self.metrics.taken_over(previous));
-        self.fencings.say(fencing, previous, self.trace_id(id).as_deref());
+        self.fencings.log(fencing, previous, self.trace_id(id).as_deref());
     }
 
     /// A producer's batch was refused.
-    pub fn refused_sequence(&self, refusal: Refusal) {
+    pub fn count_refused_batch(&self, refusal: Refusal) {
         sequence_error(refusal).into_iter().for_each(|error| self.metrics.sequence_error(error));
     }
 
     /// Says it.
-    pub fn say(&self, event: &Event) {
+    pub fn emit(&self, event: &Event) {
         match event {
             Event::Decided { id, outcome, cause, open_ms } => {
-                if *cause != Cause::Client {
+                if *cause != EndCause::Client {
                     let trace_id = self.trace_id(id);
                     tracing::info!(
                         transactional_id = ?id.as_str(), ?outcome, ?cause, open_ms, trace_id, "transaction ended by the broker"
@@ -261,7 +261,7 @@ impl Events {
                     "open transaction without an owner found in a log; closed with an abort marker"
                 );
             }
-            Event::EndedByTool { producer, part } => {
+            Event::EndedByAdminMarker { producer, part } => {
                 let (producer_id, epoch) = (producer.id, producer.epoch);
                 tracing::warn!(producer_id, epoch, part = part.0, "open transaction ended by an operator's marker");
             }
@@ -285,17 +285,17 @@ impl Events {
     }
 }
 
-fn stale_coordinator(Producer { id, epoch }: Producer, part: PartId, coordinator_epoch: i32) {
+fn stale_coordinator(Producer { id, epoch }: Producer, part: PartitionId, coordinator_epoch: i32) {
     let (producer_id, part) = (id, part.0);
     tracing::info!(producer_id, epoch, part, coordinator_epoch, "marker of an earlier coordinator refused");
 }
 
 /// A member that went by itself is no trouble; one that was silent may have records half processed.
-fn member_lost(group: &GroupId, Departure { member, why, silent_ms, members_left }: &Departure) {
+fn member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, members_left }: &Departure) {
     let (group, member_id) = (group.as_str(), member.id.as_str());
     let (client_id, host) = (&*member.client_id, member.client_host.trim_start_matches('/'));
     match why {
-        Why::Left(reason) => tracing::info!(
+        DepartureReason::Left(reason) => tracing::info!(
             ?group,
             ?member_id,
             ?client_id,
@@ -304,7 +304,10 @@ fn member_lost(group: &GroupId, Departure { member, why, silent_ms, members_left
             members_left,
             "a member left its group"
         ),
-        Why::SessionTimedOut | Why::DidNotRejoin | Why::DidNotSync | Why::GroupFull => {
+        DepartureReason::SessionTimedOut
+        | DepartureReason::DidNotRejoin
+        | DepartureReason::DidNotSync
+        | DepartureReason::GroupFull => {
             tracing::warn!(?group, ?member_id, ?client_id, host, ?why, silent_ms, members_left, "a group lost a member")
         }
     }
@@ -312,12 +315,12 @@ fn member_lost(group: &GroupId, Departure { member, why, silent_ms, members_left
 
 /// Who ended a transaction, as metrics name it.
 #[must_use]
-pub fn end_reason(cause: Cause) -> EndReason {
+pub fn end_reason(cause: EndCause) -> EndReason {
     match cause {
-        Cause::Client => EndReason::Client,
-        Cause::NewOwner => EndReason::Fenced,
-        Cause::Timeout => EndReason::Timeout,
-        Cause::Admin => EndReason::Admin,
+        EndCause::Client => EndReason::Client,
+        EndCause::NewOwner => EndReason::Fenced,
+        EndCause::Timeout => EndReason::Timeout,
+        EndCause::Admin => EndReason::Admin,
     }
 }
 

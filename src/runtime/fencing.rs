@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::ledger::clients::{Client, LastClient};
+use crate::engine::coordinator::clients::{LastClient, TxnClient};
 use crate::engine::{Now, Producer, TransactionalId};
 use crate::metrics::{FencingReason, PreviousClient};
 
@@ -17,7 +17,7 @@ const LINES: u32 = 5;
 /// How long a window is, in milliseconds.
 const WINDOW_MS: i64 = 10_000;
 /// How often it is looked whether windows are over, in milliseconds.
-const LOOK_MS: i64 = 1_000;
+const CHECK_MS: i64 = 1_000;
 
 /// A producer that lost its transactional id, or that comes with an epoch which has been replaced.
 #[derive(Debug, Clone)]
@@ -33,7 +33,7 @@ pub struct Fencing {
     /// The client whose producer that was.
     pub old_client: Option<LastClient>,
     /// The client that holds the id now; nobody after a timeout or an operator's abort.
-    pub new_client: Option<Arc<Client>>,
+    pub new_client: Option<Arc<TxnClient>>,
     /// Whether a transaction was open, which is aborted with it.
     pub aborts: bool,
     /// When.
@@ -42,22 +42,22 @@ pub struct Fencing {
 
 /// Who is connected. Nothing is decided by it.
 #[derive(Debug, Default)]
-pub struct Connected {
+pub struct ConnectedClients {
     /// Addresses of the connections that are open.
     addresses: Mutex<BTreeSet<SocketAddr>>,
     /// Producers that may come back.
-    pub(super) expected: Expected,
+    pub(super) expected: ExpectedProducers,
 }
 
 /// Producers whose transactions were open at the start. They come back from other addresses, and may go on writing without a
 /// word to the coordinator: the first request of each is noted.
 #[derive(Debug, Default)]
-pub struct Expected {
+pub struct ExpectedProducers {
     left: AtomicUsize,
     producers: Mutex<BTreeMap<TransactionalId, Producer>>,
 }
 
-impl Expected {
+impl ExpectedProducers {
     /// This producer has a transaction open at the start.
     pub(super) fn add(&self, id: &TransactionalId, producer: Producer) {
         let mut producers = self.producers.lock();
@@ -66,7 +66,7 @@ impl Expected {
     }
 
     /// Whether this is the first request of a producer that was expected.
-    pub(super) fn comes(&self, id: &TransactionalId, producer: Producer) -> bool {
+    pub(super) fn is_first_request(&self, id: &TransactionalId, producer: Producer) -> bool {
         self.remove(id, |expected| *expected == producer)
     }
 
@@ -90,7 +90,7 @@ impl Expected {
     }
 }
 
-impl Connected {
+impl ConnectedClients {
     /// A client has connected.
     pub fn opened(&self, address: SocketAddr) {
         self.addresses.lock().insert(address);
@@ -101,22 +101,22 @@ impl Connected {
         self.addresses.lock().remove(&address);
     }
 
-    fn has(&self, client: &Client) -> bool {
+    fn has(&self, client: &TxnClient) -> bool {
         client.address.parse().is_ok_and(|address| self.addresses.lock().contains(&address))
     }
 }
 
 /// What was said of fencings, and who is connected.
 #[derive(Debug, Default)]
-pub struct Fencings {
-    pub(super) connected: Arc<Connected>,
-    said: Mutex<Said>,
+pub struct FencingLog {
+    pub(super) connected: Arc<ConnectedClients>,
+    windows: Mutex<LogWindows>,
 }
 
 #[derive(Debug, Default)]
-struct Said {
+struct LogWindows {
     ids: BTreeMap<TransactionalId, Window>,
-    looked_mono_ms: i64,
+    checked_mono_ms: i64,
 }
 
 /// What was said of one id lately.
@@ -127,16 +127,16 @@ struct Window {
     left_out: u64,
 }
 
-impl Fencings {
+impl FencingLog {
     /// What has become of the client that had an id which another connection took; `None` where no client took it.
     pub(super) fn previous(&self, fencing: &Fencing) -> Option<PreviousClient> {
         let (old, new) = (fencing.old_client.as_ref()?, fencing.new_client.as_ref()?);
         if fencing.reason != FencingReason::InitProducerId || old.client == *new {
             return None;
         }
-        Some(if old.holds && self.connected.has(&old.client) {
+        Some(if old.owns_id && self.connected.has(&old.client) {
             PreviousClient::Connected
-        } else if old.client.is_namesake(new) {
+        } else if old.client.has_same_name_and_host(new) {
             PreviousClient::Same
         } else {
             PreviousClient::Gone
@@ -144,13 +144,13 @@ impl Fencings {
     }
 
     /// Says it, unless much was said of the id a moment ago.
-    pub(super) fn say(&self, fencing: &Fencing, previous: Option<PreviousClient>, trace_id: Option<&str>) {
+    pub(super) fn log(&self, fencing: &Fencing, previous: Option<PreviousClient>, trace_id: Option<&str>) {
         let Some(left_out) = self.admits(&fencing.id, fencing.now) else { return };
         let Fencing { id, old, new, reason, old_client, new_client, aborts, .. } = fencing;
         let old_client = old_client.as_ref().map(|last| &*last.client);
         let name =
-            |client: Option<&Client>| client.and_then(|client| client.client_id.clone()).map(tracing::field::debug);
-        let address = |client: Option<&Client>| client.map(|client| client.address.clone());
+            |client: Option<&TxnClient>| client.and_then(|client| client.client_id.clone()).map(tracing::field::debug);
+        let address = |client: Option<&TxnClient>| client.map(|client| client.address.clone());
         let new_client = new_client.as_deref();
         macro_rules! line {
             ($level:ident, $text:literal) => {
@@ -174,7 +174,7 @@ impl Fencings {
 
     /// How many lines about the id were left out since the last one, if there may be another.
     fn admits(&self, id: &TransactionalId, now: Now) -> Option<u64> {
-        let mut said = self.said.lock();
+        let mut said = self.windows.lock();
         let fresh = || Window { since_mono_ms: now.mono_ms, lines: 0, left_out: 0 };
         let window = said.ids.entry(id.clone()).or_insert_with(fresh);
         let left_out = if window.is_over(now) { std::mem::replace(window, fresh()).left_out } else { 0 };
@@ -187,18 +187,18 @@ impl Fencings {
     }
 
     /// Says of which ids lines were left out that were not followed by another, and forgets what was said long ago.
-    pub(super) fn look(&self, now: Now) {
-        for (id, left_out) in self.over(now) {
+    pub(super) fn log_suppressed(&self, now: Now) {
+        for (id, left_out) in self.take_expired(now) {
             tracing::warn!(transactional_id = ?id.as_str(), left_out, "more lines about who was fenced were left out");
         }
     }
 
-    fn over(&self, now: Now) -> Vec<(TransactionalId, u64)> {
-        let mut said = self.said.lock();
-        if now.mono_ms.saturating_sub(said.looked_mono_ms) < LOOK_MS {
+    fn take_expired(&self, now: Now) -> Vec<(TransactionalId, u64)> {
+        let mut said = self.windows.lock();
+        if now.mono_ms.saturating_sub(said.checked_mono_ms) < CHECK_MS {
             return Vec::new();
         }
-        said.looked_mono_ms = now.mono_ms;
+        said.checked_mono_ms = now.mono_ms;
         let over: Vec<_> = said.ids.extract_if(.., |_, window| window.is_over(now)).collect();
         let untold = over.into_iter().filter(|(_, window)| window.left_out > 0);
         untold.map(|(id, window)| (id, window.left_out)).collect()
@@ -214,48 +214,55 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::ledger::clients::Kept;
+    use crate::engine::coordinator::clients::ClientRowState;
 
     #[test]
     fn a_fight_over_an_id_is_told_of_in_a_few_lines_and_a_number() {
-        let (fencings, at) = (Fencings::default(), |mono_ms| Now { mono_ms, wall_ms: 0 });
+        let (fencings, at) = (FencingLog::default(), |mono_ms| Now { mono_ms, wall_ms: 0 });
         let (id, other) = (TransactionalId::from("id"), TransactionalId::from("other"));
         let told = (0..100).filter(|n| fencings.admits(&id, at(*n)) == Some(0)).count();
         assert_eq!(told, 5);
         assert_eq!(fencings.admits(&other, at(99)), Some(0), "another id has lines of its own");
         assert_eq!(fencings.admits(&id, at(10_000)), Some(95), "the next one stands for all that were left out");
-        assert_eq!(fencings.over(at(10_100)), [], "nothing is untold");
+        assert_eq!(fencings.take_expired(at(10_100)), [], "nothing is untold");
         assert_eq!(
             (0..7).filter_map(|n| fencings.admits(&id, at(10_200 + n))).count(),
             4,
             "the window has room for four"
         );
-        assert_eq!(fencings.over(at(10_900)), [], "not yet over");
-        assert_eq!(fencings.over(at(20_000)), [(id, 3)], "though no other line came");
-        assert!(fencings.said.lock().ids.is_empty(), "nothing is kept of ids that are quiet");
+        assert_eq!(fencings.take_expired(at(10_900)), [], "not yet over");
+        assert_eq!(fencings.take_expired(at(20_000)), [(id, 3)], "though no other line came");
+        assert!(fencings.windows.lock().ids.is_empty(), "nothing is kept of ids that are quiet");
     }
 
     #[test]
     fn a_producer_is_expected_until_it_comes_or_its_transaction_is_over() {
-        let (expected, id, other) = (Expected::default(), TransactionalId::from("id"), TransactionalId::from("other"));
+        let (expected, id, other) =
+            (ExpectedProducers::default(), TransactionalId::from("id"), TransactionalId::from("other"));
         let (owner, zombie) = (Producer { id: 1, epoch: 3 }, Producer { id: 1, epoch: 2 });
         expected.add(&id, owner);
         expected.add(&other, owner);
-        assert!(!expected.comes(&id, zombie), "it does not own the transaction");
-        assert!(expected.comes(&id, owner));
-        assert!(!expected.comes(&id, owner), "once");
+        assert!(!expected.is_first_request(&id, zombie), "it does not own the transaction");
+        assert!(expected.is_first_request(&id, owner));
+        assert!(!expected.is_first_request(&id, owner), "once");
         expected.forget(&other);
-        assert!(!expected.comes(&other, owner));
+        assert!(!expected.is_first_request(&other, owner));
         assert_eq!(expected.left.load(Ordering::Relaxed), 0, "nobody takes the lock any more");
     }
 
     #[test]
     fn what_became_of_the_client_before_is_told_apart() {
-        let fencings = Fencings::default();
+        let fencings = FencingLog::default();
         fencings.connected.opened("10.0.0.1:5000".parse().unwrap());
-        let client = |name, address: &str| Arc::new(Client::new(Some(name), address.to_owned()));
+        let client = |name, address: &str| Arc::new(TxnClient::new(Some(name), address.to_owned()));
         let previous = |reason, (old, holds), new| {
-            let old = LastClient { client: old, seen_wall_ms: 0, holds, taken: None, kept: Kept::Stored };
+            let old = LastClient {
+                client: old,
+                seen_wall_ms: 0,
+                owns_id: holds,
+                takeover: None,
+                row_state: ClientRowState::Stored,
+            };
             let (was, now) = (Producer { id: 1, epoch: 0 }, Now::default());
             let id = TransactionalId::from("id");
             let (old_client, new_client) = (Some(old), Some(new));

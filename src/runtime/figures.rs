@@ -1,8 +1,8 @@
-//! The ledger in figures, for the metrics.
+//! The coordinator in figures, for the metrics.
 
-/// The ledger in figures.
+/// The coordinator in figures.
 #[derive(Debug, Clone, Default)]
-pub struct LedgerGauges {
+pub struct CoordinatorGauges {
     /// Transactional ids by state, in the order of `Shown::ALL`.
     pub txns: [u64; 6],
     /// Start of the oldest open transaction, wall clock.

@@ -10,7 +10,7 @@ use crate::engine::partition::Aborted;
 use crate::engine::{Offset, Refusal};
 use crate::runtime::broker::{Broker, Readable};
 use crate::store::StoreError;
-use crate::store::log::{ReadHow, ReadOutcome, ReadWish};
+use crate::store::log::{LogRead, ReadMode, ReadOutcome};
 
 impl Broker {
     /// The first `most` batches that have an offset in `range`, without their records.
@@ -18,7 +18,7 @@ impl Broker {
     /// # Errors
     /// `OffsetOutOfRange` if the log start has passed the start of the range; `UnknownTopicOrPartition`; `KafkaStorageError`.
     pub fn batch_heads(&self, log: &Readable, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, Refusal> {
-        self.still_there(log, range.start, log.reader()?.heads(range, most))
+        self.check_retained(log, range.start, log.reader()?.heads(range, most))
     }
 
     /// The aborted transactions that touch `range`.
@@ -26,27 +26,28 @@ impl Broker {
     /// # Errors
     /// As [`batch_heads`](Self::batch_heads).
     pub fn aborted_in(&self, log: &Readable, range: &Range<Offset>) -> Result<Vec<Aborted>, Refusal> {
-        let found = log.reader()?.aborted_entries(range.start, range.end, ReadHow::Block);
-        self.still_there(log, range.start, found)?.ok_or(Refusal::KafkaStorageError)
+        let found = log.reader()?.aborted_entries(range.start, range.end, ReadMode::Block);
+        self.check_retained(log, range.start, found)?.ok_or(Refusal::KafkaStorageError)
     }
 
     /// The batch that has this header. The caller accounts for its memory.
     ///
     /// # Errors
     /// As [`batch_heads`](Self::batch_heads).
-    pub fn whole_batch(&self, log: &Readable, header: &Header) -> Result<Bytes, Refusal> {
+    pub fn read_batch(&self, log: &Readable, header: &Header) -> Result<Bytes, Refusal> {
         let (from, limit, size) = (header.base_offset, header.next_offset(), header.size().unwrap_or(0));
-        let wish = ReadWish { from, limit, max_bytes: size, at_least_one: true, room: size, how: ReadHow::Block };
-        match self.still_there(log, header.last_offset(), log.reader()?.read(&wish))? {
+        let wish =
+            LogRead { from, limit, max_bytes: size, at_least_one: true, memory_bytes: size, mode: ReadMode::Block };
+        match self.check_retained(log, header.last_offset(), log.reader()?.read(&wish))? {
             ReadOutcome::Bytes { bytes, .. } => Ok(bytes),
             ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
-            ReadOutcome::Larger(_) | ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
+            ReadOutcome::TooLarge(_) | ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
         }
     }
 
     /// Files below the log start go without notice, so what was read there may be incomplete.
-    fn still_there<T>(&self, log: &Readable, from: Offset, read: Result<T, StoreError>) -> Result<T, Refusal> {
-        let read = self.settled(log, from, read)?;
+    fn check_retained<T>(&self, log: &Readable, from: Offset, read: Result<T, StoreError>) -> Result<T, Refusal> {
+        let read = self.check_read(log, from, read)?;
         if log.starts_after(from) { Err(Refusal::OffsetOutOfRange) } else { Ok(read) }
     }
 }

@@ -1,7 +1,7 @@
 //! Every partition: its mailbox, its owner, what it publishes; the threads that drive owners and syncs.
 //!
 //! An owner has no thread of its own. A light turn is run by the sender if the owner is at rest, which saves two thread
-//! switches. For any other turn the slot is put in line once, and a thread of the pool gives the owner all letters that have
+//! switches. For any other turn the slot is put in line once, and a thread of the pool gives the owner all messages that have
 //! come. So ten thousand idle partitions cost ten thousand small values.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -12,68 +12,68 @@ use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use parking_lot::{Mutex, RwLock};
 
 use crate::clock::Clock;
-use crate::engine::ledger::rows::PartRow;
-use crate::engine::log::Starts;
-use crate::engine::partition::MarkOrder;
-use crate::engine::{Now, PartId, Producer};
+use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::log::Incarnations;
+use crate::engine::partition::MarkerRequest;
+use crate::engine::{Now, PartitionId, Producer};
 use crate::metrics::SyncedFile;
-use crate::runtime::backup::{Backups, Located, Look};
+use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
 use crate::runtime::group_commit::GroupCommit;
-use crate::runtime::line::Line;
-use crate::runtime::partition::load::Source;
-use crate::runtime::partition::place::{Place, answer_gone};
-use crate::runtime::partition::published::{Availability, Shared};
-use crate::runtime::partition::{PartitionOwner, Settings, Syncing};
-use crate::runtime::post::{Keeping, PartLetter};
+use crate::runtime::messages::{PartitionConfig, PartitionMessage};
+use crate::runtime::partition::lifecycle::{Lifecycle, reply_gone};
+use crate::runtime::partition::load::PartitionSource;
+use crate::runtime::partition::published::{Availability, SharedPartition};
+use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use crate::runtime::router::Router;
+use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
 use crate::store::space::Space;
 
 /// Markers to be written, with the debts they belong to.
-pub type Owes = Vec<(u64, MarkOrder)>;
+pub type MarkerBacklog = Vec<(u64, MarkerRequest)>;
 
 /// One partition.
 pub struct Slot {
     /// What owner, syncer and readers share.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<SharedPartition>,
     /// Its directory: a topic that is made again has partitions that want the same one.
     dir: PathBuf,
     mailbox: Mutex<Mailbox>,
-    place: Mutex<Place>,
+    place: Mutex<Lifecycle>,
 }
 
 impl Slot {
-    /// All letters that have come.
-    fn letters(&self) -> Vec<PartLetter> {
-        self.mailbox.lock().letters.drain(..).collect()
+    /// All messages that have come.
+    fn take_messages(&self) -> Vec<PartitionMessage> {
+        self.mailbox.lock().messages.drain(..).collect()
     }
 
-    /// Letters taken out and not worked off: they come before any that came since.
-    fn put_back(&self, letters: Vec<PartLetter>) {
+    /// Messages taken out and not worked off: they come before any that came since.
+    fn put_back(&self, messages: Vec<PartitionMessage>) {
         let mut mailbox = self.mailbox.lock();
-        for letter in letters.into_iter().rev() {
-            mailbox.letters.push_front(letter);
+        for message in messages.into_iter().rev() {
+            mailbox.messages.push_front(message);
         }
     }
 
-    /// Ends a turn. The slot stays in line if letters have come meanwhile.
-    fn release(&self) -> InLine {
+    /// Ends a turn. The slot stays in line if messages have come meanwhile.
+    fn release(&self) -> Scheduled {
         let mut mailbox = self.mailbox.lock();
-        if mailbox.letters.is_empty() {
-            mailbox.in_line = InLine::No;
+        if mailbox.messages.is_empty() {
+            mailbox.in_line = Scheduled::No;
         }
         mailbox.in_line
     }
 
-    /// Takes a letter in. Gives where the slot stood before; it is in line now.
-    fn take_in(&self, letter: PartLetter) -> InLine {
+    /// Takes a message in. Gives where the slot stood before; it is in line now.
+    fn enqueue(&self, message: PartitionMessage) -> Scheduled {
         let mut mailbox = self.mailbox.lock();
-        mailbox.letters.push_back(letter);
-        std::mem::replace(&mut mailbox.in_line, InLine::Yes)
+        mailbox.messages.push_back(message);
+        std::mem::replace(&mut mailbox.in_line, Scheduled::Yes)
     }
 }
 
-/// A sender runs at most this many turns in a row, the later ones for letters that came meanwhile.
+/// A sender runs at most this many turns in a row, the later ones for messages that came meanwhile.
 const INLINE_TURNS: usize = 3;
 /// A write to the page cache can stall. After a turn of this many milliseconds, senders leave all turns to the pool for ten
 /// times as long.
@@ -82,17 +82,17 @@ const STALL_MS: i64 = 20;
 /// What a thread of the pool does.
 enum Work {
     Turn(Arc<Slot>),
-    Flush(Arc<Slot>, Box<Syncing>),
+    Flush(Arc<Slot>, Box<PendingFlush>),
 }
 
 #[derive(Default)]
 struct Mailbox {
-    letters: VecDeque<PartLetter>,
-    in_line: InLine,
+    messages: VecDeque<PartitionMessage>,
+    in_line: Scheduled,
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
-enum InLine {
+enum Scheduled {
     #[default]
     No,
     Yes,
@@ -100,18 +100,18 @@ enum InLine {
 
 /// Every partition of the broker.
 pub struct Partitions {
-    slots: RwLock<BTreeMap<PartId, Arc<Slot>>>,
-    settings: Settings,
+    slots: RwLock<BTreeMap<PartitionId, Arc<Slot>>>,
+    settings: PartitionSettings,
     clock: Clock,
-    work: Line<Work>,
-    /// Partitions whose flush is under way, or whose posts after it are.
+    work: WorkQueue<Work>,
+    /// Partitions whose flush is under way, or whose outgoing messages after it are.
     flushing: AtomicUsize,
     /// See [`STALL_MS`].
     inline_from_mono_ms: AtomicI64,
     /// Why partitions are not served: a list of its own, so that who asks need not wait for a turn.
-    damages: Mutex<BTreeMap<PartId, String>>,
+    damages: Mutex<BTreeMap<PartitionId, String>>,
     /// Partitions that wait for room.
-    without_room: Mutex<BTreeSet<PartId>>,
+    without_room: Mutex<BTreeSet<PartitionId>>,
     /// Partitions out of service whose files may still be there, under a name that a new one may have.
     leaving: Mutex<Vec<Arc<Slot>>>,
 }
@@ -119,12 +119,12 @@ pub struct Partitions {
 impl Partitions {
     /// No partition yet.
     #[must_use]
-    pub fn new(settings: Settings, clock: Clock) -> Self {
+    pub fn new(settings: PartitionSettings, clock: Clock) -> Self {
         Self {
             slots: RwLock::default(),
             settings,
             clock,
-            work: Line::default(),
+            work: WorkQueue::default(),
             flushing: AtomicUsize::new(0),
             inline_from_mono_ms: AtomicI64::new(i64::MIN),
             damages: Mutex::default(),
@@ -133,26 +133,32 @@ impl Partitions {
         }
     }
 
-    /// Adds a partition; it is loaded at its first letter.
-    pub fn add(&self, part: PartId, source: Source) {
-        let shared = Arc::new(Shared::unloaded());
-        let place = Place::unloaded(part, source, (self.settings.clone(), Arc::clone(&shared)));
+    /// Adds a partition; it is loaded at its first message.
+    pub fn add(&self, part: PartitionId, source: PartitionSource) {
+        let shared = Arc::new(SharedPartition::unloaded());
+        let place = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
         self.put_slot(part, shared, place);
     }
 
     /// Adds a partition whose owner a start has made already. If there was no room for markers it owes, it is not served
     /// until they are written.
-    pub fn add_owing(&self, part: PartId, shared: Arc<Shared>, owner: PartitionOwner, owes: Owes) {
-        let place = Place::loaded(owner, (self.settings.clone(), Arc::clone(&shared))).owing(owes);
+    pub fn add_loaded(
+        &self,
+        part: PartitionId,
+        shared: Arc<SharedPartition>,
+        owner: PartitionOwner,
+        owes: MarkerBacklog,
+    ) {
+        let place = Lifecycle::loaded(owner, self.settings.clone(), Arc::clone(&shared)).with_pending_markers(owes);
         self.put_slot(part, shared, place);
     }
 
     /// Adds a partition that a start had no room to open: it is not served until these markers are written, and what its
-    /// log holds open is compared with what the ledger knew to be.
-    pub fn add_unopened(&self, part: PartId, source: Source, (known, owes): (Vec<Producer>, Owes)) {
-        let shared = Arc::new(Shared::unloaded());
-        let place = Place::unloaded(part, source, (self.settings.clone(), Arc::clone(&shared)));
-        let place = place.uncompared(known).owing(owes);
+    /// log holds open is compared with what the coordinator knew to be.
+    pub fn add_unopened(&self, part: PartitionId, source: PartitionSource, known: Vec<Producer>, owes: MarkerBacklog) {
+        let shared = Arc::new(SharedPartition::unloaded());
+        let place = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
+        let place = place.with_known_open(known).with_pending_markers(owes);
         self.put_slot(part, shared, place);
     }
 
@@ -163,7 +169,7 @@ impl Partitions {
     }
 
     /// The leader epochs that the logs may hold.
-    pub(in crate::runtime) fn starts(&self) -> &Starts {
+    pub(in crate::runtime) fn starts(&self) -> &Incarnations {
         &self.settings.starts
     }
 
@@ -172,9 +178,12 @@ impl Partitions {
     ///
     /// # Errors
     /// Which partition cannot be looked at: a backup would lack it.
-    pub(in crate::runtime) fn spans(&self, unopened: &BTreeMap<PartId, Look>) -> Result<Vec<Located>, String> {
+    pub(in crate::runtime) fn files(
+        &self,
+        unopened: &BTreeMap<PartitionId, FilesLookup>,
+    ) -> Result<Vec<BackupFiles>, String> {
         let slots = self.slots.read();
-        let located = |(part, slot): (&PartId, &Arc<Slot>)| slot.place.lock().located(unopened.get(part));
+        let located = |(part, slot): (&PartitionId, &Arc<Slot>)| slot.place.lock().files(unopened.get(part));
         slots.iter().filter_map(|slot| located(slot).transpose()).collect()
     }
 
@@ -191,23 +200,23 @@ impl Partitions {
     }
 
     /// Partitions that have something to do as soon as there is room try again.
-    pub fn try_again(&self, router: &Router) {
+    pub fn retry_after_full_disk(&self, router: &Router) {
         for part in std::mem::take(&mut *self.without_room.lock()) {
-            self.send(part, PartLetter::Load, router);
+            self.send(part, PartitionMessage::Load, router);
         }
     }
 
     /// Adds a partition that a start found damaged.
-    pub fn add_damaged(&self, part: PartId, why: String, source: Source) {
-        let shared = Arc::new(Shared::unloaded());
+    pub fn add_damaged(&self, part: PartitionId, why: String, source: PartitionSource) {
+        let shared = Arc::new(SharedPartition::unloaded());
         let with = (self.settings.clone(), Arc::clone(&shared));
-        let place = Place::damaged(part, (why, source), with, self.clock.now());
-        self.note_damage(&place, false);
+        let place = Lifecycle::damaged(part, why, source, with, self.clock.now());
+        self.record_damage(&place, false);
         self.put_slot(part, shared, place);
     }
 
-    fn put_slot(&self, part: PartId, shared: Arc<Shared>, place: Place) {
-        if place.waits_for_room() {
+    fn put_slot(&self, part: PartitionId, shared: Arc<SharedPartition>, place: Lifecycle) {
+        if place.waits_for_space() {
             self.without_room.lock().insert(part);
         }
         let dir = place.dir().map(Path::to_path_buf).unwrap_or_default();
@@ -217,7 +226,7 @@ impl Partitions {
 
     /// All places, for a driver that has no threads (tests).
     #[cfg(any(test, simulator))]
-    pub(crate) fn into_places(self) -> BTreeMap<PartId, (Arc<Shared>, Place)> {
+    pub(crate) fn into_lifecycles(self) -> BTreeMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
         let slots = self.slots.into_inner().into_iter();
         let place =
             |(part, slot)| Arc::into_inner(slot).map(|slot: Slot| (part, (slot.shared, slot.place.into_inner())));
@@ -226,26 +235,26 @@ impl Partitions {
 
     /// A partition.
     #[must_use]
-    pub fn slot(&self, part: PartId) -> Option<Arc<Slot>> {
+    pub fn slot(&self, part: PartitionId) -> Option<Arc<Slot>> {
         self.slots.read().get(&part).cloned()
     }
 
     /// Every partition.
     #[must_use]
-    pub fn all(&self) -> Vec<(PartId, Arc<Slot>)> {
+    pub fn all(&self) -> Vec<(PartitionId, Arc<Slot>)> {
         self.slots.read().iter().map(|(part, slot)| (*part, Arc::clone(slot))).collect()
     }
 
     /// Bytes that a recovery would have to verify, of all partitions.
     #[must_use]
-    pub fn debt_bytes(&self) -> u64 {
-        self.settings.debts.bytes()
+    pub fn unverified_bytes(&self) -> u64 {
+        self.settings.unverified.bytes()
     }
 
     /// Notes that a place of a partition cannot be read; true when nothing was noted of it before. It is over when the
     /// topic goes, or with another start.
     #[must_use]
-    pub fn note_unreadable(&self, part: PartId, why: &str) -> bool {
+    pub fn record_unreadable(&self, part: PartitionId, why: &str) -> bool {
         let mut damages = self.damages.lock();
         let is_new = !damages.contains_key(&part) && self.slot(part).is_some();
         if is_new {
@@ -266,17 +275,17 @@ impl Partitions {
         self.damages.lock().values().cloned().collect()
     }
 
-    /// Puts a letter into a partition's mailbox. Of a partition that is gone the letter's sender is told so.
-    pub fn send(&self, part: PartId, letter: PartLetter, router: &Router) {
+    /// Puts a message into a partition's mailbox. Of a partition that is gone the message's sender is told so.
+    pub fn send(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         match self.slot(part) {
-            Some(slot) if letter.light_bytes().is_some() => self.work_off(&slot, letter, router),
-            Some(slot) => self.put(&slot, letter),
-            None => answer_gone(part, letter).into_iter().for_each(|post| router.deliver(post)),
+            Some(slot) if message.light_bytes().is_some() => self.run_inline(&slot, message, router),
+            Some(slot) => self.schedule(&slot, message),
+            None => reply_gone(part, message).into_iter().for_each(|outgoing| router.deliver(outgoing)),
         }
     }
 
-    fn put(&self, slot: &Arc<Slot>, letter: PartLetter) {
-        if slot.take_in(letter) == InLine::No {
+    fn schedule(&self, slot: &Arc<Slot>, message: PartitionMessage) {
+        if slot.enqueue(message) == Scheduled::No {
             self.work.push(Work::Turn(Arc::clone(slot)));
         }
     }
@@ -296,24 +305,24 @@ impl Partitions {
         now
     }
 
-    fn work_off(&self, slot: &Arc<Slot>, letter: PartLetter, router: &Router) {
-        if slot.take_in(letter) == InLine::Yes {
+    fn run_inline(&self, slot: &Arc<Slot>, message: PartitionMessage, router: &Router) {
+        if slot.enqueue(message) == Scheduled::Yes {
             return;
         }
         let mut now = self.clock.now();
         for _ in 0..INLINE_TURNS {
-            let letters = slot.letters();
-            if !self.allows_inline(now) || !slot.place.try_lock().is_some_and(|place| place.is_light(&letters, now)) {
-                slot.put_back(letters);
+            let messages = slot.take_messages();
+            if !self.allows_inline(now) || !slot.place.try_lock().is_some_and(|place| place.is_light(&messages, now)) {
+                slot.put_back(messages);
                 break;
             }
-            match self.step(slot, letters, now, router) {
+            match self.step(slot, messages, now, router) {
                 Ok(None) => {}
                 Ok(Some(syncing)) => self.work.push(Work::Flush(Arc::clone(slot), Box::new(syncing))),
                 Err(error) => return router.broken(&error),
             }
             now = self.ran_inline(now);
-            if slot.release() == InLine::No {
+            if slot.release() == Scheduled::No {
                 return;
             }
         }
@@ -322,31 +331,31 @@ impl Partitions {
 
     /// Where the files are of a partition that has not been opened since the start.
     #[must_use]
-    pub fn unopened(&self, slot: &Slot) -> Option<Source> {
+    pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
         slot.place.lock().unopened().cloned()
     }
 
-    /// What the ledger knew of a damaged partition when it was opened.
+    /// What the coordinator knew of a damaged partition when it was opened.
     #[must_use]
-    pub fn damaged_row(&self, slot: &Slot) -> Option<PartRow> {
+    pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
         slot.place.lock().damaged_row()
     }
 
     /// Tells a partition how its topic wants its log kept. One that is not open stays so.
-    pub fn keep(&self, part: PartId, keeping: Keeping) {
+    pub fn configure(&self, part: PartitionId, keeping: PartitionConfig) {
         if let Some(slot) = self.slot(part) {
-            self.put(&slot, PartLetter::Keep(keeping));
+            self.schedule(&slot, PartitionMessage::Configure(keeping));
         }
     }
 
     /// Takes partitions whose topic is deleted out of service. Their owners drop the files.
-    pub fn remove(&self, parts: &[PartId]) {
+    pub fn remove(&self, parts: &[PartitionId]) {
         for part in parts {
             let slot = self.slots.write().remove(part);
             if let Some(slot) = slot {
                 self.damages.lock().remove(part);
                 self.leaving.lock().push(Arc::clone(&slot));
-                self.put(&slot, PartLetter::Drop);
+                self.schedule(&slot, PartitionMessage::Drop);
             }
         }
     }
@@ -355,12 +364,12 @@ impl Partitions {
     /// and a turn may run while the flush before it does.
     ///
     /// The pool grows to `threads` as work comes: each thread starts the next one before its own first job.
-    pub fn drive_owners(&self, router: &Router, threads: usize) {
+    pub fn run_pool(&self, router: &Router, threads: usize) {
         let Some(first) = self.work.take() else { return };
         std::thread::scope(|scope| {
             let next = std::thread::Builder::new().name("partitions".to_owned());
             if threads > 1
-                && let Err(error) = next.spawn_scoped(scope, || self.drive_owners(router, threads - 1))
+                && let Err(error) = next.spawn_scoped(scope, || self.run_pool(router, threads - 1))
             {
                 tracing::warn!(%error, "a thread cannot start, so fewer partitions are flushed at a time");
             }
@@ -382,30 +391,30 @@ impl Partitions {
     }
 
     fn turn_and_sync(&self, slot: &Arc<Slot>, router: &Router) -> Result<(), StoreError> {
-        let syncing = self.step(slot, slot.letters(), self.clock.now(), router)?;
-        if slot.release() == InLine::Yes {
+        let syncing = self.step(slot, slot.take_messages(), self.clock.now(), router)?;
+        if slot.release() == Scheduled::Yes {
             self.work.push(Work::Turn(Arc::clone(slot)));
         }
         syncing.map_or(Ok(()), |syncing| self.sync(slot, syncing, router))
     }
 
-    /// One turn with these letters. Gives the sync that it is for the caller to run.
+    /// One turn with these messages. Gives the sync that it is for the caller to run.
     fn step(
         &self,
         slot: &Arc<Slot>,
-        letters: Vec<PartLetter>,
+        messages: Vec<PartitionMessage>,
         now: Now,
         router: &Router,
-    ) -> Result<Option<Syncing>, StoreError> {
+    ) -> Result<Option<PendingFlush>, StoreError> {
         let writing = self.settings.backups.writing();
         if slot.place.lock().is_unloaded() {
             self.finish_drops(&slot.dir)?;
         }
         let mut place = slot.place.lock();
         let was_damaged = place.why_damaged().is_some();
-        let mut turn = place.turn(letters, now)?;
-        self.note_damage(&place, was_damaged);
-        if place.waits_for_room() {
+        let mut turn = place.turn(messages, now)?;
+        self.record_damage(&place, was_damaged);
+        if place.waits_for_space() {
             self.without_room.lock().insert(place.part());
         }
         if slot.shared.published().availability == Availability::Gone {
@@ -429,7 +438,7 @@ impl Partitions {
             self.leaving.lock().iter().filter(|leaving| leaving.dir == dir).map(Arc::clone).collect();
         for slot in &leaving {
             let mut place = slot.place.lock();
-            place.turn(vec![PartLetter::Drop], self.clock.now())?;
+            place.turn(vec![PartitionMessage::Drop], self.clock.now())?;
             self.damages.lock().remove(&place.part());
         }
         self.leaving.lock().retain(|slot| !leaving.iter().any(|gone| Arc::ptr_eq(gone, slot)));
@@ -437,7 +446,7 @@ impl Partitions {
     }
 
     /// After a turn, with the place still held: a partition that was dropped in it no longer counts.
-    fn note_damage(&self, place: &Place, was_damaged: bool) {
+    fn record_damage(&self, place: &Lifecycle, was_damaged: bool) {
         match place.why_damaged() {
             Some(why) if !was_damaged => {
                 self.damages.lock().insert(place.part(), why.to_owned());
@@ -450,7 +459,7 @@ impl Partitions {
     }
 
     /// Brings a partition's log to disk, again as long as more was written meanwhile.
-    fn sync(&self, slot: &Arc<Slot>, first: Syncing, router: &Router) -> Result<(), StoreError> {
+    fn sync(&self, slot: &Arc<Slot>, first: PendingFlush, router: &Router) -> Result<(), StoreError> {
         let mut next = Some(first);
         while let Some(syncing) = next {
             match self.commits().timed(SyncedFile::Log, || syncing.job.run()) {
@@ -459,9 +468,9 @@ impl Partitions {
                 Err(_) if slot.shared.published().availability == Availability::Gone => {}
                 Err(error) => return Err(error),
             }
-            let mut posts = Vec::new();
-            next = self.commits().flushed(&slot.shared, &syncing, &mut posts);
-            router.deliver_all(posts);
+            let mut outbox = Vec::new();
+            next = self.commits().flushed(&slot.shared, &syncing, &mut outbox);
+            router.deliver_all(outbox);
         }
         self.flushing.fetch_sub(1, Ordering::SeqCst);
         Ok(())
@@ -472,14 +481,14 @@ impl Partitions {
         self.work.close();
     }
 
-    /// Whether no letter waits and no sync is in flight.
+    /// Whether no message waits and no sync is in flight.
     #[must_use]
-    pub fn is_quiet(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         // Work moves between mailboxes and the disk, so the disk must be at rest both before and after the look at them.
-        let at_rest = || (self.flushing.load(Ordering::SeqCst) == 0).then(|| self.commits().rests_at()).flatten();
+        let at_rest = || (self.flushing.load(Ordering::SeqCst) == 0).then(|| self.commits().idle_at()).flatten();
         let before = at_rest();
         before.is_some()
-            && self.slots.read().values().all(|slot| slot.mailbox.lock().in_line == InLine::No)
+            && self.slots.read().values().all(|slot| slot.mailbox.lock().in_line == Scheduled::No)
             && at_rest() == before
     }
 
@@ -488,7 +497,7 @@ impl Partitions {
         for (_, slot) in self.all() {
             let loaded = slot.place.lock().is_loaded();
             if loaded {
-                self.put(&slot, PartLetter::Close);
+                self.schedule(&slot, PartitionMessage::Close);
             }
         }
     }

@@ -5,40 +5,40 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::engine::fetch::{Bounds, Isolation};
-use crate::engine::{Offset, PartId, Refusal};
+use crate::engine::fetch::{Isolation, ReadBounds};
+use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::broker::Broker;
-use crate::runtime::partition::published::{Availability, Published, Shared};
-use crate::runtime::post::{PartLetter, Post};
+use crate::runtime::messages::{Outgoing, PartitionMessage};
+use crate::runtime::partition::published::{Availability, Published, SharedPartition};
 use crate::store::StoreError;
 use crate::store::log::LogReader;
 
 /// How long a reader waits for a partition to be opened before it is told to come again: one that cannot be opened
-/// for want of space is tried anew only when asked.
-const OPENING: Duration = Duration::from_secs(10);
+/// for want of space is tried again only when asked.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long even the most impatient reader waits: most partitions are open by then, and he need not come again.
-const OPENING_LEAST: Duration = Duration::from_millis(200);
+const MIN_OPEN_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// A partition as readers have it.
 #[derive(Clone)]
 pub struct Readable {
     /// The view to keep to: one value, taken once (T-503).
     pub published: Published,
-    pub(super) part: PartId,
-    shared: Arc<Shared>,
+    pub(super) part: PartitionId,
+    shared: Arc<SharedPartition>,
     reader: Option<LogReader>,
 }
 
 impl Readable {
     /// The files are taken before the view: while they are the partition's own, so is the view.
-    pub(super) fn of(part: PartId, shared: Arc<Shared>) -> Self {
+    pub(super) fn of(part: PartitionId, shared: Arc<SharedPartition>) -> Self {
         let reader = shared.reader();
         Self { published: shared.published(), part, shared, reader }
     }
 
     /// Which partition this is.
     #[must_use]
-    pub fn part(&self) -> PartId {
+    pub fn part(&self) -> PartitionId {
         self.part
     }
 
@@ -74,22 +74,22 @@ impl Readable {
     /// What a read from `from` came to, looked at when it is over. What it found does not count, no more than that it
     /// failed, where its files were not the view's any more: those of a deleted partition, whose place in the folder its
     /// successor may have by then; those below the log start, which go behind its back; those of a partition that was
-    /// read anew. All three are published before any file changes.
-    pub(super) fn judge<T>(&self, from: Offset, done: Result<T, StoreError>) -> Result<T, Unread> {
+    /// read again. All three are published before any file changes.
+    pub(super) fn validate_read<T>(&self, from: Offset, done: Result<T, StoreError>) -> Result<T, ReadFailure> {
         let now = self.shared.published();
         if now.availability == Availability::Gone {
-            return Err(Unread::Refused(Refusal::UnknownTopicOrPartition));
+            return Err(ReadFailure::Refused(Refusal::UnknownTopicOrPartition));
         }
         if self.is_replaced() {
-            return Err(Unread::Refused(Refusal::KafkaStorageError));
+            return Err(ReadFailure::Refused(Refusal::KafkaStorageError));
         }
         match done {
-            Err(StoreError::Damaged(_)) if now.log_start > from => Err(Unread::Refused(Refusal::OffsetOutOfRange)),
-            done => done.map_err(Unread::Failed),
+            Err(StoreError::Damaged(_)) if now.log_start > from => Err(ReadFailure::Refused(Refusal::OffsetOutOfRange)),
+            done => done.map_err(ReadFailure::Failed),
         }
     }
 
-    /// Whether the partition was read anew since the view was taken, after a failed write or because it is damaged: its
+    /// Whether the partition was read again since the view was taken, after a failed write or because it is damaged: its
     /// owner may have changed the indexes by now. Nothing changes before readers have the new files.
     pub(super) fn is_replaced(&self) -> bool {
         match (&self.reader, self.shared.reader()) {
@@ -102,7 +102,7 @@ impl Readable {
 
 /// Why a read came to nothing.
 #[derive(Debug)]
-pub(super) enum Unread {
+pub(super) enum ReadFailure {
     /// What it was to read is not there any more; nothing is wrong with the partition.
     Refused(Refusal),
     /// The files of the view cannot be read.
@@ -113,11 +113,11 @@ pub(super) enum Unread {
 ///
 /// # Errors
 /// `UnknownTopicOrPartition` of a deleted partition, `KafkaStorageError` of one of which nothing can be read.
-pub fn bounds(view: &Published) -> Result<Bounds, Refusal> {
-    let Published { log_start, watermark, last_stable, .. } = *view;
+pub fn bounds(view: &Published) -> Result<ReadBounds, Refusal> {
+    let Published { log_start, high_watermark, last_stable, .. } = *view;
     match view.availability {
-        Availability::Damaged if watermark >= 0 => Ok(Bounds { log_start, watermark, last_stable }),
-        Availability::Open => Ok(Bounds { log_start, watermark, last_stable }),
+        Availability::Damaged if high_watermark >= 0 => Ok(ReadBounds { log_start, high_watermark, last_stable }),
+        Availability::Open => Ok(ReadBounds { log_start, high_watermark, last_stable }),
         Availability::Damaged | Availability::Unloaded => Err(Refusal::KafkaStorageError),
         Availability::Gone => Err(Refusal::UnknownTopicOrPartition),
     }
@@ -127,7 +127,7 @@ pub fn bounds(view: &Published) -> Result<Bounds, Refusal> {
 ///
 /// # Errors
 /// As [`bounds`], and `KafkaStorageError` of a damaged partition: where it ends is not known.
-pub fn whole_bounds(view: &Published) -> Result<Bounds, Refusal> {
+pub fn whole_bounds(view: &Published) -> Result<ReadBounds, Refusal> {
     match view.availability {
         Availability::Damaged => Err(Refusal::KafkaStorageError),
         Availability::Open | Availability::Unloaded | Availability::Gone => bounds(view),
@@ -139,7 +139,7 @@ pub fn whole_bounds(view: &Published) -> Result<Bounds, Refusal> {
 ///
 /// # Errors
 /// As [`bounds`], and `KafkaStorageError` at or above the damage, or a transaction that is open there.
-pub fn bounds_at(view: &Published, from: Offset, isolation: Isolation) -> Result<Bounds, Refusal> {
+pub fn bounds_at(view: &Published, from: Offset, isolation: Isolation) -> Result<ReadBounds, Refusal> {
     let bounds = bounds(view)?;
     let is_damaged = view.availability == Availability::Damaged;
     if is_damaged && from >= bounds.limit(isolation) { Err(Refusal::KafkaStorageError) } else { Ok(bounds) }
@@ -151,8 +151,8 @@ impl Broker {
     /// # Errors
     /// `UnknownTopicOrPartition`; `KafkaStorageError` for a damaged one; `NotLeaderOrFollower` when it does not open
     /// in time.
-    pub async fn readable(&self, part: PartId) -> Result<Readable, Refusal> {
-        self.readable_within(part, OPENING).await
+    pub async fn readable(&self, part: PartitionId) -> Result<Readable, Refusal> {
+        self.readable_within(part, OPEN_TIMEOUT).await
     }
 
     /// As [`readable`](Self::readable), for a reader who waits no longer than `patience`, and not while the broker ends:
@@ -160,18 +160,18 @@ impl Broker {
     ///
     /// # Errors
     /// As [`readable`](Self::readable).
-    pub async fn readable_within(&self, part: PartId, patience: Duration) -> Result<Readable, Refusal> {
+    pub async fn readable_within(&self, part: PartitionId, patience: Duration) -> Result<Readable, Refusal> {
         if let Some(readable) = self.readable_now(part) {
             return readable;
         }
         let slot = self.router().partitions.slot(part).ok_or(Refusal::UnknownTopicOrPartition)?;
         let shared = Arc::clone(&slot.shared);
         let mut watch = shared.watch();
-        self.router().deliver(Post::Part(part, PartLetter::Load));
+        self.router().deliver(Outgoing::Partition(part, PartitionMessage::Load));
         let loaded = watch.wait_for(|now| now.availability != Availability::Unloaded);
         let opened = tokio::select! {
             loaded = loaded => loaded.is_ok(),
-            () = tokio::time::sleep(patience.clamp(OPENING_LEAST, OPENING)) => false,
+            () = tokio::time::sleep(patience.clamp(MIN_OPEN_TIMEOUT, OPEN_TIMEOUT)) => false,
             () = self.stopping() => false,
         };
         let readable = Readable::of(part, shared);
@@ -183,7 +183,7 @@ impl Broker {
 
     /// A partition to read from if it is loaded; `None` when [`Self::readable`] would have to wait.
     #[must_use]
-    pub fn readable_now(&self, part: PartId) -> Option<Result<Readable, Refusal>> {
+    pub fn readable_now(&self, part: PartitionId) -> Option<Result<Readable, Refusal>> {
         let Some(slot) = self.router().partitions.slot(part) else {
             return Some(Err(Refusal::UnknownTopicOrPartition));
         };
@@ -194,7 +194,7 @@ impl Broker {
 
     /// The first offset of a partition as readers know it; -1 of one that is not served (T-318).
     #[must_use]
-    pub fn log_start(&self, part: PartId) -> Offset {
+    pub fn log_start(&self, part: PartitionId) -> Offset {
         self.router().partitions.slot(part).map_or(-1, |slot| slot.shared.published().log_start)
     }
 }

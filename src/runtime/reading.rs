@@ -9,18 +9,18 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::engine::batch::{Header, Reach};
-use crate::engine::{Offset, PartId, Refusal};
+use crate::engine::batch::{CodecBudget, Header};
+use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::broker::Broker;
-use crate::runtime::readable::{Readable, Unread};
+use crate::runtime::readable::{ReadFailure, Readable};
 use crate::store::StoreError;
-use crate::store::log::{LogReader, ReadHow, ReadOutcome, ReadWish, Sought, TimestampOffset};
+use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
 
 pub use transfer::{Selected, Transfer};
 
 /// A reader is not sent away with room for less than this, unless it asks for less or an eighth of all there is comes to
 /// less: it waits instead.
-const LEAST_ROOM_BYTES: usize = 1 << 20;
+const MIN_RESERVED_BYTES: usize = 1 << 20;
 
 /// Threads that wait for the device on behalf of readers at one time.
 const BLOCKING_READS: usize = 16;
@@ -57,12 +57,12 @@ impl From<OwnedSemaphorePermit> for Reserved {
 }
 
 /// Records with the memory they are counted by: given back when the last slice of them is dropped.
-struct Counted {
+struct ReservedBytes {
     bytes: Bytes,
     _share: Option<OwnedSemaphorePermit>,
 }
 
-impl AsRef<[u8]> for Counted {
+impl AsRef<[u8]> for ReservedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -89,12 +89,12 @@ impl Reads {
     /// with great wishes do not hold up all others; waits only while there is next to nothing.
     pub async fn reserve(&self, wanted: usize) -> Reserved {
         let free = self.memory.available_permits();
-        let least = LEAST_ROOM_BYTES.min(self.memory_bytes / 8);
-        self.exactly(wanted.min((free / 2).max(least))).await
+        let least = MIN_RESERVED_BYTES.min(self.memory_bytes / 8);
+        self.reserve_exact(wanted.min((free / 2).max(least))).await
     }
 
     /// Sets `bytes` apart, or all there is: what is larger than that is read alone. Whoever waits here holds nothing of it.
-    pub async fn exactly(&self, bytes: usize) -> Reserved {
+    pub async fn reserve_exact(&self, bytes: usize) -> Reserved {
         let bytes = u32::try_from(bytes.min(self.memory_bytes)).unwrap_or(u32::MAX);
         if let Ok(permits) = Arc::clone(&self.memory).try_acquire_many_owned(bytes) {
             return Reserved(Some(permits));
@@ -167,7 +167,7 @@ impl Reserved {
             return bytes;
         }
         let share = self.split(bytes.len());
-        Bytes::from_owner(Counted { bytes, _share: share })
+        Bytes::from_owner(ReservedBytes { bytes, _share: share })
     }
 
     fn split(&mut self, bytes: usize) -> Option<OwnedSemaphorePermit> {
@@ -177,7 +177,7 @@ impl Reserved {
 
 /// What to read of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Span {
+pub struct ReadRange {
     /// The first offset wanted; the batch that holds it comes whole.
     pub from: Offset,
     /// Nothing at or above this offset.
@@ -187,13 +187,13 @@ pub struct Span {
     /// Whether the first batch comes even if it alone is larger.
     pub at_least_one: bool,
     /// Memory that is set apart for it.
-    pub room: usize,
+    pub reserved_bytes: usize,
 }
 
-impl Span {
-    fn wish(&self, how: ReadHow) -> ReadWish {
-        let Self { from, limit, max_bytes, at_least_one, room } = *self;
-        ReadWish { from, limit, max_bytes, at_least_one, room, how }
+impl ReadRange {
+    fn request(&self, how: ReadMode) -> LogRead {
+        let Self { from, limit, max_bytes, at_least_one, reserved_bytes: room } = *self;
+        LogRead { from, limit, max_bytes, at_least_one, memory_bytes: room, mode: how }
     }
 }
 
@@ -219,14 +219,14 @@ fn portion(readable: &Readable, from: Offset, outcome: ReadOutcome) -> Result<Po
     match outcome {
         ReadOutcome::Bytes { .. } if readable.starts_after(from) => Err(Refusal::OffsetOutOfRange),
         ReadOutcome::Bytes { bytes, next_offset } => Ok(Portion::Batches(Batches { bytes, next_offset })),
-        ReadOutcome::Larger(header) => Ok(Portion::Larger(header)),
+        ReadOutcome::TooLarge(header) => Ok(Portion::Larger(header)),
         ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
         ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
     }
 }
 
 /// A record found by its timestamp.
-pub type Found = Option<TimestampOffset>;
+pub type TimestampMatch = Option<TimestampOffset>;
 
 impl Broker {
     /// The allowance of memory that readers share.
@@ -239,10 +239,12 @@ impl Broker {
     ///
     /// # Errors
     /// `OffsetOutOfRange` when they were removed just now; `KafkaStorageError`.
-    pub async fn read(&self, readable: &Readable, span: Span) -> Result<Portion, Refusal> {
-        let mut outcome = self.settled(readable, span.from, readable.reader()?.read(&span.wish(ReadHow::NoWait)))?;
+    pub async fn read(&self, readable: &Readable, span: ReadRange) -> Result<Portion, Refusal> {
+        let mut outcome =
+            self.check_read(readable, span.from, readable.reader()?.read(&span.request(ReadMode::NoWait)))?;
         if outcome == ReadOutcome::WouldBlock {
-            outcome = self.blocking(readable, span.from, move |reader| reader.read(&span.wish(ReadHow::Block))).await?;
+            outcome =
+                self.blocking(readable, span.from, move |reader| reader.read(&span.request(ReadMode::Block))).await?;
         }
         portion(readable, span.from, outcome)
     }
@@ -258,9 +260,9 @@ impl Broker {
         from: Offset,
         upper: Offset,
     ) -> Result<Vec<(i64, Offset)>, Refusal> {
-        let mut found = self.settled(readable, from, readable.reader()?.aborted(from, upper, ReadHow::NoWait))?;
+        let mut found = self.check_read(readable, from, readable.reader()?.aborted(from, upper, ReadMode::NoWait))?;
         if found.is_none() {
-            found = self.blocking(readable, from, move |reader| reader.aborted(from, upper, ReadHow::Block)).await?;
+            found = self.blocking(readable, from, move |reader| reader.aborted(from, upper, ReadMode::Block)).await?;
         }
         // Looked at last: an index may have gone while it was read, and with it the word that a transaction was aborted.
         if readable.starts_after(from) {
@@ -273,7 +275,12 @@ impl Broker {
     ///
     /// # Errors
     /// `KafkaStorageError`, `OffsetOutOfRange` where the first of the range was removed just now.
-    pub async fn find_time(&self, readable: &Readable, wanted: i64, within: Range<Offset>) -> Result<Found, Refusal> {
+    pub async fn find_time(
+        &self,
+        readable: &Readable,
+        wanted: i64,
+        within: Range<Offset>,
+    ) -> Result<TimestampMatch, Refusal> {
         let from = within.start;
         self.seek(readable, from, move |reader, reach| reader.offset_for_timestamp(wanted, within.clone(), reach)).await
     }
@@ -282,7 +289,11 @@ impl Broker {
     ///
     /// # Errors
     /// As [`find_time`](Self::find_time).
-    pub async fn find_latest_time(&self, readable: &Readable, within: Range<Offset>) -> Result<Found, Refusal> {
+    pub async fn find_latest_time(
+        &self,
+        readable: &Readable,
+        within: Range<Offset>,
+    ) -> Result<TimestampMatch, Refusal> {
         let from = within.start;
         self.seek(readable, from, move |reader, reach| reader.max_timestamp(within.clone(), reach)).await
     }
@@ -292,20 +303,20 @@ impl Broker {
         &self,
         readable: &Readable,
         from: Offset,
-        seek: impl Fn(&LogReader, Reach) -> Result<Sought, StoreError> + Send + Sync + 'static,
-    ) -> Result<Found, Refusal> {
+        seek: impl Fn(&LogReader, CodecBudget) -> Result<TimestampSearch, StoreError> + Send + Sync + 'static,
+    ) -> Result<TimestampMatch, Refusal> {
         let seek = Arc::new(seek);
         let at_once = Arc::clone(&seek);
-        let mut sought = self.blocking(readable, from, move |reader| at_once(reader, Reach::AT_ONCE)).await?;
-        if sought == Sought::BeyondReach {
+        let mut sought = self.blocking(readable, from, move |reader| at_once(reader, CodecBudget::INLINE)).await?;
+        if sought == TimestampSearch::BeyondReach {
             let reader = readable.reader()?;
-            let long = self.unpacking().work(move |reach| match seek(&reader, reach) {
-                Ok(Sought::BeyondReach) => None,
+            let long = self.codec_pool().work(move |reach| match seek(&reader, reach) {
+                Ok(TimestampSearch::BeyondReach) => None,
                 done => Some(done),
             });
-            sought = self.settled(readable, from, long.await.unwrap_or(Ok(Sought::BeyondReach)))?;
+            sought = self.check_read(readable, from, long.await.unwrap_or(Ok(TimestampSearch::BeyondReach)))?;
         }
-        if sought == Sought::BeyondReach { Err(Refusal::KafkaStorageError) } else { Ok(sought.found()) }
+        if sought == TimestampSearch::BeyondReach { Err(Refusal::KafkaStorageError) } else { Ok(sought.found()) }
     }
 
     /// The leader epoch in which the record at `offset` was written, if there is one.
@@ -332,7 +343,7 @@ impl Broker {
             done
         });
         match done.await {
-            Ok(done) => self.settled(readable, from, done),
+            Ok(done) => self.check_read(readable, from, done),
             Err(error) => {
                 tracing::error!(%error, "a read was given up");
                 Err(Refusal::KafkaStorageError)
@@ -341,20 +352,20 @@ impl Broker {
     }
 
     /// What a read from `from` came to.
-    pub(super) fn settled<T>(
+    pub(super) fn check_read<T>(
         &self,
         readable: &Readable,
         from: Offset,
         done: Result<T, StoreError>,
     ) -> Result<T, Refusal> {
-        readable.judge(from, done).map_err(|unread| match unread {
-            Unread::Refused(refusal) => refusal,
-            Unread::Failed(error) => self.unreadable(readable.part, error),
+        readable.validate_read(from, done).map_err(|unread| match unread {
+            ReadFailure::Refused(refusal) => refusal,
+            ReadFailure::Failed(error) => self.unreadable(readable.part, error),
         })
     }
 
     /// A place that cannot be read is told once, by readiness and in the log: readers will come to it again and again.
-    pub(super) fn unreadable(&self, part: PartId, error: StoreError) -> Refusal {
+    pub(super) fn unreadable(&self, part: PartitionId, error: StoreError) -> Refusal {
         match error {
             // That passes, and says nothing of the partition.
             StoreError::Full(why) | StoreError::Busy(why) => {
@@ -364,7 +375,7 @@ impl Broker {
                 }
             }
             StoreError::Damaged(why) => {
-                if self.router().partitions.note_unreadable(part, &why) {
+                if self.router().partitions.record_unreadable(part, &why) {
                     tracing::error!(part = part.0, why, "a place of a partition cannot be read");
                 }
             }

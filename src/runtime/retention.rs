@@ -1,24 +1,24 @@
-//! Looks, once in a while, which partitions have something to let go, and sends those a letter.
+//! Looks, once in a while, which partitions have something to let go, and sends those a message.
 //!
 //! The look is past the owners, at what readers have of a loaded partition and at a few names and sizes of one that
 //! nobody has used since the start: idle partitions are neither loaded nor disturbed for it. What goes is decided by
-//! the owner, on the state at its letter's place in the mailbox.
+//! the owner, on the state at its message's place in the mailbox.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
 use crate::clock::Clock;
 use crate::engine::catalog::BrokerLevels;
 use crate::engine::log::Retention;
-use crate::engine::{Now, PartId};
+use crate::engine::{Now, PartitionId};
+use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
-use crate::runtime::post::{PartLetter, Post};
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::log::may_expire;
 
 /// To whoever sweeps.
 #[derive(Debug, PartialEq, Eq)]
-pub enum SweepLetter {
+pub enum SweepMessage {
     /// A clock moved (tests).
     Wake,
     /// There is little room: sweep at once.
@@ -44,20 +44,20 @@ pub fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<(), Sto
                 }
             };
             if expired {
-                router.deliver(Post::Part(*part, PartLetter::Retain));
+                router.deliver(Outgoing::Partition(*part, PartitionMessage::ApplyRetention));
             }
         }
     }
     Ok(())
 }
 
-fn has_expired(router: &Router, part: PartId, retention: &Retention, now: Now) -> Result<bool, StoreError> {
+fn has_expired(router: &Router, part: PartitionId, retention: &Retention, now: Now) -> Result<bool, StoreError> {
     let Some(slot) = router.partitions.slot(part) else { return Ok(false) };
     let view = slot.shared.published();
     match view.availability {
         Availability::Open => match slot.shared.reader() {
             Some(reader) => {
-                let bounds = (view.last_stable, view.watermark);
+                let bounds = (view.last_stable, view.high_watermark);
                 reader.expired(retention, bounds, now.wall_ms).map(|expired| expired.is_some())
             }
             None => Ok(false),
@@ -72,21 +72,22 @@ fn has_expired(router: &Router, part: PartId, retention: &Retention, now: Now) -
 
 /// Sweeps every `interval_ms`, first after that time, and when told to, until told to stop.
 pub fn drive(
-    letters: &Receiver<SweepLetter>,
+    messages: &Receiver<SweepMessage>,
     levels: &BrokerLevels,
     interval_ms: i64,
-    (clock, router): (&Clock, &Router),
+    clock: &Clock,
+    router: &Router,
 ) {
     let mut due_mono_ms = clock.now().mono_ms.saturating_add(interval_ms);
     loop {
-        let letter = match clock.sleep_until(due_mono_ms) {
-            Some(wait) => letters.recv_timeout(wait),
-            None => letters.recv().map_err(RecvTimeoutError::from),
+        let message = match clock.sleep_until(due_mono_ms) {
+            Some(wait) => messages.recv_timeout(wait),
+            None => messages.recv().map_err(RecvTimeoutError::from),
         };
-        match letter {
-            Ok(SweepLetter::Stop) | Err(RecvTimeoutError::Disconnected) => return,
-            Ok(SweepLetter::Now) => due_mono_ms = clock.now().mono_ms,
-            Ok(SweepLetter::Wake) | Err(RecvTimeoutError::Timeout) => {}
+        match message {
+            Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => return,
+            Ok(SweepMessage::Now) => due_mono_ms = clock.now().mono_ms,
+            Ok(SweepMessage::Wake) | Err(RecvTimeoutError::Timeout) => {}
         }
         let now = clock.now();
         if now.mono_ms < due_mono_ms {

@@ -1,4 +1,4 @@
-//! Carries posts. Knows every address and decides nothing.
+//! Carries outgoing messages. Knows every address and decides nothing.
 
 use std::sync::{Arc, OnceLock};
 
@@ -8,14 +8,14 @@ use tokio::sync::watch;
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
 use crate::metrics::Metrics;
-use crate::runtime::ledger::thread::Inbox;
-use crate::runtime::mailroom::Mailroom;
+use crate::runtime::coordinator::inbox::Inbox;
+use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing};
 use crate::runtime::partitions::Partitions;
-use crate::runtime::post::{CatalogNews, LedgerLetter, Post};
+use crate::runtime::pending_replies::PendingReplies;
 use crate::store::StoreError;
 
 /// How a start builds the source of a partition that a topic's creation made.
-pub type SourceOf = Box<dyn Fn(&CatalogNews, &Partitions) + Send + Sync>;
+pub type AddPartitions = Box<dyn Fn(&CatalogUpdate, &Partitions) + Send + Sync>;
 
 /// What happens when it is not known any more what is on disk. Does not come back in the shipped program.
 pub type OnBroken = Box<dyn Fn(&StoreError) + Send + Sync>;
@@ -23,24 +23,24 @@ pub type OnBroken = Box<dyn Fn(&StoreError) + Send + Sync>;
 /// Every address.
 pub struct Router {
     /// Who waits.
-    pub mailroom: Mailroom,
-    /// The ledger's inbox.
-    pub ledger: Inbox,
+    pub pending_replies: PendingReplies,
+    /// The coordinator's inbox.
+    pub coordinator: Inbox,
     /// Partitions.
     pub partitions: Arc<Partitions>,
     catalog: watch::Sender<Arc<Catalog>>,
     access: RwLock<Arc<Access>>,
     metrics: Arc<Metrics>,
-    add_partitions: SourceOf,
+    add_partitions: AddPartitions,
     on_broken: OnBroken,
     broken: OnceLock<String>,
-    refusing: Mutex<Option<String>>,
+    disk_full: Mutex<Option<String>>,
 }
 
 /// What a router is made of, besides its partitions.
-pub struct Addresses {
-    /// The ledger's inbox.
-    pub ledger: Inbox,
+pub struct RouterParts {
+    /// The coordinator's inbox.
+    pub coordinator: Inbox,
     /// Topics, as everyone sees them.
     pub catalog: watch::Sender<Arc<Catalog>>,
     /// The stored ACLs and credentials.
@@ -48,7 +48,7 @@ pub struct Addresses {
     /// Figures.
     pub metrics: Arc<Metrics>,
     /// Adds the partitions of new topics.
-    pub add_partitions: SourceOf,
+    pub add_partitions: AddPartitions,
     /// Starts the process over.
     pub on_broken: OnBroken,
 }
@@ -56,12 +56,12 @@ pub struct Addresses {
 impl Router {
     /// A router over these addresses.
     #[must_use]
-    pub fn new(partitions: Arc<Partitions>, addresses: Addresses) -> Self {
-        let Addresses { ledger, catalog, access, metrics, add_partitions, on_broken } = addresses;
-        let mailroom = Mailroom::default();
+    pub fn new(partitions: Arc<Partitions>, addresses: RouterParts) -> Self {
+        let RouterParts { coordinator, catalog, access, metrics, add_partitions, on_broken } = addresses;
+        let pending_replies = PendingReplies::default();
         Self {
-            mailroom,
-            ledger,
+            pending_replies,
+            coordinator,
             partitions,
             catalog,
             access: RwLock::new(access),
@@ -69,21 +69,21 @@ impl Router {
             add_partitions,
             on_broken,
             broken: OnceLock::new(),
-            refusing: Mutex::new(None),
+            disk_full: Mutex::new(None),
         }
     }
 
-    /// Delivers one post. Once storage has failed nothing is delivered any more: an answer could be a lie.
-    pub fn deliver(&self, post: Post) {
+    /// Delivers one outgoing message. Once storage has failed nothing is delivered any more: an answer could be a lie.
+    pub fn deliver(&self, outgoing: Outgoing) {
         if self.broken.get().is_some() {
             return;
         }
-        match post {
-            Post::Answer(to, answer) => self.mailroom.deliver(to, answer),
-            Post::Ledger(letter) => self.to_ledger(letter),
-            Post::Part(part, letter) => self.partitions.send(part, letter, self),
-            Post::Access(access) => *self.access.write() = access,
-            Post::Catalog(news) => {
+        match outgoing {
+            Outgoing::Reply(to, answer) => self.pending_replies.deliver(to, answer),
+            Outgoing::Coordinator(message) => self.to_coordinator(message),
+            Outgoing::Partition(part, message) => self.partitions.send(part, message, self),
+            Outgoing::Access(access) => *self.access.write() = access,
+            Outgoing::Catalog(news) => {
                 (self.add_partitions)(&news, &self.partitions);
                 self.partitions.remove(&news.deleted);
                 self.catalog.send_replace(news.catalog);
@@ -91,26 +91,26 @@ impl Router {
         }
     }
 
-    /// Delivers posts in order. The ledger gets all of its letters before it takes a turn.
-    pub fn deliver_all(&self, posts: Vec<Post>) {
-        let mut for_ledger = false;
-        for post in posts.into_iter().take_while(|_| self.broken.get().is_none()) {
-            if let Post::Ledger(letter) = post {
-                self.ledger.push(letter);
-                for_ledger = true;
+    /// Delivers outgoing messages in order. The coordinator gets all of its messages before it takes a turn.
+    pub fn deliver_all(&self, outbox: Vec<Outgoing>) {
+        let mut for_coordinator = false;
+        for outgoing in outbox.into_iter().take_while(|_| self.broken.get().is_none()) {
+            if let Outgoing::Coordinator(message) = outgoing {
+                self.coordinator.push(message);
+                for_coordinator = true;
             } else {
-                self.deliver(post);
+                self.deliver(outgoing);
             }
         }
-        if for_ledger {
-            self.ledger.work_off(self);
+        if for_coordinator {
+            self.coordinator.run_or_wake(self);
         }
     }
 
-    /// Sends a letter to the ledger. When its owner has stopped nobody is left to read it: the process ends.
-    pub fn to_ledger(&self, letter: LedgerLetter) {
-        self.ledger.push(letter);
-        self.ledger.work_off(self);
+    /// Sends a message to the coordinator. When its owner has stopped nobody is left to read it: the process ends.
+    pub fn to_coordinator(&self, message: CoordinatorMessage) {
+        self.coordinator.push(message);
+        self.coordinator.run_or_wake(self);
     }
 
     /// Topics, as they are on disk.
@@ -139,27 +139,27 @@ impl Router {
     }
 
     /// Nothing leaves from here on, as if the process had been killed. For tests.
-    pub fn go_dead(&self) {
+    pub fn abandon(&self) {
         drop(self.broken.set("abandoned".to_owned()));
     }
 
-    /// The ledger says whether it refuses to store, and why.
-    pub fn set_refusing(&self, why: Option<&str>) {
-        let mut refusing = self.refusing.lock();
+    /// The coordinator says whether it refuses to store, and why.
+    pub fn set_disk_full(&self, why: Option<&str>) {
+        let mut refusing = self.disk_full.lock();
         if refusing.as_deref() != why {
             *refusing = why.map(str::to_owned);
         }
     }
 
-    /// Why the ledger refuses to store, while it does.
+    /// Why the coordinator refuses to store, while it does.
     #[must_use]
-    pub fn why_refusing(&self) -> Option<String> {
-        self.refusing.lock().clone()
+    pub fn disk_full_reason(&self) -> Option<String> {
+        self.disk_full.lock().clone()
     }
 
     /// Why nothing is delivered any more.
     #[must_use]
-    pub fn why_broken(&self) -> Option<&str> {
+    pub fn failure(&self) -> Option<&str> {
         self.broken.get().map(String::as_str)
     }
 }

@@ -13,14 +13,14 @@ const SLACK: usize = 64;
 
 /// What was worked out, by topic.
 #[derive(Default)]
-pub(super) struct InEffect(RwLock<BTreeMap<TopicId, Known>>);
+pub(super) struct SettingsCache(RwLock<BTreeMap<TopicId, CacheEntry>>);
 
 /// A topic as it was, and its settings.
-type Known = (Arc<Topic>, Arc<LogSettings>);
+type CacheEntry = (Arc<Topic>, Arc<LogSettings>);
 
-impl InEffect {
+impl SettingsCache {
     /// The settings in effect of this very topic: a changed topic is another value.
-    pub(super) fn of(
+    pub(super) fn get(
         &self,
         topic: &Arc<Topic>,
         levels: &BrokerLevels,

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::engine::ledger::groups::GroupReads;
-use crate::engine::ledger::offsets::{OffsetKey, SeenOffset};
-use crate::engine::ledger::show::{Described, Find};
-use crate::engine::partition::AdminMark;
-use crate::engine::{GroupId, PartId, Refusal, TransactionalId};
-use crate::runtime::broker::{Broker, answered, misplaced};
-use crate::runtime::ledger::answers::{GROUPS_AT_ONCE, OFFSETS_AT_ONCE};
-use crate::runtime::mailroom::Waiting;
-use crate::runtime::post::{Answer, Command, LedgerLetter, Show};
+use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
+use crate::engine::coordinator::groups::GroupTopics;
+use crate::engine::coordinator::offsets::{OffsetKey, VisibleOffset};
+use crate::engine::partition::AdminMarker;
+use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
+use crate::runtime::broker::{Broker, await_reply, unexpected_reply};
+use crate::runtime::coordinator::answers::{GROUPS_PER_QUERY, OFFSETS_PER_QUERY};
+use crate::runtime::messages::{Command, CoordinatorMessage, Reply, StateQuery};
+use crate::runtime::pending_replies::PendingReply;
 
 impl Broker {
     /// Aborts an open transaction and fences its producer, for an operator. Where its own abort is being carried out there is
@@ -21,20 +21,20 @@ impl Broker {
     /// done later; `KafkaStorageError` where a marker waits for a damaged partition; `NotCoordinator` when there is no room for
     /// the decision, or the process stops.
     pub async fn abort_txn(&self, id: TransactionalId) -> Result<(), Refusal> {
-        self.ask(Command::AbortTxn { id }).await.map(drop)
+        self.request(Command::AbortTxn { id }).await.map(drop)
     }
 
     /// Takes the id away from its owner, for an operator: what is open is aborted, and the epoch is raised in any case.
     ///
     /// # Errors
     /// As [`abort_txn`](Self::abort_txn), but that nothing is open is none.
-    pub async fn fence_owner(&self, id: TransactionalId, max_timeout_ms: i32) -> Result<(), Refusal> {
-        let before = self.owner(&id).await?;
+    pub async fn fence_producer(&self, id: TransactionalId, max_timeout_ms: i32) -> Result<(), Refusal> {
+        let before = self.describe_txn(&id).await?;
         match self.abort_txn(id.clone()).await {
             Ok(()) | Err(Refusal::InvalidTxnState) => {}
             refused @ Err(_) => return refused,
         }
-        let now = self.owner(&id).await?;
+        let now = self.describe_txn(&id).await?;
         if now.producer != before.producer {
             return Ok(());
         }
@@ -42,7 +42,7 @@ impl Broker {
         self.init_producer(Some(id), now.timeout_ms.min(max_timeout_ms), None, None).await.map(drop)
     }
 
-    async fn owner(&self, id: &TransactionalId) -> Result<Described, Refusal> {
+    async fn describe_txn(&self, id: &TransactionalId) -> Result<TxnDescription, Refusal> {
         let described = self.describe_txns(vec![id.clone()]).await?.into_iter().next();
         described.and_then(Result::ok).ok_or(Refusal::TransactionalIdNotFound)
     }
@@ -51,9 +51,9 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn find_txns(&self, find: Find) -> Result<(usize, Vec<Described>), Refusal> {
-        let Answer::Found(total, found) = self.ask(Command::Show(Show::Find(find))).await? else {
-            return Err(misplaced());
+    pub async fn find_txns(&self, find: TxnFilter) -> Result<(usize, Vec<TxnDescription>), Refusal> {
+        let Reply::FoundTxns(total, found) = self.request(Command::Query(StateQuery::Find(find))).await? else {
+            return Err(unexpected_reply());
         };
         Ok((total, found))
     }
@@ -62,9 +62,9 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn describe_owners(&self, producers: Vec<i64>) -> Result<Vec<Described>, Refusal> {
-        let Answer::Txns(txns) = self.ask(Command::Show(Show::Owners(producers))).await? else {
-            return Err(misplaced());
+    pub async fn describe_owners(&self, producers: Vec<i64>) -> Result<Vec<TxnDescription>, Refusal> {
+        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::Owners(producers))).await? else {
+            return Err(unexpected_reply());
         };
         Ok(txns.into_iter().flatten().collect())
     }
@@ -73,13 +73,13 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn seen_offsets(&self) -> Result<BTreeMap<OffsetKey, SeenOffset>, Refusal> {
+    pub async fn visible_offsets(&self) -> Result<BTreeMap<OffsetKey, VisibleOffset>, Refusal> {
         let (mut all, mut from) = (BTreeMap::new(), None);
         loop {
-            let Answer::SeenOffsets(slice) = self.ask(Command::Show(Show::Offsets(from))).await? else {
-                return Err(misplaced());
+            let Reply::VisibleOffsets(slice) = self.request(Command::Query(StateQuery::Offsets(from))).await? else {
+                return Err(unexpected_reply());
             };
-            let (full, before) = (slice.len() >= OFFSETS_AT_ONCE, all.len());
+            let (full, before) = (slice.len() >= OFFSETS_PER_QUERY, all.len());
             from = slice.iter().map(|(key, _)| key).max().cloned();
             all.extend(slice);
             if !full || all.len() == before {
@@ -92,13 +92,13 @@ impl Broker {
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn group_reads(&self) -> Result<BTreeMap<GroupId, GroupReads>, Refusal> {
+    pub async fn group_topics(&self) -> Result<BTreeMap<GroupId, GroupTopics>, Refusal> {
         let (mut all, mut from) = (BTreeMap::new(), None);
         loop {
-            let Answer::Reads(slice) = self.ask(Command::Show(Show::Reads(from))).await? else {
-                return Err(misplaced());
+            let Reply::Reads(slice) = self.request(Command::Query(StateQuery::Reads(from))).await? else {
+                return Err(unexpected_reply());
             };
-            let (full, before) = (slice.len() >= GROUPS_AT_ONCE, all.len());
+            let (full, before) = (slice.len() >= GROUPS_PER_QUERY, all.len());
             from = slice.iter().map(|(group, _)| group).max().cloned();
             all.extend(slice);
             if !full || all.len() == before {
@@ -108,16 +108,16 @@ impl Broker {
     }
 
     /// WriteTxnMarkers: one marker in several partitions; each has its own result, in their order. On disk when this returns.
-    /// Up to the first await the ledger has been asked, about all of them at once.
-    pub async fn write_markers(&self, mark: AdminMark, parts: &[PartId]) -> Vec<Result<(), Refusal>> {
-        let waiting: Vec<(PartId, Waiting<'_>)> =
-            parts.iter().map(|part| (*part, self.router().mailroom.wait())).collect();
+    /// Up to the first await the coordinator has been asked, about all of them at once.
+    pub async fn write_markers(&self, mark: AdminMarker, parts: &[PartitionId]) -> Vec<Result<(), Refusal>> {
+        let waiting: Vec<(PartitionId, PendingReply<'_>)> =
+            parts.iter().map(|part| (*part, self.router().pending_replies.register())).collect();
         let Some((_, first)) = waiting.first() else { return Vec::new() };
         let (first, parts) = (first.to, waiting.iter().map(|(part, waiting)| (*part, waiting.to)).collect());
-        self.router().to_ledger(LedgerLetter::Ask(first, Command::WriteMarkers { mark, parts }));
+        self.router().to_coordinator(CoordinatorMessage::Request(first, Command::WriteMarkers { mark, parts }));
         let mut results = Vec::with_capacity(waiting.len());
         for (_, waiting) in waiting {
-            results.push(answered(waiting, Refusal::NotCoordinator).await.map(drop));
+            results.push(await_reply(waiting, Refusal::NotCoordinator).await.map(drop));
         }
         results
     }

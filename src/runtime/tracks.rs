@@ -2,10 +2,10 @@
 //!
 //! Owners only say that a moment has come. They do not wait for whoever listens, and nothing they do depends on it.
 
-use crate::engine::txn::end::Cause;
-use crate::engine::{Outcome, PartId, Producer, TopicName, TransactionalId};
+use crate::engine::txn::end::EndCause;
+use crate::engine::{Outcome, PartitionId, Producer, TopicName, TransactionalId};
 use crate::metrics::FencingReason;
-use crate::runtime::post::MarkResult;
+use crate::runtime::messages::MarkerStatus;
 
 /// A moment in the life of a transaction, told when it has come.
 #[derive(Debug, Clone, Copy)]
@@ -22,20 +22,20 @@ pub enum Moment<'a> {
         found_since_wall_ms: Option<i64>,
     },
     /// Somebody wants it to end; its partitions are being sealed.
-    Asked {
+    EndRequested {
         /// Its number.
         number: u64,
         /// How it is to end.
         outcome: Outcome,
         /// Why.
-        cause: Cause,
+        cause: EndCause,
     },
     /// All of it that lies in this partition is on disk.
     Sealed {
         /// Its number.
         number: u64,
         /// Where.
-        part: PartId,
+        part: PartitionId,
     },
     /// No decision came of the gather: there was no room for it, or it was void.
     Undone {
@@ -51,37 +51,37 @@ pub enum Moment<'a> {
         /// How it ended.
         outcome: Outcome,
         /// Why.
-        cause: Cause,
-        /// Where it was; no more than [`PLACES`].
-        places: &'a [Place],
+        cause: EndCause,
+        /// Where it was; no more than [`MAX_NAMED_PARTITIONS`].
+        places: &'a [NamedPartition],
         /// In how many partitions.
         partitions: usize,
     },
     /// A partition has the order for its marker: the decision is on disk.
-    Ordered {
+    MarkerRequested {
         /// For which debt.
         debt: u64,
         /// Where.
-        part: PartId,
+        part: PartitionId,
     },
     /// The marker is in the log's file.
-    Appended {
+    MarkerAppended {
         /// For which debt.
         debt: u64,
         /// Where.
-        part: PartId,
+        part: PartitionId,
     },
-    /// The ledger heard how it went with a marker.
-    Marked {
+    /// The coordinator heard how it went with a marker.
+    MarkerReported {
         /// For which debt.
         debt: u64,
         /// Where.
-        part: PartId,
+        part: PartitionId,
         /// How it went.
-        result: MarkResult,
+        result: MarkerStatus,
     },
     /// Nothing more is to come: every marker is on disk, but for those of damaged partitions that were given up.
-    Over {
+    Finished {
         /// Which debt is paid.
         debt: u64,
     },
@@ -99,13 +99,13 @@ pub enum Moment<'a> {
 }
 
 /// Partitions of a transaction that are told of one by one.
-pub const PLACES: usize = 256;
+pub const MAX_NAMED_PARTITIONS: usize = 256;
 
 /// A partition by its names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct NamedPartition {
     /// Its id.
-    pub part: PartId,
+    pub part: PartitionId,
     /// Its topic.
     pub topic: TopicName,
     /// Its index in the topic.
@@ -113,7 +113,7 @@ pub struct Place {
 }
 
 /// Keeps traces of transactions. Called by owners in the middle of their turns, so it must not wait.
-pub trait Tracks: Send + Sync {
+pub trait TxnTracer: Send + Sync {
     /// A moment has come.
     fn note(&self, moment: &Moment<'_>);
 

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::engine::ledger::clients::Client;
+use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::txn::Addition;
 use crate::engine::{Outcome, Producer, Refusal, TransactionalId};
-use crate::runtime::broker::{Broker, misplaced};
-use crate::runtime::post::{Answer, Command, LedgerLetter, StageOffsets};
+use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::messages::{Command, CoordinatorMessage, Reply, StageOffsets};
 
 impl Broker {
     /// InitProducerId, of a client or of our own accord.
@@ -18,10 +18,10 @@ impl Broker {
         id: Option<TransactionalId>,
         timeout_ms: i32,
         expected: Option<Producer>,
-        client: Option<Arc<Client>>,
+        client: Option<Arc<TxnClient>>,
     ) -> Result<Producer, Refusal> {
         let init = Command::InitProducer { id, timeout_ms, expected, client };
-        let Answer::Producer(producer) = self.ask(init).await? else { return Err(misplaced()) };
+        let Reply::Producer(producer) = self.request(init).await? else { return Err(unexpected_reply()) };
         Ok(producer)
     }
 
@@ -34,25 +34,26 @@ impl Broker {
         id: TransactionalId,
         producer: Producer,
         addition: Addition,
-        client: Option<Arc<Client>>,
+        client: Option<Arc<TxnClient>>,
     ) -> Result<(), Refusal> {
-        self.ask(Command::Add { id, producer, addition, client }).await.map(drop)
+        self.request(Command::Add { id, producer, addition, client }).await.map(drop)
     }
 
     /// Notes where the client of a transaction is that was open at the start, with the first request it sends. To be called
     /// before the request is carried out, so that whoever takes the id next finds it noted.
-    pub fn note_returned(
+    pub fn record_reconnect(
         &self,
         id: &TransactionalId,
         producer: Producer,
-        client: impl FnOnce() -> Option<Arc<Client>>,
+        client: impl FnOnce() -> Option<Arc<TxnClient>>,
     ) {
-        if !self.connected().expected.comes(id, producer) {
+        if !self.connected().expected.is_first_request(id, producer) {
             return;
         }
         if let Some(client) = client() {
-            let returned = Command::Returned { id: id.clone(), producer, client };
-            self.router().to_ledger(LedgerLetter::Ask(self.router().mailroom.wait().to, returned));
+            let returned = Command::Reconnected { id: id.clone(), producer, client };
+            self.router()
+                .to_coordinator(CoordinatorMessage::Request(self.router().pending_replies.register().to, returned));
         }
     }
 
@@ -61,8 +62,8 @@ impl Broker {
     /// # Errors
     /// T-242 to T-244.
     pub async fn stage_offsets(&self, stage: StageOffsets) -> Result<(), Refusal> {
-        self.note_returned(&stage.id, stage.producer, || stage.client.clone());
-        self.ask(Command::StageOffsets(stage)).await.map(drop)
+        self.record_reconnect(&stage.id, stage.producer, || stage.client.clone());
+        self.request(Command::StageOffsets(stage)).await.map(drop)
     }
 
     /// EndTxn.
@@ -74,9 +75,9 @@ impl Broker {
         id: TransactionalId,
         producer: Producer,
         outcome: Outcome,
-        client: Option<Arc<Client>>,
+        client: Option<Arc<TxnClient>>,
     ) -> Result<(), Refusal> {
-        self.note_returned(&id, producer, || client.clone());
-        self.ask(Command::EndTxn { id, producer, outcome, client }).await.map(drop)
+        self.record_reconnect(&id, producer, || client.clone());
+        self.request(Command::EndTxn { id, producer, outcome, client }).await.map(drop)
     }
 }

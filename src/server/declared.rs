@@ -3,7 +3,7 @@
 use super::{StartError, declared_access};
 use crate::config::{Config, DeclaredTopic};
 use crate::engine::Refusal;
-use crate::engine::catalog::{Catalog, CreateTopic, Declared, Difference, Planned, Refused};
+use crate::engine::catalog::{Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicPlan};
 use crate::runtime::broker::Broker;
 
 /// Puts the declared topics, users and ACLs in place.
@@ -12,7 +12,7 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
     declared_access::declare(broker, config).await
 }
 
-/// Asks the ledger for everything that is declared and is not so. All of it is judged before anything is changed.
+/// Asks the coordinator for everything that is declared and is not so. All of it is judged before anything is changed.
 ///
 /// # Errors
 /// The first declaration that cannot be.
@@ -32,12 +32,12 @@ async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(),
 ///
 /// # Errors
 /// The first declaration that cannot be: some are taken only where their topic exists, as that of the broker's own.
-pub(super) fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(String, Planned)>, StartError> {
+pub(super) fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(String, TopicPlan)>, StartError> {
     let specs: Vec<CreateTopic> = topics.iter().map(wanted).collect();
     let planned = Catalog::default().plan_create(&specs, |_| Ok(()), broker.defaults());
     let judged = planned.into_iter().map(|(name, planned)| match planned {
         Ok(planned) => Ok((name, planned)),
-        Err(Refused { message, .. }) => Err(cannot(&name, &message)),
+        Err(CatalogError { message, .. }) => Err(cannot(&name, &message)),
     });
     judged.collect()
 }
@@ -47,8 +47,8 @@ fn wanted(topic: &DeclaredTopic) -> CreateTopic {
     CreateTopic { partitions: topic.partitions, configs, ..CreateTopic::by_defaults(&topic.name) }
 }
 
-async fn carry_out(broker: &Broker, declared: &Declared, validate_only: bool) -> Result<(), StartError> {
-    let Declared { create, grow, change, differences: _ } = declared;
+async fn carry_out(broker: &Broker, declared: &DeclarationPlan, validate_only: bool) -> Result<(), StartError> {
+    let DeclarationPlan { create, grow, change, differences: _ } = declared;
     if !create.is_empty() {
         let specs = create.iter().map(|spec| CreateTopic { validate_only, ..spec.clone() }).collect();
         for (name, created) in broker.create_topics(specs).await.map_err(stopped)? {
@@ -74,7 +74,7 @@ async fn carry_out(broker: &Broker, declared: &Declared, validate_only: bool) ->
         match broker.grow_topics(grow.clone(), validate_only).await {
             Ok(grown) => {
                 for (name, result) in grown {
-                    result.map_err(|Refused { message, .. }| cannot(&name, &message))?;
+                    result.map_err(|CatalogError { message, .. }| cannot(&name, &message))?;
                     if !validate_only {
                         tracing::info!(topic = name, "declared topic has more partitions now");
                     }
@@ -95,7 +95,7 @@ fn say(difference: &Difference) {
             let was = was.as_deref().unwrap_or("not set");
             tracing::warn!(%topic, key, was, declared, "a declared topic is set back to what create_topics says");
         }
-        Difference::MorePartitions { topic, held, declared } => {
+        Difference::MorePartitions { topic, current: held, declared } => {
             tracing::warn!(%topic, held, declared, "a declared topic has more partitions than declared, and keeps them");
         }
     }

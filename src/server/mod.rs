@@ -1,18 +1,18 @@
 //! Builds everything once, in order; ends everything once, in order.
 
-mod absent;
 mod assemble;
-mod console_port;
 mod declared;
 mod declared_access;
+mod fingerprint;
+mod http_ports;
 mod kafka_volume;
-mod known;
 mod listener_security;
 mod listening;
+mod missing_data;
 mod ops;
 mod restart;
 mod serve;
-mod wrong_door;
+mod wrong_listener;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -32,20 +32,20 @@ use crate::api::{self, Ctx, Handlers};
 use crate::backup::refuse_unfinished;
 use crate::clock::Clock;
 use crate::config::{Config, HostPort, ListenerName, MarkerSync};
-use crate::net::{Edge, Limits};
+use crate::net::{NetLimits, Network};
 use crate::runtime::broker::Broker;
-use crate::runtime::post::LedgerLetter;
+use crate::runtime::messages::CoordinatorMessage;
 use crate::runtime::router::OnBroken;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
-use crate::store::meta::LedgerStore;
+use crate::store::meta::CoordinatorStore;
 use crate::telemetry::{self, Traces};
 use assemble::Engines;
-use console_port::{ConsolePort, HttpTls};
-use wrong_door::WrongDoor;
+use http_ports::{ConsolePort, HttpTls};
+use wrong_listener::WrongListener;
 
-pub use restart::hear_signals;
+pub use restart::register_signals;
 pub use serve::serve;
 
 /// Why the broker could not start, or had to end, in one sentence.
@@ -69,20 +69,20 @@ impl From<StoreError> for StartError {
 pub type Wrap<T> = Box<dyn FnOnce(T) -> T + Send>;
 
 /// What a broker is built on; tests put their own in.
-pub struct Parts {
+pub struct Dependencies {
     /// The clock.
     pub clock: Clock,
     /// Changes the disk that logs are written to.
     pub wrap_disk: Wrap<Arc<dyn Disk>>,
-    /// Changes the store that the ledger writes to.
-    pub wrap_store: Wrap<Box<dyn LedgerStore>>,
+    /// Changes the store that the coordinator writes to.
+    pub wrap_store: Wrap<Box<dyn CoordinatorStore>>,
     /// What happens when it is not known any more what is on disk.
     pub on_broken: OnBroken,
     /// Whoever keeps traces, if they are kept.
     pub traces: Option<Arc<Traces>>,
 }
 
-impl Parts {
+impl Dependencies {
     /// The real ones.
     #[must_use]
     pub fn real(config: &Config) -> Self {
@@ -115,7 +115,7 @@ pub struct Running {
 }
 
 /// Runs the broker until `stop` is ready and everything under way has been finished.
-async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), StartError> {
+async fn run(config: Config, parts: Dependencies, stop: impl Future<Output = ()>) -> Result<(), StartError> {
     let welcome = config.clone();
     let is_listening = Arc::new(AtomicBool::new(false));
     let (mut stop, mut starting) = (pin!(stop), pin!(begin(config, parts, Arc::clone(&is_listening))));
@@ -133,11 +133,11 @@ async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Re
     };
     let bound: Vec<(ListenerName, u16)> =
         running.listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
-    for line in welcome.welcome(&bound) {
+    for line in welcome.listener_summary(&bound) {
         tracing::info!("{line}");
     }
     if let Some(at) = running.console {
-        console_port::announce(at, &welcome.console);
+        http_ports::announce(at, &welcome.console);
     }
     tracing::info!(admin = %running.admin, data_dir = %welcome.data_dir.display(), "ready");
     stop.await;
@@ -148,10 +148,10 @@ async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Re
 ///
 /// The start has a thread of its own, for it may have gigabytes to verify, and the process must hear meanwhile that it is to
 /// stop. One that is cut short is as good as one that was killed: the next start does it again.
-async fn begin(config: Config, parts: Parts, is_listening: Arc<AtomicBool>) -> Result<Running, StartError> {
+async fn begin(config: Config, parts: Dependencies, is_listening: Arc<AtomicBool>) -> Result<Running, StartError> {
     restart::pause().await;
-    if let Some(known) = restart::served_before() {
-        absent::wait_for_data(&config, known).await?;
+    if let Some(known) = restart::previous_data_dir() {
+        missing_data::wait_for_data(&config, known).await?;
     }
     let span = stage(parts.traces.as_ref(), "start");
     let (done, started) = oneshot::channel();
@@ -167,14 +167,14 @@ async fn begin(config: Config, parts: Parts, is_listening: Arc<AtomicBool>) -> R
 ///
 /// # Errors
 /// One sentence that says what is wrong.
-pub async fn start(config: Config, parts: Parts) -> Result<Running, StartError> {
+pub async fn start(config: Config, parts: Dependencies) -> Result<Running, StartError> {
     open(config, parts, &AtomicBool::new(false)).await
 }
 
 /// Sets `is_listening` just before the first port opens.
-async fn open(config: Config, parts: Parts, is_listening: &AtomicBool) -> Result<Running, StartError> {
+async fn open(config: Config, parts: Dependencies, is_listening: &AtomicBool) -> Result<Running, StartError> {
     let config = Arc::new(config);
-    let doors = Doors::bind(&config)?;
+    let doors = BoundSockets::bind(&config)?;
     let console = ConsolePort::bind(&config.console)?;
     let history = console.is_some().then(|| ops::history(&config, &parts.clock));
     let root = config.data_dir.clone();
@@ -190,8 +190,8 @@ async fn open(config: Config, parts: Parts, is_listening: &AtomicBool) -> Result
     let traces = parts.traces.clone();
     let (engines, mut broker) = assemble::engines(&config, parts, history.clone())?;
     let (bound, told) = doors.addresses(&config)?;
-    broker.state("listeners", bound);
-    broker.state("advertised.listeners", told);
+    broker.set_property("listeners", bound);
+    broker.set_property("advertised.listeners", told);
     let broker = Arc::new(broker);
     if let Err(wrong) = declared::declare(&broker, &config).await {
         end(engines).await?;
@@ -211,12 +211,12 @@ async fn open(config: Config, parts: Parts, is_listening: &AtomicBool) -> Result
         listening.push((name.clone(), at));
     }
     let bound: Vec<(ListenerName, u16)> = listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
-    let wrong_door = WrongDoor::new(&config, &bound);
+    let wrong_listener = WrongListener::new(&config, &bound);
     let ctx = Ctx { broker: Arc::clone(&broker), config: Arc::clone(&config), advertised };
-    let observer = Arc::new(ops::Watcher::new(Arc::clone(&broker), wrong_door));
+    let observer = Arc::new(ops::ConnectionObserver::new(Arc::clone(&broker), wrong_listener));
     let requests = traces.clone().map(|traces| traces as Arc<dyn api::traces::Traces>);
     let handlers = Handlers::new(Arc::new(ctx)).traced(requests);
-    let edge = Edge::new(Arc::new(handlers), observer, limits(&config));
+    let edge = Network::new(Arc::new(handlers), observer, limits(&config));
     for ((name, listener), security) in listeners.into_iter().zip(keys.into_security(&config, &broker)) {
         let (edge, stopping) = (Arc::clone(&edge), stopping.clone());
         edges.spawn(crate::net::serve(listener, name, security, edge, stopping));
@@ -224,8 +224,8 @@ async fn open(config: Config, parts: Parts, is_listening: &AtomicBool) -> Result
     let admin_at = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
     let operations =
         Arc::new(ops::Ops::new(Arc::clone(&broker), Arc::clone(&config), (bound, traces)).with_history(history));
-    edges.spawn(ops::watch_late(Arc::clone(&operations), stopping.clone()));
-    edges.spawn(ops::open_wanted(Arc::clone(&operations), stopping.clone()));
+    edges.spawn(ops::watch_open_transactions(Arc::clone(&operations), stopping.clone()));
+    edges.spawn(ops::open_queued_partitions(Arc::clone(&operations), stopping.clone()));
     http_tls.serve((admin, console), (operations, edge), &mut edges, stopping);
     broker.metrics().started(broker.clock().exact(), broker.clock().now().wall_ms);
     Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, edges, engines, _lock: lock })
@@ -244,8 +244,8 @@ impl Running {
     /// What went wrong; the next start then recovers as after a crash.
     pub async fn stop(mut self) -> Result<(), StartError> {
         // Parked fetches, joins and waiting ends are let go first, or their connections would not finish.
-        self.broker.let_go();
-        self.broker.router().to_ledger(LedgerLetter::Settle);
+        self.broker.begin_shutdown();
+        self.broker.router().to_coordinator(CoordinatorMessage::PrepareStop);
         self.stop.send_replace(true);
         while self.edges.join_next().await.is_some() {}
         end(self.engines).await
@@ -270,12 +270,12 @@ fn stage(traces: Option<&Arc<Traces>>, name: &'static str) -> Span {
 
 /// Sockets bound before anything is opened, so that a taken port is said before the data directory is touched, and
 /// listened on only when clients can be served.
-struct Doors {
+struct BoundSockets {
     listeners: Vec<(ListenerName, TcpSocket)>,
     admin: TcpSocket,
 }
 
-impl Doors {
+impl BoundSockets {
     fn bind(config: &Config) -> Result<Self, StartError> {
         let mut listeners = Vec::new();
         for (name, own) in config.listeners.iter() {
@@ -372,9 +372,9 @@ fn lock(root: &Path) -> Result<DirLock, StartError> {
     })
 }
 
-fn limits(config: &Config) -> Limits {
+fn limits(config: &Config) -> NetLimits {
     let net = &config.net;
-    let mut limits = Limits {
+    let mut limits = NetLimits {
         max_connections: net.max_connections,
         max_connections_per_ip: net.max_connections_per_ip,
         unauthenticated_bytes: net.max_unauthenticated_bytes,
@@ -382,7 +382,7 @@ fn limits(config: &Config) -> Limits {
         in_flight_bytes: net.request_memory_bytes,
         decoded_bytes: config.memory.decoding_bytes,
         idle_timeout: Duration::from_millis(u64::try_from(net.idle_timeout_ms).unwrap_or(u64::MAX)),
-        ..Limits::default()
+        ..NetLimits::default()
     };
     limits.frame.max_bytes = net.max_request_bytes;
     limits.frame.plain_max_bytes = limits.frame.plain_max_bytes.min(net.max_request_bytes);

@@ -13,7 +13,7 @@ use nix::sys::signal::{SigSet, Signal};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-use super::known::{Known, Served};
+use super::fingerprint::{DirFingerprint, ServedDir};
 use crate::config::OnSyncFailure;
 use crate::engine::Now;
 use crate::store::StoreError;
@@ -23,7 +23,7 @@ use crate::store::disk::Disk;
 const COUNT: &str = "_ONCELOG_RESTARTS";
 /// Tells the new process what data the old one had. Not a setting.
 const DATA: &str = "_ONCELOG_DATA";
-/// A process that lived this long starts counting anew, in milliseconds.
+/// A process that lived this long starts counting again, in milliseconds.
 const LONG_LIFE_MS: i64 = 60_000;
 /// Longest pause before a new try.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
@@ -33,7 +33,7 @@ const STORAGE_FAILED: i32 = 70;
 const STOPPED: i32 = 0;
 
 /// The data that this process serves.
-static SERVED: OnceLock<Served> = OnceLock::new();
+static SERVED: OnceLock<ServedDir> = OnceLock::new();
 /// Signals belong to the process, and so does what they said.
 static SIGNALS: LazyLock<Signals> = LazyLock::new(Signals::default);
 
@@ -52,7 +52,7 @@ struct Signals {
 ///
 /// # Errors
 /// The system's.
-pub fn hear_signals() -> io::Result<()> {
+pub fn register_signals() -> io::Result<()> {
     static HEARD: OnceLock<()> = OnceLock::new();
     if HEARD.get().is_some() {
         return Ok(());
@@ -62,41 +62,41 @@ pub fn hear_signals() -> io::Result<()> {
         flag::register_conditional_shutdown(signal, STOPPED, Arc::clone(&SIGNALS.end))?;
     }
     // The process before this one may have kept them waiting.
-    told_to_stop().thread_unblock()?;
+    stop_signals().thread_unblock()?;
     HEARD.get_or_init(|| ());
     Ok(())
 }
 
 /// The signals that tell the process to stop.
-fn told_to_stop() -> SigSet {
+fn stop_signals() -> SigSet {
     SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT])
 }
 
 /// Whether the process was told to stop.
-pub(super) fn is_told() -> bool {
+pub(super) fn is_stop_requested() -> bool {
     SIGNALS.came.load(Ordering::SeqCst)
 }
 
 /// Notes whose data this process has: it never starts over without them.
-pub(super) fn serves(cluster_id: &str, disk: &Arc<dyn Disk>) {
+pub(super) fn record_data_dir(cluster_id: &str, disk: &Arc<dyn Disk>) {
     // A process serves one directory; tests serve many, and do not start over.
-    SERVED.get_or_init(|| Served::new(cluster_id, disk));
+    SERVED.get_or_init(|| ServedDir::new(cluster_id, disk));
 }
 
 /// The data that the process had before it replaced itself.
-pub(super) fn served_before() -> Option<Known> {
+pub(super) fn previous_data_dir() -> Option<DirFingerprint> {
     serde_json::from_str(&std::env::var(DATA).ok()?).ok()
 }
 
 /// Says what happened, in one line, and does not come back.
 pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
     SIGNALS.end.store(true, Ordering::SeqCst);
-    if is_told() {
+    if is_stop_requested() {
         tracing::error!(%error, "storage failed while the broker stopped: ended without finishing, the next start recovers");
         std::process::exit(STOPPED);
     }
     tracing::error!(%error, ?policy, "storage failed: what is on disk is not known any more, starting over");
-    let known = SERVED.get().map(|served| served.known(now));
+    let known = SERVED.get().map(|served| served.fingerprint(now));
     let went_away = known.as_ref().is_some_and(|known| known.went_away);
     let code = match policy {
         // A supervisor's next process would know nothing of the data, and begin without them.
@@ -107,7 +107,7 @@ pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
 }
 
 /// Replaces the process by a new one of its own kind; gives an exit code if the system does not let it.
-fn replace(now: Now, known: Option<&Known>) -> i32 {
+fn replace(now: Now, known: Option<&DirFingerprint>) -> i32 {
     let before = if now.mono_ms >= LONG_LIFE_MS { 0 } else { count() };
     match std::env::current_exe() {
         Ok(exe) => {
@@ -118,7 +118,7 @@ fn replace(now: Now, known: Option<&Known>) -> i32 {
             }
             // A new process has no handlers at first. A signal that comes then would end it as if it had failed, so it waits
             // until there are some.
-            if let Err(error) = told_to_stop().thread_block() {
+            if let Err(error) = stop_signals().thread_block() {
                 tracing::warn!(%error, "a signal to stop that comes now ends the process with the signal's own code");
             }
             tracing::error!(error = %command.exec(), "the process cannot start itself over");

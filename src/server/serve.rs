@@ -6,7 +6,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::{Parts, StartError, restart, run};
+use super::{Dependencies, StartError, restart, run};
 use crate::config::Config;
 
 /// A signal that follows another one so soon says the same again: a terminal and the program in it may both pass it on.
@@ -16,14 +16,14 @@ const SAME: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// What kept it from starting, or from ending in order.
-pub async fn serve(config: Config, parts: Parts) -> Result<(), StartError> {
+pub async fn serve(config: Config, parts: Dependencies) -> Result<(), StartError> {
     let unheard = |error| StartError(format!("the system's signals cannot be listened to: {error}"));
     let listen = |kind| signal(kind).map_err(unheard);
     let mut signals = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
-    restart::hear_signals().map_err(unheard)?;
+    restart::register_signals().map_err(unheard)?;
     let (stop, stopping) = oneshot::channel::<()>();
     let told = async {
-        if !restart::is_told() {
+        if !restart::is_stop_requested() {
             next(&mut signals).await;
         }
         tracing::info!("asked to stop: finishing what is under way");

@@ -10,32 +10,32 @@ use crate::store::disk::File;
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// What a file is read through when the cache is not to be believed.
-pub(super) enum Source {
+pub(super) enum Eviction {
     /// Its cache is dropped, which is proved: what is read next comes from the device.
     Dropped,
     /// Its cache stayed, or nothing can be proved of it; this reads past it.
-    Past(Arc<dyn File>),
+    Bypassed(Arc<dyn File>),
     /// Its cache stayed, as far as is known, and there is no way past it on this file system.
     Cached,
 }
 
 /// Drops a file's cache and looks whether that was done. All of the file is synced before.
-pub(super) fn drop_cache(file: &Arc<dyn File>) -> io::Result<Source> {
+pub(super) fn drop_cache(file: &Arc<dyn File>) -> io::Result<Eviction> {
     file.drop_cache()?;
     let in_memory = || Ok::<_, io::Error>(file.read_at_nowait(&mut [0], 0)?.is_some_and(|read| read > 0));
     if file.size()? == 0 {
-        return Ok(Source::Dropped);
+        return Ok(Eviction::Dropped);
     }
     if !in_memory()? {
         // A file system that cannot tell says the same. What was read just now is in memory: one that can tells so.
         file.read_at(&mut [0], 0)?;
         if in_memory()? {
-            return Ok(Source::Dropped);
+            return Ok(Eviction::Dropped);
         }
     }
     Ok(match file.read_direct(&mut [0], 0)? {
-        Some(_) => Source::Past(Arc::new(PastCache(Arc::clone(file)))),
-        None => Source::Cached,
+        Some(_) => Eviction::Bypassed(Arc::new(DirectFile(Arc::clone(file)))),
+        None => Eviction::Cached,
     })
 }
 
@@ -55,9 +55,9 @@ pub(super) fn reads_same(one: &dyn File, other: &dyn File) -> io::Result<bool> {
 }
 
 /// A file that is read from the device, whatever is in memory.
-struct PastCache(Arc<dyn File>);
+struct DirectFile(Arc<dyn File>);
 
-impl File for PastCache {
+impl File for DirectFile {
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
         self.0.write_at(parts, pos)
     }

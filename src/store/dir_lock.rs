@@ -38,7 +38,7 @@ impl DirLock {
     ///
     /// # Errors
     /// As [`take`](Self::take).
-    pub fn look(root: &Path) -> io::Result<Option<Self>> {
+    pub fn take_shared(root: &Path) -> io::Result<Option<Self>> {
         let file = match File::open(root.join(NAME)) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -51,7 +51,7 @@ impl DirLock {
 
 /// Who has a data directory, as far as this process can see.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Holder {
+pub enum LockHolder {
     /// A process of this machine or container.
     Here(Process),
     /// A process of another container. Its id means something there only; `.lock` says which one it is.
@@ -65,7 +65,7 @@ pub enum Holder {
     Unknown,
 }
 
-impl fmt::Display for Holder {
+impl fmt::Display for LockHolder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Here(process) => process.fmt(f),
@@ -78,22 +78,24 @@ impl fmt::Display for Holder {
 /// Who holds the lock of this data directory. Nothing is locked or changed. To be asked only where [`DirLock::take`] found it
 /// taken: a process that has the lock itself would lose it by this.
 #[must_use]
-pub fn holder(root: &Path) -> Holder {
-    let Ok(file) = File::open(root.join(NAME)) else { return Holder::Unknown };
+pub fn holder(root: &Path) -> LockHolder {
+    let Ok(file) = File::open(root.join(NAME)) else { return LockHolder::Unknown };
     match fcntl_getlk(&file, &Flock::from(FlockType::ReadLock)) {
-        Ok(Some(Flock { pid: Some(pid), .. })) => Holder::Here(Process::of(pid.as_raw_nonzero().get().unsigned_abs())),
+        Ok(Some(Flock { pid: Some(pid), .. })) => {
+            LockHolder::Here(Process::of(pid.as_raw_nonzero().get().unsigned_abs()))
+        }
         // The system does not translate ids from a container that this process does not see into.
-        Ok(Some(Flock { pid: None, .. })) => noted(&file).unwrap_or(Holder::Unknown),
-        Ok(None) | Err(_) => Holder::Unknown,
+        Ok(Some(Flock { pid: None, .. })) => read_holder(&file).unwrap_or(LockHolder::Unknown),
+        Ok(None) | Err(_) => LockHolder::Unknown,
     }
 }
 
 /// What the holder wrote about itself. Apache Kafka writes nothing.
-fn noted(file: &File) -> Option<Holder> {
+fn read_holder(file: &File) -> Option<LockHolder> {
     let text = io::read_to_string(io::Read::take(file, 512)).ok()?;
     let (pid, host) = text.trim_end().split_once(' ')?;
-    let host: String = host.chars().filter(|letter| !letter.is_control()).collect();
-    Some(Holder::Elsewhere { pid: pid.parse().ok()?, host })
+    let host: String = host.chars().filter(|character| !character.is_control()).collect();
+    Some(LockHolder::Elsewhere { pid: pid.parse().ok()?, host })
 }
 
 /// A running process.
@@ -110,8 +112,11 @@ impl Process {
     pub fn of(pid: u32) -> Self {
         let line = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let line = line.trim_end_matches('\0');
-        let mut command: String =
-            line.chars().take(COMMAND_CHARS).map(|letter| if letter.is_control() { ' ' } else { letter }).collect();
+        let mut command: String = line
+            .chars()
+            .take(COMMAND_CHARS)
+            .map(|character| if character.is_control() { ' ' } else { character })
+            .collect();
         if line.chars().nth(COMMAND_CHARS).is_some() {
             command.push('…');
         }

@@ -120,7 +120,7 @@ pub trait Disk: Send + Sync {
     ///
     /// # Errors
     /// The system's; `NotFound` when there is none.
-    fn born_ns(&self, _path: &Path) -> io::Result<Option<i64>> {
+    fn created_ns(&self, _path: &Path) -> io::Result<Option<i64>> {
         Ok(None)
     }
 
@@ -222,15 +222,15 @@ pub trait Disk: Send + Sync {
 ///
 /// # Errors
 /// A failed write as such; a failed sync too, since the old file still stands and nothing was promised.
-pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> Result<(), Replacing> {
+pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(TEMPORARY_SUFFIX);
     let temporary = path.with_file_name(name);
-    let file = disk.create(&temporary).map_err(Replacing::Write)?;
-    file.write_at(&[IoSlice::new(content)], 0).map_err(Replacing::Write)?;
-    file.sync_data().map_err(Replacing::Sync)?;
-    disk.rename(&temporary, path).map_err(Replacing::Write)?;
-    disk.sync_dir(path.parent().unwrap_or(Path::new(""))).map_err(Replacing::Sync)
+    let file = disk.create(&temporary).map_err(ReplaceError::Write)?;
+    file.write_at(&[IoSlice::new(content)], 0).map_err(ReplaceError::Write)?;
+    file.sync_data().map_err(ReplaceError::Sync)?;
+    disk.rename(&temporary, path).map_err(ReplaceError::Write)?;
+    disk.sync_dir(path.parent().unwrap_or(Path::new(""))).map_err(ReplaceError::Sync)
 }
 
 /// What the temporary file of [`replace_file`] ends with; such files are worthless after a crash.
@@ -238,7 +238,7 @@ pub const TEMPORARY_SUFFIX: &str = ".tmp";
 
 /// Where replacing a file failed; the two are told apart because they mean different things for the process.
 #[derive(Debug, thiserror::Error)]
-pub enum Replacing {
+pub enum ReplaceError {
     /// Writing or renaming.
     #[error("{0}")]
     Write(io::Error),

@@ -88,7 +88,7 @@ impl Rule {
 pub struct Faults {
     rules: Arc<Mutex<Vec<Rule>>>,
     /// Every change asked for since somebody wanted to know.
-    asked: Arc<Mutex<Option<Vec<Change>>>>,
+    recorded: Arc<Mutex<Option<Vec<Change>>>>,
 }
 
 impl Faults {
@@ -98,26 +98,26 @@ impl Faults {
     }
 
     /// From here on notes every change that is asked for.
-    pub fn note(&self) {
-        *self.asked.lock() = Some(Vec::new());
+    pub fn start_recording(&self) {
+        *self.recorded.lock() = Some(Vec::new());
     }
 
     /// The changes noted so far, in order, whether or not they were made.
     #[must_use]
-    pub fn noted(&self) -> Vec<Change> {
-        self.asked.lock().clone().unwrap_or_default()
+    pub fn recorded(&self) -> Vec<Change> {
+        self.recorded.lock().clone().unwrap_or_default()
     }
 
     /// Lifts all.
-    pub fn lift(&self) {
+    pub fn clear(&self) {
         self.rules.lock().clear();
     }
 
     /// The fault that strikes this operation, if any; counts it.
     #[must_use]
-    pub fn strike(&self, operation: Operation, path: &Path) -> Option<Fault> {
+    pub fn trigger(&self, operation: Operation, path: &Path) -> Option<Fault> {
         if operation != Operation::Read
-            && let Some(asked) = self.asked.lock().as_mut()
+            && let Some(asked) = self.recorded.lock().as_mut()
         {
             asked.push((operation, path.to_path_buf()));
         }
@@ -141,7 +141,7 @@ impl Faults {
     /// # Errors
     /// The fault's.
     pub fn check(&self, operation: Operation, path: &Path) -> io::Result<()> {
-        self.strike(operation, path).map_or(Ok(()), |fault| Err(fault.error()))
+        self.trigger(operation, path).map_or(Ok(()), |fault| Err(fault.error()))
     }
 
     /// Writes through `write`, or as much of it as the fault allows.
@@ -151,7 +151,7 @@ impl Faults {
         parts: &[IoSlice<'_>],
         write: impl Fn(&[IoSlice<'_>]) -> io::Result<()>,
     ) -> io::Result<()> {
-        let Some(fault) = self.strike(Operation::Write, path) else {
+        let Some(fault) = self.trigger(Operation::Write, path) else {
             return write(parts);
         };
         if let Fault::Short(bytes) = fault {
@@ -198,8 +198,8 @@ impl Disk for FaultyDisk {
         self.inner.modified_ms(path)
     }
 
-    fn born_ns(&self, path: &Path) -> io::Result<Option<i64>> {
-        self.inner.born_ns(path)
+    fn created_ns(&self, path: &Path) -> io::Result<Option<i64>> {
+        self.inner.created_ns(path)
     }
 
     fn make_private(&self, path: &Path) -> io::Result<()> {

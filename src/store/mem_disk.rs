@@ -19,7 +19,7 @@
 //! removal; a write that gets a part of its bytes down; a read that fails; a sync that fails. After a failed sync the
 //! pages count as clean: they read back as written, a later sync succeeds, and a cut, or dropping the cache, loses them.
 //! Behind everyone's back ([`MemDisk::damage`]): any change to what was synced. Bits that flip in what was not synced
-//! come with [`MemDisk::crash`] too, where [`Cut::SeedAndFlips`] asks for them.
+//! come with [`MemDisk::crash`] too, where [`PowerCut::SeedAndFlips`] asks for them.
 //!
 //! Not modelled: a disk that says it synced and did not, and sectors that change without being written, other than by
 //! `damage`. Against those nothing here is promised but that they are noticed.
@@ -48,7 +48,7 @@ pub const SECTOR_BYTES: usize = 512;
 
 /// What a power cut takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cut {
+pub enum PowerCut {
     /// Everything that was not synced.
     LoseAll,
     /// Nothing: the disk was quicker than we knew.
@@ -85,7 +85,7 @@ impl MemDisk {
 
     /// The disk as it is found after the power went. This one, and every handle to it, belongs to the past.
     #[must_use]
-    pub fn crash(&self, cut: Cut) -> Self {
+    pub fn crash(&self, cut: PowerCut) -> Self {
         let mut choice = Choice::new(cut);
         let tree = self.tree.lock().after_cut(&mut choice);
         self.with_tree(tree)
@@ -260,7 +260,7 @@ struct MemFile {
 
 impl MemFile {
     /// Bytes that fit into the file from `at` on.
-    fn room_at(&self, at: usize) -> io::Result<usize> {
+    fn space_at(&self, at: usize) -> io::Result<usize> {
         let mut tree = self.tree.lock();
         let free = self.capacity.free(|| tree.used_bytes());
         let size = tree.file(self.node)?.live.len();
@@ -275,12 +275,12 @@ impl MemFile {
 impl File for MemFile {
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
         let last = self.power.spend();
-        if last.is_err() && !self.power.is_going() {
+        if last.is_err() && !self.power.just_went_off() {
             return last;
         }
         self.faults.write(&self.path, parts, |parts| {
             let mut at = usize::try_from(pos).map_err(|_| io::ErrorKind::FileTooLarge)?;
-            let mut room = self.room_at(at)?;
+            let mut room = self.space_at(at)?;
             let fits = parts.iter().map(|part| part.len()).sum::<usize>() <= room;
             self.with(|file| {
                 for part in parts {
@@ -323,7 +323,7 @@ impl File for MemFile {
 
     fn sync_data(&self) -> io::Result<()> {
         self.power.spend()?;
-        if let Some(fault) = self.faults.strike(Operation::Sync, &self.path) {
+        if let Some(fault) = self.faults.trigger(Operation::Sync, &self.path) {
             self.with(FileNode::fail_sync)?;
             return Err(fault.error());
         }

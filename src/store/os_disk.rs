@@ -47,7 +47,7 @@ impl OsDisk {
     ///
     /// # Errors
     /// As [`existing`](Self::existing).
-    pub fn to_read(root: &Path) -> io::Result<Self> {
+    pub fn read_only(root: &Path) -> io::Result<Self> {
         Ok(Self { access: OFlags::RDONLY, ..Self::existing(root)? })
     }
 
@@ -63,7 +63,7 @@ impl OsDisk {
     ///
     /// # Errors
     /// The system's; few file systems can do that.
-    pub fn share(&self, path: &Path, to: &Self, name: &Path) -> io::Result<()> {
+    pub fn reflink(&self, path: &Path, to: &Self, name: &Path) -> io::Result<()> {
         let (access, mode) = (OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR | Mode::RGRP);
         let from = rustix::fs::openat(&self.root_fd, path, OFlags::RDONLY | access, Mode::empty())?;
         let new = OFlags::CREATE | OFlags::TRUNC | OFlags::RDWR;
@@ -84,7 +84,7 @@ impl OsDisk {
     ///
     /// # Errors
     /// The system's; only root may.
-    pub fn give(&self, path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
+    pub fn set_owner(&self, path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
         let (user, group) = (rustix::fs::Uid::from_raw(user), rustix::fs::Gid::from_raw(group));
         Ok(rustix::fs::chownat(&self.root_fd, within(path), Some(user), Some(group), AtFlags::empty())?)
     }
@@ -153,7 +153,7 @@ impl Disk for OsDisk {
         Ok(stat.st_mtime.saturating_mul(1_000).saturating_add(within))
     }
 
-    fn born_ns(&self, path: &Path) -> io::Result<Option<i64>> {
+    fn created_ns(&self, path: &Path) -> io::Result<Option<i64>> {
         let found = rustix::fs::statx(&self.root_fd, within(path), AtFlags::empty(), StatxFlags::BTIME)?;
         let is_known = found.stx_mask & StatxFlags::BTIME.bits() != 0;
         let born = found.stx_btime;
@@ -273,7 +273,7 @@ const DIRECT_BYTES: usize = 4096;
 
 impl OsFile {
     /// Reads the aligned bytes around a wish from another descriptor, past the cache.
-    fn around(&self, fd: &OwnedFd, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
+    fn read_aligned(&self, fd: &OwnedFd, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         let step = u64::try_from(DIRECT_BYTES).unwrap_or(1);
         let front = usize::try_from(pos % step).unwrap_or(0);
         let len = front.saturating_add(buf.len()).next_multiple_of(DIRECT_BYTES);
@@ -360,7 +360,7 @@ impl File for OsFile {
     fn read_direct(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::DIRECT;
         match retry_on_intr(|| rustix::fs::openat(&self.root_fd, &self.path, flags, Mode::empty())) {
-            Ok(fd) => self.around(&fd, buf, pos),
+            Ok(fd) => self.read_aligned(&fd, buf, pos),
             Err(Errno::INVAL | Errno::OPNOTSUPP) => Ok(None),
             Err(error) => Err(error.into()),
         }

@@ -12,25 +12,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::ledger::rows::{RowKey, Rows};
+use crate::engine::coordinator::rows::{RowKey, Rows};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-use crate::store::meta::LedgerStore;
+use crate::store::meta::CoordinatorStore;
 
 const RESERVE: &str = "reserve.bin";
 
 /// Most of a disk that the low mark, unless it is set, keeps free: one part in twenty.
-const LOW_PART: u64 = 20;
+const LOW_DIVISOR: u64 = 20;
 /// Most bytes that the low mark, unless it is set, keeps free.
-const LOW_MOST_BYTES: u64 = 256 << 20;
+const LOW_MAX_BYTES: u64 = 256 << 20;
 /// The reserve is never more than one part in a hundred of a disk.
-const RESERVE_PART: u64 = 100;
+const RESERVE_DIVISOR: u64 = 100;
 /// Bytes of the reserve that are written at a time.
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// What was set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Limits {
+pub struct SpaceLimits {
     /// Bytes to set aside; 0 for none.
     pub reserve_bytes: u64,
     /// Free bytes below which records are refused; by the size of the disk if `None`, never if 0.
@@ -39,20 +39,20 @@ pub struct Limits {
     pub high_bytes: Option<u64>,
 }
 
-impl Limits {
+impl SpaceLimits {
     /// Nothing is watched, and nothing set aside.
     pub const OFF: Self = Self { reserve_bytes: 0, low_bytes: Some(0), high_bytes: Some(0) };
 
-    fn marks(&self, capacity: u64) -> Marks {
-        let low = self.low_bytes.unwrap_or((capacity / LOW_PART).min(LOW_MOST_BYTES));
+    fn thresholds(&self, capacity: u64) -> SpaceThresholds {
+        let low = self.low_bytes.unwrap_or((capacity / LOW_DIVISOR).min(LOW_MAX_BYTES));
         let high = self.high_bytes.unwrap_or(low.saturating_mul(2)).max(low);
-        Marks { low, high, reserve: self.reserve_bytes.min(capacity / RESERVE_PART) }
+        SpaceThresholds { low, high, reserve: self.reserve_bytes.min(capacity / RESERVE_DIVISOR) }
     }
 }
 
 /// What holds on this disk, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Marks {
+pub struct SpaceThresholds {
     /// Below it records are refused.
     pub low: u64,
     /// From it on they are taken again.
@@ -61,16 +61,16 @@ pub struct Marks {
     pub reserve: u64,
 }
 
-impl Marks {
+impl SpaceThresholds {
     /// Free bytes from which room is set aside.
-    fn plenty(&self) -> u64 {
+    fn renewal_bytes(&self) -> u64 {
         self.high.saturating_add(self.reserve.saturating_mul(2))
     }
 }
 
 /// Whether there is room for records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Room {
+pub enum SpaceLevel {
     /// There is.
     #[default]
     Ample,
@@ -84,7 +84,7 @@ enum Reserve {
     /// Not made yet, or not to be made.
     #[default]
     Absent,
-    There {
+    Present {
         bytes: u64,
     },
     /// Given up for something that found the disk full.
@@ -93,9 +93,9 @@ enum Reserve {
 
 /// What became of setting room aside.
 #[derive(Debug)]
-pub enum Renewed {
+pub enum ReserveRenewal {
     /// It was done.
-    Made,
+    Created,
     /// There is nothing to do, or too little room to do it.
     NotDue,
     /// It could not be done; nothing is left of it.
@@ -104,23 +104,23 @@ pub enum Renewed {
 
 /// One look at the disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Measured {
+pub struct SpaceUsage {
     /// Bytes of the whole disk.
     pub total: u64,
     /// Bytes that may still be written.
     pub free: u64,
     /// What holds now.
-    pub room: Room,
+    pub level: SpaceLevel,
     /// What held before.
-    pub before: Room,
+    pub before: SpaceLevel,
     /// The marks.
-    pub marks: Marks,
+    pub thresholds: SpaceThresholds,
 }
 
 #[derive(Default)]
 struct State {
     free: u64,
-    marks: Marks,
+    marks: SpaceThresholds,
     reserve: Reserve,
     times_spent: u64,
 }
@@ -128,7 +128,7 @@ struct State {
 /// The disk's room, shared by all who write.
 pub struct Space {
     disk: Arc<dyn Disk>,
-    limits: Limits,
+    limits: SpaceLimits,
     low: AtomicBool,
     /// Never held while the disk is waited for: readiness asks for it.
     state: Mutex<State>,
@@ -140,8 +140,8 @@ impl Space {
     /// The room of this disk; what an earlier process set aside counts, what it was at when it ended goes. Nothing is
     /// measured yet.
     #[must_use]
-    pub fn new(disk: Arc<dyn Disk>, limits: Limits) -> Self {
-        let reserve = disk.size(Path::new(RESERVE)).map_or(Reserve::Absent, |bytes| Reserve::There { bytes });
+    pub fn new(disk: Arc<dyn Disk>, limits: SpaceLimits) -> Self {
+        let reserve = disk.size(Path::new(RESERVE)).map_or(Reserve::Absent, |bytes| Reserve::Present { bytes });
         let state = Mutex::new(State { reserve, ..State::default() });
         let space = Self { disk, limits, low: AtomicBool::new(false), state, placing: Mutex::new(()) };
         if let Err(error) = space.remove_unfinished() {
@@ -152,33 +152,33 @@ impl Space {
 
     /// Whether there is room for records, as of the last look. Does not wait.
     #[must_use]
-    pub fn room(&self) -> Room {
-        if self.low.load(Ordering::Relaxed) { Room::Low } else { Room::Ample }
+    pub fn level(&self) -> SpaceLevel {
+        if self.low.load(Ordering::Relaxed) { SpaceLevel::Low } else { SpaceLevel::Ample }
     }
 
     /// Looks at the disk. May wait for it.
     ///
     /// # Errors
     /// The system's; what held before goes on to hold.
-    pub fn measure(&self) -> io::Result<Measured> {
+    pub fn measure(&self) -> io::Result<SpaceUsage> {
         let (free, capacity) = (self.disk.free_bytes()?, self.disk.capacity_bytes()?);
-        let marks = self.limits.marks(capacity);
+        let marks = self.limits.thresholds(capacity);
         let mut state = self.state.lock();
-        let before = self.room();
+        let before = self.level();
         let room = match before {
-            Room::Ample if free < marks.low => Room::Low,
-            Room::Low if free >= marks.high => Room::Ample,
-            Room::Ample | Room::Low => before,
+            SpaceLevel::Ample if free < marks.low => SpaceLevel::Low,
+            SpaceLevel::Low if free >= marks.high => SpaceLevel::Ample,
+            SpaceLevel::Ample | SpaceLevel::Low => before,
         };
         (state.free, state.marks) = (free, marks);
-        self.low.store(room == Room::Low, Ordering::Relaxed);
-        Ok(Measured { total: capacity, free, room, before, marks })
+        self.low.store(room == SpaceLevel::Low, Ordering::Relaxed);
+        Ok(SpaceUsage { total: capacity, free, level: room, before, thresholds: marks })
     }
 
     /// Whether the data directory is gone from its place, or emptied. It goes on taking what is written, and it may be that
     /// nobody will ever find it.
     #[must_use]
-    pub fn is_away(&self) -> bool {
+    pub fn is_dir_missing(&self) -> bool {
         let is_not = |found: io::Result<bool>| found.is_ok_and(|found| !found);
         is_not(self.disk.is_in_place()) || is_not(self.disk.exists(Path::new("meta.db")))
     }
@@ -199,7 +199,7 @@ impl Space {
     pub fn spend_reserve(&self) -> Result<bool, StoreError> {
         let _placing = self.placing.lock();
         match self.state.lock().reserve {
-            Reserve::There { .. } => {}
+            Reserve::Present { .. } => {}
             Reserve::Absent | Reserve::Spent => return Ok(false),
         }
         // Before there is room: no record may be quicker.
@@ -227,28 +227,28 @@ impl Space {
     ///
     /// # Errors
     /// `Broken`: the directory could not be synced.
-    pub fn renew_reserve(&self) -> Result<Renewed, StoreError> {
+    pub fn renew_reserve(&self) -> Result<ReserveRenewal, StoreError> {
         let bytes = {
             let state = self.state.lock();
             let is_there = match state.reserve {
-                Reserve::There { bytes } => bytes >= state.marks.reserve,
+                Reserve::Present { bytes } => bytes >= state.marks.reserve,
                 Reserve::Absent | Reserve::Spent => state.marks.reserve == 0,
             };
-            if is_there || state.free < state.marks.plenty() {
-                return Ok(Renewed::NotDue);
+            if is_there || state.free < state.marks.renewal_bytes() {
+                return Ok(ReserveRenewal::NotDue);
             }
             state.marks.reserve
         };
         if let Err(error) = self.fill(bytes) {
-            return Ok(Renewed::Failed(self.remove_unfinished().err().unwrap_or(error)));
+            return Ok(ReserveRenewal::Failed(self.remove_unfinished().err().unwrap_or(error)));
         }
         let _placing = self.placing.lock();
         if let Err(error) = self.disk.rename(&unfinished(), Path::new(RESERVE)) {
-            return Ok(Renewed::Failed(self.remove_unfinished().err().unwrap_or(error)));
+            return Ok(ReserveRenewal::Failed(self.remove_unfinished().err().unwrap_or(error)));
         }
-        self.state.lock().reserve = Reserve::There { bytes };
+        self.state.lock().reserve = Reserve::Present { bytes };
         self.disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("data directory", &error))?;
-        Ok(Renewed::Made)
+        Ok(ReserveRenewal::Created)
     }
 
     fn remove_unfinished(&self) -> io::Result<()> {
@@ -279,7 +279,7 @@ impl Space {
 
     /// The thresholds as of the last measurement.
     #[must_use]
-    pub fn marks(&self) -> Marks {
+    pub fn thresholds(&self) -> SpaceThresholds {
         self.state.lock().marks
     }
 
@@ -288,19 +288,19 @@ impl Space {
     pub fn alarms(&self) -> Vec<String> {
         let state = self.state.lock();
         let (free, marks) = (state.free, state.marks);
-        let low = (self.room() == Room::Low).then(|| why_low(free, &marks));
+        let low = (self.level() == SpaceLevel::Low).then(|| low_space_message(free, &marks));
         let missing = match state.reserve {
             Reserve::Spent => {
                 Some(format!("the disk was full, and the space reserved for commits and aborts ({RESERVE}) was used"))
             }
             // An earlier process used it, or there has never been room for it. With plenty it is being made.
-            Reserve::Absent if marks.reserve > 0 && free < marks.plenty() => {
+            Reserve::Absent if marks.reserve > 0 && free < marks.renewal_bytes() => {
                 Some(format!("no space is reserved for commits and aborts on a full disk ({RESERVE} is missing)"))
             }
-            Reserve::Absent | Reserve::There { .. } => None,
+            Reserve::Absent | Reserve::Present { .. } => None,
         };
         let missing = missing.map(|what| {
-            format!("{what}: free some disk space, it is reserved again when {} bytes are free", marks.plenty())
+            format!("{what}: free some disk space, it is reserved again when {} bytes are free", marks.renewal_bytes())
         });
         low.into_iter().chain(missing).collect()
     }
@@ -312,7 +312,7 @@ fn unfinished() -> PathBuf {
 
 /// Why records are refused, and what is to be done.
 #[must_use]
-pub fn why_low(free: u64, Marks { low, high, .. }: &Marks) -> String {
+pub fn low_space_message(free: u64, SpaceThresholds { low, high, .. }: &SpaceThresholds) -> String {
     format!(
         "{free} bytes free on the disk: below {low} (storage.low_free_bytes) records and new topics are refused, until \
          {high} (storage.high_free_bytes) are free again: remove files or topics, shorten retention, or set the marks lower"
@@ -321,12 +321,12 @@ pub fn why_low(free: u64, Marks { low, high, .. }: &Marks) -> String {
 
 /// Whether rows must find room though the disk has none: they end or undo something, or let something go. A client whose
 /// offset or topic finds none asks again.
-fn must_fit(rows: &Rows) -> bool {
+fn may_use_reserve(rows: &Rows) -> bool {
     let must = |key: &RowKey| match key {
-        RowKey::Txn(_) | RowKey::Owed(_) | RowKey::Part(_) => true,
+        RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Part(_) => true,
         // A Deny or a new password revokes access, which has to work on a full disk too.
         RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
-        RowKey::Marks
+        RowKey::IdCounters
         | RowKey::Topic(_)
         | RowKey::Group(_)
         | RowKey::Offset(..)
@@ -337,41 +337,41 @@ fn must_fit(rows: &Rows) -> bool {
 }
 
 /// Whether the store's files must stay as they are just now, because they are being copied.
-pub type Kept = Box<dyn Fn() -> bool + Send>;
+pub type IsPinned = Box<dyn Fn() -> bool + Send>;
 
 /// A store that finds room where there is none left: in its own write-ahead log, then in what was set aside.
-pub struct Spared {
-    store: Box<dyn LedgerStore>,
+pub struct StoreWithReserve {
+    store: Box<dyn CoordinatorStore>,
     space: Arc<Space>,
-    kept: Kept,
+    kept: IsPinned,
 }
 
-impl Spared {
+impl StoreWithReserve {
     /// Puts the room set aside behind `store`.
     #[must_use]
-    pub fn new(store: Box<dyn LedgerStore>, space: Arc<Space>, kept: Kept) -> Self {
+    pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<Space>, kept: IsPinned) -> Self {
         Self { store, space, kept }
     }
 }
 
-impl LedgerStore for Spared {
+impl CoordinatorStore for StoreWithReserve {
     fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
         let mut stored = self.store.commit(rows);
-        if matches!(stored, Err(StoreError::Full(_))) && !(self.kept)() && self.store.reuse_log()? {
+        if matches!(stored, Err(StoreError::Full(_))) && !(self.kept)() && self.store.reuse_wal()? {
             stored = self.store.commit(rows);
         }
         match stored {
-            Err(StoreError::Full(_)) if must_fit(rows) && self.space.spend_reserve()? => self.store.commit(rows),
+            Err(StoreError::Full(_)) if may_use_reserve(rows) && self.space.spend_reserve()? => self.store.commit(rows),
             stored => stored,
         }
     }
 
-    fn tidy(&mut self, idle: bool) -> Result<(), StoreError> {
-        self.store.tidy(idle)
+    fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
+        self.store.checkpoint_if_due(idle)
     }
 
-    fn reuse_log(&mut self) -> Result<bool, StoreError> {
-        self.store.reuse_log()
+    fn reuse_wal(&mut self) -> Result<bool, StoreError> {
+        self.store.reuse_wal()
     }
 
     fn take_redo(&mut self) -> Option<Vec<u8>> {
@@ -382,8 +382,8 @@ impl LedgerStore for Spared {
         self.store.written()
     }
 
-    fn log_bytes(&self) -> Result<u64, StoreError> {
-        self.store.log_bytes()
+    fn wal_bytes(&self) -> Result<u64, StoreError> {
+        self.store.wal_bytes()
     }
 
     fn close(self: Box<Self>) -> Result<(), StoreError> {

@@ -16,7 +16,7 @@ use super::collector::Collector;
 use crate::config::{Endpoint, Ratio};
 
 /// How long the process waits at its end for spans to be taken.
-pub(super) const FAREWELL: Duration = Duration::from_secs(5);
+pub(super) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Spans that wait to be sent, unless the environment says otherwise; a few megabytes.
 const QUEUE: usize = 4_096;
 /// Where the environment says so.
@@ -24,14 +24,14 @@ const QUEUE_VARIABLE: &str = "OTEL_BSP_MAX_QUEUE_SIZE";
 
 /// What becomes of spans.
 #[derive(Debug, Default)]
-pub(super) struct Counts {
+pub(super) struct SpanCounts {
     queued: AtomicUsize,
     dropped: AtomicU64,
     /// Whether the last batch was not taken; its change is said once.
     unreachable: AtomicBool,
 }
 
-impl Counts {
+impl SpanCounts {
     /// Spans that are on their way.
     pub(super) fn queued(&self) -> usize {
         self.queued.load(Ordering::Relaxed)
@@ -43,7 +43,7 @@ impl Counts {
     }
 
     /// Some will never arrive.
-    pub(super) fn drop_some(&self, count: usize) {
+    pub(super) fn add_dropped(&self, count: usize) {
         self.dropped.fetch_add(u64::try_from(count).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
@@ -51,7 +51,7 @@ impl Counts {
         let entered = self.queued.fetch_add(1, Ordering::Relaxed) < most;
         if !entered {
             self.leave(1);
-            self.drop_some(1);
+            self.add_dropped(1);
         }
         entered
     }
@@ -62,7 +62,7 @@ impl Counts {
 
     fn sent(&self, count: usize, result: &OTelSdkResult) {
         if let Err(error) = result {
-            self.drop_some(count);
+            self.add_dropped(count);
             if !self.unreachable.swap(true, Ordering::Relaxed) {
                 tracing::warn!(%error, "the collector of traces cannot be reached; said once until it can be");
             }
@@ -79,7 +79,7 @@ impl Counts {
 pub(super) fn provider(
     endpoint: &Endpoint,
     ratio: Option<Ratio>,
-    counts: &Arc<Counts>,
+    counts: &Arc<SpanCounts>,
 ) -> Result<SdkTracerProvider, String> {
     let cannot = |error: String| format!("traces cannot be sent to {endpoint}: {error}");
     let client = Collector::new().map_err(|error| cannot(error.to_string()))?;
@@ -90,7 +90,7 @@ pub(super) fn provider(
         .build()
         .map_err(|error| cannot(error.to_string()))?;
     let most = std::env::var(QUEUE_VARIABLE).ok().and_then(|set| set.trim().parse().ok()).unwrap_or(QUEUE);
-    let watched = Watched { exporter, counts: Arc::clone(counts) };
+    let watched = CountingExporter { exporter, counts: Arc::clone(counts) };
     let config = BatchConfigBuilder::default().with_max_queue_size(most).build();
     let batches = BatchSpanProcessor::builder(watched).with_batch_config(config).build();
     let queue = Queue { batches, most, counts: Arc::clone(counts) };
@@ -121,7 +121,7 @@ fn resource() -> Resource {
 struct Queue {
     batches: BatchSpanProcessor,
     most: usize,
-    counts: Arc<Counts>,
+    counts: Arc<SpanCounts>,
 }
 
 impl SpanProcessor for Queue {
@@ -150,12 +150,12 @@ impl SpanProcessor for Queue {
 
 /// Sends batches, and says once when they are not taken and once when they are again.
 #[derive(Debug)]
-struct Watched {
+struct CountingExporter {
     exporter: Otlp,
-    counts: Arc<Counts>,
+    counts: Arc<SpanCounts>,
 }
 
-impl SpanExporter for Watched {
+impl SpanExporter for CountingExporter {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let count = batch.len();
         let result = self.exporter.export(batch).await;

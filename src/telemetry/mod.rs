@@ -21,7 +21,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, fmt};
 
 use crate::config::{Config, Log, LogFormat};
-use export::Counts;
+use export::SpanCounts;
 pub use request::{Traces, stage};
 use throttle::Throttle;
 
@@ -33,7 +33,7 @@ const SCOPE: &str = "oncelog";
 /// What has been started, to be ended when nothing runs any more.
 pub struct Telemetry {
     tracing: Option<(SdkTracerProvider, Arc<Traces>)>,
-    counts: Arc<Counts>,
+    counts: Arc<SpanCounts>,
 }
 
 /// Starts logging and tracing for the whole process. To be called once, before anything logs.
@@ -43,7 +43,7 @@ pub struct Telemetry {
 pub fn init(config: &Config) -> Result<Telemetry, String> {
     let log = &config.log;
     let filter = EnvFilter::try_new(&log.level).map_err(|error| format!("log.level {:?}: {error}", log.level))?;
-    let counts = Arc::new(Counts::default());
+    let counts = Arc::new(SpanCounts::default());
     let cannot = |error| format!("logging cannot start: {error}");
     let throttle =
         Throttle::start(log.max_lines_per_second).map_err(|error| format!("logging cannot start: {error}"))?;
@@ -104,7 +104,7 @@ impl Telemetry {
     pub fn finish(self) {
         let Some((provider, traces)) = self.tracing else { return };
         traces.stop();
-        if let Err(error) = provider.shutdown_with_timeout(export::FAREWELL) {
+        if let Err(error) = provider.shutdown_with_timeout(export::SHUTDOWN_TIMEOUT) {
             let lost = self.counts.queued();
             tracing::warn!(%error, lost, "traces not delivered before the end");
         }

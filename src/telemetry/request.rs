@@ -9,14 +9,14 @@ use tracing::{Instrument, Span};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 
 use super::SENT;
-use super::export::Counts;
+use super::export::SpanCounts;
 use super::traceparent;
 use super::transactions::Transactions;
-use crate::api::service::{Incoming, Peer, Pending, Reply};
-use crate::api::traces::{self as api, Fact, Trace};
+use crate::api::service::{Incoming, Peer, Reply, ReplyFuture};
+use crate::api::traces::{self as api, Trace, TraceFact};
 use crate::engine::batch::Header;
 use crate::engine::{Producer, Refusal, TransactionalId};
-use crate::runtime::tracks::{Moment, Tracks};
+use crate::runtime::tracks::{Moment, TxnTracer};
 
 /// Longest text of a client that is passed on, in characters: a name of a topic has 249 at most.
 const TEXT_CHARS: usize = 256;
@@ -24,11 +24,11 @@ const TEXT_CHARS: usize = 256;
 /// Keeps traces of requests and of transactions, and knows which belong together.
 pub struct Traces {
     transactions: Arc<Transactions>,
-    counts: Arc<Counts>,
+    counts: Arc<SpanCounts>,
 }
 
 impl Traces {
-    pub(super) fn new(tracer: SdkTracer, counts: Arc<Counts>) -> Self {
+    pub(super) fn new(tracer: SdkTracer, counts: Arc<SpanCounts>) -> Self {
         Self { transactions: Arc::new(Transactions::new(tracer, Arc::clone(&counts))), counts }
     }
 
@@ -44,13 +44,13 @@ impl Traces {
     }
 }
 
-impl Tracks for Traces {
+impl TxnTracer for Traces {
     fn note(&self, moment: &Moment<'_>) {
-        self.transactions.note(moment);
+        self.transactions.record(moment);
     }
 
     fn follows(&self, number: u64) -> bool {
-        self.transactions.follows(number)
+        self.transactions.is_traced(number)
     }
 
     fn trace_id(&self, id: &TransactionalId) -> Option<String> {
@@ -82,9 +82,9 @@ impl api::Traces for Traces {
         if let Some(client_id) = &request.client_id {
             span.set_attribute("messaging.client.id", shorten(client_id));
         }
-        let known = Mutex::new(Known::default());
+        let known = Mutex::new(RequestFacts::default());
         let transactions = Arc::clone(&self.transactions);
-        Some(Arc::new(Request { span, shown, context, transactions, known }))
+        Some(Arc::new(Request { span, log_span: shown, context, transactions, facts: known }))
     }
 }
 
@@ -92,21 +92,21 @@ impl api::Traces for Traces {
 struct Request {
     span: Span,
     /// What lines of the log show of it.
-    shown: Span,
+    log_span: Span,
     context: SpanContext,
     transactions: Arc<Transactions>,
-    known: Mutex<Known>,
+    facts: Mutex<RequestFacts>,
 }
 
 /// What is known of a request so far.
 #[derive(Default)]
-struct Known {
+struct RequestFacts {
     id: Option<TransactionalId>,
     /// The transaction that it points to.
     linked: Option<SpanContext>,
     topics: Topics,
     /// How many partitions it names, and the index of the last one.
-    places: (i64, i32),
+    partitions: (i64, i32),
     messages: Option<i64>,
     refused: Option<Refusal>,
     answered: bool,
@@ -122,25 +122,25 @@ enum Topics {
 }
 
 impl Trace for Request {
-    fn follow(&self, work: Pending) -> Pending {
-        Box::pin(work.instrument(self.shown.clone()).instrument(self.span.clone()))
+    fn follow(&self, work: ReplyFuture) -> ReplyFuture {
+        Box::pin(work.instrument(self.log_span.clone()).instrument(self.span.clone()))
     }
 
-    fn note(&self, fact: Fact<'_>) {
+    fn record(&self, fact: TraceFact<'_>) {
         match fact {
-            Fact::Transaction(id) => self.note_transaction(id),
-            Fact::Producer(producer) => self.note_producer(producer),
-            Fact::Place { topic, index } => self.known.lock().note_place(topic, index),
-            Fact::Batch { header, bytes } => self.note_batch(header, bytes),
-            Fact::Refused(refusal) => {
-                let mut known = self.known.lock();
+            TraceFact::Transaction(id) => self.record_transaction(id),
+            TraceFact::Producer(producer) => self.record_producer(producer),
+            TraceFact::Partition { topic, index } => self.facts.lock().record_partition(topic, index),
+            TraceFact::Batch { header, bytes } => self.record_batch(header, bytes),
+            TraceFact::Refused(refusal) => {
+                let mut known = self.facts.lock();
                 known.refused = known.refused.or(Some(refusal));
             }
         }
     }
 
-    fn answered(&self, reply: &Reply) {
-        self.known.lock().answered = true;
+    fn responded(&self, reply: &Reply) {
+        self.facts.lock().answered = true;
         if let Reply::Close(why) = reply {
             self.span.set_status(Status::error(why.clone()));
         }
@@ -148,11 +148,11 @@ impl Trace for Request {
 }
 
 impl Request {
-    fn note_transaction(&self, id: &str) {
+    fn record_transaction(&self, id: &str) {
         self.span.set_attribute("kafka.transactional_id", shorten(id));
         let id = TransactionalId::from(id);
         let linked = self.link(&id);
-        let mut known = self.known.lock();
+        let mut known = self.facts.lock();
         known.linked = linked;
         known.id = Some(id);
     }
@@ -164,17 +164,17 @@ impl Request {
         Some(context)
     }
 
-    fn note_producer(&self, producer: Producer) {
+    fn record_producer(&self, producer: Producer) {
         self.span.set_attribute("kafka.producer_id", producer.id);
         self.span.set_attribute("kafka.producer_epoch", i64::from(producer.epoch));
     }
 
-    fn note_batch(&self, header: &Header, bytes: &[u8]) {
+    fn record_batch(&self, header: &Header, bytes: &[u8]) {
         let contexts = traceparent::of_batch(bytes);
         for context in &contexts {
             self.span.add_link(context.clone());
         }
-        let mut known = self.known.lock();
+        let mut known = self.facts.lock();
         let first = known.messages.is_none();
         known.messages = Some(known.messages.unwrap_or(0).saturating_add(i64::from(header.count)));
         if let Some(id) = known.id.as_ref().filter(|_| header.is_transactional()) {
@@ -182,14 +182,14 @@ impl Request {
         }
         drop(known);
         if let Some(producer) = header.producer().filter(|_| first) {
-            self.note_producer(producer);
+            self.record_producer(producer);
         }
     }
 }
 
-impl Known {
-    fn note_place(&mut self, topic: &str, index: i32) {
-        self.places = (self.places.0.saturating_add(1), index);
+impl RequestFacts {
+    fn record_partition(&mut self, topic: &str, index: i32) {
+        self.partitions = (self.partitions.0.saturating_add(1), index);
         match &self.topics {
             Topics::None => self.topics = Topics::One(topic.to_owned()),
             Topics::One(first) if first == topic => {}
@@ -201,12 +201,12 @@ impl Known {
 impl Drop for Request {
     /// The end: what only now is known, or counted, of the request.
     fn drop(&mut self) {
-        let known = std::mem::take(self.known.get_mut());
+        let known = std::mem::take(self.facts.get_mut());
         if let Some(id) = known.id.filter(|_| known.linked.is_none()) {
             // The request that began the transaction could not point to it before.
             drop(self.link(&id));
         }
-        let (places, index) = known.places;
+        let (places, index) = known.partitions;
         if places > 0 {
             self.span.set_attribute("kafka.partitions", places);
         }

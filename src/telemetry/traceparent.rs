@@ -10,9 +10,9 @@ const NAME: &[u8] = b"traceparent";
 const LENGTH: usize = 55;
 /// A batch is looked through within these bounds: packed records are unpacked for nothing else.
 const SEARCH: Search =
-    Search { plain_bytes: 256 << 10, unpacked_bytes: 64 << 10, values: MOST_OF_A_BATCH, value_bytes: LENGTH };
+    Search { plain_bytes: 256 << 10, decompressed_bytes: 64 << 10, values: MAX_PER_BATCH, value_bytes: LENGTH };
 /// Different contexts that are taken from one batch.
-const MOST_OF_A_BATCH: usize = 8;
+const MAX_PER_BATCH: usize = 8;
 
 /// The different contexts that the records of a batch carry, as far as they are looked for.
 pub(super) fn of_batch(batch: &[u8]) -> Vec<SpanContext> {

@@ -14,44 +14,44 @@ use opentelemetry::trace::{Event, Span as _, SpanContext, Tracer};
 use opentelemetry_sdk::trace::{SdkTracer, Span};
 use parking_lot::Mutex;
 
-use super::export::Counts;
-use crate::engine::txn::end::Cause;
-use crate::engine::{Outcome, PartId, Producer, TransactionalId};
-use crate::runtime::post::MarkResult;
-use crate::runtime::tracks::{Moment, Place};
+use super::export::SpanCounts;
+use crate::engine::txn::end::EndCause;
+use crate::engine::{Outcome, PartitionId, Producer, TransactionalId};
+use crate::runtime::messages::MarkerStatus;
+use crate::runtime::tracks::{Moment, NamedPartition};
 
 /// Transactions that are followed at one time.
-const FOLLOWED: usize = 4_096;
+const MAX_TRACED: usize = 4_096;
 /// Produce requests, and contexts of producers, that one transaction points to: the latest.
-const LINKS: usize = 32;
+const MAX_LINKS: usize = 32;
 /// Events of one transaction that are kept.
-const EVENTS: usize = 64;
+const MAX_EVENTS: usize = 64;
 /// Failed tries of one marker that are kept: a full disk gives one a second.
-const FAILURES: usize = 4;
+const MAX_FAILURES: usize = 4;
 /// Partitions of one transaction whose markers get spans.
-const MARKERS: usize = 256;
+const MAX_MARKERS: usize = 256;
 
 /// The transactions that are followed.
 pub(super) struct Transactions {
     tracer: SdkTracer,
-    counts: Arc<Counts>,
-    followed: Mutex<Followed>,
+    counts: Arc<SpanCounts>,
+    traced: Mutex<TracedTxns>,
 }
 
 #[derive(Default)]
-struct Followed {
-    by_number: BTreeMap<u64, Track>,
+struct TracedTxns {
+    by_number: BTreeMap<u64, TxnTrace>,
     /// The latest of each id.
     by_id: BTreeMap<TransactionalId, u64>,
-    by_debt: BTreeMap<u64, u64>,
+    by_decision: BTreeMap<u64, u64>,
 }
 
 /// What is known of one transaction so far.
-struct Track {
+struct TxnTrace {
     id: TransactionalId,
     span: Span,
-    /// When its end was first wanted; anew if nothing came of it.
-    asked: Option<SystemTime>,
+    /// When its end was first wanted; again if nothing came of it.
+    requested: Option<SystemTime>,
     undone: bool,
     /// How many events came before that.
     earlier: usize,
@@ -60,7 +60,7 @@ struct Track {
     requests: VecDeque<SpanContext>,
     producers: VecDeque<SpanContext>,
     /// Where all of it is on disk.
-    sealed: Vec<(PartId, SystemTime)>,
+    sealed: Vec<(PartitionId, SystemTime)>,
     /// What else happened.
     events: Vec<Event>,
 }
@@ -69,19 +69,19 @@ struct Decided {
     at: SystemTime,
     debt: Option<u64>,
     outcome: Outcome,
-    cause: Cause,
+    cause: EndCause,
     /// When the first marker was ordered. The decision may reach the disk later, with the markers.
-    first_order: Option<SystemTime>,
-    markers: BTreeMap<PartId, Marker>,
+    first_request: Option<SystemTime>,
+    markers: BTreeMap<PartitionId, Marker>,
     /// Partitions in all, those without a marker's span included.
     partitions: usize,
 }
 
 struct Marker {
-    place: Place,
-    ordered: Option<SystemTime>,
+    partition: NamedPartition,
+    requested: Option<SystemTime>,
     appended: Option<SystemTime>,
-    ended: Option<(SystemTime, MarkResult)>,
+    ended: Option<(SystemTime, MarkerStatus)>,
     failures: Vec<Event>,
 }
 
@@ -92,46 +92,46 @@ fn now() -> SystemTime {
 }
 
 impl Transactions {
-    pub(super) fn new(tracer: SdkTracer, counts: Arc<Counts>) -> Self {
-        Self { tracer, counts, followed: Mutex::default() }
+    pub(super) fn new(tracer: SdkTracer, counts: Arc<SpanCounts>) -> Self {
+        Self { tracer, counts, traced: Mutex::default() }
     }
 
     /// The id's latest transaction, if it is followed.
     pub(super) fn context(&self, id: &TransactionalId) -> Option<SpanContext> {
-        let followed = self.followed.lock();
+        let followed = self.traced.lock();
         let track = followed.by_number.get(followed.by_id.get(id)?)?;
         Some(track.span.span_context().clone())
     }
 
     /// A Produce of the id's transaction, and what its records say of where they come from.
     pub(super) fn produced(&self, id: &TransactionalId, request: Option<&SpanContext>, producers: Vec<SpanContext>) {
-        let mut followed = self.followed.lock();
+        let mut followed = self.traced.lock();
         let Some(number) = followed.by_id.get(id).copied() else { return };
         let Some(track) = followed.by_number.get_mut(&number) else { return };
         if let Some(request) = request {
-            keep(&mut track.requests, request.clone());
+            push_link(&mut track.requests, request.clone());
         }
         for producer in producers {
             if !track.producers.contains(&producer) {
-                keep(&mut track.producers, producer);
+                push_link(&mut track.producers, producer);
             }
         }
     }
 
-    pub(super) fn note(&self, moment: &Moment<'_>) {
+    pub(super) fn record(&self, moment: &Moment<'_>) {
         let at = now();
         match *moment {
             Moment::Begun { number, id, producer, found_since_wall_ms } => {
-                self.begin((number, id), producer, found_since_wall_ms);
+                self.begin(number, id, producer, found_since_wall_ms);
             }
-            Moment::Asked { number, outcome, cause } => self.change(number, |track| {
-                if track.asked.is_none() || track.undone {
-                    (track.asked, track.undone, track.earlier) = (Some(at), false, track.events.len());
+            Moment::EndRequested { number, outcome, cause } => self.change(number, |track| {
+                if track.requested.is_none() || track.undone {
+                    (track.requested, track.undone, track.earlier) = (Some(at), false, track.events.len());
                 }
-                track.event(Event::new("asked", at, spans::verdict(outcome, cause).into(), 0));
+                track.event(Event::new("asked", at, spans::end_attributes(outcome, cause).into(), 0));
             }),
             Moment::Sealed { number, part } => self.change(number, |track| {
-                if track.sealed.len() < MARKERS {
+                if track.sealed.len() < MAX_MARKERS {
                     track.sealed.push((part, at));
                 }
             }),
@@ -141,25 +141,27 @@ impl Transactions {
                 track.event(Event::new("undone", at, Vec::new(), 0));
             }),
             Moment::Decided { number, debt, outcome, cause, places, partitions } => {
-                let decided = Decided::new((at, debt), (outcome, cause), (places, partitions));
+                let decided = Decided::new(at, debt, outcome, cause, places, partitions);
                 self.decide(number, decided);
             }
-            Moment::Ordered { debt, part } => self.mark(debt, part, |decided, part| {
-                decided.first_order.get_or_insert(at);
-                decided.change(part, |marker| marker.ordered = marker.ordered.or(Some(at)));
+            Moment::MarkerRequested { debt, part } => self.change_decided(debt, part, |decided, part| {
+                decided.first_request.get_or_insert(at);
+                decided.change(part, |marker| marker.requested = marker.requested.or(Some(at)));
             }),
-            Moment::Appended { debt, part } => self.mark(debt, part, |decided, part| {
+            Moment::MarkerAppended { debt, part } => self.change_decided(debt, part, |decided, part| {
                 decided.change(part, |marker| marker.appended = marker.appended.or(Some(at)));
             }),
-            Moment::Marked { debt, part, result } => {
-                self.mark(debt, part, |decided, part| decided.change(part, |marker| marker.heard(at, result)));
+            Moment::MarkerReported { debt, part, result } => {
+                self.change_decided(debt, part, |decided, part| {
+                    decided.change(part, |marker| marker.record(at, result))
+                });
             }
-            Moment::Over { debt } => {
-                let number = self.followed.lock().by_debt.get(&debt).copied();
+            Moment::Finished { debt } => {
+                let number = self.traced.lock().by_decision.get(&debt).copied();
                 number.into_iter().for_each(|number| self.end(number, at));
             }
             Moment::Fenced { id, old, new, reason } => {
-                let number = self.followed.lock().by_id.get(id).copied();
+                let number = self.traced.lock().by_id.get(id).copied();
                 let fenced = || Event::new("fenced", at, spans::fenced(old, new, reason), 0);
                 number.into_iter().for_each(|number| self.change(number, |track| track.event(fenced())));
             }
@@ -168,7 +170,7 @@ impl Transactions {
 
     /// Nothing more will be told of them: those that are open are sent as they stand.
     pub(super) fn stop(&self) {
-        let Followed { by_number, .. } = std::mem::take(&mut *self.followed.lock());
+        let TracedTxns { by_number, .. } = std::mem::take(&mut *self.traced.lock());
         let at = now();
         for (_, mut track) in by_number {
             track.event(Event::new("broker stops", at, Vec::new(), 0));
@@ -177,14 +179,14 @@ impl Transactions {
     }
 
     /// Whether a transaction is followed is decided when it begins, and for all of it.
-    fn begin(&self, (number, id): (u64, &TransactionalId), producer: Producer, found_since_wall_ms: Option<i64>) {
+    fn begin(&self, number: u64, id: &TransactionalId, producer: Producer, found_since_wall_ms: Option<i64>) {
         let started = found_since_wall_ms
             .and_then(|ms| SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(u64::try_from(ms).ok()?)));
-        if self.followed.lock().by_number.len() >= FOLLOWED {
-            self.counts.drop_some(1);
+        if self.traced.lock().by_number.len() >= MAX_TRACED {
+            self.counts.add_dropped(1);
             return;
         }
-        let mut builder = self.tracer.span_builder("transaction").with_attributes(spans::about(id, producer));
+        let mut builder = self.tracer.span_builder("transaction").with_attributes(spans::txn_attributes(id, producer));
         builder.start_time = started;
         let mut span = self.tracer.build_with_context(builder, &opentelemetry::Context::new());
         if !span.is_recording() {
@@ -193,18 +195,18 @@ impl Transactions {
         if started.is_some() {
             span.set_attribute(KeyValue::new("oncelog.transaction.found_at_start", true));
         }
-        let mut followed = self.followed.lock();
-        followed.by_number.insert(number, Track::new(id.clone(), span));
+        let mut followed = self.traced.lock();
+        followed.by_number.insert(number, TxnTrace::new(id.clone(), span));
         followed.by_id.insert(id.clone(), number);
     }
 
     fn decide(&self, number: u64, decided: Decided) {
         let (at, debt) = (decided.at, decided.debt);
-        let mut followed = self.followed.lock();
+        let mut followed = self.traced.lock();
         let Some(track) = followed.by_number.get_mut(&number) else { return };
         track.decided = Some(decided);
         if let Some(debt) = debt {
-            followed.by_debt.insert(debt, number);
+            followed.by_decision.insert(debt, number);
             return;
         }
         drop(followed);
@@ -212,50 +214,50 @@ impl Transactions {
     }
 
     fn end(&self, number: u64, at: SystemTime) {
-        let track = self.followed.lock().take(number);
+        let track = self.traced.lock().take(number);
         if let Some(track) = track {
             spans::send(&self.tracer, track, at);
         }
     }
 
-    fn change(&self, number: u64, change: impl FnOnce(&mut Track)) {
-        if let Some(track) = self.followed.lock().by_number.get_mut(&number) {
+    fn change(&self, number: u64, change: impl FnOnce(&mut TxnTrace)) {
+        if let Some(track) = self.traced.lock().by_number.get_mut(&number) {
             change(track);
         }
     }
 
-    pub(super) fn follows(&self, number: u64) -> bool {
-        self.followed.lock().by_number.contains_key(&number)
+    pub(super) fn is_traced(&self, number: u64) -> bool {
+        self.traced.lock().by_number.contains_key(&number)
     }
 
-    fn mark(&self, debt: u64, part: PartId, change: impl FnOnce(&mut Decided, PartId)) {
-        let mut followed = self.followed.lock();
-        let Some(number) = followed.by_debt.get(&debt).copied() else { return };
+    fn change_decided(&self, debt: u64, part: PartitionId, change: impl FnOnce(&mut Decided, PartitionId)) {
+        let mut followed = self.traced.lock();
+        let Some(number) = followed.by_decision.get(&debt).copied() else { return };
         if let Some(decided) = followed.by_number.get_mut(&number).and_then(|track| track.decided.as_mut()) {
             change(decided, part);
         }
     }
 }
 
-impl Followed {
-    fn take(&mut self, number: u64) -> Option<Track> {
+impl TracedTxns {
+    fn take(&mut self, number: u64) -> Option<TxnTrace> {
         let track = self.by_number.remove(&number)?;
         if self.by_id.get(&track.id) == Some(&number) {
             self.by_id.remove(&track.id);
         }
         if let Some(debt) = track.decided.as_ref().and_then(|decided| decided.debt) {
-            self.by_debt.remove(&debt);
+            self.by_decision.remove(&debt);
         }
         Some(track)
     }
 }
 
-impl Track {
+impl TxnTrace {
     fn new(id: TransactionalId, span: Span) -> Self {
         Self {
             id,
             span,
-            asked: None,
+            requested: None,
             undone: false,
             earlier: 0,
             decided: None,
@@ -267,7 +269,7 @@ impl Track {
     }
 
     fn event(&mut self, event: Event) {
-        if self.events.len() < EVENTS {
+        if self.events.len() < MAX_EVENTS {
             self.events.push(event);
         }
     }
@@ -275,16 +277,19 @@ impl Track {
 
 impl Decided {
     fn new(
-        (at, debt): (SystemTime, Option<u64>),
-        (outcome, cause): (Outcome, Cause),
-        (places, partitions): (&[Place], usize),
+        at: SystemTime,
+        debt: Option<u64>,
+        outcome: Outcome,
+        cause: EndCause,
+        places: &[NamedPartition],
+        partitions: usize,
     ) -> Self {
-        let shown = places.iter().take(MARKERS);
+        let shown = places.iter().take(MAX_MARKERS);
         let markers = shown.map(|place| (place.part, Marker::at(place.clone()))).collect();
-        Self { at, debt, outcome, cause, first_order: None, markers, partitions }
+        Self { at, debt, outcome, cause, first_request: None, markers, partitions }
     }
 
-    fn change(&mut self, part: PartId, change: impl FnOnce(&mut Marker)) {
+    fn change(&mut self, part: PartitionId, change: impl FnOnce(&mut Marker)) {
         if let Some(marker) = self.markers.get_mut(&part) {
             change(marker);
         }
@@ -292,17 +297,17 @@ impl Decided {
 }
 
 impl Marker {
-    fn at(place: Place) -> Self {
-        Self { place, ordered: None, appended: None, ended: None, failures: Vec::new() }
+    fn at(place: NamedPartition) -> Self {
+        Self { partition: place, requested: None, appended: None, ended: None, failures: Vec::new() }
     }
 
-    fn heard(&mut self, at: SystemTime, result: MarkResult) {
+    fn record(&mut self, at: SystemTime, result: MarkerStatus) {
         match result {
-            MarkResult::Synced | MarkResult::Gone | MarkResult::Parked => self.ended = Some((at, result)),
-            MarkResult::Failed(refusal) => {
+            MarkerStatus::Synced | MarkerStatus::Gone | MarkerStatus::Parked => self.ended = Some((at, result)),
+            MarkerStatus::Failed(refusal) => {
                 // Not in the file after all; the next try is another order.
                 self.appended = None;
-                if self.failures.len() < FAILURES {
+                if self.failures.len() < MAX_FAILURES {
                     let why = KeyValue::new("error.type", crate::wire::codes::name(refusal));
                     self.failures.push(Event::new("not written, to be tried again", at, vec![why], 0));
                 }
@@ -311,8 +316,8 @@ impl Marker {
     }
 }
 
-fn keep(kept: &mut VecDeque<SpanContext>, context: SpanContext) {
-    if kept.len() >= LINKS {
+fn push_link(kept: &mut VecDeque<SpanContext>, context: SpanContext) {
+    if kept.len() >= MAX_LINKS {
         kept.pop_front();
     }
     kept.push_back(context);

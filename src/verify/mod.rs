@@ -13,18 +13,18 @@ use std::sync::Arc;
 use crate::backup::differences;
 use crate::cli::Verify;
 use crate::clock::Clock;
-use crate::engine::PartId;
+use crate::engine::PartitionId;
 use crate::engine::catalog::Topic;
-use crate::engine::ledger::rows::PartRow;
+use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::segments::partition_dir;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
-use crate::store::journal::{self, Recorded, Replayed};
+use crate::store::journal::{self, ReplayedLog, StoredJournal};
 use crate::store::log::{
-    Belongs, Finding, OpenHow, Verified, Weight, belongs_to, dirs_with_records, is_younger, verify,
+    DirOwner, Finding, FindingKind, LogFacts, VerifiedLog, dir_owner, dirs_with_records, is_from_unknown_start, verify,
 };
-use crate::store::meta::{Inspected, accept_copy, inspect};
+use crate::store::meta::{InspectedMeta, accept_copy, inspect};
 use crate::store::os_disk::OsDisk;
 use overlay::Overlay;
 use report::{Progress, Report};
@@ -35,10 +35,10 @@ const SHARED_MEMORY: &str = "/dev/shm";
 
 /// Why the program ends with a code other than 0.
 #[derive(Debug, thiserror::Error)]
-pub enum Unsound {
+pub enum VerifyError {
     /// Something is damaged, or could not be read; one sentence.
     #[error("{0}")]
-    Found(String),
+    Failed(String),
     /// Whoever runs the command may not read this file or directory. Nothing is known of the data then.
     #[error("{} cannot be read: run it as the broker's user", .0.display())]
     Denied(PathBuf),
@@ -47,9 +47,9 @@ pub enum Unsound {
     Output(#[from] io::Error),
 }
 
-impl From<StoreError> for Unsound {
+impl From<StoreError> for VerifyError {
     fn from(error: StoreError) -> Self {
-        Self::Found(error.to_string())
+        Self::Failed(error.to_string())
     }
 }
 
@@ -57,16 +57,16 @@ impl From<StoreError> for Unsound {
 ///
 /// # Errors
 /// What is wrong.
-pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Unsound> {
+pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
     let shown = root.display();
     if let Some(path) = access::denied(root) {
-        return Err(Unsound::Denied(path));
+        return Err(VerifyError::Denied(path));
     }
     if !root.join("meta.db").exists() {
-        return Err(Unsound::Found(format!("{shown} holds no data of oncelog: there is no meta.db")));
+        return Err(VerifyError::Failed(format!("{shown} holds no data of oncelog: there is no meta.db")));
     }
-    let _lock = DirLock::look(root).map_err(|error| {
-        Unsound::Found(if error.kind() == io::ErrorKind::WouldBlock {
+    let _lock = DirLock::take_shared(root).map_err(|error| {
+        VerifyError::Failed(if error.kind() == io::ErrorKind::WouldBlock {
             format!("{shown} is in use by {}: stop it first, or verify a backup", dir_lock::holder(root))
         } else {
             format!("{shown}: {error}")
@@ -74,7 +74,7 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Unsou
     })?;
     let clock = Clock::system();
     let mut report = Report::default();
-    let overlay = Arc::new(Overlay::new(OsDisk::to_read(root)?));
+    let overlay = Arc::new(Overlay::new(OsDisk::read_only(root)?));
     let scratch = [std::env::temp_dir(), PathBuf::from(SHARED_MEMORY)];
     let mut is_journal_in_the_way = false;
     let started = match inspect(root, &*overlay, &scratch, clock.now().wall_ms) {
@@ -97,33 +97,34 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Unsou
         }
         Err(error) => return Err(error.into()),
     };
-    report.add(compared(root, started)?);
+    report.add(compare_manifest(root, started)?);
     let accepts = flags.accept_copy && !is_journal_in_the_way && (report.damaged == 0 || flags.even_damaged);
     if report.refused.is_some() && accepts {
         accept_copy(root)?;
         report.accepted = true;
     }
     out.write_all(if flags.json { report.json()? } else { report.text() }.as_bytes())?;
-    report.verdict(&shown.to_string()).map_err(Unsound::Found)
+    report.verdict(&shown.to_string()).map_err(VerifyError::Failed)
 }
 
 /// Where a partition lies, and what is known of it.
-struct Part<'a> {
-    id: PartId,
+struct StoredPartition<'a> {
+    id: PartitionId,
     topic: &'a Topic,
-    row: Option<&'a PartRow>,
+    row: Option<&'a PartitionRow>,
     dir: PathBuf,
-    replayed: Replayed,
+    replayed: ReplayedLog,
 }
 
 /// Reads the logs as they will be when a start has replayed the journal.
-fn read(overlay: &Arc<Overlay>, found: &Inspected, clock: &Clock, report: &mut Report) -> Result<(), Unsound> {
+fn read(overlay: &Arc<Overlay>, found: &InspectedMeta, clock: &Clock, report: &mut Report) -> Result<(), VerifyError> {
     let disk = Arc::clone(overlay) as Arc<dyn Disk>;
-    let mut replayed = journal::apply_all(&disk, found.journal.as_ref().unwrap_or(&Recorded::default()), &found.rows)?;
-    let rows: BTreeMap<PartId, &PartRow> = found.rows.parts.iter().map(|(part, row)| (*part, row)).collect();
-    let parts: Vec<Part<'_>> = (found.rows.topics.iter())
+    let mut replayed =
+        journal::apply_all(&disk, found.journal.as_ref().unwrap_or(&StoredJournal::default()), &found.rows)?;
+    let rows: BTreeMap<PartitionId, &PartitionRow> = found.rows.parts.iter().map(|(part, row)| (*part, row)).collect();
+    let parts: Vec<StoredPartition<'_>> = (found.rows.topics.iter())
         .flat_map(|topic| topic.parts.iter().zip(0..).map(move |(id, index)| (topic, *id, index)))
-        .map(|(topic, id, index)| Part {
+        .map(|(topic, id, index)| StoredPartition {
             id,
             topic,
             row: rows.get(&id).copied(),
@@ -137,7 +138,7 @@ fn read(overlay: &Arc<Overlay>, found: &Inspected, clock: &Clock, report: &mut R
     let transactions = Transactions::new(found);
     let mut progress = Progress::new(clock, parts.iter().map(|part| size_of(&*disk, &part.dir)).sum());
     for part in &parts {
-        let mut log = read_part(&disk, part, (found, &transactions), &mut progress)?;
+        let mut log = read_part(&disk, part, found, &transactions, &mut progress)?;
         if let Some(why) = &part.replayed.damage {
             log.findings.push(Finding::damage(
                 part.dir.clone(),
@@ -146,53 +147,58 @@ fn read(overlay: &Arc<Overlay>, found: &Inspected, clock: &Clock, report: &mut R
             ));
         }
         for open in &log.open {
-            log.findings.extend(transactions.judge(part.id, &part.dir, open));
+            log.findings.extend(transactions.check_open(part.id, &part.dir, open));
         }
         report.records = report.records.saturating_add(log.records);
         report.bytes = report.bytes.saturating_add(log.bytes);
         report.add(log.findings);
     }
-    report.add(strangers(&*disk, found, &parts)?);
+    report.add(unknown_dirs(&*disk, found, &parts)?);
     report.add(overlay.findings());
     Ok(())
 }
 
 fn read_part(
     disk: &Arc<dyn Disk>,
-    part: &Part<'_>,
-    (found, transactions): (&Inspected, &Transactions<'_>),
+    part: &StoredPartition<'_>,
+    found: &InspectedMeta,
+    transactions: &Transactions<'_>,
     progress: &mut Progress<'_>,
-) -> Result<Verified, Unsound> {
+) -> Result<VerifiedLog, VerifyError> {
     let damaged = |what: &str| {
         let findings = vec![Finding::damage(part.dir.clone(), None, what)];
-        Ok(Verified { findings, ..Verified::default() })
+        Ok(VerifiedLog { findings, ..VerifiedLog::default() })
     };
     let Some(row) = part.row else { return damaged("meta.db does not know how far this partition had come") };
     let witness = transactions.reached(part.id).max(part.replayed.end);
-    match belongs_to(&**disk, &part.dir)? {
+    match dir_owner(&**disk, &part.dir)? {
         // A partition has none until it is first used.
-        Belongs::Absent if row.point.is_none() && witness.max(row.log_start) == 0 => {
-            return Ok(Verified::default());
+        DirOwner::Absent if row.point.is_none() && witness.max(row.log_start) == 0 => {
+            return Ok(VerifiedLog::default());
         }
-        Belongs::Absent => return damaged("the directory is missing"),
-        Belongs::To(topic) if topic != part.topic.id => return damaged("the files are those of another topic"),
-        Belongs::To(_) | Belongs::Nameless => {}
+        DirOwner::Absent => return damaged("the directory is missing"),
+        DirOwner::Topic(topic) if topic != part.topic.id => return damaged("the files are those of another topic"),
+        DirOwner::Topic(_) | DirOwner::Unknown => {}
     }
-    let how = OpenHow {
+    let how = LogFacts {
         point: row.point,
         log_start: row.log_start,
         clean: found.boot.clean,
-        witness,
+        proven_end: witness,
         starts: &found.boot.starts,
     };
     Ok(verify(disk, &part.dir, &how, &mut |bytes| progress.read(bytes))?)
 }
 
 /// Directories with records that no partition has.
-fn strangers(disk: &dyn Disk, found: &Inspected, parts: &[Part<'_>]) -> Result<Vec<Finding>, StoreError> {
+fn unknown_dirs(
+    disk: &dyn Disk,
+    found: &InspectedMeta,
+    parts: &[StoredPartition<'_>],
+) -> Result<Vec<Finding>, StoreError> {
     let known: BTreeSet<&Path> = parts.iter().map(|part| part.dir.as_path()).collect();
     let unknown = dirs_with_records(disk)?.into_iter().map(PathBuf::from).filter(|dir| !known.contains(dir.as_path()));
-    let judge = |dir: PathBuf| match known.is_empty() || is_younger(disk, &dir, &found.boot.starts) {
+    let judge = |dir: PathBuf| match known.is_empty() || is_from_unknown_start(disk, &dir, &found.boot.starts) {
         true => Finding::damage(dir, None, "holds records of a topic that meta.db does not know"),
         false => Finding::unfinished(dir, None, "is left of a deleted topic, and the next start removes it"),
     };
@@ -207,22 +213,22 @@ fn size_of(disk: &dyn Disk, dir: &Path) -> u64 {
 }
 
 /// What a backup has otherwise than its list of files says. A broker that was started on the backup itself has changed the files.
-fn compared(root: &Path, started: bool) -> Result<Vec<Finding>, StoreError> {
+fn compare_manifest(root: &Path, started: bool) -> Result<Vec<Finding>, StoreError> {
     let list = PathBuf::from("backup.json");
-    let disk = OsDisk::to_read(root).map_err(|error| StoreError::from_read("data directory", &error))?;
+    let disk = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
     if started {
         let what = "a broker was started on this backup, so its files are not compared with the list any more";
-        let remark = Finding { weight: Weight::Remark, ..Finding::damage(list.clone(), None, what) };
+        let remark = Finding { kind: FindingKind::Remark, ..Finding::damage(list.clone(), None, what) };
         return Ok(if root.join(&list).exists() { vec![remark] } else { Vec::new() });
     }
     Ok(match differences(&disk, root) {
-        Ok(found) => found.unwrap_or_default().iter().map(|found| differs(found)).collect(),
+        Ok(found) => found.unwrap_or_default().iter().map(|found| manifest_finding(found)).collect(),
         Err(why) => vec![Finding::damage(list, None, why)],
     })
 }
 
 /// Each difference begins with the file's name, in which there is no space.
-fn differs(found: &str) -> Finding {
+fn manifest_finding(found: &str) -> Finding {
     let (file, what) = found.split_once(' ').unwrap_or(("backup.json", found));
     Finding::damage(PathBuf::from(file), None, format!("{what}, according to backup.json"))
 }

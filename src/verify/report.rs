@@ -6,12 +6,12 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::clock::Clock;
-use crate::store::log::{Finding, Weight};
+use crate::store::log::{Finding, FindingKind};
 
 /// Findings that are listed; the others are counted.
-const MOST_LISTED: usize = 1_000;
+const MAX_LISTED: usize = 1_000;
 /// Between two lines that say how far it is.
-const SAID_EVERY: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The whole of it.
 #[derive(Debug, Default, Serialize)]
@@ -28,12 +28,12 @@ pub(super) struct Report {
     pub(super) refused: Option<String>,
     /// Whether it does so no more.
     pub(super) accepted: bool,
-    found: Vec<Shown>,
+    found: Vec<FindingView>,
 }
 
 /// A finding as it is written.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct FindingView {
     file: String,
     byte: Option<u64>,
     damage: bool,
@@ -45,15 +45,15 @@ struct Shown {
 impl Report {
     pub(super) fn add(&mut self, findings: impl IntoIterator<Item = Finding>) {
         for finding in findings {
-            let (damage, kind) = match finding.weight {
-                Weight::Damage => (true, "damaged"),
-                Weight::Unfinished => (false, "after a crash"),
-                Weight::Remark => (false, "remark"),
+            let (damage, kind) = match finding.kind {
+                FindingKind::Damage => (true, "damaged"),
+                FindingKind::Unfinished => (false, "after a crash"),
+                FindingKind::Remark => (false, "remark"),
             };
             self.damaged = self.damaged.saturating_add(usize::from(damage));
-            if self.found.len() < MOST_LISTED {
+            if self.found.len() < MAX_LISTED {
                 let (file, byte, what) = (finding.path.display().to_string(), finding.byte, finding.what);
-                self.found.push(Shown { file, byte, damage, kind, what });
+                self.found.push(FindingView { file, byte, damage, kind, what });
             }
         }
     }
@@ -64,12 +64,12 @@ impl Report {
 
     pub(super) fn text(&self) -> String {
         let mut text = String::new();
-        for Shown { file, byte, kind, what, .. } in &self.found {
+        for FindingView { file, byte, kind, what, .. } in &self.found {
             let place = byte.map_or_else(|| file.clone(), |byte| format!("{file} at byte {byte}"));
             text.push_str(&format!("{kind}: {place}: {what}\n"));
         }
         if self.is_sound() {
-            text.push_str(&format!("{}: all sound\n", self.counted()));
+            text.push_str(&format!("{}: all sound\n", self.totals()));
         }
         if self.accepted {
             text.push_str(
@@ -84,8 +84,8 @@ impl Report {
         match (self.damaged, &self.refused) {
             (0, Some(refused)) if !self.accepted => Err(refused.clone()),
             (0, _) => Ok(()),
-            (1, _) => Err(format!("{root}: {}: 1 place is damaged", self.counted())),
-            (many, _) => Err(format!("{root}: {}: {many} places are damaged", self.counted())),
+            (1, _) => Err(format!("{root}: {}: 1 place is damaged", self.totals())),
+            (many, _) => Err(format!("{root}: {}: {many} places are damaged", self.totals())),
         }
     }
 
@@ -93,7 +93,7 @@ impl Report {
         self.damaged == 0
     }
 
-    fn counted(&self) -> String {
+    fn totals(&self) -> String {
         let plural = |count: u64| if count == 1 { "" } else { "s" };
         let partitions = u64::try_from(self.partitions).unwrap_or(u64::MAX);
         format!(
@@ -123,7 +123,7 @@ impl<'a> Progress<'a> {
     pub(super) fn read(&mut self, bytes: u64) {
         self.read = self.read.saturating_add(bytes);
         let now = self.clock.exact();
-        if now.saturating_sub(self.said) > SAID_EVERY {
+        if now.saturating_sub(self.said) > PROGRESS_INTERVAL {
             self.said = now;
             // The report does not depend on it.
             drop(writeln!(io::stderr(), "{} of {} read", size(self.read), size(self.total)));

@@ -4,26 +4,26 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::engine::partition::OpenTransaction;
-use crate::engine::txn::work::Owed;
-use crate::engine::txn::{State, Txn};
-use crate::engine::{Offset, Outcome, PartId, TransactionalId};
+use crate::engine::txn::end::PendingMarkers;
+use crate::engine::txn::{Txn, TxnState};
+use crate::engine::{Offset, Outcome, PartitionId, TransactionalId};
 use crate::store::log::Finding;
-use crate::store::meta::Inspected;
+use crate::store::meta::InspectedMeta;
 
 /// The coordinator's rows, as they are asked here.
 pub(super) struct Transactions<'a> {
     by_producer: BTreeMap<i64, (&'a TransactionalId, &'a Txn)>,
-    owed: Vec<&'a Owed>,
+    owed: Vec<&'a PendingMarkers>,
     /// Log ends that decisions noted.
-    reached: BTreeMap<PartId, Offset>,
+    reached: BTreeMap<PartitionId, Offset>,
     /// Whether a row may be missing that was on its way to the disk when the broker ended.
     may_lack_rows: bool,
 }
 
 impl<'a> Transactions<'a> {
-    pub(super) fn new(found: &'a Inspected) -> Self {
-        let mut reached: BTreeMap<PartId, Offset> = BTreeMap::new();
-        let owed: Vec<&Owed> = found.rows.owed.iter().map(|(_, owed)| owed).collect();
+    pub(super) fn new(found: &'a InspectedMeta) -> Self {
+        let mut reached: BTreeMap<PartitionId, Offset> = BTreeMap::new();
+        let owed: Vec<&PendingMarkers> = found.rows.pending_markers.iter().map(|(_, owed)| owed).collect();
         for (part, state) in owed.iter().filter(|owed| owed.outcome == Outcome::Commit).flat_map(|owed| &owed.parts) {
             if state.sealed_end < Offset::MAX {
                 let end = reached.entry(*part).or_default();
@@ -39,14 +39,14 @@ impl<'a> Transactions<'a> {
     }
 
     /// An offset that the partition's log had reached when a decision was stored.
-    pub(super) fn reached(&self, part: PartId) -> Offset {
+    pub(super) fn reached(&self, part: PartitionId) -> Offset {
         self.reached.get(&part).copied().unwrap_or(0)
     }
 
     /// What is wrong with a transaction that no marker ends in the log of `part`; nothing if it is open.
-    pub(super) fn judge(&self, part: PartId, dir: &Path, open: &OpenTransaction) -> Option<Finding> {
+    pub(super) fn check_open(&self, part: PartitionId, dir: &Path, open: &OpenTransaction) -> Option<Finding> {
         let (producer, first) = (open.producer.id, open.first_offset);
-        let is_owed = |owed: &&Owed| owed.marker.id == producer && owed.parts.contains_key(&part);
+        let is_owed = |owed: &&PendingMarkers| owed.marker.id == producer && owed.parts.contains_key(&part);
         if let Some(owed) = self.owed.iter().find(|owed| is_owed(owed)) {
             let what = format!(
                 "the transaction of {:?} from offset {first} on is {}, and the next start writes its marker",
@@ -57,7 +57,7 @@ impl<'a> Transactions<'a> {
         }
         let what = match self.by_producer.get(&producer) {
             Some((_, txn)) if txn.ongoing().is_some_and(|ongoing| ongoing.parts.contains(&part)) => return None,
-            Some((id, Txn { state: State::Ended { outcome, .. }, .. })) => format!(
+            Some((id, Txn { state: TxnState::Ended { outcome, .. }, .. })) => format!(
                 "a transaction of {:?} is open from offset {first} on, but its last one was {}: a marker is missing",
                 id.as_str(),
                 word(*outcome)

@@ -123,7 +123,7 @@ pub fn name_of(code: i16) -> Option<String> {
 
 /// The error code that Kafka calls so, or has given this number: `NOT_COORDINATOR`, `16`. That nothing is wrong is no error.
 #[must_use]
-pub fn of_name(said: &str) -> Option<i16> {
+pub fn from_name(said: &str) -> Option<i16> {
     if let Ok(code) = said.parse::<i16>() {
         return name_of(code).map(|_| code);
     }
@@ -141,11 +141,11 @@ const LAST_CODE: i16 = 255;
 
 fn snake(camel: &str) -> String {
     let mut name = String::with_capacity(camel.len().saturating_add(6));
-    for letter in camel.chars() {
-        if letter.is_ascii_uppercase() && !name.is_empty() {
+    for character in camel.chars() {
+        if character.is_ascii_uppercase() && !name.is_empty() {
             name.push('_');
         }
-        name.push(letter.to_ascii_uppercase());
+        name.push(character.to_ascii_uppercase());
     }
     name
 }

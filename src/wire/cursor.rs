@@ -132,7 +132,7 @@ pub(super) enum Width {
 
 impl Width {
     /// The fewest bytes a length takes.
-    pub(super) const fn least_bytes(self) -> usize {
+    pub(super) const fn min_bytes(self) -> usize {
         match self {
             Self::Compact => 1,
             Self::Short => 2,

@@ -19,7 +19,7 @@ impl Default for FrameLimits {
 
 /// What the first bytes of a frame say it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Opening {
+pub enum FrameKind {
     /// A request that is served.
     Request(Api, i16),
     /// ApiVersions in a version we do not know: answered without a look at its body (V-120).
@@ -28,7 +28,7 @@ pub enum Opening {
     LongProduce(i16),
 }
 
-impl Opening {
+impl FrameKind {
     /// What is asked.
     #[must_use]
     pub const fn api(self) -> Api {
@@ -42,7 +42,7 @@ impl Opening {
 
 /// Why a frame is not a request to us; the connection is closed without an answer (V-101, V-104).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Foreign {
+pub enum FrameError {
     /// Somebody speaks HTTP.
     #[error("an HTTP request on the Kafka port; metrics and health have a port of their own")]
     Http,
@@ -83,30 +83,30 @@ pub enum Foreign {
 pub const LENGTH_BYTES: usize = 4;
 
 /// A Produce that is too long is still answered up to this length; beyond, the connection is closed.
-const REFUSED_MOST_BYTES: usize = 1 << 30;
+const MAX_REFUSED_BYTES: usize = 1 << 30;
 
 /// Key, version, correlation id and the length of the client id: no request is shorter.
 const SHORTEST_BYTES: usize = 10;
 
-/// The length of a frame from its first four bytes. [`opening`] knows the limit of its kind.
+/// The length of a frame from its first four bytes. [`classify`] knows the limit of its kind.
 ///
 /// # Errors
 /// When no request of ours has such a length.
-pub fn length(first: [u8; LENGTH_BYTES], limits: &FrameLimits) -> Result<usize, Foreign> {
+pub fn length(first: [u8; LENGTH_BYTES], limits: &FrameLimits) -> Result<usize, FrameError> {
     let said = i32::from_be_bytes(first);
     let Ok(length) = usize::try_from(said) else {
-        return Err(Foreign::Negative(said));
+        return Err(FrameError::Negative(said));
     };
     if length < SHORTEST_BYTES {
-        return Err(Foreign::TooShort(length));
+        return Err(FrameError::TooShort(length));
     }
     if length > limits.max_bytes
         && let Some(foreign) = foreign_protocol(first)
     {
         return Err(foreign);
     }
-    if length > limits.max_bytes.max(REFUSED_MOST_BYTES) {
-        return Err(Foreign::TooLong { length, limit: limits.max_bytes });
+    if length > limits.max_bytes.max(MAX_REFUSED_BYTES) {
+        return Err(FrameError::TooLong { length, limit: limits.max_bytes });
     }
     Ok(length)
 }
@@ -115,33 +115,35 @@ pub fn length(first: [u8; LENGTH_BYTES], limits: &FrameLimits) -> Result<usize, 
 ///
 /// # Errors
 /// When it is nothing that is offered, or too long for what it is.
-pub fn opening(first: [u8; 4], length: usize, limits: &FrameLimits) -> Result<Opening, Foreign> {
+pub fn classify(first: [u8; 4], length: usize, limits: &FrameLimits) -> Result<FrameKind, FrameError> {
     let [key_high, key_low, version_high, version_low] = first;
     let key = i16::from_be_bytes([key_high, key_low]);
     let version = i16::from_be_bytes([version_high, version_low]);
-    let api = Api::from_key(key).ok_or(Foreign::UnknownApi(key))?;
+    let api = Api::from_key(key).ok_or(FrameError::UnknownApi(key))?;
     let limit = if api == Api::Produce { limits.max_bytes } else { limits.plain_max_bytes };
     if length > limit && api == Api::Produce && api.serves(version) {
-        return Ok(Opening::LongProduce(version));
+        return Ok(FrameKind::LongProduce(version));
     }
     if length > limit {
-        return Err(Foreign::TooLong { length, limit });
+        return Err(FrameError::TooLong { length, limit });
     }
     if api.serves(version) {
-        return Ok(Opening::Request(api, version));
+        return Ok(FrameKind::Request(api, version));
     }
     if api == Api::ApiVersions {
-        return Ok(Opening::UnknownApiVersions);
+        return Ok(FrameKind::UnknownApiVersions);
     }
-    Err(Foreign::UnsupportedVersion { api, version })
+    Err(FrameError::UnsupportedVersion { api, version })
 }
 
 /// What other protocols begin with; read as a length, each is above a hundred million.
-fn foreign_protocol(first: [u8; LENGTH_BYTES]) -> Option<Foreign> {
+fn foreign_protocol(first: [u8; LENGTH_BYTES]) -> Option<FrameError> {
     match &first {
-        b"GET " | b"POST" | b"HEAD" | b"PUT " | b"DELE" | b"OPTI" | b"PATC" | b"CONN" | b"PRI " => Some(Foreign::Http),
-        [0x16, 0x03, ..] => Some(Foreign::Tls),
-        b"PROX" | b"\r\n\r\n" => Some(Foreign::Proxy),
+        b"GET " | b"POST" | b"HEAD" | b"PUT " | b"DELE" | b"OPTI" | b"PATC" | b"CONN" | b"PRI " => {
+            Some(FrameError::Http)
+        }
+        [0x16, 0x03, ..] => Some(FrameError::Tls),
+        b"PROX" | b"\r\n\r\n" => Some(FrameError::Proxy),
         _ => None,
     }
 }

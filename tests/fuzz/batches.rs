@@ -3,19 +3,24 @@
 #[path = "../../src/engine/batch/samples.rs"]
 pub(crate) mod samples;
 
-use oncelog::engine::batch::check::{self, Keys, Rules, Times};
+use oncelog::engine::batch::check::{self, Keys, Rules, TimestampType};
 use oncelog::engine::batch::contents::Contents;
 use oncelog::engine::batch::headers::{Search, header_values};
-use oncelog::engine::batch::repack::{Packing, Repacked, repack};
-use oncelog::engine::batch::{HEADER_BYTES, Header, Reach, checksum, marker};
+use oncelog::engine::batch::recompress::{CompressionType, Recompressed, recompress};
+use oncelog::engine::batch::{CodecBudget, HEADER_BYTES, Header, checksum, marker};
 
 use crate::{Choices, Seeds};
 use samples::Entry;
 
-const REACH: Reach = Reach { unpacked_bytes: 64 << 10, window_log: 23 };
-const SEARCH: Search = Search { plain_bytes: 4096, unpacked_bytes: 4096, values: 2, value_bytes: 8 };
-const PACKINGS: [Packing; 5] =
-    [Packing::Uncompressed, Packing::Gzip(Some(1)), Packing::Snappy, Packing::Lz4, Packing::Zstd(1)];
+const REACH: CodecBudget = CodecBudget { output_bytes: 64 << 10, window_log: 23 };
+const SEARCH: Search = Search { plain_bytes: 4096, decompressed_bytes: 4096, values: 2, value_bytes: 8 };
+const PACKINGS: [CompressionType; 5] = [
+    CompressionType::Uncompressed,
+    CompressionType::Gzip(Some(1)),
+    CompressionType::Snappy,
+    CompressionType::Lz4,
+    CompressionType::Zstd(1),
+];
 
 fn put(bytes: &mut [u8], at: usize, value: &[u8]) {
     bytes[at..at + value.len()].copy_from_slice(value);
@@ -33,7 +38,7 @@ fn is_accepted(input: &[u8]) -> bool {
         max_message_bytes: 1 << 20,
         segment_bytes: 1 << 20,
         keys: choices.pick(&[Keys::Optional, Keys::Needed]),
-        times: Times::CreateTime,
+        times: TimestampType::CreateTime,
         before_max_ms: i64::MAX,
         after_max_ms: choices.pick(&[i64::MAX, 1000]),
         now_wall_ms: 1_700_000_000_000,
@@ -55,11 +60,11 @@ fn is_accepted(input: &[u8]) -> bool {
     assert_eq!(header.max_timestamp, shown.iter().map(|record| record.timestamp).fold(-1, i64::max));
     assert!(rules.keys == Keys::Optional || shown.iter().all(|record| record.fields[0].is_some()));
     batch.truncate(header.size().unwrap());
-    check::settle(&mut batch, &header);
-    let Ok(Repacked::Batch(repacked)) = repack(&batch, packing, 1 << 20, REACH) else {
+    check::fix_max_timestamp(&mut batch, &header);
+    let Ok(Recompressed::Batch(repacked)) = recompress(&batch, packing, 1 << 20, REACH) else {
         panic!("an accepted batch cannot be recompressed")
     };
-    assert_eq!(check::check(Some(&repacked), &rules, &mut { Reach::LONG }), Ok(Header::read(&repacked)));
+    assert_eq!(check::check(Some(&repacked), &rules, &mut { CodecBudget::SMALL_WINDOW }), Ok(Header::read(&repacked)));
     assert_eq!(records(&repacked), Some(shown));
     true
 }
@@ -73,7 +78,7 @@ struct Record {
 }
 
 fn records(batch: &[u8]) -> Option<Vec<Record>> {
-    let most_bytes = 2 * REACH.unpacked_bytes;
+    let most_bytes = 2 * REACH.output_bytes;
     let contents = Contents::of(batch, most_bytes).ok()?;
     assert!(contents.size() <= most_bytes);
     let mut records = Vec::new();
@@ -88,7 +93,7 @@ fn records(batch: &[u8]) -> Option<Vec<Record>> {
 
 fn sealed(mut header: Header, codec: i16, payload: &[u8]) -> Vec<u8> {
     header.attributes |= samples::attributes(codec);
-    samples::seal(&header, &samples::pack(codec, payload))
+    samples::assemble(&header, &samples::compress(codec, payload))
 }
 
 pub(crate) fn payload(count: i32) -> Vec<u8> {

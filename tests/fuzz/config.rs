@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use oncelog::config::{Config, ConfigError, Flags, Surroundings};
+use oncelog::config::{Config, ConfigError, Environment, Flags};
 
 use crate::Seeds;
 
@@ -14,7 +14,7 @@ pub(crate) fn check(input: &[u8]) {
 }
 
 fn load(text: &str) -> Result<(), ConfigError> {
-    let mut around = Surroundings { dir: DIR.path().into(), hostname: "broker-0".to_owned(), ..Default::default() };
+    let mut around = Environment { dir: DIR.path().into(), hostname: "broker-0".to_owned(), ..Default::default() };
     let (mut flags, mut file) = (Flags::default(), String::new());
     // It changes with the input, so that the fuzzer cannot learn it and write it into another setting.
     let secret = format!("hidden-{:016x}", crc32c::crc32c(text.as_bytes()));
@@ -39,7 +39,7 @@ fn load(text: &str) -> Result<(), ConfigError> {
     let config = &loaded.config;
     assert!(config.acls.is_empty() || config.acl.enabled, "ACLs are declared and not enforced");
     let bound: Vec<_> = config.listeners.iter().map(|(name, _)| (name.clone(), 9092)).collect();
-    assert!(!config.welcome(&bound).is_empty(), "there is no listener");
+    assert!(!config.listener_summary(&bound).is_empty(), "there is no listener");
     for (name, listener) in config.listeners.iter() {
         let key = format!("listeners.{}.protocol", name.as_str());
         if let Some(shown) = loaded.values.iter().find(|shown| shown.key == key && !shown.value.is_empty()) {
@@ -71,7 +71,7 @@ const WHOLE: [&str; 6] = [
 
 /// Some whole configurations, and every setting with its default and with the largest number.
 pub(crate) fn seeds() -> Seeds {
-    let around = Surroundings { dir: DIR.path().into(), ..Surroundings::default() };
+    let around = Environment { dir: DIR.path().into(), ..Environment::default() };
     let loaded = Config::load(&Flags::default(), &around).unwrap();
     assert_eq!(WHOLE.map(load), WHOLE.map(|_| Ok(())));
     let mut seeds = WHOLE.map(str::to_owned).to_vec();

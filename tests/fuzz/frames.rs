@@ -4,7 +4,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::{self, ProduceRequest};
 use kafka_protocol::protocol::{Decodable, Request};
 use oncelog::api::service::Incoming;
-use oncelog::wire::frame::{self, FrameLimits, Opening};
+use oncelog::wire::frame::{self, FrameKind, FrameLimits};
 use oncelog::wire::skim::Skim;
 use oncelog::wire::{Api, guard, header};
 
@@ -36,8 +36,8 @@ pub(crate) fn check(input: &[u8]) {
 
 /// The request in a frame without its length, if a connection would hand it on.
 pub(crate) fn request(frame: &[u8]) -> Option<Incoming> {
-    let opening = frame::opening(*frame.first_chunk()?, frame.len(), &FrameLimits::default());
-    let Ok(Opening::Request(api, version)) = opening else { return None };
+    let opening = frame::classify(*frame.first_chunk()?, frame.len(), &FrameLimits::default());
+    let Ok(FrameKind::Request(api, version)) = opening else { return None };
     let mut body = Bytes::copy_from_slice(frame);
     let header = header::take_request(api, version, &mut body).ok()?;
     guard::check(api, version, &body).ok()?;

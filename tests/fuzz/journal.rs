@@ -4,15 +4,15 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use oncelog::engine::ledger::rows::{PartRow, RowKey, RowValue, Rows};
-use oncelog::engine::{PartId, TopicId};
+use oncelog::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog::engine::{PartitionId, TopicId};
 use oncelog::store::StoreError;
 use oncelog::store::disk::Disk;
-use oncelog::store::journal::{self, BLOCK_BYTES, FILES, Started};
+use oncelog::store::journal::{self, BLOCK_BYTES, FILES, OpenedJournal};
 use oncelog::store::log::Log;
-use oncelog::store::mem_disk::{Cut, MemDisk};
-use oncelog::store::meta::{LedgerStore, Meta};
-use oncelog::store::space::{Limits, Space};
+use oncelog::store::mem_disk::{MemDisk, PowerCut};
+use oncelog::store::meta::{CoordinatorStore, Meta};
+use oncelog::store::space::{Space, SpaceLimits};
 
 use crate::meta::{every_row, open, state};
 use crate::segments::{DIR, SETTINGS, batch};
@@ -20,7 +20,7 @@ use crate::{Choices, Seeds, random_choices};
 
 /// A group's header has its checksum at bytes 4 to 8, and ends with the length of its content.
 const HEADER_BYTES: usize = 44;
-const PART: PartId = PartId(1);
+const PART: PartitionId = PartitionId(1);
 const TOPIC: TopicId = TopicId([7; 16]);
 
 /// All rows, and the bytes of the log.
@@ -39,11 +39,11 @@ struct Crashed {
 
 static CRASHED: LazyLock<Crashed> = LazyLock::new(|| {
     let (dir, disk) = (tempfile::tempdir().unwrap(), MemDisk::default());
-    let (mut meta, Started { mut journal, .. }) = start(dir.path(), &disk, 1).unwrap();
+    let (mut meta, OpenedJournal { mut journal, .. }) = start(dir.path(), &disk, 1).unwrap();
     let meta_files = ["meta.db", "meta.db-wal"].map(|name| (name, fs::read(dir.path().join(name)).unwrap()));
     let mut log = Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 1, SETTINGS).unwrap();
     disk.sync_all().unwrap();
-    let part = PartRow { topic: TOPIC, index: 0, log_start: 0, transactional: true, point: None };
+    let part = PartitionRow { topic: TOPIC, index: 0, log_start: 0, transactional: true, point: None };
     let all_rows = [vec![(RowKey::Part(PART), RowValue::Part(part))], every_row()].concat();
     let mut states = Vec::new();
     for (commit, kind) in all_rows.chunks(2).zip([8, 4, 6, 0]) {
@@ -65,9 +65,9 @@ static CRASHED: LazyLock<Crashed> = LazyLock::new(|| {
     Crashed { dir, meta_files, disk, groups: groups.take(states.len()).collect(), states }
 });
 
-fn start(root: &Path, disk: &MemDisk, id: u64) -> Result<(Meta, Started), StoreError> {
+fn start(root: &Path, disk: &MemDisk, id: u64) -> Result<(Meta, OpenedJournal), StoreError> {
     let (mut meta, disk): (_, Arc<dyn Disk>) = (open(root).unwrap(), Arc::new(disk.clone()));
-    let started = journal::start(&disk, &Space::new(Arc::clone(&disk), Limits::OFF), &mut meta, id, 1 << 20)?;
+    let started = journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, 1 << 20)?;
     Ok((meta, started))
 }
 
@@ -94,7 +94,7 @@ pub(crate) fn check(input: &[u8]) {
         repair(&mut group);
     }
     group.resize(BLOCK_BYTES, 0);
-    let disk = disk.crash(Cut::LoseAll);
+    let disk = disk.crash(PowerCut::LoseAll);
     disk.open(Path::new(FILES[0])).unwrap().write_through(&group, (index * BLOCK_BYTES) as u64).unwrap();
     meta_files.iter().for_each(|(name, bytes)| fs::write(dir.path().join(name), bytes).unwrap());
     let recover = |disk: &MemDisk, id| start(dir.path(), disk, id).map(|(meta, _)| contents(&meta, disk));
@@ -107,7 +107,7 @@ pub(crate) fn check(input: &[u8]) {
         assert!(found.is_err(), "a flushed group is lost without an error");
     }
     match found {
-        Ok(found) => assert_eq!(recover(&disk.crash(Cut::LoseAll), 3).unwrap(), found, "the next start differs"),
+        Ok(found) => assert_eq!(recover(&disk.crash(PowerCut::LoseAll), 3).unwrap(), found, "the next start differs"),
         Err(error) => assert!(matches!(error, StoreError::Damaged(_)), "{error:?}"),
     }
 }

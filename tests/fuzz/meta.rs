@@ -5,17 +5,17 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use oncelog::engine::catalog::{Topic, TopicSettings};
-use oncelog::engine::group::{self, Settings};
-use oncelog::engine::ledger::Ledger;
-use oncelog::engine::ledger::clients::{Client, Kept, LastClient};
-use oncelog::engine::ledger::offsets::Committed;
-use oncelog::engine::ledger::rows::{RowKey, RowValue, Rows};
-use oncelog::engine::txn::work::{Owed, OwedPart, Stage};
-use oncelog::engine::txn::{Ongoing, Position, Staged, State, Txn};
-use oncelog::engine::{Claim, Now, Outcome, PartId, Producer, TopicId};
+use oncelog::engine::coordinator::CoordinatorState;
+use oncelog::engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
+use oncelog::engine::coordinator::offsets::StoredOffset;
+use oncelog::engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog::engine::group::{self, GroupConfig};
+use oncelog::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
+use oncelog::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use oncelog::engine::{MemberClaim, Now, Outcome, PartitionId, Producer, TopicId};
 use oncelog::store::StoreError;
 use oncelog::store::disk::Disk;
-use oncelog::store::meta::{LedgerStore, Meta};
+use oncelog::store::meta::{CoordinatorStore, Meta};
 use oncelog::store::os_disk::OsDisk;
 use rusqlite::Connection;
 
@@ -41,7 +41,7 @@ static KILLED: LazyLock<Killed> = LazyLock::new(|| {
         let mut rows = Rows::default();
         commit.iter().for_each(|(key, value)| rows.put(key.clone(), Some(value.clone())));
         meta.commit(&rows).unwrap();
-        states.push((meta.log_bytes().unwrap(), state(&meta)));
+        states.push((meta.wal_bytes().unwrap(), state(&meta)));
     }
     let [db, wal] = ["meta.db", "meta.db-wal"].map(|name| fs::read(dir.path().join(name)).unwrap());
     Killed { dir, db, wal, states }
@@ -92,20 +92,24 @@ fn check_row(table: &str, body: &[u8]) {
         Err(StoreError::Damaged(why)) if why.contains(table) => return,
         loaded => loaded.unwrap(),
     };
-    let groups =
-        Settings { min_session_timeout_ms: 1, max_session_timeout_ms: 9, initial_rebalance_delay_ms: 0, max_size: 9 };
-    std::hint::black_box(Ledger::load(loaded, &groups, NOW));
+    let groups = GroupConfig {
+        min_session_timeout_ms: 1,
+        max_session_timeout_ms: 9,
+        initial_rebalance_delay_ms: 0,
+        max_size: 9,
+    };
+    std::hint::black_box(CoordinatorState::load(loaded, &groups, NOW));
 }
 
 pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
-    let (part, producer) = (PartId(1), Producer { id: 1, epoch: 2 });
+    let (part, producer) = (PartitionId(1), Producer { id: 1, epoch: 2 });
     let settings = TopicSettings::decode(b"\x01\0\0\0\x01\0\0\0\x0cretention.ms\0\0\0\x015").unwrap();
     let topic = Topic { id: TopicId([7; 16]), name: "t".into(), parts: vec![part], settings };
-    let position = Position { offset: 3, leader_epoch: 1, metadata: "m".to_owned() };
-    let claim = Claim { generation: -1, member: "".into(), instance: None };
+    let position = ConsumerOffset { offset: 3, leader_epoch: 1, metadata: "m".to_owned() };
+    let claim = MemberClaim { generation: -1, member: "".into(), instance: None };
     let group = group::commit_to_unknown(&claim, false, NOW).unwrap().row().encode();
-    let committed = Committed { order: 1, position: position.clone(), at_wall_ms: 1, expires_wall_ms: Some(2) };
-    let state = State::Ongoing(Ongoing {
+    let committed = StoredOffset { order: 1, position: position.clone(), at_wall_ms: 1, expires_wall_ms: Some(2) };
+    let state = TxnState::Ongoing(Ongoing {
         number: 2,
         parts: Arc::new([part].into()),
         groups: Arc::new(["g".into()].into()),
@@ -114,14 +118,15 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         since_mono_ms: 0,
     });
     let txn = Txn { producer, last_epoch: 1, previous_producer_id: -1, timeout_ms: 9, state, updated_wall_ms: 1 };
-    let client = Arc::new(Client::new(Some("c"), "127.0.0.1:1".to_owned()));
-    let client = LastClient { client, seen_wall_ms: 1, holds: true, taken: None, kept: Kept::Stored };
-    let owed = Owed {
+    let client = Arc::new(TxnClient::new(Some("c"), "127.0.0.1:1".to_owned()));
+    let client =
+        LastClient { client, seen_wall_ms: 1, owns_id: true, takeover: None, row_state: ClientRowState::Stored };
+    let owed = PendingMarkers {
         id: "x".into(),
         number: 1,
         marker: producer,
         outcome: Outcome::Commit,
-        parts: [(part, OwedPart { sealed_end: 3, stage: Stage::Due { at_mono_ms: 0, tries: 0 } })].into(),
+        parts: [(part, PendingMarker { sealed_end: 3, state: MarkerState::Due { at_mono_ms: 0, tries: 0 } })].into(),
         offsets: Vec::new(),
         since_mono_ms: 0,
         decided_wall_ms: 1,
@@ -132,8 +137,8 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         (RowKey::Offset("g".into(), part), RowValue::Offset(committed)),
         (RowKey::Txn("x".into()), RowValue::Txn(txn)),
         (RowKey::Client("x".into()), RowValue::Client(client)),
-        (RowKey::Pending("x".into(), "g".into(), part), RowValue::Pending(Staged { order: 2, position })),
-        (RowKey::Owed(1), RowValue::Owed(owed)),
+        (RowKey::Pending("x".into(), "g".into(), part), RowValue::Pending(StagedOffset { order: 2, position })),
+        (RowKey::PendingMarkers(1), RowValue::PendingMarkers(owed)),
     ]
 }
 

@@ -17,9 +17,9 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Request, StrBytes};
 use oncelog::api::service::{Incoming, Peer, Reply, Service};
 use oncelog::api::{Ctx, Handlers};
-use oncelog::config::{Config, Flags, ListenerName, Surroundings};
+use oncelog::config::{Config, Environment, Flags, ListenerName};
 use oncelog::engine::access::Principal;
-use oncelog::server::{Parts, Running, start};
+use oncelog::server::{Dependencies, Running, start};
 use oncelog::wire::Api;
 use tokio::runtime::{Builder, Runtime};
 
@@ -55,7 +55,7 @@ impl Broker {
     async fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("oncelog.toml"), SETTINGS).unwrap();
-        let around = Surroundings { dir: dir.path().into(), ..Surroundings::default() };
+        let around = Environment { dir: dir.path().into(), ..Environment::default() };
         let mut config = Config::load(&Flags::default(), &around).unwrap().config;
         config.data_dir = dir.path().join("data");
         let running = started(&config).await;
@@ -81,7 +81,7 @@ impl Broker {
             pending.await
         };
         match reply {
-            Reply::Answer(pieces) => {
+            Reply::Response(pieces) => {
                 let body = pieces.concat();
                 assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body.into()), "{api} {version}");
             }
@@ -100,7 +100,7 @@ impl Broker {
 }
 
 async fn started(config: &Config) -> Running {
-    let parts = Parts { on_broken: Box::new(|error| panic!("{error}")), ..Parts::real(config) };
+    let parts = Dependencies { on_broken: Box::new(|error| panic!("{error}")), ..Dependencies::real(config) };
     start(config.clone(), parts).await.unwrap()
 }
 

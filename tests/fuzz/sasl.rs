@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use oncelog::auth::oauth::{self, Expected, KeySet};
+use oncelog::auth::oauth::{self, ExpectedClaims, KeySet};
 use oncelog::auth::{plain, scram, sha256};
 use oncelog::engine::access::ScramMechanism::Sha256;
 use ring::hmac;
@@ -100,7 +100,8 @@ fn check_claims(header: &str, claims: &str) {
 }
 
 fn user(keys: &KeySet, token: &str) -> Option<String> {
-    let expected = Expected { issuer: Some("us".into()), audiences: vec!["kafka".into()], subject_claim: "sub".into() };
+    let expected =
+        ExpectedClaims { issuer: Some("us".into()), audiences: vec!["kafka".into()], subject_claim: "sub".into() };
     let claims = keys.verify(token, &expected, 1_000_000).ok()?;
     assert!(claims.lifetime_ms > 0);
     Some(claims.subject)

@@ -5,21 +5,25 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog::engine::batch::marker::{self, Marker};
-use oncelog::engine::batch::{Header, Reach};
-use oncelog::engine::log::{LogSettings, Starts};
+use oncelog::engine::batch::{CodecBudget, Header};
+use oncelog::engine::log::{Incarnations, SegmentSettings};
 use oncelog::engine::partition::{Aborted, Partition};
 use oncelog::engine::{Now, Outcome, Producer, TopicId};
 use oncelog::store::StoreError;
 use oncelog::store::disk::Disk;
-use oncelog::store::log::{Log, OpenHow, ReadHow, ReadOutcome, ReadWish, Replay, Weight, verify};
-use oncelog::store::mem_disk::{Cut, MemDisk};
+use oncelog::store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, verify};
+use oncelog::store::mem_disk::{MemDisk, PowerCut};
 
 use crate::batches::{payload, samples};
 use crate::{Choices, Seeds, random_choices};
 
 pub(crate) const DIR: &str = "t-0";
-pub(crate) const SETTINGS: LogSettings =
-    LogSettings { segment_bytes: 800, segment_index_bytes: 1 << 20, index_interval_bytes: 150, segment_ms: i64::MAX };
+pub(crate) const SETTINGS: SegmentSettings = SegmentSettings {
+    segment_bytes: 800,
+    segment_index_bytes: 1 << 20,
+    index_interval_bytes: 150,
+    segment_ms: i64::MAX,
+};
 
 struct State(Partition);
 
@@ -42,10 +46,10 @@ struct History {
 
 pub(crate) fn check(input: &[u8]) {
     let mut choices = Choices(input);
-    let starts = Starts::up_to(1);
-    let mut how = OpenHow { point: None, log_start: 0, clean: false, witness: 0, starts: &starts };
+    let starts = Incarnations::up_to(1);
+    let mut how = LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, starts: &starts };
     let (memory, history) = write(&mut choices, &mut how);
-    let cuts = [Cut::LoseNothing, Cut::LoseAll, Cut::Seed(choices.byte().into())];
+    let cuts = [PowerCut::LoseNothing, PowerCut::LoseAll, PowerCut::Seed(choices.byte().into())];
     let cut = choices.pick(&cuts);
     let memory = memory.crash(cut);
     let damaged: Vec<String> = (0..choices.below(4)).map(|_| damage(&memory, &mut choices)).collect();
@@ -53,19 +57,26 @@ pub(crate) fn check(input: &[u8]) {
     let disk: Arc<dyn Disk> = Arc::new(memory.clone());
     let verified = verify(&disk, Path::new(DIR), &how, &mut |_| ());
     // Sectors that arrive out of order leave a hole, which `verify` cannot tell from damage.
-    if damaged.is_empty() && (how.clean || !matches!(cut, Cut::Seed(_))) {
+    if damaged.is_empty() && (how.clean || !matches!(cut, PowerCut::Seed(_))) {
         let findings = verified.unwrap().findings;
-        assert!(findings.iter().all(|finding| finding.weight != Weight::Damage), "{findings:?}");
+        assert!(findings.iter().all(|finding| finding.kind != FindingKind::Damage), "{findings:?}");
     }
     let log = match open(&memory, how) {
         Err(StoreError::Damaged(_)) if !damaged.is_empty() => return,
         opened => opened.unwrap(),
     };
     let (reader, end) = (log.reader(), log.next_offset());
-    assert!(end >= how.witness, "synced records are lost without an error: {damaged:?}");
+    assert!(end >= how.proven_end, "synced records are lost without an error: {damaged:?}");
     for (header, written) in history.batches.iter().filter(|(header, _)| header.base_offset < end) {
         let from = header.last_offset();
-        let wish = ReadWish { from, limit: end, max_bytes: 1, at_least_one: true, room: 1 << 20, how: ReadHow::Block };
+        let wish = LogRead {
+            from,
+            limit: end,
+            max_bytes: 1,
+            at_least_one: true,
+            memory_bytes: 1 << 20,
+            mode: ReadMode::Block,
+        };
         // Below the recovery point, checksums are left to consumers.
         let is_checked = intact(".log") || how.point.is_none();
         match reader.read(&wish) {
@@ -75,9 +86,9 @@ pub(crate) fn check(input: &[u8]) {
             other => assert!(!damaged.is_empty(), "offset {from}: {other:?}"),
         }
     }
-    drop(black_box(reader.offset_for_timestamp(end / 2, 0..end, Reach::AT_ONCE)));
-    drop(black_box(reader.max_timestamp(0..end, Reach::AT_ONCE)));
-    let listed = reader.aborted(0, end, ReadHow::Block);
+    drop(black_box(reader.offset_for_timestamp(end / 2, 0..end, CodecBudget::INLINE)));
+    drop(black_box(reader.max_timestamp(0..end, CodecBudget::INLINE)));
+    let listed = reader.aborted(0, end, ReadMode::Block);
     if intact(".log") && intact("txnindex") {
         let kept = history.aborted.iter().filter(|aborted| aborted.last_offset < end);
         let mut expected: Vec<_> = kept.map(|aborted| (aborted.producer_id, aborted.first_offset)).collect();
@@ -85,17 +96,17 @@ pub(crate) fn check(input: &[u8]) {
         assert_eq!(listed.unwrap(), Some(expected), "{damaged:?}");
     }
     if intact(".log") {
-        let again = open(&memory.crash(Cut::LoseAll), how).unwrap();
+        let again = open(&memory.crash(PowerCut::LoseAll), how).unwrap();
         assert_eq!(again.next_offset(), end, "what recovery accepted was not on disk: {damaged:?}");
     }
 }
 
-fn open(disk: &MemDisk, how: OpenHow<'_>) -> Result<Log, StoreError> {
+fn open(disk: &MemDisk, how: LogFacts<'_>) -> Result<Log, StoreError> {
     let mut state = State(Partition::new(0, 0));
     Log::open(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state).map(|(log, _)| log)
 }
 
-fn write(choices: &mut Choices<'_>, how: &mut OpenHow<'_>) -> (MemDisk, History) {
+fn write(choices: &mut Choices<'_>, how: &mut LogFacts<'_>) -> (MemDisk, History) {
     let disk = MemDisk::default();
     let mut log = Log::create(Arc::new(disk.clone()), Path::new(DIR), TopicId([7; 16]), 1, SETTINGS).unwrap();
     let (mut state, mut history) = (State(Partition::new(0, 0)), History::default());
@@ -104,7 +115,7 @@ fn write(choices: &mut Choices<'_>, how: &mut OpenHow<'_>) -> (MemDisk, History)
         let header = Header::read(&batch).unwrap();
         log.append(std::slice::from_ref(&batch), 0).unwrap();
         if let Some(aborted) = state.batch(&header, Some(&batch)) {
-            log.note_aborted(aborted);
+            log.record_aborted(aborted);
             history.aborted.push(aborted);
         }
         history.batches.push((header, batch));
@@ -112,15 +123,15 @@ fn write(choices: &mut Choices<'_>, how: &mut OpenHow<'_>) -> (MemDisk, History)
         if then >= 9 {
             let job = log.take_unsynced().unwrap();
             job.run().unwrap();
-            log.note_synced(job.end());
+            log.record_synced(job.end());
         }
         if then == 11 {
             how.point = log.checkpoint(&state.0.snapshot(), log.next_offset()).unwrap();
         }
     }
-    how.witness = log.synced_offset();
+    how.proven_end = log.synced_offset();
     if choices.below(4) == 0 {
-        (how.clean, how.witness) = (true, log.next_offset());
+        (how.clean, how.proven_end) = (true, log.next_offset());
         how.point = Some(log.close(&state.0.snapshot()).unwrap());
     }
     (disk, history)
@@ -137,7 +148,7 @@ pub(crate) fn batch(choice: u8, base_offset: i64) -> Vec<u8> {
         3 => plain,
         _ => Header { attributes: 1 << 4, producer_id: producer.id, producer_epoch: 0, base_sequence: 0, ..plain },
     };
-    samples::seal(&header, &payload(count))
+    samples::assemble(&header, &payload(count))
 }
 
 /// Damages or removes one file, and says which.

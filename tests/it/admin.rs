@@ -289,11 +289,11 @@ fn a_topic_made_again_is_another() {
     for round in 0..3 {
         assert_eq!(client.create_topic("t", 1), 0, "round {round}");
         assert_eq!(client.read_all("t", 0, Isolation::ReadUncommitted), Vec::<String>::new(), "round {round}");
-        assert_eq!(client.offset_fetch("g", ("t", 0), false), (0, -1), "M-233, round {round}");
+        assert_eq!(client.offset_fetch("g", "t", 0, false), (0, -1), "M-233, round {round}");
         let batch = Batch::plain(2).values(&format!("round-{round}"), 2);
         let appended = client.produce("t", 0, None, &batch);
         assert_eq!((appended.code, appended.base_offset), (0, 0), "round {round}");
-        assert_eq!(client.offset_commit("g", &Member::default(), ("t", 0, 1)), 0, "round {round}");
+        assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 1), 0, "round {round}");
         if round == 1 {
             drop(client);
             broker.crash();

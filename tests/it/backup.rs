@@ -60,7 +60,7 @@ fn transaction(client: &mut Client, (id, owner): (&str, Pid), number: i32, commi
     assert_eq!(client.produce("t", 0, Some(id), &batch).code, 0);
     assert_eq!(client.add_offsets(id, owner, id), 0);
     let member = Member::default();
-    assert_eq!(client.txn_offset_commit((id, owner), (id, &member), ("t", 0, i64::from(number))), 0);
+    assert_eq!(client.txn_offset_commit(id, owner, id, &member, ("t", 0, i64::from(number))), 0);
     if let Some(commit) = commit {
         client.end_txn_surely(id, owner, commit);
     }
@@ -101,13 +101,13 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
         numbers.iter().flat_map(|number| [0, 1].map(|n| format!("{id}{number}-{n}"))).collect()
     };
     assert_eq!(client.read_all("t", 0, COMMITTED), of("a", &[0, 2, 3, 5]));
-    assert_eq!(client.offset_fetch("a", ("t", 0), true), (0, 5));
+    assert_eq!(client.offset_fetch("a", "t", 0, true), (0, 5));
     assert!(client.read_all("later", 0, COMMITTED).is_empty());
     // The open transaction is open, and its producer may go on with it.
     client.end_txn_surely(b.0, b.1, true);
     transaction(&mut client, a, 6, Some(true));
     assert_eq!(client.read_all("t", 0, COMMITTED), [of("a", &[0, 2, 3, 5]), of("b", &[0]), of("a", &[6])].concat());
-    assert_eq!(client.offset_fetch("b", ("t", 0), true), (0, 0));
+    assert_eq!(client.offset_fetch("b", "t", 0, true), (0, 0));
     drop(client);
     drop(restored);
 
@@ -140,7 +140,7 @@ fn what_a_backup_needs_stays_until_it_ends_and_nobody_notices() {
         let own = format!("backup={}", begun["backup"]);
         assert_eq!(step(broker.admin(), "begin").0, 409, "one at a time");
 
-        assert_eq!(client.delete_records(2, ("kept", 0), -1), (0, 16));
+        assert_eq!(client.delete_records(2, "kept", 0, -1), (0, 16));
         assert!(client.read_all("kept", 0, COMMITTED).is_empty());
         assert_eq!(client.delete_topic("gone"), 0);
         fill(&mut client, "gone");

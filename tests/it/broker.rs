@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use oncelog::config::{Config, ConsoleBind, HostPort, ListenerName};
-use oncelog::server::{Parts, Running, start};
+use oncelog::server::{Dependencies, Running, start};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -44,7 +44,7 @@ impl TestBroker {
     }
 
     /// A broker whose configuration and parts were changed: a clock to be turned by hand, a disk that fails.
-    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Parts)) -> Self {
+    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
         let dir = Arc::new(TempDir::new().unwrap());
         let mut config = config(&dir);
         change(&mut config);
@@ -55,11 +55,11 @@ impl TestBroker {
     }
 
     /// Starts over what was stopped or has crashed, on the same directory; ports may be others.
-    pub(crate) fn start_again(&mut self, rebuild: impl FnOnce(&mut Parts)) {
+    pub(crate) fn start_again(&mut self, rebuild: impl FnOnce(&mut Dependencies)) {
         assert!(self.running.is_none(), "the broker still runs");
         let broken = Arc::new(AtomicBool::new(false));
         self.broken = Arc::clone(&broken);
-        let mut parts = Parts::real(&self.config);
+        let mut parts = Dependencies::real(&self.config);
         parts.on_broken = Box::new(move |_| broken.store(true, Ordering::Release));
         rebuild(&mut parts);
         let started = self.runtime.block_on(start(self.config.clone(), parts));

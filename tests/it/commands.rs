@@ -60,7 +60,7 @@ fn topics_from_their_making_to_their_end() {
     assert_eq!(client.produce("payments", 1, None, &Batch::plain(4)).code, 0);
     assert_eq!(client.add_partitions("id", owner, &[("payments", 1)]), [0]);
     assert_eq!(client.produce("payments", 1, Some("id"), &Batch::transactional(owner, 0, 2)).code, 0);
-    assert_eq!(client.delete_records(2, ("payments", 1), 1), (0, 1));
+    assert_eq!(client.delete_records(2, "payments", 1, 1), (0, 1));
     let shown = told(&broker, "topic show payments");
     for line in [
         "PARTITION  LEADER  START  LAST STABLE  END\n0          1       0      0            0\n",
@@ -136,7 +136,7 @@ fn behind(client: &mut Client) {
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 2)).code, 0);
     for (part, offset) in [(0, 2), (1, 0)] {
-        assert_eq!(client.offset_commit("g", &Member::default(), ("t", part, offset)), 0);
+        assert_eq!(client.offset_commit("g", &Member::default(), "t", part, offset), 0);
     }
 }
 
@@ -168,7 +168,7 @@ fn groups_and_how_far_they_are_behind() {
     assert_eq!(shown["members"], row);
     let row = json!({"topic": "t", "partition": 0, "committed": 2, "lag": 4, "lag_to_end": 6});
     assert_eq!(shown["offsets"][0], row);
-    assert_eq!(client.delete_records(2, ("t", 0), 5), (0, 5));
+    assert_eq!(client.delete_records(2, "t", 0, 5), (0, 5));
     let row = json!({"topic": "t", "partition": 0, "committed": 2, "lag": 1, "lag_to_end": 3});
     assert_eq!(told_json(&broker, "group show g")["offsets"][0], row, "what is gone is not behind");
 
@@ -191,7 +191,7 @@ fn groups_go_on_from_elsewhere() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     behind(&mut client);
-    assert_eq!(client.delete_records(2, ("t", 0), 1), (0, 1));
+    assert_eq!(client.delete_records(2, "t", 0, 1), (0, 1));
     let dry = told(&broker, "group reset g --to-latest --dry-run");
     assert_eq!(
         dry,
@@ -212,7 +212,7 @@ fn groups_go_on_from_elsewhere() {
         ("--by-duration 5000w", [1, 0]),
     ] {
         told(&broker, &format!("group reset g {target}"));
-        let found = [0, 1].map(|part| client.offset_fetch("g", ("t", part), true));
+        let found = [0, 1].map(|part| client.offset_fetch("g", "t", part, true));
         assert_eq!(found, offsets.map(|offset| (0, offset)), "{target}");
     }
 
@@ -228,9 +228,9 @@ fn groups_go_on_from_elsewhere() {
     refused(&broker, "group reset g --to-latest", &["group \"g\" is active: stop its members first"]);
     assert!(told(&broker, "group reset g --to-latest --dry-run").contains("the group is active"));
     assert_eq!(client.leave("g", &member), 0);
-    assert_eq!(client.offset_fetch("g", ("t", 0), true), (0, 1), "what was refused has changed nothing");
+    assert_eq!(client.offset_fetch("g", "t", 0, true), (0, 1), "what was refused has changed nothing");
     told(&broker, "group reset new --to-earliest --topic t:1");
-    assert_eq!(client.offset_fetch("new", ("t", 1), true), (0, 0));
+    assert_eq!(client.offset_fetch("new", "t", 1, true), (0, 0));
 }
 
 #[test]

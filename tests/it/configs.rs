@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
 };
 
 use oncelog::clock::Clock;
-use oncelog::config::{Config, Flags, Surroundings};
+use oncelog::config::{Config, Environment, Flags};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;
@@ -210,7 +210,7 @@ fn only_what_the_configuration_changes_counts_as_stated() {
 /// The built-in configuration of a test with what these variables say.
 fn configured(own: &Config, vars: &[(&str, &str)]) -> Config {
     let vars = vars.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    let around = Surroundings { vars, dir: own.data_dir.clone(), ..Surroundings::default() };
+    let around = Environment { vars, dir: own.data_dir.clone(), ..Environment::default() };
     let loaded = Config::load(&Flags::default(), &around).unwrap_or_else(|error| panic!("{error}"));
     let Config { data_dir, listeners, admin, storage, .. } = own.clone();
     Config { data_dir, listeners, admin, storage, ..loaded.config }
@@ -349,12 +349,12 @@ fn offsets_are_kept_as_long_as_is_said() {
             TestBroker::on(|config| config.groups.offsets_retention_minutes = minutes, |parts| parts.clock = own);
         let mut client = broker.connect();
         assert_eq!(client.create_topic("t", 1), 0);
-        assert_eq!(client.offset_commit("g", &Member::default(), ("t", 0, 5)), 0);
+        assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 5), 0);
         client.owner("id");
         clock.advance(8 * DAY_MS);
         let ask = DescribeTransactionsRequest::default().with_transactional_ids(vec![text("id").into()]);
         until("the id is forgotten", || client.call(0, &ask).transaction_states[0].error_code == 105);
-        assert_eq!(client.offset_fetch("g", ("t", 0), false), (0, kept), "{minutes}");
+        assert_eq!(client.offset_fetch("g", "t", 0, false), (0, kept), "{minutes}");
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use oncelog::config::DeclaredTopic;
-use oncelog::server::{Parts, start};
+use oncelog::server::{Dependencies, start};
 
 use crate::broker::{TestBroker, config};
 use crate::raw::Client;
@@ -73,7 +73,7 @@ fn a_declaration_that_cannot_be_stops_the_start() {
         let mut own = config(broker.dir());
         own.create_topics = vec![declared("good", None, &[]), wrong];
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-        let parts = Parts::real(&own);
+        let parts = Dependencies::real(&own);
         let error = runtime.block_on(start(own, parts)).map(|_| "started").unwrap_err().to_string();
         assert!(error.starts_with("create_topics ") && error.contains(said), "{error}");
     }

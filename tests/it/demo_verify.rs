@@ -101,7 +101,7 @@ fn what_is_wrong_is_said_and_told_apart() {
 
     let before = answered(dir.path());
     for part in 0..3 {
-        assert_eq!(server.connect().delete_records(2, (TOPIC, part), -1).0, 0);
+        assert_eq!(server.connect().delete_records(2, TOPIC, part, -1).0, 0);
     }
     let said = run(&server);
     says(&said, 0, &["none lost", &format!("{before} of them are older than what the topic keeps")]);

@@ -89,7 +89,7 @@ fn begin(client: &mut Client, id: &str, value: &str) -> Pid {
         assert_eq!(client.produce("t", part, Some(id), &batch).code, 0);
     }
     assert_eq!(client.add_offsets(id, owner, "g"), 0);
-    assert_eq!(client.txn_offset_commit((id, owner), ("g", &Member::default()), ("t", 0, 7)), 0);
+    assert_eq!(client.txn_offset_commit(id, owner, "g", &Member::default(), ("t", 0, 7)), 0);
     owner
 }
 
@@ -182,7 +182,7 @@ fn a_transaction_times_out_now_and_its_producer_sees_what_it_would() {
         let answers = [
             client.produce("t", 0, Some(how), &batch).code,
             client.add_partitions(how, owner, &[("t", 0)])[0],
-            client.txn_offset_commit((how, owner), ("g", &Member::default()), ("t", 0, 7)),
+            client.txn_offset_commit(how, owner, "g", &Member::default(), ("t", 0, 7)),
             client.end_txn(how, owner, true),
             client.end_txn(how, owner, false),
             client.init_producer_as(Some(how), 60_000, owner).0,
@@ -224,13 +224,13 @@ fn markers_are_held_back_until_they_are_released() {
     assert_eq!(client.end_txn("other", other, true), 0, "another id's commit is none of it");
     assert_eq!(client.end_txn("id", owner, true), CONCURRENT, "decided, and its markers take long");
     assert_eq!(committed(&mut client), [["other-0"], ["other-0"]], "nothing of it in either partition");
-    assert_eq!(client.offset_fetch("g", ("t", 0), true).0, UNSTABLE_OFFSET);
+    assert_eq!(client.offset_fetch("g", "t", 0, true).0, UNSTABLE_OFFSET);
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [CONCURRENT], "the next transaction waits");
     assert_eq!(client.end_txn("id", owner, false), CONCURRENT, "what is decided stays decided");
     assert_eq!((active(&broker), counted(&broker, "hold_markers")), (1, 1.0));
     assert_eq!(cause(&broker, &format!("lift?number={}", fault["number"]))["total"], 1);
     client.end_txn_surely("id", owner, true);
-    assert_eq!(client.offset_fetch("g", ("t", 0), true), (0, 7));
+    assert_eq!(client.offset_fetch("g", "t", 0, true), (0, 7));
     check_clean(&broker, &["other-0", "held-0"]);
 }
 
@@ -364,7 +364,7 @@ fn a_reset_leaves_nothing_and_clients_go_on() {
         assert_eq!(client.metadata(None, false).topics.len(), 0);
         assert_eq!(client.list_groups(4, &[], &[]), Vec::<[String; 4]>::new());
         assert_eq!(client.fetch("t", 0, 0, ReadUncommitted).code, 3, "an unknown topic");
-        assert_eq!(client.offset_fetch("g", ("t", 0), true), (0, -1));
+        assert_eq!(client.offset_fetch("g", "t", 0, true), (0, -1));
     };
     check_empty(&mut client);
     assert_eq!(client.sync("members", &member, b""), UNKNOWN_MEMBER);

@@ -41,7 +41,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
                 assert_eq!(client.produce("t", part, Some("id"), &batch).code, STORAGE_ERROR, "until there is room");
             }
             if code != 0 {
-                faults.lift();
+                faults.clear();
                 assert_eq!(client.produce("t", part, Some("id"), &batch).code, 0);
             }
             *own += 1;
@@ -50,7 +50,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
             // No room for markers either: the decision stands, and is carried out when there is.
             faults.add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
             assert_eq!(client.end_txn("id", producer, true), 51);
-            faults.lift();
+            faults.clear();
         }
         client.end_txn_surely("id", producer, true);
         acknowledged.push(format!("r{round}-0"));
@@ -86,7 +86,7 @@ fn below_the_low_mark_records_are_refused_and_all_else_goes_on_c_66() {
     assert!(admin(&broker, "/metrics").contains("oncelog_disk_space_low 1"));
     client.end_txn_surely("id", producer, true);
     assert_eq!(client.read_all("t", 0, ReadCommitted).len(), 2, "fetch and EndTxn go on");
-    assert_eq!(client.offset_commit("group", &Member::default(), ("t", 0, 1)), 0, "and commits of offsets");
+    assert_eq!(client.offset_commit("group", &Member::default(), "t", 0, 1), 0, "and commits of offsets");
     assert_eq!(client.delete_topic("other"), 0, "and deletes");
     drop(client);
     broker.stop();
@@ -164,10 +164,10 @@ fn fill_to_the_last_block(low_free_bytes: i64) {
     broker.crash();
     broker.start_again(|_| {});
     let mut client = broker.connect();
-    // Whatever is freed is taken by others at once: the ledger goes on within the room that it has.
+    // Whatever is freed is taken by others at once: the coordinator goes on within the room that it has.
     for n in 0..100 {
         fill(&volume);
-        assert_eq!(client.offset_commit("group", &Member::default(), ("t", 0, n)), 0, "{n}");
+        assert_eq!(client.offset_commit("group", &Member::default(), "t", 0, n), 0, "{n}");
     }
     fill(&volume);
     assert_eq!(client.delete_topic("unwanted"), 0);

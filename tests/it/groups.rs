@@ -9,7 +9,7 @@ use crate::raw::txn::Member;
 fn stage(client: &mut Client) -> Member {
     assert_eq!(client.create_topic("t", 2), 0);
     assert_eq!(client.create_topic("u", 1), 0);
-    assert_eq!(client.offset_commit("simple", &Member::default(), ("t", 0, 5)), 0);
+    assert_eq!(client.offset_commit("simple", &Member::default(), "t", 0, 5), 0);
     let busy = client.join("busy", "consumer", &reads("t"));
     assert_eq!(client.sync("busy", &busy, b"share"), 0);
     let left = client.join("left", "consumer", &reads("t"));
@@ -96,11 +96,11 @@ fn groups_are_deleted_and_stay_so() {
     let mut client = broker.connect();
     stage(&mut client);
     for version in 0..=2 {
-        assert_eq!(client.offset_commit("simple", &Member::default(), ("t", 0, 5)), 0, "version {version}");
+        assert_eq!(client.offset_commit("simple", &Member::default(), "t", 0, 5), 0, "version {version}");
         let deleted = client.delete_groups(version, &["busy", "simple", "never", "simple", "waits"]);
         let expected = [("busy", 68), ("never", 69), ("simple", 0), ("waits", 68)];
         assert_eq!(deleted, expected.map(|(id, code)| (id.to_owned(), code)), "G-465, version {version}");
-        assert_eq!(client.offset_fetch("simple", ("t", 0), true), (0, -1), "G-465, version {version}");
+        assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1), "G-465, version {version}");
     }
     assert_eq!(client.delete_groups(2, &["left"]), [("left".to_owned(), 0)], "G-465");
     drop(client);
@@ -109,7 +109,7 @@ fn groups_are_deleted_and_stay_so() {
     let mut client = broker.connect();
     let ids: Vec<_> = client.list_groups(0, &[], &[]).into_iter().map(|[id, ..]| id).collect();
     assert_eq!(ids, ["busy"], "G-481: what never synced was never stored");
-    assert_eq!(client.offset_fetch("simple", ("t", 0), true), (0, -1));
+    assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1));
 }
 
 /// T-824, T-825: the group goes though a transaction carries an offset of it, and the commit brings nothing back.
@@ -121,13 +121,13 @@ fn a_group_is_deleted_under_a_transaction() {
     let owner = client.owner("id");
     assert_eq!(client.add_offsets("id", owner, "simple"), 0);
     let position = ("t", 0, 9);
-    assert_eq!(client.txn_offset_commit(("id", owner), ("simple", &Member::default()), position), 0);
-    assert_eq!(client.offset_fetch("simple", ("t", 0), true), (88, -1), "T-821");
+    assert_eq!(client.txn_offset_commit("id", owner, "simple", &Member::default(), position), 0);
+    assert_eq!(client.offset_fetch("simple", "t", 0, true), (88, -1), "T-821");
     assert_eq!(client.delete_groups(2, &["simple"]), [("simple".to_owned(), 0)], "T-825");
-    assert_eq!(client.offset_fetch("simple", ("t", 0), true), (0, -1), "T-824: nothing is pending");
+    assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1), "T-824: nothing is pending");
     client.end_txn_surely("id", owner, true);
     for _ in 0..2 {
-        assert_eq!(client.offset_fetch("simple", ("t", 0), true), (0, -1), "T-824");
+        assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1), "T-824");
         assert_eq!(client.delete_groups(2, &["simple"]), [("simple".to_owned(), 69)], "T-824");
         drop(client);
         broker.crash();
@@ -142,8 +142,8 @@ fn offsets_are_deleted() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     let busy = stage(&mut client);
-    assert_eq!(client.offset_commit("busy", &busy, ("t", 0, 1)), 0);
-    assert_eq!(client.offset_commit("busy", &busy, ("u", 0, 2)), 0);
+    assert_eq!(client.offset_commit("busy", &busy, "t", 0, 1), 0);
+    assert_eq!(client.offset_commit("busy", &busy, "u", 0, 2), 0);
     let refused = |code: i16| (code, Vec::new());
     assert_eq!(client.offset_delete("", &[("t", &[0])]), refused(24), "G-466");
     assert_eq!(client.offset_delete("never", &[("t", &[0])]), refused(69), "G-466");
@@ -156,12 +156,12 @@ fn offsets_are_deleted() {
         ("u".to_owned(), Vec::new()),
     ];
     assert_eq!(deleted, (0, expected), "G-466: also where there is no offset");
-    assert_eq!(client.offset_fetch("simple", ("t", 0), true), (0, -1));
+    assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1));
     let deleted = client.offset_delete("busy", &[("t", &[0, 1]), ("u", &[0])]);
     let expected = vec![("t".to_owned(), vec![(0, 86), (1, 86)]), ("u".to_owned(), vec![(0, 0)])];
     assert_eq!(deleted, (0, expected), "G-466: what is read stays");
-    assert_eq!(client.offset_fetch("busy", ("t", 0), true), (0, 1));
-    assert_eq!(client.offset_fetch("busy", ("u", 0), true), (0, -1));
+    assert_eq!(client.offset_fetch("busy", "t", 0, true), (0, 1));
+    assert_eq!(client.offset_fetch("busy", "u", 0, true), (0, -1));
 }
 
 /// T-244: offsets that name no generation are taken, as Kafka takes them, and counted if the group has members.
@@ -181,7 +181,7 @@ fn offsets_that_no_generation_guards_are_counted() {
         [("simple", &nobody, 0), ("busy", &busy, 0), ("busy", &nobody, 1), ("busy", &nobody, 2)]
     {
         assert_eq!(client.add_offsets("id", owner, group), 0);
-        assert_eq!(client.txn_offset_commit(("id", owner), (group, member), ("t", 0, 3)), 0, "{group}");
+        assert_eq!(client.txn_offset_commit("id", owner, group, member, ("t", 0, 3)), 0, "{group}");
         assert_eq!(counted(), count, "{group}");
     }
 }

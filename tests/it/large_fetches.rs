@@ -9,7 +9,7 @@ use std::time::Duration;
 use kafka_protocol::messages::FetchRequest;
 use oncelog::api::{Ctx, Handlers};
 use oncelog::config::ListenerName;
-use oncelog::net::{Edge, Limits, Security, Unobserved};
+use oncelog::net::{NetLimits, Network, NoopObserver, Security};
 use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
@@ -180,7 +180,7 @@ fn an_answer_that_has_begun_arrives_whole() {
                 assert_eq!(admin.delete_topic("t"), 0);
                 fill(&mut admin, 1);
             }
-            _ => assert_eq!(admin.delete_records(2, ("t", 0), -1).0, 0),
+            _ => assert_eq!(admin.delete_records(2, "t", 0, -1).0, 0),
         }
         assert_same(&Fetched::of(&client.receive::<FetchRequest>(sent)), known);
         if event == "topic replaced" {
@@ -217,7 +217,7 @@ fn after_a_read_error_in_an_answer_records_are_read_before_they_are_promised() {
     begin(&broker, &mut client);
     faults.add(Rule::always(Operation::Read, ".log", Fault::Io));
     assert!(client.ended().received.len() < bytes);
-    faults.lift();
+    faults.clear();
     let mut client = broker.connect();
     client.send(12, &request(0, ALL));
     await_held(&broker, bytes);
@@ -231,8 +231,8 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
     let bytes = fill(&mut broker.connect(), MANY) * MANY;
     let config = Arc::new(broker.config().clone());
     let ctx = Ctx { broker: Arc::clone(&broker.running().broker), config, advertised: Vec::new() };
-    let limits = Limits { stall: Duration::from_millis(20), ..Limits::default() };
-    let edge = Edge::new(Arc::new(Handlers::new(Arc::new(ctx))), Arc::new(Unobserved), limits);
+    let limits = NetLimits { stall: Duration::from_millis(20), ..NetLimits::default() };
+    let edge = Network::new(Arc::new(Handlers::new(Arc::new(ctx))), Arc::new(NoopObserver), limits);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let mut client = Client::connect(listener.local_addr().unwrap());
@@ -246,14 +246,14 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
 
 #[test]
 fn beyond_256_transfers_records_are_copied() {
-    use oncelog::runtime::reading::{Selected, Span};
+    use oncelog::runtime::reading::{ReadRange, Selected};
 
     let test = TestBroker::start();
     let size = fill(&mut test.connect(), 1);
     let broker = &test.running().broker;
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let readable = broker.readable(broker.catalog().part_id("t", 0).unwrap()).await.unwrap();
-        let span = Span { from: 0, limit: 1, max_bytes: size, at_least_one: true, room: size };
+        let span = ReadRange { from: 0, limit: 1, max_bytes: size, at_least_one: true, reserved_bytes: size };
         let select = async || broker.select(&readable, span, &mut broker.reads().reserve(size).await).await.unwrap();
         let mut all = Vec::new();
         for _ in 0..257 {

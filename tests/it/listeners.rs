@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kafka_protocol::messages::{DescribeClusterRequest, FindCoordinatorRequest};
-use oncelog::config::{Config, Flags, Surroundings};
+use oncelog::config::{Config, Environment, Flags};
 
 use crate::broker::TestBroker;
 use crate::raw::{Client, text};
@@ -23,7 +23,7 @@ const TOLD: &[(&str, &str, i32)] =
 fn each_client_is_sent_to_the_address_of_its_own_listener() {
     let vars =
         VARIABLES.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect::<BTreeMap<_, _>>();
-    let around = Surroundings { vars, ..Surroundings::default() };
+    let around = Environment { vars, ..Environment::default() };
     let listeners = Config::load(&Flags::default(), &around).unwrap().config.listeners;
     let broker = TestBroker::with(|config| config.listeners = listeners);
     let listening = &broker.running().listening;

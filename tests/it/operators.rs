@@ -133,11 +133,11 @@ fn a_groups_lag_is_counted_to_both_ends() {
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 4).values("open", 4)).code, 0);
     let lag = |to: &str| series(&broker, &format!("oncelog_group_lag_records{{group=\"g\",to=\"{to}\"}}"));
-    assert_eq!(client.offset_commit("g", &Member::default(), ("t", 0, 1)), 0);
+    assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 1), 0);
     assert_eq!((lag("last_stable_offset"), lag("watermark")), (2.0, 6.0));
-    assert_eq!(client.offset_commit("g", &Member::default(), ("t", 0, 3)), 0);
+    assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 3), 0);
     assert_eq!((lag("last_stable_offset"), lag("watermark")), (0.0, 4.0));
-    assert_eq!(client.offset_commit("g", &Member::default(), ("t", 0, 900)), 0);
+    assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 900), 0);
     assert_eq!((lag("last_stable_offset"), lag("watermark")), (0.0, 0.0), "never negative");
 }
 
@@ -207,7 +207,7 @@ fn a_late_transaction_and_markers_that_fail_are_counted_until_they_are_written()
     assert!(series(&broker, "oncelog_transaction_marker_oldest_pending_seconds") >= 310.0);
     assert!(series(&broker, "oncelog_transaction_marker_writes_total{result=\"error\",type=\"abort\"}") > 0.0);
     assert_eq!(json(&broker, "/v1/partitions/blocked")["items"][0]["holder"]["state"], "PrepareAbort");
-    faults.lift();
+    faults.clear();
     eventually("the marker is written", || {
         clock.advance(1_000);
         (late() == 0.0 && series(&broker, "oncelog_transaction_markers_pending") == 0.0).then_some(())
@@ -223,7 +223,7 @@ fn a_marker_without_room_is_still_seen_after_a_restart() {
     let (clock, faults) = (Clock::manual(STARTED_MS), Faults::default());
     let on = |clock: &Clock| {
         let (hand, own) = (clock.clone(), faults.clone());
-        move |parts: &mut oncelog::server::Parts| {
+        move |parts: &mut oncelog::server::Dependencies| {
             parts.clock = hand;
             parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)));
         }
@@ -280,7 +280,7 @@ fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
     let before = retries();
     let fencing = std::thread::spawn(move || txn(admin, &["fence", "id"]));
     eventually("the fence waits behind the abort", || (retries() >= before + 3.0).then_some(()));
-    faults.lift();
+    faults.clear();
     let (done, said) = fencing.join().unwrap();
     assert!(done && said.contains("fenced"), "{said}");
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [90]);

@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use oncelog::clock::Clock;
 use oncelog::config::Config;
-use oncelog::server::Parts;
+use oncelog::server::Dependencies;
 use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
@@ -95,7 +95,7 @@ impl Scene {
         (Self::on(|_| {}, move |parts| parts.clock = own), clock)
     }
 
-    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Parts)) -> Self {
+    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
         let faults = Faults::default();
         let disk = faulty(&faults);
         let broker = TestBroker::on(change, |parts| {
@@ -123,11 +123,11 @@ impl Scene {
     }
 
     pub(crate) fn release(&self) {
-        self.faults.lift();
+        self.faults.clear();
     }
 
     /// A kill and a new start, on the clock of `rebuild`. Nothing is held back any more.
-    pub(crate) fn crash_and_start(&mut self, rebuild: impl FnOnce(&mut Parts)) {
+    pub(crate) fn crash_and_start(&mut self, rebuild: impl FnOnce(&mut Dependencies)) {
         self.broker.crash();
         self.release();
         let disk = faulty(&self.faults);
@@ -181,7 +181,7 @@ impl Scene {
     }
 }
 
-fn faulty(faults: &Faults) -> impl FnOnce(&mut Parts) + use<> {
+fn faulty(faults: &Faults) -> impl FnOnce(&mut Dependencies) + use<> {
     let faults = faults.clone();
     move |parts| parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)))
 }

@@ -214,7 +214,7 @@ fn index_files_may_be_lost_or_wrong_c_70_e_f() {
 }
 
 #[test]
-fn an_open_transaction_is_open_after_a_restart_and_times_out_anew_c_74() {
+fn an_open_transaction_is_open_after_a_restart_and_times_out_again_c_74() {
     for clean in [true, false] {
         let mut broker = TestBroker::start();
         let mut client = broker.connect();

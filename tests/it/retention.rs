@@ -191,11 +191,11 @@ fn a_client_may_say_where_a_log_starts() {
     for (version, offset, expected) in
         [(0, 11, (OUT_OF_RANGE, -1)), (1, -5, (OUT_OF_RANGE, -1)), (2, 4, (0, 4)), (0, 4, (0, 4)), (1, 2, (0, 4))]
     {
-        assert_eq!(client.delete_records(version, ("t", 0), offset), expected, "C-90, T-540: {offset}, v{version}");
+        assert_eq!(client.delete_records(version, "t", 0, offset), expected, "C-90, T-540: {offset}, v{version}");
     }
     assert_eq!(earliest(&mut client, "t", 0), 4);
     assert_eq!(client.fetch("t", 0, 3, ALL).code, OUT_OF_RANGE);
-    assert_eq!(client.delete_records(2, ("t", 0), -1), (0, 10), "T-540");
+    assert_eq!(client.delete_records(2, "t", 0, -1), (0, 10), "T-540");
     assert!(client.read_all("t", 0, ALL).is_empty());
     drop(client);
     broker.crash();
@@ -205,7 +205,7 @@ fn a_client_may_say_where_a_log_starts() {
     let again = client.produce("t", 0, None, &Batch::idempotent(producer, 7, 1));
     assert_eq!((again.code, again.base_offset), (0, 7), "C-64");
     assert_eq!(client.produce("t", 0, None, &Batch::idempotent(producer, 10, 1)).base_offset, 10, "C-64");
-    assert_eq!(client.delete_records(2, ("t", 0), 2), (0, 10));
+    assert_eq!(client.delete_records(2, "t", 0, 2), (0, 10));
 }
 
 /// M-246: one that is refused holds up no other.
@@ -254,7 +254,7 @@ fn a_log_may_be_cut_into_an_open_transaction() {
     let batch = |sequence| Batch::transactional(owner, sequence, 2).values("kept", 2);
     assert_eq!(client.produce("t", 0, Some("id"), &batch(0)).code, 0);
     assert_eq!(client.produce("t", 0, Some("id"), &batch(2)).code, 0);
-    assert_eq!(client.delete_records(2, ("t", 0), 3), (0, 3), "T-540");
+    assert_eq!(client.delete_records(2, "t", 0, 3), (0, 3), "T-540");
     assert_eq!(latest(&mut client, "t", COMMITTED), 3, "T-541: never below the log start");
     let fetched = client.fetch("t", 0, 3, COMMITTED);
     assert_eq!((fetched.code, fetched.last_stable, fetched.log_start, fetched.records.len()), (0, 3, 3, 0), "T-541");

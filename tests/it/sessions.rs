@@ -136,7 +136,7 @@ fn errors_and_topics_that_are_made_again() {
     assert_eq!(admin.create_topic("t", 1), 0);
     assert_eq!(store(&mut admin, "t", 0), 0);
     assert_eq!(ask(&[]), t(0, vec![]), "another one with the same offsets is told of");
-    assert_eq!(admin.delete_records(2, ("t", 0), 1), (0, 1));
+    assert_eq!(admin.delete_records(2, "t", 0, 1), (0, 1));
     assert_eq!(ask(&[]), t(0, vec![]), "a log start that moved is told of");
     assert_eq!(ask(&[("t", 0, 0)]), t(1, vec![]), "F-732");
 }
@@ -188,7 +188,7 @@ fn an_incremental_request_waits_for_records() {
     assert!(matches!(code, NOT_FOUND | WRONG_EPOCH), "{code}");
 }
 
-/// What a client knows of a partition: code, watermark, last stable offset, log start.
+/// What a client knows of a partition: code, high watermark, last stable offset, log start.
 type Known = (i16, i64, i64, i64);
 
 fn known(answer: &FetchResponse) -> impl Iterator<Item = ((String, i32), Known)> {
@@ -242,7 +242,7 @@ fn what_a_session_tells_adds_up_to_the_truth() {
                 }
             }
             8 => {
-                other.delete_records(2, (topic, part), -1);
+                other.delete_records(2, topic, part, -1);
             }
             9 if roll(4) == 0 => {
                 other.delete_topic(topic);

@@ -17,7 +17,7 @@ fn check_what_is_there(broker: &TestBroker) {
         assert_eq!(client.list_offsets("out", part, EARLIEST, ALL).1, 0);
         assert_eq!(client.list_offsets("out", part, LATEST, COMMITTED).1, 8, "a marker behind each transaction");
     }
-    assert_eq!(client.offset_fetch("group", ("in", 0), true), (0, 11), "P2");
+    assert_eq!(client.offset_fetch("group", "in", 0, true), (0, 11), "P2");
 }
 
 #[test]
@@ -38,10 +38,10 @@ fn a_transaction_commits_and_one_aborts() {
         }
         assert_eq!(client.add_offsets("id", producer, "group"), 0);
         let nobody = Member::default();
-        assert_eq!(client.txn_offset_commit(("id", producer), ("group", &nobody), ("in", 0, offset)), 0);
+        assert_eq!(client.txn_offset_commit("id", producer, "group", &nobody, ("in", 0, offset)), 0);
         let open = client.fetch("out", 0, 0, COMMITTED);
         assert_eq!(open.last_stable, i64::try_from(n * 4).unwrap(), "P3: nothing open is shown");
-        assert_eq!(client.offset_fetch("group", ("in", 0), true).0, 88, "the offset is not stable yet");
+        assert_eq!(client.offset_fetch("group", "in", 0, true).0, 88, "the offset is not stable yet");
         client.end_txn_surely("id", producer, commit);
     }
     check_what_is_there(&broker);

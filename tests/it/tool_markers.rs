@@ -15,7 +15,7 @@ const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
 
 /// The producer of the transaction that begins at this offset, as `kafka-transactions.sh abort` looks for it (T-845).
-fn producer_at(client: &mut Client, (topic, part): (&str, i32), start: i64) -> Option<Pid> {
+fn producer_at(client: &mut Client, topic: &str, part: i32, start: i64) -> Option<Pid> {
     let topic = TopicRequest::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let answer = client.call(0, &DescribeProducersRequest::default().with_topics(vec![topic]));
     let producers = &answer.topics[0].partitions[0].active_producers;
@@ -24,7 +24,7 @@ fn producer_at(client: &mut Client, (topic, part): (&str, i32), start: i64) -> O
 }
 
 /// Whose marker the producer's last one was, which is what tools name in theirs.
-fn coordinator_epoch(client: &mut Client, (topic, part): (&str, i32), producer: Pid) -> i32 {
+fn coordinator_epoch(client: &mut Client, topic: &str, part: i32, producer: Pid) -> i32 {
     let topic = TopicRequest::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let answer = client.call(0, &DescribeProducersRequest::default().with_topics(vec![topic]));
     let producers = &answer.topics[0].partitions[0].active_producers;
@@ -48,17 +48,17 @@ fn an_open_transaction_is_aborted_in_all_its_partitions() {
         assert_eq!(client.produce("t", part, None, &Batch::plain(1).values("kept", 1)).code, 0);
     }
     assert_eq!(client.add_offsets("id", owner, "g"), 0);
-    assert_eq!(client.txn_offset_commit(("id", owner), ("g", &Member::default()), ("t", 0, 2)), 0);
-    assert_eq!(producer_at(&mut client, ("t", 1), 0), Some(owner));
+    assert_eq!(client.txn_offset_commit("id", owner, "g", &Member::default(), ("t", 0, 2)), 0);
+    assert_eq!(producer_at(&mut client, "t", 1, 0), Some(owner));
     assert_eq!((stable(&mut client, 0), stable(&mut client, 1)), (0, 0));
     assert_eq!(client.write_markers(owner, false, &[("t", 1), ("none", 0), ("t", 9)]), [0, 3, 3], "T-409");
-    assert_eq!(producer_at(&mut client, ("t", 1), 0), None);
+    assert_eq!(producer_at(&mut client, "t", 1, 0), None);
     let check = |client: &mut Client| {
         for part in [0, 1] {
             assert_eq!(stable(client, part), 4, "T-846 R");
             assert_eq!(client.read_all("t", part, COMMITTED), ["kept-0"], "T-846 R");
         }
-        assert_eq!(client.offset_fetch("g", ("t", 0), true), (0, -1));
+        assert_eq!(client.offset_fetch("g", "t", 0, true), (0, -1));
         let ids = vec![text("id").into()];
         let answer = client.call(0, &DescribeTransactionsRequest::default().with_transactional_ids(ids));
         assert_eq!(answer.transaction_states[0].transaction_state.as_str(), "CompleteAbort");
@@ -107,8 +107,8 @@ fn what_a_tool_may_not_do() {
         [52],
         "T-407: the last marker's coordinator is a later one"
     );
-    let last = coordinator_epoch(&mut client, ("t", 0), owner);
-    assert_eq!(client.write_markers_of(owner, (false, last), &[("t", 0)]), [0], "T-406: too late to end anything");
+    let last = coordinator_epoch(&mut client, "t", 0, owner);
+    assert_eq!(client.write_markers_of(owner, false, last, &[("t", 0)]), [0], "T-406: too late to end anything");
     assert_eq!(client.read_all("t", 0, COMMITTED), ["kept-0"]);
 }
 
@@ -121,7 +121,7 @@ fn nothing_hangs_on_a_broker_that_is_well() {
     let owner = client.owner("id");
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
-    let found = producer_at(&mut client, ("t", 0), 0).unwrap();
+    let found = producer_at(&mut client, "t", 0, 0).unwrap();
     let filter = ListTransactionsRequest::default().with_producer_id_filters(vec![found.id.into()]);
     let ids: Vec<_> = client.call(0, &filter).transaction_states.into_iter().map(|one| one.transactional_id).collect();
     let described = client.call(0, &DescribeTransactionsRequest::default().with_transactional_ids(ids));

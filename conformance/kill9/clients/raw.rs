@@ -79,7 +79,8 @@ impl<'a> Line<'a> {
     /// Asks until there is an answer other than one that passes; says whether an answer was lost on the way.
     fn settle<R: Request>(
         &mut self,
-        (version, request): (i16, &R),
+        version: i16,
+        request: &R,
         code: impl Fn(&R::Response) -> i16,
     ) -> (R::Response, bool) {
         let (began, mut lost) = (now(), false);
@@ -119,7 +120,7 @@ impl<'a> Raw<'a> {
 
     fn init(&mut self, id: Option<&str>) -> Pid {
         let request = init_producer_request(id, TRANSACTION_TIMEOUT_MS, raw::batch::NOBODY);
-        let (answer, _) = self.line.settle((4, &request), |answer| answer.error_code);
+        let (answer, _) = self.line.settle(4, &request, |answer| answer.error_code);
         assert_eq!(answer.error_code, 0, "{}: InitProducerId", self.name);
         Pid { id: answer.producer_id.0, epoch: answer.producer_epoch }
     }
@@ -142,7 +143,7 @@ impl<'a> Raw<'a> {
         let id = txn.then_some(self.name.as_str());
         let request = produce_request(part.topic.name(), part.number, id, batch.bytes());
         let appended = if insist {
-            Appended::of(&self.line.settle((9, &request), |answer| Appended::of(answer).code).0)
+            Appended::of(&self.line.settle(9, &request, |answer| Appended::of(answer).code).0)
         } else {
             Appended::of(&self.line.ask(9, &request).ok_or(Stopped::Lost)?)
         };
@@ -199,7 +200,7 @@ impl<'a> Raw<'a> {
             let code = |answer: &kafka_protocol::messages::AddPartitionsToTxnResponse| {
                 answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
             };
-            let (answer, _) = self.line.settle((3, &request), code);
+            let (answer, _) = self.line.settle(3, &request, code);
             refused(code(&answer))?;
             for _ in 0..1 + self.dice.roll(3) {
                 let mut batch = self.batch(attempt, part, owner);
@@ -219,15 +220,15 @@ impl<'a> Raw<'a> {
     fn stage(&mut self, attempt: usize, owner: Pid) -> Result<bool, Stopped> {
         let name = self.name.clone();
         let request = add_offsets_request(&name, owner, &name);
-        let (answer, _) = self.line.settle((3, &request), |answer| answer.error_code);
+        let (answer, _) = self.line.settle(3, &request, |answer| answer.error_code);
         refused(answer.error_code)?;
         self.staged += 1;
         self.run.history.lock().stage(attempt, self.staged);
         let place = (Topic::In.name(), 0, self.staged);
-        let request = txn_offset_commit_request((&name, owner), (&name, &Member::default()), place);
+        let request = txn_offset_commit_request(&name, owner, &name, &Member::default(), place);
         let code =
             |answer: &kafka_protocol::messages::TxnOffsetCommitResponse| answer.topics[0].partitions[0].error_code;
-        let (answer, lost) = self.line.settle((3, &request), code);
+        let (answer, lost) = self.line.settle(3, &request, code);
         refused(code(&answer)).map(|()| lost)
     }
 
@@ -237,7 +238,7 @@ impl<'a> Raw<'a> {
             self.run.history.lock().end(attempt, Told::Nothing);
         }
         let request = end_txn_request(&self.name, owner, commit);
-        let (answer, lost) = self.line.settle((3, &request), |answer| answer.error_code);
+        let (answer, lost) = self.line.settle(3, &request, |answer| answer.error_code);
         refused(answer.error_code)?;
         if commit {
             self.run.history.lock().end(attempt, Told::Committed);

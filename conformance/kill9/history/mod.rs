@@ -222,7 +222,7 @@ impl History {
 /// What readers see.
 impl History {
     /// A consumer that runs all the time was given this.
-    pub(crate) fn consumed(&mut self, view: View, part: Part, (offset, payload): (i64, &str)) {
+    pub(crate) fn consumed(&mut self, view: View, part: Part, offset: i64, payload: &str) {
         self.live.insert((view, part, offset));
         self.saw(view, part, offset, payload);
     }
@@ -264,7 +264,7 @@ impl History {
     }
 
     /// OffsetFetch, asked when this much was known, says where a group stands.
-    pub(crate) fn group_stands(&mut self, (group, number): (&str, i32), (known, offset): (i64, i64)) {
+    pub(crate) fn group_stands(&mut self, group: &str, number: i32, known: i64, offset: i64) {
         let highest = self.offsets.entry((group.to_owned(), number)).or_insert(-1);
         *highest = offset.max(*highest);
         if offset < known {

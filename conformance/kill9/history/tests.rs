@@ -39,7 +39,7 @@ impl Story {
     }
 
     fn seen(&mut self, view: View, part: Part, offset: i64, value: Value) {
-        self.history.consumed(view, part, (offset, &format!("{value} and some more")));
+        self.history.consumed(view, part, offset, &format!("{value} and some more"));
     }
 
     fn stand(&mut self, processed: i64) {
@@ -109,7 +109,7 @@ fn what_may_be_is_found_right() {
                 let known = story.history.known_end(View::Committed, A);
                 story.history.ends_at(View::Committed, A, (known, end));
                 let known = story.history.known_stand("group", 0);
-                story.history.group_stands(("group", 0), (known, end - 2));
+                story.history.group_stands("group", 0, known, end - 2);
             }
         },
         &[],
@@ -240,7 +240,7 @@ fn what_goes_back_is_found() {
     let stands = |story: &mut Story| {
         for offset in [5, -1] {
             let known = story.history.known_stand("group", 0);
-            story.history.group_stands(("group", 0), (known, offset));
+            story.history.group_stands("group", 0, known, offset);
         }
     };
     check(

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog::cli;
-use oncelog::config::{Config, Surroundings};
-use oncelog::server::{self, Parts};
+use oncelog::config::{Config, Environment};
+use oncelog::server::{self, Dependencies};
 use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
 use oncelog::telemetry;
 
@@ -21,14 +21,14 @@ const LOOK: Duration = Duration::from_millis(50);
 type Failure = Box<dyn std::error::Error>;
 
 fn main() -> Result<(), Failure> {
-    server::hear_signals()?;
+    server::register_signals()?;
     let mut words = std::env::args_os().skip(1);
     let switch = PathBuf::from(words.next().ok_or("usage: faulty SWITCH [the broker's own flags]")?);
     let config = load(words)?;
     let _telemetry = telemetry::init(&config)?;
     let faults = Faults::default();
     let own = faults.clone();
-    let mut parts = Parts::real(&config);
+    let mut parts = Dependencies::real(&config);
     parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, own)));
     tracing::info!(switch = %switch.display(), "fails as this file says");
     std::thread::spawn(move || follow(&switch, &faults));
@@ -38,7 +38,7 @@ fn main() -> Result<(), Failure> {
 
 fn load(words: impl Iterator<Item = OsString>) -> Result<Config, Failure> {
     let (_, flags) = cli::parse(words)?;
-    Ok(Config::load(&flags, &Surroundings::of_process())?.config)
+    Ok(Config::load(&flags, &Environment::of_process())?.config)
 }
 
 /// Keeps the disk as the switch says, for ever.
@@ -48,7 +48,7 @@ fn follow(switch: &Path, faults: &Faults) {
         // Written in one go or not there: an empty text would strike everything.
         let wanted = std::fs::read_to_string(switch).ok().filter(|path| !path.is_empty());
         if wanted != failing {
-            faults.lift();
+            faults.clear();
             if let Some(text) = &wanted {
                 faults.add(match text.strip_prefix("sync ") {
                     Some(path) => Rule::once(Operation::Sync, path, Fault::Io),

@@ -1,7 +1,7 @@
 use super::{failure, spec, success};
-use crate::engine::catalog::{BrokerLevels, CreateTopic, Defaults, Maker, Replication};
+use crate::engine::catalog::{BrokerLevels, CreateTopic, Creator, Defaults, Replication};
 use crate::engine::{TopicId, TopicName};
-use crate::runtime::post::CreatedTopic;
+use crate::runtime::messages::CreatedTopic;
 use bytes::BytesMut;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -33,7 +33,7 @@ fn what_is_asked_for() {
         assignments: vec![(3, vec![1])],
         configs: vec![("a".to_owned(), None), ("b".to_owned(), Some(String::new()))],
         validate_only: true,
-        by: Maker::Client,
+        by: Creator::Client,
     };
     assert_eq!(spec(&topic, true), expected);
 }

@@ -1,7 +1,7 @@
-use super::{Named, no, shown, sort_out};
+use super::{DeleteTarget, no, shown, sort_out};
 use crate::engine::catalog::{Catalog, Topic, TopicSettings};
-use crate::engine::{PartId, TopicId, TopicName};
-use crate::runtime::post::TopicKey;
+use crate::engine::{PartitionId, TopicId, TopicName};
+use crate::runtime::messages::TopicKey;
 use bytes::BytesMut;
 use kafka_protocol::messages::DeleteTopicsResponse;
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
@@ -9,30 +9,34 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 const A: TopicId = TopicId([1; 16]);
 const NOBODY: TopicId = TopicId([9; 16]);
 
-fn name(name: &'static str) -> Named {
-    Named::Name(StrBytes::from_static_str(name).into())
+fn name(name: &'static str) -> DeleteTarget {
+    DeleteTarget::Name(StrBytes::from_static_str(name).into())
 }
 
 /// M-231: a topic that stands there twice is deleted not even once, and each way to name it is answered once.
 #[test]
 fn repeated_topics() {
-    let parts = vec![PartId(1)];
+    let parts = vec![PartitionId(1)];
     let catalog = Catalog::of([Topic { id: A, name: TopicName::from("a"), parts, settings: TopicSettings::default() }]);
-    let check = |asked: &[Named], once: &[Named], refused: &[Named]| {
+    let check = |asked: &[DeleteTarget], once: &[DeleteTarget], refused: &[DeleteTarget]| {
         let (found, no) = sort_out(asked.to_vec(), &catalog);
         assert_eq!(found.iter().map(|(_, named)| named.clone()).collect::<Vec<_>>(), once, "{asked:?}");
         assert_eq!(no.into_keys().collect::<Vec<_>>(), refused, "{asked:?}");
     };
-    let badly = || Named::Badly(None, TopicId([0; 16]));
+    let badly = || DeleteTarget::Invalid(None, TopicId([0; 16]));
     check(&[], &[], &[]);
     check(&[name("b"), name("a")], &[name("b"), name("a")], &[]);
     check(&[name("b"), name("a"), name("b"), name("c"), name("b")], &[name("a"), name("c")], &[name("b")]);
     check(&[name("b"), name("a"), name("a"), name("b")], &[], &[name("a"), name("b")]);
-    check(&[Named::Id(A), name("b")], &[Named::Id(A), name("b")], &[]);
-    check(&[Named::Id(A), name("a")], &[], &[name("a"), Named::Id(A)]);
-    check(&[Named::Id(NOBODY), Named::Id(NOBODY), Named::Id(A)], &[Named::Id(A)], &[Named::Id(NOBODY)]);
+    check(&[DeleteTarget::Id(A), name("b")], &[DeleteTarget::Id(A), name("b")], &[]);
+    check(&[DeleteTarget::Id(A), name("a")], &[], &[name("a"), DeleteTarget::Id(A)]);
+    check(
+        &[DeleteTarget::Id(NOBODY), DeleteTarget::Id(NOBODY), DeleteTarget::Id(A)],
+        &[DeleteTarget::Id(A)],
+        &[DeleteTarget::Id(NOBODY)],
+    );
     check(&[badly(), badly(), name("a")], &[name("a")], &[badly()]);
-    let (found, _) = sort_out(vec![Named::Id(A), name("b")], &catalog);
+    let (found, _) = sort_out(vec![DeleteTarget::Id(A), name("b")], &catalog);
     let keys: Vec<TopicKey> = found.into_iter().map(|(key, _)| key).collect();
     assert_eq!(keys, [TopicKey::Id(A), TopicKey::Name(TopicName::from("b"))]);
 }

@@ -3,7 +3,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::{asked, topics};
 use crate::api::words::tests::catalog;
-use crate::engine::PartId;
+use crate::engine::PartitionId;
 
 #[test]
 fn each_partition_that_exists_is_asked_for_once() {
@@ -24,7 +24,7 @@ fn each_partition_that_exists_is_asked_for_once() {
 
 #[test]
 fn a_deleted_topic_is_left_out() {
-    let shown = topics(&catalog(), vec![(PartId(7), u64::MAX), (PartId(99), 1), (PartId(2), 5)]);
+    let shown = topics(&catalog(), vec![(PartitionId(7), u64::MAX), (PartitionId(99), 1), (PartitionId(2), 5)]);
     let shown: Vec<_> = shown.iter().map(|topic| (topic.name.as_str(), topic.partitions[0].partition_size)).collect();
     assert_eq!(shown, [("a", 5), ("b", i64::MAX)]);
 }

@@ -1,7 +1,7 @@
 use super::{distinct, show};
 use crate::api::words::tests::catalog;
-use crate::engine::ledger::show::{Described, Shown};
-use crate::engine::{PartId, Producer, TransactionalId};
+use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
+use crate::engine::{PartitionId, Producer, TransactionalId};
 
 #[test]
 fn an_id_named_twice_is_described_once() {
@@ -11,14 +11,14 @@ fn an_id_named_twice_is_described_once() {
 
 #[test]
 fn partitions_are_shown_by_topic() {
-    let described = Described {
+    let described = TxnDescription {
         id: TransactionalId::from("t"),
-        state: Shown::PrepareCommit,
+        state: KafkaTxnState::PrepareCommit,
         producer: Producer { id: 4, epoch: 2 },
         timeout_ms: 60_000,
         deadline_mono_ms: None,
         started_wall_ms: 17,
-        parts: [7, 2, 1, 99].map(PartId).to_vec(),
+        parts: [7, 2, 1, 99].map(PartitionId).to_vec(),
         groups: Vec::new(),
         client: None,
     };

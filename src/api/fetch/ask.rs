@@ -4,11 +4,11 @@ use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::FetchPartition;
 
 use crate::engine::TopicName;
-use crate::engine::fetch::Position;
-use crate::engine::fetch::session::Wanted;
+use crate::engine::fetch::FetchPosition;
+use crate::engine::fetch::session::PartitionFetch;
 
 /// Every partition that the request names, in its order.
-pub(super) fn wanted(request: &FetchRequest) -> Vec<Wanted> {
+pub(super) fn wanted(request: &FetchRequest) -> Vec<PartitionFetch> {
     let mut all = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
     for topic in &request.topics {
         let name = TopicName::from(topic.topic.as_str());
@@ -17,11 +17,11 @@ pub(super) fn wanted(request: &FetchRequest) -> Vec<Wanted> {
     all
 }
 
-fn of(topic: &TopicName, partition: &FetchPartition) -> Wanted {
-    Wanted {
+fn of(topic: &TopicName, partition: &FetchPartition) -> PartitionFetch {
+    PartitionFetch {
         topic: topic.clone(),
         index: partition.partition,
-        position: Position {
+        position: FetchPosition {
             offset: partition.fetch_offset,
             leader_epoch: partition.current_leader_epoch,
             last_epoch: partition.last_fetched_epoch,

@@ -6,53 +6,53 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use crate::api::Ctx;
+use crate::api::join::join_all;
 use crate::api::rights::Rights;
-use crate::api::together::together;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::fetch::session::Wanted;
-use crate::engine::fetch::{Bounds, Isolation, Position, Standing, judge};
-use crate::engine::{Offset, PartId, Refusal, TopicName};
+use crate::engine::fetch::session::PartitionFetch;
+use crate::engine::fetch::{FetchPosition, Isolation, PositionCheck, ReadBounds, check_position};
+use crate::engine::{Offset, PartitionId, Refusal, TopicName};
 use crate::runtime::partition::published::Published;
 use crate::runtime::readable::{Readable, bounds_at};
 
 /// One partition of the request.
-pub(super) enum Asked {
+pub(super) enum FetchTarget {
     /// It cannot be read.
     Refused(Refusal),
     /// It can.
-    Open(Box<Open>),
+    Open(Box<OpenTarget>),
 }
 
 /// A partition that can be read.
-pub(super) struct Open {
+pub(super) struct OpenTarget {
     pub(super) readable: Readable,
     watch: watch::Receiver<Published>,
-    pub(super) position: Position,
+    pub(super) position: FetchPosition,
     /// Bytes that the client wants of it.
     pub(super) max_bytes: usize,
     /// What has been counted of it while the request waits.
-    pub(super) counted: Counted,
+    pub(super) counted: CountedBytes,
 }
 
 /// Bytes known to be there, up to an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Counted {
+pub(super) struct CountedBytes {
     pub(super) bytes: usize,
     pub(super) to: Offset,
 }
 
 /// What one look found of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Seen {
+pub(super) enum TargetState {
     Refused(Refusal),
-    Diverged { bounds: Bounds, epoch: i32, end: Offset, isolation: Isolation },
-    Valid { bounds: Bounds, from: Offset, isolation: Isolation },
+    Diverged { bounds: ReadBounds, epoch: i32, end: Offset, isolation: Isolation },
+    Valid { bounds: ReadBounds, from: Offset, isolation: Isolation },
 }
 
-impl Asked {
+impl FetchTarget {
     /// Which partition it is, if it can be read.
-    pub(super) fn part(&self) -> Option<PartId> {
+    pub(super) fn part(&self) -> Option<PartitionId> {
         match self {
             Self::Refused(_) => None,
             Self::Open(open) => Some(open.readable.part()),
@@ -68,7 +68,7 @@ impl Asked {
     }
 }
 
-impl Seen {
+impl TargetState {
     /// Whether waiting cannot better it: it is answered at once (F-727).
     pub(super) fn is_final(&self) -> bool {
         match self {
@@ -87,18 +87,23 @@ impl Seen {
 }
 
 /// Opens all these partitions, those that must be loaded side by side. Whatever is not open in time is refused alone.
-pub(super) async fn open(ctx: &Ctx, rights: Rights<'_>, wanted: &[&Wanted], max_wait: Duration) -> Vec<Asked> {
+pub(super) async fn open(
+    ctx: &Ctx,
+    rights: Rights<'_>,
+    wanted: &[&PartitionFetch],
+    max_wait: Duration,
+) -> Vec<FetchTarget> {
     let mut asked = Vec::with_capacity(wanted.len());
-    let mut unloaded: Vec<(usize, PartId, &Wanted)> = Vec::new();
+    let mut unloaded: Vec<(usize, PartitionId, &PartitionFetch)> = Vec::new();
     for (at, (part, wanted)) in named(&ctx.broker.catalog(), rights, wanted).enumerate() {
         let opened = part.map_or_else(|refusal| Some(Err(refusal)), |part| ctx.broker.readable_now(part));
         if let (None, Ok(part)) = (&opened, part) {
             unloaded.push((at, part, wanted));
         }
-        asked.push(opened.map_or(Asked::Refused(Refusal::NotLeaderOrFollower), |opened| of(opened, wanted)));
+        asked.push(opened.map_or(FetchTarget::Refused(Refusal::NotLeaderOrFollower), |opened| of(opened, wanted)));
     }
-    let load = |part: PartId| ctx.broker.readable_within(part, max_wait);
-    let loaded = together(unloaded.iter().map(|(_, part, _)| load(*part)).collect()).await;
+    let load = |part: PartitionId| ctx.broker.readable_within(part, max_wait);
+    let loaded = join_all(unloaded.iter().map(|(_, part, _)| load(*part)).collect()).await;
     for ((at, _, wanted), opened) in unloaded.into_iter().zip(loaded) {
         if let Some(place) = asked.get_mut(at) {
             *place = of(opened, wanted);
@@ -112,8 +117,8 @@ pub(super) async fn open(ctx: &Ctx, rights: Rights<'_>, wanted: &[&Wanted], max_
 fn named<'a>(
     catalog: &Catalog,
     rights: Rights<'_>,
-    wanted: &[&'a Wanted],
-) -> impl Iterator<Item = (Result<PartId, Refusal>, &'a Wanted)> {
+    wanted: &[&'a PartitionFetch],
+) -> impl Iterator<Item = (Result<PartitionId, Refusal>, &'a PartitionFetch)> {
     let find = move |name: &str| {
         rights.topic(Operation::Read, name)?;
         catalog.topic(name).ok_or(Refusal::UnknownTopicOrPartition)
@@ -129,38 +134,43 @@ fn named<'a>(
     })
 }
 
-fn of(opened: Result<Readable, Refusal>, wanted: &Wanted) -> Asked {
+fn of(opened: Result<Readable, Refusal>, wanted: &PartitionFetch) -> FetchTarget {
     let readable = match opened {
         Ok(readable) => readable,
-        Err(refusal) => return Asked::Refused(refusal),
+        Err(refusal) => return FetchTarget::Refused(refusal),
     };
-    Asked::Open(Box::new(Open {
+    FetchTarget::Open(Box::new(OpenTarget {
         watch: readable.watch(),
         readable,
         position: wanted.position,
         max_bytes: wanted.max_bytes,
-        counted: Counted { bytes: 0, to: wanted.position.offset },
+        counted: CountedBytes { bytes: 0, to: wanted.position.offset },
     }))
 }
 
 /// Takes one view of every partition and judges the client's position by it (T-503).
-pub(super) fn look(ctx: &Ctx, asked: &mut [Asked], isolation: Isolation) -> Vec<Seen> {
+pub(super) fn snapshot(ctx: &Ctx, asked: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
     let current = ctx.broker.identity().incarnation;
-    let seen = |asked: &mut Asked| match asked {
-        Asked::Refused(refusal) => Seen::Refused(*refusal),
-        Asked::Open(open) => {
+    let seen = |asked: &mut FetchTarget| match asked {
+        FetchTarget::Refused(refusal) => TargetState::Refused(*refusal),
+        FetchTarget::Open(open) => {
             let view = *open.watch.borrow_and_update();
-            stand(open, &view, current, isolation).unwrap_or_else(Seen::Refused)
+            target_state(open, &view, current, isolation).unwrap_or_else(TargetState::Refused)
         }
     };
     asked.iter_mut().map(seen).collect()
 }
 
-fn stand(open: &Open, view: &Published, current: i32, isolation: Isolation) -> Result<Seen, Refusal> {
+fn target_state(
+    open: &OpenTarget,
+    view: &Published,
+    current: i32,
+    isolation: Isolation,
+) -> Result<TargetState, Refusal> {
     let bounds = bounds_at(view, open.position.offset, isolation)?;
-    let epoch_end = |epoch| open.readable.epoch_end(epoch, current, bounds.watermark);
-    Ok(match judge(&open.position, &bounds, current, epoch_end)? {
-        Standing::Valid => Seen::Valid { bounds, from: open.position.offset, isolation },
-        Standing::Diverged { epoch, end } => Seen::Diverged { bounds, epoch, end, isolation },
+    let epoch_end = |epoch| open.readable.epoch_end(epoch, current, bounds.high_watermark);
+    Ok(match check_position(&open.position, &bounds, current, epoch_end)? {
+        PositionCheck::Valid => TargetState::Valid { bounds, from: open.position.offset, isolation },
+        PositionCheck::Diverged { epoch, end } => TargetState::Diverged { bounds, epoch, end, isolation },
     })
 }

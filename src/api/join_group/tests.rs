@@ -3,10 +3,10 @@ use kafka_protocol::messages::JoinGroupResponse;
 use kafka_protocol::protocol::{Decodable, Encodable};
 
 use super::show;
-use crate::engine::group::{JoinAnswer, JoinedMember};
+use crate::engine::group::{JoinReply, JoinedMember};
 use crate::engine::{InstanceId, MemberId, Refusal};
 
-fn over_the_wire(joined: &JoinAnswer, version: i16) -> JoinGroupResponse {
+fn over_the_wire(joined: &JoinReply, version: i16) -> JoinGroupResponse {
     let mut bytes = BytesMut::new();
     show(joined, version).encode(&mut bytes, version).unwrap();
     let mut bytes = bytes.freeze();
@@ -22,7 +22,7 @@ fn a_leader_is_told_of_everyone_in_every_version() {
         instance: Some(InstanceId::from("i")),
         metadata: Bytes::from_static(b"x"),
     };
-    let joined = JoinAnswer {
+    let joined = JoinReply {
         refusal: None,
         generation: 3,
         protocol_type: Some("consumer".into()),
@@ -47,7 +47,7 @@ fn a_leader_is_told_of_everyone_in_every_version() {
 
 #[test]
 fn a_refused_join_names_no_protocol() {
-    let refused = JoinAnswer::refused(Refusal::MemberIdRequired, MemberId::from("given"));
+    let refused = JoinReply::refused(Refusal::MemberIdRequired, MemberId::from("given"));
     for version in 0..=9 {
         let read = over_the_wire(&refused, version);
         assert_eq!(read.generation_id, -1, "G-417 version {version}");

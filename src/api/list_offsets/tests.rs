@@ -2,22 +2,22 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::{ListOffsetsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Wish, repeated, wish};
+use super::{OffsetQuery, repeated, wish};
 use crate::engine::Refusal;
 
 #[test]
 fn timestamps_mean_what_their_version_knows() {
     let unsupported = Err(Refusal::UnsupportedVersion);
     for (rule, timestamp, version, is_repeated, expected) in [
-        ("T-520", -1, 1, false, Ok(Wish::Latest)),
-        ("T-521", -2, 1, false, Ok(Wish::Earliest)),
-        ("T-522", -3, 7, false, Ok(Wish::MaxTimestamp)),
+        ("T-520", -1, 1, false, Ok(OffsetQuery::Latest)),
+        ("T-521", -2, 1, false, Ok(OffsetQuery::Earliest)),
+        ("T-522", -3, 7, false, Ok(OffsetQuery::MaxTimestamp)),
         ("T-527", -3, 6, false, unsupported),
-        ("T-523", -4, 8, false, Ok(Wish::Earliest)),
+        ("T-523", -4, 8, false, Ok(OffsetQuery::Earliest)),
         ("T-527", -4, 7, false, unsupported),
         ("T-527", -5, 8, false, unsupported),
         ("T-527", i64::MIN, 8, false, unsupported),
-        ("T-526", 0, 1, false, Ok(Wish::AtOrAfter(0))),
+        ("T-526", 0, 1, false, Ok(OffsetQuery::AtOrAfter(0))),
         ("T-528", -1, 8, true, Err(Refusal::InvalidRequest)),
         ("T-528 comes first", -9, 8, true, Err(Refusal::InvalidRequest)),
     ] {

@@ -2,7 +2,7 @@ use kafka_protocol::messages::ListTransactionsRequest;
 use kafka_protocol::protocol::StrBytes;
 
 use super::Filter;
-use crate::engine::ledger::show::{Described, Shown};
+use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 use crate::engine::{Producer, TransactionalId};
 
 /// `kept`: which of an Ongoing id of producer 1, an Empty one of 2, and a CompleteAbort one of 3 pass.
@@ -11,17 +11,19 @@ fn check(states: &[&'static str], producer_ids: &[i64], kept: &[i64], unknown: &
         .with_state_filters(states.iter().map(|name| StrBytes::from_static_str(name)).collect())
         .with_producer_id_filters(producer_ids.iter().map(|id| (*id).into()).collect());
     let (filter, left) = Filter::of(request);
-    let all = [(1, Shown::Ongoing), (2, Shown::Empty), (3, Shown::CompleteAbort)].map(|(id, state)| Described {
-        id: TransactionalId::from("t"),
-        state,
-        producer: Producer { id, epoch: 0 },
-        timeout_ms: 1,
-        deadline_mono_ms: None,
-        started_wall_ms: -1,
-        parts: Vec::new(),
-        groups: Vec::new(),
-        client: None,
-    });
+    let all = [(1, KafkaTxnState::Ongoing), (2, KafkaTxnState::Empty), (3, KafkaTxnState::CompleteAbort)].map(
+        |(id, state)| TxnDescription {
+            id: TransactionalId::from("t"),
+            state,
+            producer: Producer { id, epoch: 0 },
+            timeout_ms: 1,
+            deadline_mono_ms: None,
+            started_wall_ms: -1,
+            parts: Vec::new(),
+            groups: Vec::new(),
+            client: None,
+        },
+    );
     let passed: Vec<i64> = all.iter().filter(|one| filter.keeps(one)).map(|one| one.producer.id).collect();
     assert_eq!(passed, kept, "{rule}");
     assert_eq!(left.iter().map(|name| &**name).collect::<Vec<_>>(), unknown, "{rule}");

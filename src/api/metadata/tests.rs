@@ -1,6 +1,6 @@
-use super::{Asked, Wanted, asked, complete};
+use super::{RequestedTopic, TopicSelection, asked, complete};
 use crate::engine::catalog::{Topic, TopicSettings};
-use crate::engine::{PartId, TopicId, TopicName};
+use crate::engine::{PartitionId, TopicId, TopicName};
 use crate::runtime::broker::Identity;
 use bytes::BytesMut;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -16,8 +16,9 @@ fn request(names: Option<&[&'static str]>) -> MetadataRequest {
 #[test]
 fn which_topics() {
     let check = |rule: &str, version, names: Option<&[&'static str]>, expected: Option<&[&'static str]>| {
-        let wanted = |name: &&'static str| Wanted::Name(StrBytes::from_static_str(name));
-        let expected = expected.map_or(Asked::All, |names| Asked::These(names.iter().map(wanted).collect()));
+        let wanted = |name: &&'static str| RequestedTopic::Name(StrBytes::from_static_str(name));
+        let expected =
+            expected.map_or(TopicSelection::All, |names| TopicSelection::Listed(names.iter().map(wanted).collect()));
         assert_eq!(asked(&request(names), version), expected, "{rule}, version {version}");
     };
     check("M-204", 0, Some(&[]), None);
@@ -39,9 +40,9 @@ fn by_id() {
     };
     let topics = vec![topic(id, None), topic(id, Some("a")), topic(uuid::Uuid::nil(), None)];
     let request = MetadataRequest::default().with_topics(Some(topics));
-    let wanted = vec![Wanted::Id(TopicId(id.into_bytes())), Wanted::Neither];
+    let wanted = vec![RequestedTopic::Id(TopicId(id.into_bytes())), RequestedTopic::Neither];
     for version in 10..=13 {
-        let expected = if version < 12 { Asked::Nonsense } else { Asked::These(wanted.clone()) };
+        let expected = if version < 12 { TopicSelection::Invalid } else { TopicSelection::Listed(wanted.clone()) };
         assert_eq!(asked(&request, version), expected, "version {version}");
     }
 }
@@ -52,7 +53,7 @@ fn a_topic_is_complete_in_every_version() {
     let topic = Topic {
         id: TopicId([7; 16]),
         name: TopicName::from("orders"),
-        parts: vec![PartId(4), PartId(5)],
+        parts: vec![PartitionId(4), PartitionId(5)],
         settings: TopicSettings::default(),
     };
     let identity = Identity { cluster_id: String::new(), node_id: 1, incarnation: 3, auto_create: true };

@@ -1,12 +1,12 @@
 use super::verdicts;
-use crate::engine::{PartId, Refusal};
+use crate::engine::{PartitionId, Refusal};
 
 /// G-466: partitions that there are not keep their place among those that were asked for.
 #[test]
 fn verdicts_are_in_the_order_of_the_request() {
     let unknown = Some(Refusal::UnknownTopicOrPartition);
     let covered = Some(Refusal::GroupSubscribedToTopic);
-    let (part, none) = (Ok(PartId(1)), Err(Refusal::UnknownTopicOrPartition));
+    let (part, none) = (Ok(PartitionId(1)), Err(Refusal::UnknownTopicOrPartition));
     assert_eq!(verdicts(&[], Vec::new()), []);
     assert_eq!(verdicts(&[none, none], Vec::new()), [unknown, unknown]);
     let deleted = vec![Ok(()), Err(Refusal::GroupSubscribedToTopic), Ok(())];

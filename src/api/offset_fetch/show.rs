@@ -8,16 +8,16 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::messages::{GroupId, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::{BATCHED, Found, Refused, Topic};
+use super::{BATCHED, GroupLookup, RefusedGroup, Topic};
 use crate::api::codes::Codes;
 use crate::api::ctx::{Call, Ctx};
 use crate::api::service::Reply;
 use crate::engine::Refusal;
-use crate::engine::ledger::offsets::Seen;
+use crate::engine::coordinator::offsets::OffsetLookup;
 
 /// A partition's line of the answer, whatever its shape.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Line {
+pub(super) struct PartitionEntry {
     pub(super) index: i32,
     pub(super) offset: i64,
     pub(super) leader_epoch: i32,
@@ -25,13 +25,13 @@ pub(super) struct Line {
     pub(super) refusal: Option<Refusal>,
 }
 
-impl Line {
+impl PartitionEntry {
     /// What is known of a partition (O-622, T-821).
-    pub(super) fn of(index: i32, seen: Seen) -> Self {
+    pub(super) fn of(index: i32, seen: OffsetLookup) -> Self {
         match seen {
-            Seen::Absent => Self::without_offset(index, None),
-            Seen::Unstable => Self::without_offset(index, Some(Refusal::UnstableOffsetCommit)),
-            Seen::At(position) => Self {
+            OffsetLookup::Absent => Self::without_offset(index, None),
+            OffsetLookup::Unstable => Self::without_offset(index, Some(Refusal::UnstableOffsetCommit)),
+            OffsetLookup::At(position) => Self {
                 index,
                 offset: position.offset,
                 leader_epoch: position.leader_epoch,
@@ -46,7 +46,7 @@ impl Line {
     }
 }
 
-pub(super) fn show(ctx: &Ctx, call: &Call, found: Vec<Found>) -> Reply {
+pub(super) fn show(ctx: &Ctx, call: &Call, found: Vec<GroupLookup>) -> Reply {
     let mut codes = Codes::new(ctx, call);
     let response = if call.version < BATCHED {
         // There is exactly one.
@@ -61,10 +61,10 @@ pub(super) fn show(ctx: &Ctx, call: &Call, found: Vec<Found>) -> Reply {
     call.encode(&response)
 }
 
-fn show_one(version: i16, found: Found, codes: &mut Codes<'_>) -> OffsetFetchResponse {
+fn show_one(version: i16, found: GroupLookup, codes: &mut Codes<'_>) -> OffsetFetchResponse {
     let (topics, refusal) = lines(version, found.topics);
     let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
-        let line = |line: Line| {
+        let line = |line: PartitionEntry| {
             OnePartition::default()
                 .with_partition_index(line.index)
                 .with_committed_offset(line.offset)
@@ -78,10 +78,10 @@ fn show_one(version: i16, found: Found, codes: &mut Codes<'_>) -> OffsetFetchRes
     response.with_error_code(codes.of(refusal))
 }
 
-fn show_of_many(found: Found, codes: &mut Codes<'_>) -> GroupResult {
+fn show_of_many(found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
     let (topics, refusal) = lines(BATCHED, found.topics);
     let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
-        let line = |line: Line| {
+        let line = |line: PartitionEntry| {
             PartitionOfMany::default()
                 .with_partition_index(line.index)
                 .with_committed_offset(line.offset)
@@ -99,24 +99,24 @@ fn show_of_many(found: Found, codes: &mut Codes<'_>) -> GroupResult {
 /// later ones say it once, with nothing beside it (O-621).
 pub(super) fn lines(
     version: i16,
-    topics: Result<Vec<Topic<(i32, Seen)>>, Refused>,
-) -> (Vec<Topic<Line>>, Option<Refusal>) {
+    topics: Result<Vec<Topic<(i32, OffsetLookup)>>, RefusedGroup>,
+) -> (Vec<Topic<PartitionEntry>>, Option<Refusal>) {
     match topics {
-        Ok(topics) => (each(topics, |(index, seen)| Line::of(index, seen)), None),
-        Err(Refused { refusal, asked }) if version < 2 => {
-            (each(asked, |index| Line::without_offset(index, Some(refusal))), None)
+        Ok(topics) => (each(topics, |(index, seen)| PartitionEntry::of(index, seen)), None),
+        Err(RefusedGroup { refusal, asked }) if version < 2 => {
+            (each(asked, |index| PartitionEntry::without_offset(index, Some(refusal))), None)
         }
-        Err(Refused { refusal, .. }) => (Vec::new(), Some(refusal)),
+        Err(RefusedGroup { refusal, .. }) => (Vec::new(), Some(refusal)),
     }
 }
 
-fn each<T>(topics: Vec<Topic<T>>, line: impl Fn(T) -> Line) -> Vec<Topic<Line>> {
+fn each<T>(topics: Vec<Topic<T>>, line: impl Fn(T) -> PartitionEntry) -> Vec<Topic<PartitionEntry>> {
     let topic = |topic: Topic<T>| Topic { name: topic.name, parts: topic.parts.into_iter().map(&line).collect() };
     topics.into_iter().map(topic).collect()
 }
 
-fn denied(topics: Vec<(Topic<i32>, Refusal)>) -> impl Iterator<Item = Topic<Line>> {
+fn denied(topics: Vec<(Topic<i32>, Refusal)>) -> impl Iterator<Item = Topic<PartitionEntry>> {
     topics
         .into_iter()
-        .flat_map(|(topic, refusal)| each(vec![topic], |index| Line::without_offset(index, Some(refusal))))
+        .flat_map(|(topic, refusal)| each(vec![topic], |index| PartitionEntry::without_offset(index, Some(refusal))))
 }

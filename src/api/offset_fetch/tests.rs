@@ -5,12 +5,12 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafka_protocol::messages::{GroupId, OffsetFetchRequest};
 use kafka_protocol::protocol::StrBytes;
 
-use super::show::{Line, lines};
-use super::{Refused, Topic, all, distinct, put_back, questions, resolve};
+use super::show::{PartitionEntry, lines};
+use super::{RefusedGroup, Topic, all, distinct, put_back, questions, resolve};
 use crate::api::words::tests::catalog;
-use crate::engine::ledger::offsets::Seen;
-use crate::engine::txn::Position;
-use crate::engine::{PartId, Refusal as R};
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::txn::ConsumerOffset;
+use crate::engine::{PartitionId, Refusal as R};
 
 fn name(text: &'static str) -> TopicName {
     TopicName(StrBytes::from_static_str(text))
@@ -20,29 +20,39 @@ fn topic<T: Clone>(text: &'static str, parts: &[T]) -> Topic<T> {
     Topic { name: name(text), parts: parts.to_vec() }
 }
 
-fn at(offset: i64) -> Seen {
-    Seen::At(Position { offset, leader_epoch: 2, metadata: "m".to_owned() })
+fn at(offset: i64) -> OffsetLookup {
+    OffsetLookup::At(ConsumerOffset { offset, leader_epoch: 2, metadata: "m".to_owned() })
 }
 
 #[test]
 fn the_named_form_keeps_the_order_of_the_request() {
     let asked = [topic("b", &[0]), topic("gone", &[0]), topic("a", &[1, 5, 0])];
     let ids = resolve(&catalog(), &asked);
-    let known: Vec<PartId> = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
-    assert_eq!(known, [7, 2, 1].map(PartId));
-    let seen = vec![(PartId(7), at(70)), (PartId(2), Seen::Unstable), (PartId(1), Seen::Absent)];
+    let known: Vec<PartitionId> =
+        ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
+    assert_eq!(known, [7, 2, 1].map(PartitionId));
+    let seen = vec![
+        (PartitionId(7), at(70)),
+        (PartitionId(2), OffsetLookup::Unstable),
+        (PartitionId(1), OffsetLookup::Absent),
+    ];
     let expected = [
         topic("b", &[(0, at(70))]),
-        topic("gone", &[(0, Seen::Absent)]),
-        topic("a", &[(1, Seen::Unstable), (5, Seen::Absent), (0, Seen::Absent)]),
+        topic("gone", &[(0, OffsetLookup::Absent)]),
+        topic("a", &[(1, OffsetLookup::Unstable), (5, OffsetLookup::Absent), (0, OffsetLookup::Absent)]),
     ];
     assert_eq!(put_back(ids, seen), expected, "O-622");
 }
 
 #[test]
 fn the_all_form_leaves_out_what_has_no_offset() {
-    let seen = vec![(PartId(7), Seen::Unstable), (PartId(2), at(20)), (PartId(1), Seen::Absent), (PartId(99), at(1))];
-    let expected = [topic("a", &[(1, at(20))]), topic("b", &[(0, Seen::Unstable)])];
+    let seen = vec![
+        (PartitionId(7), OffsetLookup::Unstable),
+        (PartitionId(2), at(20)),
+        (PartitionId(1), OffsetLookup::Absent),
+        (PartitionId(99), at(1)),
+    ];
+    let expected = [topic("a", &[(1, at(20))]), topic("b", &[(0, OffsetLookup::Unstable)])];
     assert_eq!(all(&catalog(), seen), expected, "O-625, T-822");
 }
 
@@ -76,18 +86,18 @@ fn one_group_or_many() {
 #[test]
 fn a_line_for_whatever_is_known() {
     let check = |seen, (offset, leader_epoch, metadata): (i64, i32, &str), refusal, rule: &str| {
-        let expected = Line { index: 4, offset, leader_epoch, metadata: metadata.to_owned(), refusal };
-        assert_eq!(Line::of(4, seen), expected, "{rule}");
+        let expected = PartitionEntry { index: 4, offset, leader_epoch, metadata: metadata.to_owned(), refusal };
+        assert_eq!(PartitionEntry::of(4, seen), expected, "{rule}");
     };
     check(at(9), (9, 2, "m"), None, "O-617");
-    check(Seen::Absent, (-1, -1, ""), None, "O-622");
-    check(Seen::Unstable, (-1, -1, ""), Some(R::UnstableOffsetCommit), "T-821");
+    check(OffsetLookup::Absent, (-1, -1, ""), None, "O-622");
+    check(OffsetLookup::Unstable, (-1, -1, ""), Some(R::UnstableOffsetCommit), "T-821");
 }
 
 #[test]
 fn a_refused_group_says_so_where_its_version_can() {
     for (version, on_each) in [(1, true), (2, false), (7, false), (8, false)] {
-        let refused = Refused { refusal: R::NotCoordinator, asked: vec![topic("a", &[0, 1])] };
+        let refused = RefusedGroup { refusal: R::NotCoordinator, asked: vec![topic("a", &[0, 1])] };
         let (topics, refusal) = lines(version, Err(refused));
         let told: Vec<_> = topics.iter().flat_map(|topic| topic.parts.iter().map(|line| line.refusal)).collect();
         let expected = if on_each { vec![Some(R::NotCoordinator); 2] } else { Vec::new() };

@@ -1,18 +1,19 @@
-use super::{Named, Positions};
+use super::{CommitEntries, CommitEntry};
 use crate::api::words::tests::catalog;
 use crate::engine::Refusal as R;
 
 /// What the coordinator is asked about (partition ids; `None`: it is not asked), and what each partition is told.
 fn check(named: &[(&str, i32, &str)], verdict: Result<(), R>, asked: Option<&[i64]>, told: &[Option<R>], rule: &str) {
-    let named = named.iter().map(|(topic, index, metadata)| Named {
+    let named = named.iter().map(|(topic, index, metadata)| CommitEntry {
         topic,
         index: *index,
         offset: 5,
         leader_epoch: -1,
         metadata: Some(metadata),
     });
-    let mut positions = Positions::of(&catalog(), named, 4096, |_| Ok(()));
-    let taken = positions.take_asked().map(|offsets| offsets.into_iter().map(|(part, _)| part.0).collect::<Vec<_>>());
+    let mut positions = CommitEntries::of(&catalog(), named, 4096, |_| Ok(()));
+    let taken =
+        positions.take_accepted().map(|offsets| offsets.into_iter().map(|(part, _)| part.0).collect::<Vec<_>>());
     assert_eq!(taken.as_deref(), asked, "{rule}");
     assert_eq!(positions.verdicts(verdict).collect::<Vec<_>>(), told, "{rule}");
 }
@@ -43,8 +44,8 @@ fn each_partition_is_told_its_own() {
 
 #[test]
 fn absent_metadata_is_the_empty_text() {
-    let named = Named { topic: "a", index: 0, offset: -9, leader_epoch: 3, metadata: None };
-    let offsets = Positions::of(&catalog(), [named].into_iter(), 4096, |_| Ok(())).take_asked().unwrap();
+    let named = CommitEntry { topic: "a", index: 0, offset: -9, leader_epoch: 3, metadata: None };
+    let offsets = CommitEntries::of(&catalog(), [named].into_iter(), 4096, |_| Ok(())).take_accepted().unwrap();
     let (_, position) = &offsets[0];
     assert_eq!((position.offset, position.leader_epoch, position.metadata.as_str()), (-9, 3, ""), "O-617");
 }

@@ -1,11 +1,11 @@
 use bytes::Bytes;
 
-use super::sent::settled;
-use super::{Judged, is_transactional, one_producer};
-use crate::engine::batch::check::{Keys, Rules, Times, check};
-use crate::engine::batch::samples::{header, seal};
-use crate::engine::batch::{Header, Reach, checksum};
-use crate::engine::{PartId, Refusal};
+use super::sent::first_batch;
+use super::{Validated, is_transactional, require_one_producer};
+use crate::engine::batch::check::{Keys, Rules, TimestampType, check};
+use crate::engine::batch::samples::{assemble, header};
+use crate::engine::batch::{CodecBudget, Header, checksum};
+use crate::engine::{PartitionId, Refusal};
 use crate::runtime::broker::Batch;
 use kafka_protocol::messages::produce_request::PartitionProduceData;
 
@@ -16,7 +16,7 @@ const RULES: Rules = Rules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
     keys: Keys::Optional,
-    times: Times::CreateTime,
+    times: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: i64::MAX,
     now_wall_ms: 1_700_000_000_000,
@@ -27,9 +27,10 @@ fn transactional(id: i64, epoch: i16) -> Header {
     Header { attributes: 1 << 4, producer_id: id, producer_epoch: epoch, base_sequence: 0, ..header(1) }
 }
 
-fn accepted(part: i64, header: Header) -> Judged {
-    let batch = Batch { header, bytes: Bytes::new(), id: None, durable: true, times: Times::CreateTime };
-    Judged::Accepted(PartId(part), batch)
+fn accepted(part: i64, header: Header) -> Validated {
+    let batch =
+        Batch { header, bytes: Bytes::new(), id: None, durable: true, timestamp_type: TimestampType::CreateTime };
+    Validated::Accepted(PartitionId(part), batch)
 }
 
 #[test]
@@ -43,14 +44,14 @@ fn a_request_writes_for_one_transactional_producer() {
         ("none", vec![], false),
     ] {
         let judged = headers.into_iter().zip(1..).map(|(header, part)| accepted(part, header));
-        for judged in one_producer(judged.collect()) {
+        for judged in require_one_producer(judged.collect()) {
             match judged {
-                Judged::Accepted(..) => assert!(!refused, "{rule}"),
-                Judged::Refused(why) => {
+                Validated::Accepted(..) => assert!(!refused, "{rule}"),
+                Validated::Refused(why) => {
                     assert!(refused, "{rule}");
                     assert_eq!((why.refusal, why.log_start), (Refusal::InvalidProducerIdMapping, -1), "{rule}");
                 }
-                Judged::Unfinished(_) => panic!("{rule}"),
+                Validated::Unfinished(_) => panic!("{rule}"),
             }
         }
     }
@@ -59,8 +60,8 @@ fn a_request_writes_for_one_transactional_producer() {
 #[test]
 fn the_transactional_bit_is_seen_before_anything_is_checked() {
     let of = |records: Option<Vec<u8>>| is_transactional(&partition(records));
-    assert!(of(Some(seal(&transactional(1, 0), RECORD))), "T-301");
-    assert!(!of(Some(seal(&header(1), RECORD))));
+    assert!(of(Some(assemble(&transactional(1, 0), RECORD))), "T-301");
+    assert!(!of(Some(assemble(&header(1), RECORD))));
     assert!(!of(Some(vec![0xff; 60])));
     assert!(!of(None));
 }
@@ -71,14 +72,14 @@ fn partition(records: Option<Vec<u8>>) -> PartitionProduceData {
 
 #[test]
 fn a_batch_is_cut_out_without_being_copied_unless_its_time_is_wrong() {
-    let right = seal(&header(1), RECORD);
-    let wrong = seal(&Header { max_timestamp: 5, ..header(1) }, RECORD);
+    let right = assemble(&header(1), RECORD);
+    let wrong = assemble(&Header { max_timestamp: 5, ..header(1) }, RECORD);
     for (rule, batch, copied) in [("T-325", right.clone(), false), ("settled", wrong, true)] {
         let mut tailed = batch;
         tailed.extend_from_slice(&[0; 5]);
         let records = Bytes::from(tailed);
-        let checked = check(Some(&records), &RULES, &mut { Reach::WHOLE }).unwrap().unwrap();
-        let (header, bytes) = settled(Some(&records), checked);
+        let checked = check(Some(&records), &RULES, &mut { CodecBudget::MAX }).unwrap().unwrap();
+        let (header, bytes) = first_batch(Some(&records), checked);
         assert_eq!(bytes, right, "{rule}");
         assert_eq!(header.crc, checksum(&bytes), "{rule}");
         assert_eq!(bytes.as_ptr() != records.as_ptr(), copied, "{rule}");

@@ -15,11 +15,11 @@ use kafka_protocol::messages::{
     IncrementalAlterConfigsResponse,
 };
 
-use super::{Refused, unless_empty};
+use super::{ErrorResponse, unless_empty};
 use crate::api::service::Reply;
 use crate::api::{Call, Ctx, words};
 
-pub(super) fn create_topics(call: &Call, code: i16) -> Refused {
+pub(super) fn create_topics(call: &Call, code: i16) -> ErrorResponse {
     let request: CreateTopicsRequest = call.decode()?;
     let topic = |name| CreatableTopicResult::default().with_name(name).with_error_code(code).with_error_message(None);
     let topics = request.topics.into_iter().map(|asked| topic(asked.name)).collect();
@@ -27,7 +27,7 @@ pub(super) fn create_topics(call: &Call, code: i16) -> Refused {
 }
 
 /// By name, or by name or id since version 6.
-pub(super) fn delete_topics(call: &Call, code: i16) -> Refused {
+pub(super) fn delete_topics(call: &Call, code: i16) -> ErrorResponse {
     let request: DeleteTopicsRequest = call.decode()?;
     let result = || DeletableTopicResult::default().with_error_code(code).with_error_message(None);
     let named = request.topic_names.into_iter().map(|name| result().with_name(Some(name)));
@@ -37,14 +37,14 @@ pub(super) fn delete_topics(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics, |topics| call.encode(&DeleteTopicsResponse::default().with_responses(topics))))
 }
 
-pub(super) fn create_partitions(call: &Call, code: i16) -> Refused {
+pub(super) fn create_partitions(call: &Call, code: i16) -> ErrorResponse {
     let request: CreatePartitionsRequest = call.decode()?;
     let topic = |name| CreatePartitionsTopicResult::default().with_name(name).with_error_code(code);
     let topics = request.topics.into_iter().map(|asked| topic(asked.name)).collect();
     Ok(unless_empty(topics, |topics| call.encode(&CreatePartitionsResponse::default().with_results(topics))))
 }
 
-pub(super) fn alter_configs(call: &Call, code: i16) -> Refused {
+pub(super) fn alter_configs(call: &Call, code: i16) -> ErrorResponse {
     let request: AlterConfigsRequest = call.decode()?;
     let resources = request.resources.into_iter().map(|asked| {
         AlterConfigsResourceResponse::default()
@@ -55,7 +55,7 @@ pub(super) fn alter_configs(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(resources.collect(), |all| call.encode(&AlterConfigsResponse::default().with_responses(all))))
 }
 
-pub(super) fn incremental_alter_configs(call: &Call, code: i16) -> Refused {
+pub(super) fn incremental_alter_configs(call: &Call, code: i16) -> ErrorResponse {
     let request: IncrementalAlterConfigsRequest = call.decode()?;
     let resources = request.resources.into_iter().map(|asked| {
         Incremental::default()
@@ -67,7 +67,7 @@ pub(super) fn incremental_alter_configs(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(resources.collect(), answer))
 }
 
-pub(super) fn describe_configs(call: &Call, code: i16) -> Refused {
+pub(super) fn describe_configs(call: &Call, code: i16) -> ErrorResponse {
     let request: DescribeConfigsRequest = call.decode()?;
     let resources = request.resources.into_iter().map(|asked| {
         DescribeConfigsResult::default()
@@ -85,7 +85,7 @@ pub(super) fn describe_log_dirs(ctx: &Ctx, call: &Call, code: i16) -> Reply {
     call.encode(&DescribeLogDirsResponse::default().with_results(vec![dir]))
 }
 
-pub(super) fn describe_transactions(call: &Call, code: i16) -> Refused {
+pub(super) fn describe_transactions(call: &Call, code: i16) -> ErrorResponse {
     let request: DescribeTransactionsRequest = call.decode()?;
     let one = |id| TransactionState::default().with_transactional_id(id).with_error_code(code);
     let all = request.transactional_ids.into_iter().map(one).collect();

@@ -19,7 +19,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Refused, unless_empty};
+use super::{ErrorResponse, unless_empty};
 use crate::api::{Call, find_coordinator, offset_fetch};
 
 /// The first version of OffsetFetch with a code beside the partitions (O-621).
@@ -27,7 +27,7 @@ const OFFSETS_AS_A_WHOLE: i16 = 2;
 /// The first version of JoinGroup in which no protocol need be named.
 const JOIN_WITHOUT_PROTOCOL: i16 = 7;
 
-pub(super) fn offset_commit(call: &Call, code: i16) -> Refused {
+pub(super) fn offset_commit(call: &Call, code: i16) -> ErrorResponse {
     let request: OffsetCommitRequest = call.decode()?;
     let topics = request.topics.into_iter().map(|topic| {
         let partition =
@@ -38,7 +38,7 @@ pub(super) fn offset_commit(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics.collect(), |topics| call.encode(&OffsetCommitResponse::default().with_topics(topics))))
 }
 
-pub(super) fn txn_offset_commit(call: &Call, code: i16) -> Refused {
+pub(super) fn txn_offset_commit(call: &Call, code: i16) -> ErrorResponse {
     let request: TxnOffsetCommitRequest = call.decode()?;
     let topics = request.topics.into_iter().map(|topic| {
         let partition =
@@ -49,7 +49,7 @@ pub(super) fn txn_offset_commit(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics.collect(), |topics| call.encode(&TxnOffsetCommitResponse::default().with_topics(topics))))
 }
 
-pub(super) fn offset_fetch(call: &Call, code: i16) -> Refused {
+pub(super) fn offset_fetch(call: &Call, code: i16) -> ErrorResponse {
     let request: OffsetFetchRequest = call.decode()?;
     if call.version >= offset_fetch::BATCHED {
         let group = |id| OffsetFetchResponseGroup::default().with_group_id(id).with_error_code(code);
@@ -73,7 +73,7 @@ pub(super) fn offset_fetch(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics.collect(), |topics| call.encode(&OffsetFetchResponse::default().with_topics(topics))))
 }
 
-pub(super) fn find_coordinator(call: &Call, code: i16) -> Refused {
+pub(super) fn find_coordinator(call: &Call, code: i16) -> ErrorResponse {
     let request: FindCoordinatorRequest = call.decode()?;
     if call.version < find_coordinator::BATCHED {
         let nowhere = FindCoordinatorResponse::default().with_node_id((-1).into()).with_port(-1);
@@ -86,7 +86,7 @@ pub(super) fn find_coordinator(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(coordinators, answer))
 }
 
-pub(super) fn join_group(call: &Call, code: i16) -> Refused {
+pub(super) fn join_group(call: &Call, code: i16) -> ErrorResponse {
     let request: JoinGroupRequest = call.decode()?;
     let protocol = (call.version < JOIN_WITHOUT_PROTOCOL).then(StrBytes::new);
     let answer = JoinGroupResponse::default()
@@ -98,7 +98,7 @@ pub(super) fn join_group(call: &Call, code: i16) -> Refused {
 }
 
 /// Later versions have a code for each member as well, but who reads it looks at the one for all first.
-pub(super) fn leave_group(call: &Call, code: i16) -> Refused {
+pub(super) fn leave_group(call: &Call, code: i16) -> ErrorResponse {
     let request: LeaveGroupRequest = call.decode()?;
     let member = |member: kafka_protocol::messages::leave_group_request::MemberIdentity| {
         MemberResponse::default()
@@ -110,14 +110,14 @@ pub(super) fn leave_group(call: &Call, code: i16) -> Refused {
     Ok(Some(call.encode(&LeaveGroupResponse::default().with_error_code(code).with_members(members))))
 }
 
-pub(super) fn describe_groups(call: &Call, code: i16) -> Refused {
+pub(super) fn describe_groups(call: &Call, code: i16) -> ErrorResponse {
     let request: DescribeGroupsRequest = call.decode()?;
     let group = |id| DescribedGroup::default().with_group_id(id).with_error_code(code);
     let groups = request.groups.into_iter().map(group).collect();
     Ok(unless_empty(groups, |groups| call.encode(&DescribeGroupsResponse::default().with_groups(groups))))
 }
 
-pub(super) fn delete_groups(call: &Call, code: i16) -> Refused {
+pub(super) fn delete_groups(call: &Call, code: i16) -> ErrorResponse {
     let request: DeleteGroupsRequest = call.decode()?;
     let group = |id| DeletableGroupResult::default().with_group_id(id).with_error_code(code);
     let groups = request.groups_names.into_iter().map(group).collect();

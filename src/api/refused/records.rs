@@ -19,7 +19,7 @@ use kafka_protocol::messages::{
     WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 
-use super::{Refused, unless_empty};
+use super::{ErrorResponse, unless_empty};
 use crate::api::service::Reply;
 use crate::api::{Call, Ctx, metadata, words};
 use crate::wire::fetch_response::{Partition, Writer};
@@ -28,7 +28,7 @@ use crate::wire::fetch_response::{Partition, Writer};
 const FETCH_AS_A_WHOLE: i16 = 7;
 
 /// Without acknowledgement there is no answer: the connection is closed, as for every other error (T-312).
-pub(super) fn produce(call: &Call, code: i16) -> Refused {
+pub(super) fn produce(call: &Call, code: i16) -> ErrorResponse {
     let request: ProduceRequest = call.decode()?;
     if request.acks == 0 {
         return Err(Reply::Close(format!("acks=0, and it is to be refused with {code}").into()));
@@ -50,21 +50,21 @@ pub(super) fn produce(call: &Call, code: i16) -> Refused {
 
 /// Partitions that the request names carry the code each, for consumers look there; a request that goes by its session names
 /// none, and is refused as a whole.
-pub(super) fn fetch(call: &Call, code: i16) -> Refused {
+pub(super) fn fetch(call: &Call, code: i16) -> ErrorResponse {
     let request: FetchRequest = call.decode()?;
     if request.topics.is_empty() {
         let whole = call.version >= FETCH_AS_A_WHOLE;
-        return Ok(whole.then(|| Reply::Answer(Writer::refusal(call.version, code))));
+        return Ok(whole.then(|| Reply::Response(Writer::refusal(call.version, code))));
     }
     let mut writer = Writer::begin(call.version, (0, 0), request.topics.len());
     for topic in &request.topics {
         let partitions = topic.partitions.iter();
         writer.topic(&topic.topic, partitions.map(|partition| Partition::refused(partition.partition, code, None)));
     }
-    Ok(Some(Reply::Answer(writer.end())))
+    Ok(Some(Reply::Response(writer.end())))
 }
 
-pub(super) fn list_offsets(call: &Call, code: i16) -> Refused {
+pub(super) fn list_offsets(call: &Call, code: i16) -> ErrorResponse {
     let request: ListOffsetsRequest = call.decode()?;
     let topics = request.topics.into_iter().map(|topic| {
         let partition = |index| {
@@ -80,7 +80,7 @@ pub(super) fn list_offsets(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics.collect(), |topics| call.encode(&ListOffsetsResponse::default().with_topics(topics))))
 }
 
-pub(super) fn offset_for_leader_epoch(call: &Call, code: i16) -> Refused {
+pub(super) fn offset_for_leader_epoch(call: &Call, code: i16) -> ErrorResponse {
     let request: OffsetForLeaderEpochRequest = call.decode()?;
     let topics = request.topics.into_iter().map(|topic| {
         let partition = |index| EpochEndOffset::default().with_partition(index).with_error_code(code);
@@ -92,7 +92,7 @@ pub(super) fn offset_for_leader_epoch(call: &Call, code: i16) -> Refused {
 }
 
 /// Where the broker is stays true; each topic that is asked for carries the code. Who asks for all is told it of all that it may describe.
-pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> Refused {
+pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
     let request: MetadataRequest = call.decode()?;
     let named = request.topics.filter(|topics| !topics.is_empty() || call.version > 0);
     let topics: Vec<MetadataResponseTopic> = match named {
@@ -112,7 +112,7 @@ pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics, |topics| call.encode(&metadata::cluster(ctx, call).with_topics(topics))))
 }
 
-pub(super) fn delete_records(call: &Call, code: i16) -> Refused {
+pub(super) fn delete_records(call: &Call, code: i16) -> ErrorResponse {
     let request: DeleteRecordsRequest = call.decode()?;
     let topics = request.topics.into_iter().map(|topic| {
         let partition = |index| {
@@ -127,7 +127,7 @@ pub(super) fn delete_records(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics.collect(), |topics| call.encode(&DeleteRecordsResponse::default().with_topics(topics))))
 }
 
-pub(super) fn add_partitions_to_txn(call: &Call, code: i16) -> Refused {
+pub(super) fn add_partitions_to_txn(call: &Call, code: i16) -> ErrorResponse {
     let request: AddPartitionsToTxnRequest = call.decode()?;
     let topics = request.v3_and_below_topics.into_iter().map(|topic| {
         let partition = |index| {
@@ -141,7 +141,7 @@ pub(super) fn add_partitions_to_txn(call: &Call, code: i16) -> Refused {
     Ok(unless_empty(topics.collect(), answer))
 }
 
-pub(super) fn write_txn_markers(call: &Call, code: i16) -> Refused {
+pub(super) fn write_txn_markers(call: &Call, code: i16) -> ErrorResponse {
     let request: WriteTxnMarkersRequest = call.decode()?;
     let markers = request.markers.into_iter().map(|marker| {
         let topics = marker.topics.into_iter().map(|topic| {
@@ -157,7 +157,7 @@ pub(super) fn write_txn_markers(call: &Call, code: i16) -> Refused {
     }))
 }
 
-pub(super) fn describe_producers(call: &Call, code: i16) -> Refused {
+pub(super) fn describe_producers(call: &Call, code: i16) -> ErrorResponse {
     let request: DescribeProducersRequest = call.decode()?;
     let topics = request.topics.into_iter().map(|topic| {
         let partition = |index| PartitionResponse::default().with_partition_index(index).with_error_code(code);

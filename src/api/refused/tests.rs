@@ -23,7 +23,7 @@ where
     for version in api.versions().lowest..=api.versions().highest {
         let call = bench.call(api, version, sample(api, version));
         let reply = refused(&bench.ctx(), &call, CODE);
-        let Ok(Some(Reply::Answer(pieces))) = reply else { panic!("{api} {version}: {reply:?}") };
+        let Ok(Some(Reply::Response(pieces))) = reply else { panic!("{api} {version}: {reply:?}") };
         let mut body = bytes::Bytes::from(pieces.concat());
         let answer = R::Response::decode(&mut body, version).unwrap();
         assert!(body.is_empty(), "{api} {version}: {} bytes too many", body.len());

@@ -37,18 +37,18 @@ use crate::api::service::Reply;
 use crate::api::{Call, Ctx};
 
 /// The error closes the connection of a request that cannot be decoded.
-type Answer = Result<Reply, Reply>;
+type DeniedResponse = Result<Reply, Reply>;
 
 fn message() -> Option<StrBytes> {
     Some(StrBytes::from_static_str(DENIED))
 }
 
 /// The API's usual answer with one code. It is empty if the request names nothing that could carry the code.
-pub(super) fn as_usual<Response: Encodable + Default>(ctx: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn as_usual<Response: Encodable + Default>(ctx: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     Ok(refused(ctx, call, code)?.unwrap_or_else(|| call.encode(&Response::default())))
 }
 
-pub(super) fn join_group(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn join_group(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<JoinGroupRequest>()?;
     // Before version 7 the name of the protocol cannot be null.
     let protocol = (call.version < 7).then(StrBytes::new);
@@ -57,29 +57,29 @@ pub(super) fn join_group(_: &Ctx, call: &Call, code: i16) -> Answer {
     ))
 }
 
-pub(super) fn leave_group(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn leave_group(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<LeaveGroupRequest>()?;
     Ok(call.encode(&LeaveGroupResponse::default().with_error_code(code)))
 }
 
-pub(super) fn describe_acls(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn describe_acls(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<DescribeAclsRequest>()?;
     Ok(call.encode(&DescribeAclsResponse::default().with_error_code(code).with_error_message(message())))
 }
 
-pub(super) fn create_acls(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn create_acls(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: CreateAclsRequest = call.decode()?;
     let result = AclCreationResult::default().with_error_code(code).with_error_message(message());
     Ok(call.encode(&CreateAclsResponse::default().with_results(vec![result; request.creations.len()])))
 }
 
-pub(super) fn delete_acls(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn delete_acls(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: DeleteAclsRequest = call.decode()?;
     let result = DeleteAclsFilterResult::default().with_error_code(code).with_error_message(message());
     Ok(call.encode(&DeleteAclsResponse::default().with_filter_results(vec![result; request.filters.len()])))
 }
 
-pub(super) fn describe_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn describe_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: DescribeUserScramCredentialsRequest = call.decode()?;
     let result = DescribeUserScramCredentialsResult::default().with_error_code(code).with_error_message(message());
     let results = vec![result; request.users.map_or(0, |users| users.len())];
@@ -87,7 +87,7 @@ pub(super) fn describe_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -
     Ok(call.encode(&response.with_results(results)))
 }
 
-pub(super) fn alter_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn alter_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: AlterUserScramCredentialsRequest = call.decode()?;
     let deleted = request.deletions.into_iter().map(|deletion| deletion.name);
     let users: BTreeSet<_> = deleted.chain(request.upsertions.into_iter().map(|upsertion| upsertion.name)).collect();
@@ -96,13 +96,13 @@ pub(super) fn alter_user_scram_credentials(_: &Ctx, call: &Call, code: i16) -> A
     Ok(call.encode(&AlterUserScramCredentialsResponse::default().with_results(results.collect())))
 }
 
-pub(super) fn describe_client_quotas(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn describe_client_quotas(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<DescribeClientQuotasRequest>()?;
     let response = DescribeClientQuotasResponse::default().with_error_code(code).with_error_message(message());
     Ok(call.encode(&response.with_entries(None)))
 }
 
-pub(super) fn alter_client_quotas(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn alter_client_quotas(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: AlterClientQuotasRequest = call.decode()?;
     let entries = request.entries.into_iter().map(|entry| {
         let entity = entry
@@ -114,19 +114,19 @@ pub(super) fn alter_client_quotas(_: &Ctx, call: &Call, code: i16) -> Answer {
     Ok(call.encode(&AlterClientQuotasResponse::default().with_entries(entries.collect())))
 }
 
-pub(super) fn list_config_resources(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn list_config_resources(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<ListConfigResourcesRequest>()?;
     Ok(call.encode(&ListConfigResourcesResponse::default().with_error_code(code)))
 }
 
-pub(super) fn describe_log_dirs(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn describe_log_dirs(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<DescribeLogDirsRequest>()?;
     // Before version 3 the answer has no code and is just empty (S-910).
     let code = if call.version < 3 { 0 } else { code };
     Ok(call.encode(&DescribeLogDirsResponse::default().with_error_code(code)))
 }
 
-pub(super) fn alter_replica_log_dirs(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn alter_replica_log_dirs(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: AlterReplicaLogDirsRequest = call.decode()?;
     let partition =
         |index| AlterReplicaLogDirPartitionResult::default().with_partition_index(index).with_error_code(code);
@@ -137,7 +137,7 @@ pub(super) fn alter_replica_log_dirs(_: &Ctx, call: &Call, code: i16) -> Answer 
     Ok(call.encode(&AlterReplicaLogDirsResponse::default().with_results(topics.collect())))
 }
 
-pub(super) fn elect_leaders(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn elect_leaders(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: ElectLeadersRequest = call.decode()?;
     let partition = |index| PartitionResult::default().with_partition_id(index).with_error_code(code);
     let topics = request.topic_partitions.into_iter().flatten().map(|topic| {
@@ -148,7 +148,7 @@ pub(super) fn elect_leaders(_: &Ctx, call: &Call, code: i16) -> Answer {
     Ok(call.encode(&response.with_error_code(if call.version == 0 { 0 } else { code })))
 }
 
-pub(super) fn alter_partition_reassignments(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn alter_partition_reassignments(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: AlterPartitionReassignmentsRequest = call.decode()?;
     let partition = |index| ReassignablePartitionResponse::default().with_partition_index(index).with_error_code(code);
     let topics = request.topics.into_iter().map(|topic| {
@@ -159,7 +159,7 @@ pub(super) fn alter_partition_reassignments(_: &Ctx, call: &Call, code: i16) -> 
     Ok(call.encode(&response.with_responses(topics.collect())))
 }
 
-pub(super) fn list_partition_reassignments(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn list_partition_reassignments(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     let request: ListPartitionReassignmentsRequest = call.decode()?;
     let partition = |index| OngoingPartitionReassignment::default().with_partition_index(index);
     let topics = request.topics.into_iter().flatten().map(|topic| {
@@ -170,17 +170,17 @@ pub(super) fn list_partition_reassignments(_: &Ctx, call: &Call, code: i16) -> A
     Ok(call.encode(&response.with_topics(topics.collect())))
 }
 
-pub(super) fn describe_quorum(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn describe_quorum(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<DescribeQuorumRequest>()?;
     Ok(call.encode(&DescribeQuorumResponse::default().with_error_code(code)))
 }
 
-pub(super) fn update_features(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn update_features(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<UpdateFeaturesRequest>()?;
     Ok(call.encode(&UpdateFeaturesResponse::default().with_error_code(code).with_error_message(message())))
 }
 
-pub(super) fn unregister_broker(_: &Ctx, call: &Call, code: i16) -> Answer {
+pub(super) fn unregister_broker(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<UnregisterBrokerRequest>()?;
     Ok(call.encode(&UnregisterBrokerResponse::default().with_error_code(code).with_error_message(message())))
 }

@@ -18,31 +18,31 @@ use crate::wire::Api;
 type Check = fn(Rights<'_>) -> Result<Verdict, Reply>;
 
 /// Makes the answer that carries the code of a denial.
-type Answer = fn(&Ctx, &Call, i16) -> Result<Reply, Reply>;
+type BuildDenial = fn(&Ctx, &Call, i16) -> Result<Reply, Reply>;
 
 /// One row of the table.
-pub(super) struct Needs {
+pub(super) struct RequiredRights {
     /// Without this the handler is not called.
-    pub(super) whole: Option<(Check, Answer)>,
+    pub(super) whole: Option<(Check, BuildDenial)>,
     /// What the handler checks entry by entry. An injected fault takes the handler's place, and asks this first.
     pub(super) each: Option<Check>,
 }
 
 /// The answer holds nothing that ACLs protect.
-const NOTHING: Needs = Needs { whole: None, each: None };
+const NOTHING: RequiredRights = RequiredRights { whole: None, each: None };
 
 /// Every principal may ask, and the handler leaves out what it may not describe.
-const FILTERED: Needs = NOTHING;
+const FILTERED: RequiredRights = NOTHING;
 
-fn whole(check: Check, answer: Answer) -> Needs {
-    Needs { whole: Some((check, answer)), each: None }
+fn whole(check: Check, answer: BuildDenial) -> RequiredRights {
+    RequiredRights { whole: Some((check, answer)), each: None }
 }
 
-fn each(check: Check) -> Needs {
-    Needs { whole: None, each: Some(check) }
+fn each(check: Check) -> RequiredRights {
+    RequiredRights { whole: None, each: Some(check) }
 }
 
-impl Needs {
+impl RequiredRights {
     fn and_each(self, check: Check) -> Self {
         Self { each: Some(check), ..self }
     }
@@ -63,7 +63,7 @@ macro_rules! all {
 }
 
 #[expect(clippy::too_many_lines, reason = "a table: one row for each request")]
-pub(super) fn needs(api: Api) -> Needs {
+pub(super) fn needs(api: Api) -> RequiredRights {
     match api {
         Api::Produce => each(of!(ProduceRequest, |may, request| {
             produce::authorize(may, &request)?;

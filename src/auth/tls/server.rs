@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 
 use super::{Metered, certificates, explain, key, provider, roots, unusable_pair};
-use crate::auth::rules::Rules;
+use crate::auth::rules::MappingRules;
 use crate::auth::{certificate, read, sha256, workers};
 use crate::config::{ClientAuth, Tls};
 use crate::engine::access::Principal;
@@ -32,7 +32,7 @@ pub type ServerStream<S> = tokio_rustls::server::TlsStream<Metered<S>>;
 pub struct Acceptor {
     name: String,
     files: ServerFiles,
-    rules: Rules,
+    rules: MappingRules,
     current: Mutex<Loaded>,
 }
 
@@ -59,7 +59,7 @@ impl Acceptor {
     pub fn open(name: &str, files: ServerFiles) -> Result<Arc<Self>, String> {
         let failed = |why| format!("TLS cannot be set up for {name}: {why}");
         let rules =
-            Rules::parse(&files.principal_rules).map_err(|why| failed(format!("tls.principal_rules: {why}")))?;
+            MappingRules::parse(&files.principal_rules).map_err(|why| failed(format!("tls.principal_rules: {why}")))?;
         let seen = fingerprint(&files);
         let (config, not_after_s) = load(&files).map_err(failed)?;
         let current = Mutex::new(Loaded { config, not_after_s, gauge: CertificateExpiry::default() });

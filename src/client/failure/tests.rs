@@ -10,6 +10,6 @@ fn codes_have_the_names_of_kafkas_documentation() {
     ] {
         assert_eq!(name(code), want);
     }
-    let failure = Failure::Refused { what: "EndTxn", code: 90 };
+    let failure = ClientError::Refused { what: "EndTxn", code: 90 };
     assert_eq!((failure.to_string().as_str(), failure.code()), ("EndTxn: refused with PRODUCER_FENCED (90)", Some(90)));
 }

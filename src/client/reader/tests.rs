@@ -46,9 +46,10 @@ fn shown(pieces: &[Piece], aborted: &[(i64, i64)], isolation: Isolation, from: i
     let own = PartitionData::default()
         .with_records(Some(log(pieces)))
         .with_aborted_transactions(Some(aborted.iter().map(transaction).collect()));
-    let mut read = Read { part: Part::new("t", 0), next: from, end: 0, shown: 0, values: Vec::new() };
+    let mut read =
+        PartitionRead { part: PartitionName::new("t", 0), next: from, end: 0, visible: 0, values: Vec::new() };
     show(&own, isolation, &mut read).unwrap();
-    (read.next, read.shown, read.values.into_iter().map(|(_, value)| value).collect())
+    (read.next, read.visible, read.values.into_iter().map(|(_, value)| value).collect())
 }
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;

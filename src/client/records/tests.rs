@@ -1,13 +1,13 @@
 use super::*;
-use crate::engine::batch::Reach;
-use crate::engine::batch::check::{self, Keys, Rules, Times};
+use crate::engine::batch::CodecBudget;
+use crate::engine::batch::check::{self, Keys, Rules, TimestampType};
 use crate::engine::batch::samples::{self, Entry};
 
 const RULES: Rules = Rules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
     keys: Keys::Optional,
-    times: Times::CreateTime,
+    times: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: 1000,
     now_wall_ms: 1_700_000_000_000,
@@ -29,7 +29,7 @@ fn a_batch_is_one_that_brokers_take() {
         ((i64::MAX, i16::MAX, i32::MAX), true, &["ü", &long]),
     ] {
         let mut bytes = batch(producer, transactional, values).encode().unwrap();
-        let header = check::check(Some(&bytes), &RULES, &mut { Reach::WHOLE }).unwrap().unwrap();
+        let header = check::check(Some(&bytes), &RULES, &mut { CodecBudget::MAX }).unwrap().unwrap();
         assert_eq!((header.producer_id, header.producer_epoch, header.base_sequence), producer);
         assert_eq!(header.is_transactional(), transactional);
         let (read, whole) = next(&mut bytes).unwrap().unwrap();
@@ -48,7 +48,7 @@ fn other_producers_records_are_read() {
     ];
     let mut header = samples::header(2);
     header.base_offset = 40;
-    let mut bytes = Bytes::from(samples::seal(&header, &samples::encode(&entries)));
+    let mut bytes = Bytes::from(samples::assemble(&header, &samples::encode(&entries)));
     let (header, whole) = next(&mut bytes).unwrap().unwrap();
     assert_eq!(values(&header, &whole), Ok(vec![(40, "one".to_owned()), (41, String::new())]));
 }
@@ -71,7 +71,7 @@ fn bytes_that_are_no_batches() {
         assert_eq!(next(&mut bytes), want, "{name}");
     }
     let payload = samples::encode(&[Entry { value: Some(b"v".to_vec()), ..Entry::default() }]);
-    let mut bytes = Bytes::from(samples::seal(&samples::header(i32::MAX), &payload));
+    let mut bytes = Bytes::from(samples::assemble(&samples::header(i32::MAX), &payload));
     let (header, whole) = next(&mut bytes).unwrap().unwrap();
     assert!(values(&header, &whole).is_err(), "more records are counted than are there");
 }

@@ -1,4 +1,4 @@
-use crate::config::kafka_names::{ALSO, SAME};
+use crate::config::kafka_names::{ALIASES, SAME};
 use crate::config::settings::find;
 use crate::config::tests::{env, load, shown};
 
@@ -168,7 +168,7 @@ fn usual_lines_are_not_worth_a_word() {
 #[test]
 fn names_lead_to_settings() {
     let same = SAME.iter().map(|(property, key)| (property, key));
-    for (property, key) in same.chain(ALSO.iter().map(|(property, key, _)| (property, key))) {
+    for (property, key) in same.chain(ALIASES.iter().map(|(property, key, _)| (property, key))) {
         assert!(find(key).is_some(), "{property} {key}");
     }
     assert!(SAME.is_sorted_by(|a, b| a.0 < b.0));

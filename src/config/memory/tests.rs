@@ -1,5 +1,5 @@
-use super::SaidBy::{Container, Machine};
-use super::{Available, available};
+use super::MemorySource::{Container, Machine};
+use super::{AvailableMemory, available};
 
 const MIB: i64 = 1 << 20;
 
@@ -12,7 +12,7 @@ const V2: &str = "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgrou
 type Around = &'static [(&'static str, &'static str)];
 
 /// What each surrounding allows.
-const TABLE: &[(&str, Around, i64, super::SaidBy)] = &[
+const TABLE: &[(&str, Around, i64, super::MemorySource)] = &[
     ("no control groups", &[], 8192 * MIB, Machine),
     (
         "v2 in a container with a namespace",
@@ -114,7 +114,7 @@ fn the_smallest_limit_counts() {
             let all = files.iter().chain([&MEMINFO]);
             all.clone().find(|(name, _)| *name == path).map(|(_, text)| (*text).to_owned())
         };
-        assert_eq!(available(&read), Some(Available { bytes: *bytes, said_by: *said_by }), "{what}");
+        assert_eq!(available(&read), Some(AvailableMemory { bytes: *bytes, source: *said_by }), "{what}");
     }
     assert_eq!(available(&|_| None), None, "nothing can be read");
 }

@@ -1,14 +1,14 @@
 use std::ffi::OsString;
 
 use crate::config::tests::shown;
-use crate::config::{Available, Config, Loaded, SaidBy, Surroundings};
+use crate::config::{AvailableMemory, Config, Environment, LoadedConfig, MemorySource};
 
 const MIB: i64 = 1 << 20;
 
-fn load(mib: i64, set: &[&str]) -> Loaded {
-    let memory = Some(Available { bytes: mib * MIB, said_by: SaidBy::Container });
+fn load(mib: i64, set: &[&str]) -> LoadedConfig {
+    let memory = Some(AvailableMemory { bytes: mib * MIB, source: MemorySource::Container });
     let dir = tempfile::tempdir().unwrap();
-    let around = Surroundings { memory, dir: dir.path().to_owned(), ..Surroundings::default() };
+    let around = Environment { memory, dir: dir.path().to_owned(), ..Environment::default() };
     let args = set.iter().flat_map(|set| ["--set", set]).map(OsString::from);
     let (_, flags) = crate::cli::parse(std::iter::once(OsString::from("serve")).chain(args)).unwrap();
     Config::load(&flags, &around).unwrap()
@@ -63,7 +63,7 @@ fn what_does_not_fit_is_said() {
 /// tools copy what was set, and a share is no setting of the user's.
 #[test]
 fn a_share_is_not_told_as_set() {
-    let set = |loaded: &Loaded, name: &str| {
+    let set = |loaded: &LoadedConfig, name: &str| {
         loaded.config.properties().into_iter().find(|property| property.name == name).map(|property| property.set)
     };
     let small = load(64, &["net.max_request_bytes=20000000"]);

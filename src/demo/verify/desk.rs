@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::account::Account;
 use super::judge::{PARTS, Series};
-use crate::client::{Bootstrap, Cluster, Failure, Part};
+use crate::client::{Bootstrap, ClientError, Cluster, PartitionName};
 
 /// How long one answer may take.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -41,28 +41,28 @@ impl Desk {
     }
 
     /// Each transaction writes to all of these.
-    pub(super) fn parts() -> [Part; PARTS] {
-        [0, 1, 2].map(|index| Part::new(TOPIC, index))
+    pub(super) fn parts() -> [PartitionName; PARTS] {
+        [0, 1, 2].map(|index| PartitionName::new(TOPIC, index))
     }
 
     /// A connection to the cluster whose answers are remembered, which has the topic.
-    pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, Failure> {
+    pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, ClientError> {
         let mut cluster = Cluster::connect(&self.bootstrap, client_id, PATIENCE).await?;
         let id = cluster.id().await?;
         let known = self.account.lock().cluster_id.get_or_insert_with(|| id.clone()).clone();
         if known != id {
             *self.stranger.lock() = Some(id.clone());
-            return Err(Failure::Unreachable(format!("cluster {known} is not there any more, but {id}")));
+            return Err(ClientError::Unreachable(format!("cluster {known} is not there any more, but {id}")));
         }
         if !self.made.load(Ordering::Relaxed) {
-            cluster.make_topic(TOPIC, Self::parts().len().try_into().unwrap_or(1), SETTINGS).await?;
+            cluster.ensure_topic(TOPIC, Self::parts().len().try_into().unwrap_or(1), SETTINGS).await?;
             self.made.store(true, Ordering::Relaxed);
         }
         Ok(cluster)
     }
 
     /// Something did not come about, and is begun again. Perhaps the topic is gone.
-    pub(super) fn failed(&self, failure: &Failure) {
+    pub(super) fn failed(&self, failure: &ClientError) {
         self.made.store(false, Ordering::Relaxed);
         *self.last_failure.lock() = Some(failure.to_string());
     }

@@ -92,7 +92,7 @@ impl Trace {
     }
 
     /// Notes what should have come behind the last record.
-    fn end(&mut self, top: u64, (at, start): (i64, i64)) {
+    fn end(&mut self, top: u64, at: i64, start: i64) {
         if self.last >= top {
             return;
         }
@@ -202,7 +202,7 @@ impl Judge {
         // Of a series that goes on, partitions were read at different times.
         let top = if series.settled { read.max(series.answered) } else { series.answered };
         for ((trace, at), start) in traces.iter_mut().zip(series.at).zip(starts) {
-            trace.end(top, (at, *start));
+            trace.end(top, at, *start);
         }
         let findings = &mut self.findings;
         findings.answered = findings.answered.saturating_add(series.answered);

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::stage::every;
-use super::{LINE, Stopped};
+use super::{DemoError, LINE};
 use crate::cli::Demo;
 use crate::client::Bootstrap;
 use account::Keeper;
@@ -32,13 +32,13 @@ const KEEPING: Duration = Duration::from_secs(1);
 const FAREWELL: Duration = Duration::from_secs(60);
 
 /// Writes and checks until the time is over or a signal comes, and then checks all of it once more.
-pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), Stopped> {
+pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
     let mut signals = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let path = match &flags.state {
         Some(path) => path.clone(),
-        None => account::default_path(flags.bootstrap.first()).map_err(Stopped::Unverified)?,
+        None => account::default_path(flags.bootstrap.first()).map_err(DemoError::Unverified)?,
     };
-    let (mut keeper, account) = Keeper::open(&path).map_err(Stopped::Unverified)?;
+    let (mut keeper, account) = Keeper::open(&path).map_err(DemoError::Unverified)?;
     let before = account.answered();
     match before {
         0 => writeln!(out, "answered transactions are remembered in {}", path.display())?,
@@ -61,7 +61,7 @@ pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write
     desk.close();
     if desk.account().cluster_id.is_none() {
         // No broker was ever reached, in this run or in an earlier one: there is nothing to check, and nobody to wait for.
-        return if was_told { Ok(()) } else { Err(Stopped::Idle(desk.last_failure().unwrap_or_default())) };
+        return if was_told { Ok(()) } else { Err(DemoError::Idle(desk.last_failure().unwrap_or_default())) };
     }
     let last = tokio::select! {
         last = finish(&desk, &mut writers) => last,
@@ -71,7 +71,7 @@ pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write
     let findings = last.map_err(|why| unchecked(&desk, &path, &why))?;
     watch.conclude(&findings)?;
     let idle = findings.answered == before && !was_told;
-    if idle { Err(Stopped::Idle(desk.last_failure().unwrap_or_default())) } else { Ok(()) }
+    if idle { Err(DemoError::Idle(desk.last_failure().unwrap_or_default())) } else { Ok(()) }
 }
 
 async fn told((terminate, interrupt): &mut (Signal, Signal)) {
@@ -89,7 +89,7 @@ async fn over(length: Option<Duration>) {
 }
 
 /// Remembers what is answered, and ends when it is not the same cluster any more that answers.
-async fn keep(desk: &Desk, keeper: &mut Keeper) -> Result<Infallible, Stopped> {
+async fn keep(desk: &Desk, keeper: &mut Keeper) -> Result<Infallible, DemoError> {
     let mut ticks = every(KEEPING);
     loop {
         ticks.tick().await;
@@ -101,10 +101,10 @@ async fn keep(desk: &Desk, keeper: &mut Keeper) -> Result<Infallible, Stopped> {
 }
 
 /// Why what was answered cannot be compared with what is there.
-fn unchecked(desk: &Desk, path: &Path, why: &str) -> Stopped {
+fn unchecked(desk: &Desk, path: &Path, why: &str) -> DemoError {
     let (account, path) = (desk.account(), path.display());
     let (answered, known) = (account.answered(), account.cluster_id.unwrap_or_default());
-    Stopped::Unverified(match desk.stranger() {
+    DemoError::Unverified(match desk.stranger() {
         Some(stranger) => format!(
             "another cluster ({stranger}) answers now: its data directory is another one, or the address leads elsewhere. \
              {answered} transactions were answered by cluster {known} and are not checked; remove {path} to begin anew"
@@ -141,7 +141,7 @@ struct Watch<'a> {
 }
 
 impl Watch<'_> {
-    async fn go(&mut self) -> Result<Infallible, Stopped> {
+    async fn go(&mut self) -> Result<Infallible, DemoError> {
         loop {
             let began = Instant::now();
             let checked = reader::check(self.desk).await;
@@ -155,7 +155,7 @@ impl Watch<'_> {
         }
     }
 
-    fn tell(&mut self, when: &str, findings: &Findings) -> Result<(), Stopped> {
+    fn tell(&mut self, when: &str, findings: &Findings) -> Result<(), DemoError> {
         if !findings.are_good() && self.spoiled.is_none() {
             self.spoiled = Some(format!("{}: {findings}", when.trim_start()));
         }
@@ -163,12 +163,12 @@ impl Watch<'_> {
         Ok(writeln!(self.out, "{when}: {findings}")?)
     }
 
-    fn conclude(&mut self, findings: &Findings) -> Result<(), Stopped> {
+    fn conclude(&mut self, findings: &Findings) -> Result<(), DemoError> {
         self.tell("ended", findings)?;
         match &self.spoiled {
             None => Ok(()),
-            Some(_) if !findings.are_good() => Err(Stopped::Unverified(findings.to_string())),
-            Some(before) => Err(Stopped::Unverified(format!("all is there now, but was not after {before}"))),
+            Some(_) if !findings.are_good() => Err(DemoError::Unverified(findings.to_string())),
+            Some(before) => Err(DemoError::Unverified(format!("all is there now, but was not after {before}"))),
         }
     }
 }

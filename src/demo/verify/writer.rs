@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::desk::Desk;
 use super::judge::{Note, PARTS};
-use crate::client::{Failure, Producer};
+use crate::client::{ClientError, Producer};
 use crate::demo::stage::every;
 
 /// Between two transactions.
@@ -29,7 +29,7 @@ pub(super) async fn write(desk: Arc<Desk>, writer: usize) {
     }
 }
 
-async fn produce(desk: &Desk, writer: usize) -> Result<(), Failure> {
+async fn produce(desk: &Desk, writer: usize) -> Result<(), ClientError> {
     let id = desk.transactional_id(writer);
     let mut producer = Producer::transactional(desk.connect(&id).await?, &id, TIMEOUT_MS).await?;
     let series = desk.begin(writer);
@@ -56,19 +56,19 @@ async fn produce(desk: &Desk, writer: usize) -> Result<(), Failure> {
 }
 
 /// Writes the transaction's records, and says where they are.
-async fn fill(producer: &mut Producer, note: &Note, before: [i64; PARTS]) -> Result<[i64; PARTS], Failure> {
+async fn fill(producer: &mut Producer, note: &Note, before: [i64; PARTS]) -> Result<[i64; PARTS], ClientError> {
     let mut at = [-1; PARTS];
     for ((part, before), at) in Desk::parts().iter().zip(before).zip(&mut at) {
         let note = Note { before, ..note.clone() };
         let text = serde_json::to_string(&note)
-            .map_err(|error| Failure::Foreign { what: "Produce", why: error.to_string() })?;
+            .map_err(|error| ClientError::Protocol { what: "Produce", why: error.to_string() })?;
         *at = producer.send(part, vec![text]).await?;
     }
     Ok(at)
 }
 
 /// Asks for the commit until there is an outcome, however long the broker is away.
-async fn commit(producer: &mut Producer) -> Result<(), Failure> {
+async fn commit(producer: &mut Producer) -> Result<(), ClientError> {
     loop {
         match producer.end(true).await {
             // The coordinator is away, loads or has moved, or the commit is still being carried out.

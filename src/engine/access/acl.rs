@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::host::Host;
 use super::{
-    ANY, CLUSTER, MAX_FIELD_BYTES, Operation, PatternType, Permission, Refused, Resource, ResourceType, WILDCARD,
+    ANY, AccessError, CLUSTER, MAX_FIELD_BYTES, Operation, PatternType, Permission, Resource, ResourceType, WILDCARD,
 };
 use crate::engine::Refusal;
 
@@ -35,7 +35,7 @@ impl Acl {
     ///
     /// # Errors
     /// `InvalidRequest` (S-871).
-    pub fn check(&self) -> Result<(), Refused> {
+    pub fn check(&self) -> Result<(), AccessError> {
         let why = if self.name.is_empty() {
             "The resource name is empty.".to_owned()
         } else if self.resource_type == ResourceType::Cluster && self.name != CLUSTER {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{MAX_FIELD_BYTES, Refused, ScramMechanism};
+use super::{AccessError, MAX_FIELD_BYTES, ScramMechanism};
 use crate::engine::Refusal;
 
 /// The fewest PBKDF2 iterations that a credential may have.
@@ -28,7 +28,7 @@ impl ScramCredential {
     ///
     /// # Errors
     /// `UnacceptableCredential`.
-    pub fn check(&self, mechanism: ScramMechanism) -> Result<(), Refused> {
+    pub fn check(&self, mechanism: ScramMechanism) -> Result<(), AccessError> {
         let key_bytes = mechanism.key_bytes();
         let why = if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&self.iterations) {
             format!("The number of iterations must be between {MIN_ITERATIONS} and {MAX_ITERATIONS}.")
@@ -65,7 +65,7 @@ impl CredentialChange {
     ///
     /// # Errors
     /// `UnacceptableCredential`.
-    pub fn check(&self) -> Result<(), Refused> {
+    pub fn check(&self) -> Result<(), AccessError> {
         if !(1..=MAX_FIELD_BYTES).contains(&self.user.len()) {
             let why = format!("A user's name must have between 1 and {MAX_FIELD_BYTES} bytes.");
             return Err((Refusal::UnacceptableCredential, why));

@@ -1,6 +1,6 @@
 //! Who may do what: ACLs, the decision that follows from them, and the SCRAM credentials of users.
 //!
-//! An [`Access`] is a snapshot. The ledger makes the next one, stores the difference and publishes it after the flush.
+//! An [`Access`] is a snapshot. The coordinator makes the next one, stores the difference and publishes it after the flush.
 //! Snapshots share what did not change.
 
 mod acl;
@@ -32,7 +32,7 @@ pub const ANY: i8 = 1;
 const MAX_FIELD_BYTES: usize = 4_096;
 
 /// A refusal and the sentence that explains it.
-pub type Refused = (Refusal, String);
+pub type AccessError = (Refusal, String);
 
 /// The resources that an ACL is about.
 type Resource<'a> = (ResourceType, PatternType, &'a str);

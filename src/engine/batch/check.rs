@@ -3,13 +3,13 @@
 //! The order of the checks is Kafka's (T-321 to T-346), for a client sees the first that fails. What the partition
 //! knows of the producer is asked afterwards (T-343).
 
-use super::inflate::{Broken, Inflated, Plain, Reach, Source};
+use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{Field, Record, read_record};
 use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, field, put};
 use crate::engine::Refusal;
 
 /// Least bytes after the length field of any batch or message that ever was (T-323).
-const LENGTH_LEAST: i32 = 14;
+const MIN_LENGTH: i32 = 14;
 
 /// Bytes up to and with the magic byte.
 const THROUGH_MAGIC_BYTES: usize = 17;
@@ -20,10 +20,10 @@ const ZSTD: i16 = 4;
 const NO_TIMESTAMP: i64 = -1;
 
 /// Most bad records that a rejection lists; a batch with more is rejected just so, and its answer stays small.
-pub const BAD_RECORDS_MOST: usize = 1000;
+pub const MAX_BAD_RECORDS: usize = 1000;
 
 /// Bad records that a message quotes (T-340a).
-const QUOTED_MOST: usize = 3;
+const MAX_QUOTED: usize = 3;
 
 /// What the topic and the request ask of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub struct Rules {
     /// Whether every record needs a key (T-338).
     pub keys: Keys,
     /// Whose timestamps the topic keeps.
-    pub times: Times,
+    pub times: TimestampType,
     /// `message.timestamp.before.max.ms`: how far a record may lie in the past; `i64::MAX` for no limit (T-339).
     pub before_max_ms: i64,
     /// `message.timestamp.after.max.ms`: how far a record may lie in the future (T-339).
@@ -58,7 +58,7 @@ pub enum Keys {
 
 /// `message.timestamp.type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Times {
+pub enum TimestampType {
     /// The client's, held to the limits of T-339.
     #[default]
     CreateTime,
@@ -73,7 +73,7 @@ pub struct Rejection {
     pub refusal: Refusal,
     /// Text for the client (v8+).
     pub message: Option<String>,
-    /// Index of each bad record in the batch and what is wrong with it, [`BAD_RECORDS_MOST`] at the most (v8+).
+    /// Index of each bad record in the batch and what is wrong with it, [`MAX_BAD_RECORDS`] at the most (v8+).
     pub bad_records: Vec<(i32, Option<String>)>,
     /// Whether the answer carries the real log start, or -1 (T-318).
     pub show_log_start: bool,
@@ -85,15 +85,15 @@ impl Rejection {
         Self { refusal, message: Some(message.to_owned()), bad_records: Vec::new(), show_log_start: false }
     }
 
-    /// Not even [`Reach::WHOLE`] is enough for it.
+    /// Not even [`CodecBudget::WHOLE`] is enough for it.
     #[must_use]
-    pub fn beyond_reach() -> Self {
+    pub fn over_budget() -> Self {
         Self::invalid("the compressed records unpack to more than 16 GiB, or need more memory for it than there is")
     }
 
     /// Nothing is wrong with it, but there is no memory for it now.
     #[must_use]
-    pub fn for_now() -> Self {
+    pub fn busy() -> Self {
         Self::early(Refusal::KafkaStorageError, "too much is being recompressed at this moment: send it again")
     }
 
@@ -112,14 +112,14 @@ impl Rejection {
 /// Judges the record set that a Produce request holds for one partition.
 ///
 /// The header is the single batch's; its `size()` bytes at the front are what to store (T-325). Its largest timestamp
-/// is the records' own on a CreateTime topic, even if the client wrote another: [`settle`] puts it into the bytes.
+/// is the records' own on a CreateTime topic, even if the client wrote another: [`fix_max_timestamp`] puts it into the bytes.
 ///
 /// `None` where `reach` ends before all records are judged: nothing is wrong with the batch up to there. Whatever the
 /// verdict, `reach` is less by what was unpacked.
 ///
 /// # Errors
 /// The first check that fails, in Kafka's order.
-pub fn check(records: Option<&[u8]>, rules: &Rules, reach: &mut Reach) -> Result<Option<Header>, Rejection> {
+pub fn check(records: Option<&[u8]>, rules: &Rules, reach: &mut CodecBudget) -> Result<Option<Header>, Rejection> {
     let records = records.unwrap_or_default();
     let (header, batch) = single_batch(records, rules)?;
     check_frame(&header, batch, rules)?;
@@ -129,14 +129,14 @@ pub fn check(records: Option<&[u8]>, rules: &Rules, reach: &mut Reach) -> Result
         return Err(Rejection::early(Refusal::RecordListTooLarge, "the batch is larger than a segment"));
     }
     Ok(Some(match rules.times {
-        Times::CreateTime => Header { max_timestamp, ..header },
-        Times::LogAppendTime => header,
+        TimestampType::CreateTime => Header { max_timestamp, ..header },
+        TimestampType::LogAppendTime => header,
     }))
 }
 
 /// Puts the largest timestamp that [`check`] found into the bytes, with a new checksum, where the client had written
 /// another one. Time index and retention trust that field.
-pub fn settle(bytes: &mut [u8], header: &Header) {
+pub fn fix_max_timestamp(bytes: &mut [u8], header: &Header) {
     if field(bytes, 35).map(i64::from_be_bytes) == Some(header.max_timestamp) {
         return;
     }
@@ -159,7 +159,7 @@ fn front(bytes: &[u8]) -> Front<'_> {
     let Some(length) = field(bytes, 8).map(i32::from_be_bytes) else {
         return Front::Incomplete;
     };
-    if length < LENGTH_LEAST {
+    if length < MIN_LENGTH {
         return Front::Corrupt;
     }
     let Some(&magic) = bytes.get(THROUGH_MAGIC_BYTES.saturating_sub(1)) else {
@@ -235,22 +235,29 @@ fn check_fields(header: &Header) -> Result<(), Rejection> {
 }
 
 /// T-336 to T-340a: every record is parsed. Gives the largest timestamp, or nothing if `reach` ends first.
-fn check_records(header: &Header, batch: &[u8], rules: &Rules, reach: &mut Reach) -> Result<Option<i64>, Rejection> {
+fn check_records(
+    header: &Header,
+    batch: &[u8],
+    rules: &Rules,
+    reach: &mut CodecBudget,
+) -> Result<Option<i64>, Rejection> {
     let payload = batch.get(HEADER_BYTES..).unwrap_or_default();
     let findings = match header.codec() {
         0 => walk(&mut Plain::new(payload), header, rules),
-        codec => Inflated::new(codec, payload, *reach).and_then(|mut source| {
+        codec => Decompressed::new(codec, payload, *reach).and_then(|mut source| {
             let findings = walk(&mut source, header, rules);
-            *reach = source.reach_left();
+            *reach = source.budget_left();
             findings
         }),
     };
     match findings {
         Ok(findings) => findings.verdict().map(Some),
-        Err(Broken::BeyondReach) => Ok(None),
-        Err(Broken::UnknownCodec) => Err(Rejection::early(Refusal::InvalidRecord, "the compression codec is unknown")),
-        Err(Broken::Compression) => Err(Rejection::invalid("the compressed records cannot be unpacked")),
-        Err(Broken::Record) => Err(Rejection::invalid("a record cannot be parsed")),
+        Err(RecordsError::OverBudget) => Ok(None),
+        Err(RecordsError::UnknownCodec) => {
+            Err(Rejection::early(Refusal::InvalidRecord, "the compression codec is unknown"))
+        }
+        Err(RecordsError::Compression) => Err(Rejection::invalid("the compressed records cannot be unpacked")),
+        Err(RecordsError::Record) => Err(Rejection::invalid("a record cannot be parsed")),
     }
 }
 
@@ -263,13 +270,13 @@ struct Findings {
 
 impl Findings {
     /// A batch may hold a thousand million bad records: only what is listed gets a message.
-    fn note(&mut self, index: i32, refusal: Refusal, message: impl FnOnce() -> String) {
+    fn add(&mut self, index: i32, refusal: Refusal, message: impl FnOnce() -> String) {
         // One wrong timestamp names the whole batch, whatever else is wrong with it (T-340a).
         self.worst = match self.worst {
             Some(Refusal::InvalidTimestamp) => Some(Refusal::InvalidTimestamp),
             None | Some(_) => Some(refusal),
         };
-        if self.bad.len() < BAD_RECORDS_MOST {
+        if self.bad.len() < MAX_BAD_RECORDS {
             self.bad.push((index, Some(message())));
         }
     }
@@ -281,7 +288,7 @@ impl Findings {
         let quoted: Vec<String> = self
             .bad
             .iter()
-            .take(QUOTED_MOST)
+            .take(MAX_QUOTED)
             .map(|(index, message)| format!("record {index}: {}", message.as_deref().unwrap_or_default()))
             .collect();
         let message = Some(quoted.join("; "));
@@ -289,38 +296,38 @@ impl Findings {
     }
 }
 
-fn walk<S: Source>(source: &mut S, header: &Header, rules: &Rules) -> Result<Findings, Broken> {
+fn walk<S: ByteSource>(source: &mut S, header: &Header, rules: &Rules) -> Result<Findings, RecordsError> {
     let mut findings = Findings { max_timestamp: NO_TIMESTAMP, worst: None, bad: Vec::new() };
     for index in 0..header.count {
         let record = read_record(source, header)?;
-        // Kafka puts wrong deltas of compressed batches right by packing them anew; we keep a client's bytes (T-346).
+        // Kafka puts wrong deltas of compressed batches right by packing them again; we keep a client's bytes (T-346).
         if record.offset_delta != index {
-            return Err(Broken::Record);
+            return Err(RecordsError::Record);
         }
         findings.max_timestamp = findings.max_timestamp.max(record.timestamp);
-        judge(&record, index, rules, &mut findings);
+        check_record(&record, index, rules, &mut findings);
     }
     if !source.is_spent()? {
-        return Err(Broken::Record);
+        return Err(RecordsError::Record);
     }
     Ok(findings)
 }
 
 /// T-338 and T-339.
 #[inline]
-fn judge(record: &Record, index: i32, rules: &Rules, findings: &mut Findings) {
+fn check_record(record: &Record, index: i32, rules: &Rules, findings: &mut Findings) {
     if rules.keys == Keys::Needed && record.key == Field::Null {
-        findings.note(index, Refusal::InvalidRecord, || "a compacted topic needs a key".to_owned());
+        findings.add(index, Refusal::InvalidRecord, || "a compacted topic needs a key".to_owned());
         return;
     }
-    if rules.times == Times::LogAppendTime || record.timestamp == NO_TIMESTAMP {
+    if rules.times == TimestampType::LogAppendTime || record.timestamp == NO_TIMESTAMP {
         return;
     }
     let earliest = rules.now_wall_ms.saturating_sub(rules.before_max_ms);
     let latest = rules.now_wall_ms.saturating_add(rules.after_max_ms);
     if record.timestamp < earliest || record.timestamp > latest {
         let message = || format!("timestamp {} is not within {earliest} and {latest}", record.timestamp);
-        findings.note(index, Refusal::InvalidTimestamp, message);
+        findings.add(index, Refusal::InvalidTimestamp, message);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::inflate::{Broken, Inflated, Plain, Reach, Source};
+use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{varint, varlong};
 use super::{HEADER_BYTES, Header};
 use crate::engine::Offset;
@@ -34,13 +34,14 @@ impl<'a> Contents<'a> {
     ///
     /// # Errors
     /// `BeyondReach` if that takes more than `most_bytes`; otherwise what is wrong with the batch.
-    pub fn of(batch: &'a [u8], most_bytes: usize) -> Result<Self, Broken> {
-        let header = Header::read(batch).ok_or(Broken::Record)?;
-        let payload = header.size().and_then(|size| batch.get(HEADER_BYTES..size)).ok_or(Broken::Record)?;
+    pub fn of(batch: &'a [u8], most_bytes: usize) -> Result<Self, RecordsError> {
+        let header = Header::read(batch).ok_or(RecordsError::Record)?;
+        let payload = header.size().and_then(|size| batch.get(HEADER_BYTES..size)).ok_or(RecordsError::Record)?;
         if header.codec() == 0 {
             return Ok(Self { header, bytes: Cow::Borrowed(payload) });
         }
-        let mut source = Inflated::new(header.codec(), payload, Reach { unpacked_bytes: most_bytes, ..Reach::WHOLE })?;
+        let mut source =
+            Decompressed::new(header.codec(), payload, CodecBudget { output_bytes: most_bytes, ..CodecBudget::MAX })?;
         let mut bytes = Vec::new();
         while let Some(piece) = source.piece()? {
             bytes.extend_from_slice(piece);
@@ -55,22 +56,22 @@ impl<'a> Contents<'a> {
     }
 
     /// The records in order. What follows an error means nothing.
-    pub fn records(&self) -> impl Iterator<Item = Result<StoredRecord<'_>, Broken>> {
+    pub fn records(&self) -> impl Iterator<Item = Result<StoredRecord<'_>, RecordsError>> {
         let mut source = Plain::new(&self.bytes);
         (0..self.header.count).map(move |_| StoredRecord::read(&mut source, &self.header))
     }
 }
 
 impl<'a> StoredRecord<'a> {
-    fn read(source: &mut Plain<'a>, header: &Header) -> Result<Self, Broken> {
-        let whole = field(source)?.ok_or(Broken::Record)?;
+    fn read(source: &mut Plain<'a>, header: &Header) -> Result<Self, RecordsError> {
+        let whole = field(source)?.ok_or(RecordsError::Record)?;
         let mut record = Plain::new(whole);
         record.byte()?;
         let timestamp = header.record_timestamp(varlong(&mut record)?);
         let offset = header.base_offset.saturating_add(varint(&mut record)?.into());
         let (key, value) = (field(&mut record)?, field(&mut record)?);
         varint(&mut record)?;
-        let headers = whole.get(record.taken()..).ok_or(Broken::Record)?;
+        let headers = whole.get(record.taken()..).ok_or(RecordsError::Record)?;
         Ok(Self { offset, timestamp, key, value, size: whole.len(), headers })
     }
 
@@ -81,9 +82,9 @@ impl<'a> StoredRecord<'a> {
     }
 }
 
-fn field<'a>(source: &mut Plain<'a>) -> Result<Option<&'a [u8]>, Broken> {
+fn field<'a>(source: &mut Plain<'a>) -> Result<Option<&'a [u8]>, RecordsError> {
     match varint(source)? {
         -1 => Ok(None),
-        length => source.take(usize::try_from(length).map_err(|_| Broken::Record)?).map(Some),
+        length => source.take(usize::try_from(length).map_err(|_| RecordsError::Record)?).map(Some),
     }
 }

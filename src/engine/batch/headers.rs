@@ -1,6 +1,6 @@
 //! The values of one header of a batch's records, looked for within a budget.
 
-use super::inflate::{Broken, Inflated, Plain, Reach, Source};
+use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{varint, varlong};
 use super::{HEADER_BYTES, Header};
 
@@ -10,7 +10,7 @@ pub struct Search {
     /// Bytes of records that are looked through where they are not packed.
     pub plain_bytes: usize,
     /// Bytes that are unpacked at most.
-    pub unpacked_bytes: usize,
+    pub decompressed_bytes: usize,
     /// Different values, after which it ends.
     pub values: usize,
     /// Longer values are passed over.
@@ -25,20 +25,26 @@ pub fn header_values(batch: &[u8], key: &[u8], search: &Search) -> Vec<Vec<u8>> 
     let payload = batch.get(HEADER_BYTES..header.size().unwrap_or(HEADER_BYTES)).unwrap_or_default();
     // What was found before the budget or the bytes came to an end is found all the same.
     match header.codec() {
-        0 => look(&mut Plain::new(payload), (header.count, key), (search, search.plain_bytes), &mut found),
-        codec => Inflated::new(codec, payload, Reach { unpacked_bytes: search.unpacked_bytes, ..Reach::AT_ONCE })
-            .and_then(|mut source| look(&mut source, (header.count, key), (search, search.unpacked_bytes), &mut found)),
+        0 => scan(&mut Plain::new(payload), header.count, key, search, search.plain_bytes, &mut found),
+        codec => Decompressed::new(
+            codec,
+            payload,
+            CodecBudget { output_bytes: search.decompressed_bytes, ..CodecBudget::INLINE },
+        )
+        .and_then(|mut source| scan(&mut source, header.count, key, search, search.decompressed_bytes, &mut found)),
     }
     .unwrap_or_default();
     found
 }
 
-fn look<S: Source>(
+fn scan<S: ByteSource>(
     source: &mut S,
-    (count, key): (i32, &[u8]),
-    (search, most): (&Search, usize),
+    count: i32,
+    key: &[u8],
+    search: &Search,
+    most: usize,
     found: &mut Vec<Vec<u8>>,
-) -> Result<(), Broken> {
+) -> Result<(), RecordsError> {
     for _ in 0..count {
         varint(source)?;
         source.byte()?;
@@ -63,18 +69,18 @@ fn look<S: Source>(
 }
 
 /// The length of the next field; an error if it reaches beyond the budget.
-fn length<S: Source>(source: &mut S, most: usize) -> Result<usize, Broken> {
+fn length<S: ByteSource>(source: &mut S, most: usize) -> Result<usize, RecordsError> {
     let length = usize::try_from(varint(source)?).unwrap_or(0);
-    if source.taken().saturating_add(length) > most { Err(Broken::BeyondReach) } else { Ok(length) }
+    if source.taken().saturating_add(length) > most { Err(RecordsError::OverBudget) } else { Ok(length) }
 }
 
-fn pass<S: Source>(source: &mut S, most: usize) -> Result<(), Broken> {
+fn pass<S: ByteSource>(source: &mut S, most: usize) -> Result<(), RecordsError> {
     let length = length(source, most)?;
     source.skip(length)
 }
 
 /// Takes a header's name.
-fn is_named<S: Source>(source: &mut S, key: &[u8], most: usize) -> Result<bool, Broken> {
+fn is_named<S: ByteSource>(source: &mut S, key: &[u8], most: usize) -> Result<bool, RecordsError> {
     let length = length(source, most)?;
     if length != key.len() {
         source.skip(length)?;
@@ -87,7 +93,7 @@ fn is_named<S: Source>(source: &mut S, key: &[u8], most: usize) -> Result<bool, 
     Ok(same)
 }
 
-fn value<S: Source>(source: &mut S, longest: usize, most: usize) -> Result<Option<Vec<u8>>, Broken> {
+fn value<S: ByteSource>(source: &mut S, longest: usize, most: usize) -> Result<Option<Vec<u8>>, RecordsError> {
     let length = length(source, most)?;
     if length > longest {
         source.skip(length)?;

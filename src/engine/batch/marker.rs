@@ -1,6 +1,6 @@
 //! Commit and abort markers: write, recognise.
 
-use super::inflate::{Plain, Source};
+use super::decompress::{ByteSource, Plain};
 use super::records::{varint, varlong};
 use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, put};
 use crate::engine::{Offset, Outcome, Producer};

@@ -3,14 +3,14 @@
 //! Batches are Kafka's v2 batches and are stored byte for byte; only the base offset and the leader epoch, both outside
 //! the checksum, are patched when a place in the log is given.
 
+mod assigned;
 pub mod check;
 pub mod contents;
+mod decompress;
 pub mod headers;
-mod inflate;
 pub mod marker;
-mod placed;
+pub mod recompress;
 pub mod records;
-pub mod repack;
 #[cfg(any(test, simulator))]
 #[allow(
     clippy::unwrap_used,
@@ -21,8 +21,8 @@ pub mod repack;
 )]
 pub(crate) mod samples;
 
-pub use inflate::{Broken, Reach};
-pub use placed::{Pieces, Placed};
+pub use assigned::{AssignedBatch, Pieces};
+pub use decompress::{CodecBudget, RecordsError};
 
 use crate::engine::{Offset, Producer};
 
@@ -171,7 +171,7 @@ pub fn patch(bytes: &mut [u8], base_offset: Offset, leader_epoch: i32) {
 }
 
 /// Makes the batch's timestamps the broker's (T-345): sets attribute bit 3 and the largest timestamp, and the checksum
-/// anew. The records' own deltas stay; readers take the largest timestamp for all of them. `head` holds the header, `rest`
+/// again. The records' own deltas stay; readers take the largest timestamp for all of them. `head` holds the header, `rest`
 /// what is behind it.
 pub fn stamp_log_append_time(head: &mut [u8], rest: &[u8], wall_ms: i64) {
     let Some(attributes) = field(head, 21).map(i16::from_be_bytes) else {

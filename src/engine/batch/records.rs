@@ -1,6 +1,6 @@
 //! The records inside a batch, one after the other, without their keys and values being copied.
 
-use super::inflate::{Broken, Inflated, Plain, Reach, Source};
+use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::{HEADER_BYTES, Header};
 
 /// What is asked of a record.
@@ -34,27 +34,27 @@ pub struct Records<'a> {
 
 enum Bytes<'a> {
     Plain(Plain<'a>),
-    Inflated(Inflated<'a>),
+    Inflated(Decompressed<'a>),
     /// The codec could not be begun; said once.
-    Broken(Broken),
+    Broken(RecordsError),
 }
 
 /// The records of `batch`, which is one whole batch from its first byte on. A batch without header gives none.
 #[must_use]
-pub fn records(batch: &[u8], reach: Reach) -> Records<'_> {
+pub fn records(batch: &[u8], reach: CodecBudget) -> Records<'_> {
     let Some(header) = Header::read(batch) else {
-        return Records { header: NO_HEADER, left: 0, bytes: Bytes::Broken(Broken::Record) };
+        return Records { header: NO_HEADER, left: 0, bytes: Bytes::Broken(RecordsError::Record) };
     };
     let payload = batch.get(HEADER_BYTES..header.size().unwrap_or(HEADER_BYTES)).unwrap_or_default();
     let bytes = match header.codec() {
         0 => Bytes::Plain(Plain::new(payload)),
-        codec => Inflated::new(codec, payload, reach).map_or_else(Bytes::Broken, Bytes::Inflated),
+        codec => Decompressed::new(codec, payload, reach).map_or_else(Bytes::Broken, Bytes::Inflated),
     };
     Records { left: header.count, header, bytes }
 }
 
 impl Iterator for Records<'_> {
-    type Item = Result<Record, Broken>;
+    type Item = Result<Record, RecordsError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.left <= 0 {
@@ -91,8 +91,8 @@ const NO_HEADER: Header = Header {
 
 /// Takes one record off `source` and holds it to its own sizes (T-336).
 #[inline]
-pub(super) fn read_record<S: Source>(source: &mut S, header: &Header) -> Result<Record, Broken> {
-    let size = usize::try_from(varint(source)?).map_err(|_| Broken::Record)?;
+pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Result<Record, RecordsError> {
+    let size = usize::try_from(varint(source)?).map_err(|_| RecordsError::Record)?;
     let start = source.taken();
     source.byte()?;
     let delta = varlong(source)?;
@@ -101,29 +101,29 @@ pub(super) fn read_record<S: Source>(source: &mut S, header: &Header) -> Result<
     let value = skip_field(source, size)?;
     let headers = varint(source)?;
     if headers < 0 {
-        return Err(Broken::Record);
+        return Err(RecordsError::Record);
     }
     for _ in 0..headers {
         if skip_field(source, size)? == Field::Null {
-            return Err(Broken::Record);
+            return Err(RecordsError::Record);
         }
         skip_field(source, size)?;
     }
     if source.taken().saturating_sub(start) != size {
-        return Err(Broken::Record);
+        return Err(RecordsError::Record);
     }
     Ok(Record { offset_delta, timestamp: header.record_timestamp(delta), key, value })
 }
 
 /// Passes over a field with its length before it.
 #[inline]
-fn skip_field<S: Source>(source: &mut S, most: usize) -> Result<Field, Broken> {
+fn skip_field<S: ByteSource>(source: &mut S, most: usize) -> Result<Field, RecordsError> {
     match varint(source)? {
         -1 => Ok(Field::Null),
         length => {
-            let length = usize::try_from(length).map_err(|_| Broken::Record)?;
+            let length = usize::try_from(length).map_err(|_| RecordsError::Record)?;
             if length > most {
-                return Err(Broken::Record);
+                return Err(RecordsError::Record);
             }
             source.skip(length)?;
             Ok(Field::Bytes(length))
@@ -133,7 +133,7 @@ fn skip_field<S: Source>(source: &mut S, most: usize) -> Result<Field, Broken> {
 
 /// A signed number of at most 32 bits in zigzag form.
 #[inline]
-pub(super) fn varint<S: Source>(source: &mut S) -> Result<i32, Broken> {
+pub(super) fn varint<S: ByteSource>(source: &mut S) -> Result<i32, RecordsError> {
     let mut value = 0_u32;
     for shift in [0, 7, 14, 21, 28] {
         let byte = source.byte()?;
@@ -142,12 +142,12 @@ pub(super) fn varint<S: Source>(source: &mut S) -> Result<i32, Broken> {
             return Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg());
         }
     }
-    Err(Broken::Record)
+    Err(RecordsError::Record)
 }
 
 /// A signed number of at most 64 bits in zigzag form.
 #[inline]
-pub(super) fn varlong<S: Source>(source: &mut S) -> Result<i64, Broken> {
+pub(super) fn varlong<S: ByteSource>(source: &mut S) -> Result<i64, RecordsError> {
     let mut value = 0_u64;
     for shift in [0, 7, 14, 21, 28, 35, 42, 49, 56, 63] {
         let byte = source.byte()?;
@@ -156,7 +156,7 @@ pub(super) fn varlong<S: Source>(source: &mut S) -> Result<i64, Broken> {
             return Ok((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg());
         }
     }
-    Err(Broken::Record)
+    Err(RecordsError::Record)
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ pub(crate) fn header(count: i32) -> Header {
 }
 
 /// The bytes of a batch: `header` before `payload`, with length and checksum as they must be.
-pub(crate) fn seal(header: &Header, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
     let mut bytes = vec![0; HEADER_BYTES];
     bytes.extend_from_slice(payload);
     let length = i32::try_from(bytes.len() - 12).unwrap();
@@ -87,7 +87,7 @@ pub(crate) fn attributes(codec: i16) -> i16 {
 }
 
 /// Packs with Kafka's codec; 5 stands for snappy in the framing of Java's clients, 22 for zstd with the widest window.
-pub(crate) fn pack(codec: i16, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn compress(codec: i16, payload: &[u8]) -> Vec<u8> {
     match codec {
         0 => payload.to_vec(),
         1 => {

@@ -6,7 +6,7 @@ use crate::engine::Refusal;
 use crate::engine::catalog::describe::ConfigType;
 use crate::engine::catalog::keys::list_items;
 use crate::engine::catalog::settings::{check_length, excerpt, invalid, known};
-use crate::engine::catalog::{BrokerLevels, Refused, TopicSettings};
+use crate::engine::catalog::{BrokerLevels, CatalogError, TopicSettings};
 
 #[cfg(test)]
 mod tests;
@@ -38,14 +38,14 @@ impl AlterOp {
     ///
     /// # Errors
     /// 42 for another number, and for no value where one is needed.
-    pub fn from_code(code: i8, value: Option<String>) -> Result<Self, Refused> {
-        let value = || value.ok_or_else(|| Refused::new(Refusal::InvalidRequest, "A config value is missing."));
+    pub fn from_code(code: i8, value: Option<String>) -> Result<Self, CatalogError> {
+        let value = || value.ok_or_else(|| CatalogError::new(Refusal::InvalidRequest, "A config value is missing."));
         match code {
             0 => value().map(Self::Set),
             1 => Ok(Self::Delete),
             2 => value().map(Self::Append),
             3 => value().map(Self::Subtract),
-            _ => Err(Refused::new(Refusal::InvalidRequest, format!("The config operation {code} is not known."))),
+            _ => Err(CatalogError::new(Refusal::InvalidRequest, format!("The config operation {code} is not known."))),
         }
     }
 }
@@ -56,12 +56,12 @@ impl TopicSettings {
     /// # Errors
     /// 42 for a key named twice; 40 for an unknown key, a list operation on what is no list, or a result that is not
     /// valid.
-    pub fn altered(&self, changes: &[Alteration], levels: &BrokerLevels) -> Result<Self, Refused> {
+    pub fn altered(&self, changes: &[Alteration], levels: &BrokerLevels) -> Result<Self, CatalogError> {
         let mut named = BTreeSet::new();
         for change in changes {
             if !named.insert(change.key.as_str()) {
                 let message = format!("The config {} is named twice.", excerpt(&change.key));
-                return Err(Refused::new(Refusal::InvalidRequest, message));
+                return Err(CatalogError::new(Refusal::InvalidRequest, message));
             }
         }
         let mut next = self.clone();
@@ -82,7 +82,7 @@ impl TopicSettings {
                 }
             };
         }
-        next.check_whole(levels)?;
+        next.check_consistent(levels)?;
         Ok(next)
     }
 
@@ -90,23 +90,23 @@ impl TopicSettings {
     ///
     /// # Errors
     /// 42 for a value that is none or a key named twice; 40 as for a new topic.
-    pub fn replaced(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, Refused> {
+    pub fn replaced(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, CatalogError> {
         let mut named = BTreeSet::new();
         for (key, value) in given {
             if value.is_none() {
                 let message = format!("The config {} has no value.", excerpt(key));
-                return Err(Refused::new(Refusal::InvalidRequest, message));
+                return Err(CatalogError::new(Refusal::InvalidRequest, message));
             }
             if !named.insert(key.as_str()) {
                 let message = format!("The config {} is named twice.", excerpt(key));
-                return Err(Refused::new(Refusal::InvalidRequest, message));
+                return Err(CatalogError::new(Refusal::InvalidRequest, message));
             }
         }
         Self::of(given, levels)
     }
 
     /// The items that a list key has now: what was given, else what stands behind it.
-    fn list(&self, key: &str, levels: &BrokerLevels) -> Result<Vec<String>, Refused> {
+    fn list(&self, key: &str, levels: &BrokerLevels) -> Result<Vec<String>, CatalogError> {
         match known(key)?.check.kind() {
             ConfigType::List => Ok(list_items(&self.text(key, levels))),
             ConfigType::Boolean
@@ -123,7 +123,7 @@ impl TopicSettings {
 }
 
 /// The items of a list that is no longer than a value may be.
-fn short_list(key: &str, items: &str) -> Result<Vec<String>, Refused> {
+fn short_list(key: &str, items: &str) -> Result<Vec<String>, CatalogError> {
     check_length(key, items)?;
     Ok(list_items(items))
 }

@@ -36,7 +36,7 @@ pub struct BrokerLevels {
     /// Set at run time for all brokers.
     pub dynamic_default: BTreeMap<String, String>,
     /// What the configuration says; also the facts of this start, such as `listeners`.
-    pub stated: BTreeMap<String, String>,
+    pub configured: BTreeMap<String, String>,
 }
 
 impl BrokerLevels {
@@ -45,7 +45,7 @@ impl BrokerLevels {
         [
             (ConfigSource::DynamicBroker, &self.dynamic),
             (ConfigSource::DynamicDefaultBroker, &self.dynamic_default),
-            (ConfigSource::StaticBroker, &self.stated),
+            (ConfigSource::StaticBroker, &self.configured),
         ]
     }
 
@@ -55,7 +55,7 @@ impl BrokerLevels {
     /// A sentence that names the setting, its value, and what it should be.
     pub fn check(&self) -> Result<(), String> {
         for (_, given) in self.highest_first() {
-            for (key, behind) in all_behind() {
+            for (key, behind) in all_fallbacks() {
                 if let Some(text) = given.get(behind.name) {
                     let name = behind.name;
                     let wrong = |why| format!("Invalid value {text} for configuration {name}: {why}");
@@ -68,7 +68,7 @@ impl BrokerLevels {
 }
 
 /// Every broker setting behind a topic's, with the topic's.
-pub(super) fn all_behind() -> impl Iterator<Item = (&'static TopicKey, &'static Behind)> {
+pub(super) fn all_fallbacks() -> impl Iterator<Item = (&'static TopicKey, &'static Behind)> {
     KEYS.iter().flat_map(|key| key.behind.iter().map(move |behind| (key, behind)))
 }
 

@@ -7,7 +7,7 @@ use crate::engine::Refusal;
 use crate::engine::catalog::create::no_such_topic;
 use crate::engine::catalog::describe::{ResourceKind, check_own_id};
 use crate::engine::catalog::settings::{excerpt, invalid};
-use crate::engine::catalog::{AlterOp, Alteration, Catalog, Defaults, Refused, Topic, TopicSettings, names};
+use crate::engine::catalog::{AlterOp, Alteration, Catalog, CatalogError, Defaults, Topic, TopicSettings, names};
 
 #[cfg(test)]
 mod tests;
@@ -45,7 +45,7 @@ type Changed = Option<(Arc<Topic>, TopicSettings)>;
 impl Catalog {
     /// Judges a whole request: one result per resource, in its order.
     #[must_use]
-    pub fn plan_change(&self, resources: &[ChangeConfigs], defaults: &Defaults) -> Vec<Result<Changed, Refused>> {
+    pub fn plan_change(&self, resources: &[ChangeConfigs], defaults: &Defaults) -> Vec<Result<Changed, CatalogError>> {
         let mut times: BTreeMap<(i8, &str), usize> = BTreeMap::new();
         for resource in resources {
             let count = times.entry((resource.kind, &resource.name)).or_default();
@@ -60,7 +60,7 @@ impl Catalog {
         judged.collect()
     }
 
-    fn check_change(&self, resource: &ChangeConfigs, defaults: &Defaults) -> Result<Changed, Refused> {
+    fn check_change(&self, resource: &ChangeConfigs, defaults: &Defaults) -> Result<Changed, CatalogError> {
         let ChangeConfigs { kind, name, change } = resource;
         let unknown = || refused(format!("The resource type {kind} is not known."));
         match ResourceKind::from_code(*kind).ok_or_else(unknown)? {
@@ -69,7 +69,7 @@ impl Catalog {
                 if !name.is_empty() {
                     check_own_id(name, defaults.node_id)?;
                 }
-                check_broker(&change.asked()?).map(|()| None)
+                check_broker(&change.alterations()?).map(|()| None)
             }
             ResourceKind::BrokerLogger => {
                 check_own_id(name, defaults.node_id)?;
@@ -78,8 +78,10 @@ impl Catalog {
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
                 Err(refused("The resource has no name."))
             }
-            ResourceKind::ClientMetrics => check_settingless(&change.asked()?, Refusal::InvalidRequest).map(|()| None),
-            ResourceKind::Group => check_settingless(&change.asked()?, Refusal::InvalidConfig).map(|()| None),
+            ResourceKind::ClientMetrics => {
+                check_settingless(&change.alterations()?, Refusal::InvalidRequest).map(|()| None)
+            }
+            ResourceKind::Group => check_settingless(&change.alterations()?, Refusal::InvalidConfig).map(|()| None),
         }
     }
 
@@ -89,16 +91,16 @@ impl Catalog {
         name: &str,
         change: &Change,
         defaults: &Defaults,
-    ) -> Result<(Arc<Topic>, TopicSettings), Refused> {
+    ) -> Result<(Arc<Topic>, TopicSettings), CatalogError> {
         if name.is_empty() {
             return Err(refused("The resource has no name."));
         }
-        names::check_name(name).map_err(|bad| Refused::new(Refusal::InvalidTopic, bad.to_string()))?;
+        names::check_name(name).map_err(|bad| CatalogError::new(Refusal::InvalidTopic, bad.to_string()))?;
         let topic = self.topic(name);
         let settings = match change {
             Change::Keys(_) => {
                 let before = topic.map(|topic| topic.settings.clone()).unwrap_or_default();
-                before.altered(&change.asked()?, &defaults.levels)?
+                before.altered(&change.alterations()?, &defaults.levels)?
             }
             Change::All(given) => TopicSettings::replaced(given, &defaults.levels)?,
         };
@@ -109,7 +111,7 @@ impl Catalog {
 
 impl Change {
     /// The operations asked for, understood; a complete set is so many values to set.
-    fn asked(&self) -> Result<Vec<Alteration>, Refused> {
+    fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
         let mut asked = Vec::new();
         let mut named = BTreeSet::new();
         for (key, code, value) in self.entries() {
@@ -134,7 +136,7 @@ impl Change {
 
 /// The broker's own settings are those of its configuration until it is started with another one. Nothing
 /// was ever set otherwise at run time, so to take that back is fine.
-fn check_broker(asked: &[Alteration]) -> Result<(), Refused> {
+fn check_broker(asked: &[Alteration]) -> Result<(), CatalogError> {
     match asked.iter().find(|asked| asked.op != AlterOp::Delete) {
         None => Ok(()),
         Some(Alteration { key, .. }) => {
@@ -147,10 +149,10 @@ fn check_broker(asked: &[Alteration]) -> Result<(), Refused> {
 }
 
 /// There are no loggers, so none can be set.
-fn check_logger(change: &Change) -> Result<(), Refused> {
+fn check_logger(change: &Change) -> Result<(), CatalogError> {
     match change {
         Change::All(_) => Err(refused("Loggers are set one by one.")),
-        Change::Keys(_) => match change.asked()?.first() {
+        Change::Keys(_) => match change.alterations()?.first() {
             None => Ok(()),
             Some(Alteration { op: AlterOp::Append(_) | AlterOp::Subtract(_), .. }) => {
                 Err(refused("A logger's level is no list."))
@@ -163,13 +165,15 @@ fn check_logger(change: &Change) -> Result<(), Refused> {
 }
 
 /// Groups and client metrics subscriptions have no settings here; to take one back is fine, as for a topic.
-fn check_settingless(asked: &[Alteration], unknown: Refusal) -> Result<(), Refused> {
+fn check_settingless(asked: &[Alteration], unknown: Refusal) -> Result<(), CatalogError> {
     match asked.iter().find(|asked| asked.op != AlterOp::Delete) {
         None => Ok(()),
-        Some(Alteration { key, .. }) => Err(Refused::new(unknown, format!("Unknown config name: {}", excerpt(key)))),
+        Some(Alteration { key, .. }) => {
+            Err(CatalogError::new(unknown, format!("Unknown config name: {}", excerpt(key))))
+        }
     }
 }
 
-fn refused(message: impl Into<String>) -> Refused {
-    Refused::new(Refusal::InvalidRequest, message)
+fn refused(message: impl Into<String>) -> CatalogError {
+    CatalogError::new(Refusal::InvalidRequest, message)
 }

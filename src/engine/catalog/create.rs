@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::engine::Refusal;
 use crate::engine::catalog::settings::excerpt;
-use crate::engine::catalog::{Catalog, Defaults, Refused, Replication, Topic, TopicSettings, names};
+use crate::engine::catalog::{Catalog, CatalogError, Defaults, Replication, Topic, TopicSettings, names};
 
 #[cfg(test)]
 mod tests;
@@ -29,12 +29,12 @@ pub struct CreateTopic {
     /// Whether only the answer is wanted (M-227). The rules are the same.
     pub validate_only: bool,
     /// Who makes it.
-    pub by: Maker,
+    pub by: Creator,
 }
 
 /// Who makes a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Maker {
+pub enum Creator {
     /// A client.
     Client,
     /// The broker, for itself: such a topic may have a name that no client's has (M-211).
@@ -52,7 +52,7 @@ impl CreateTopic {
             assignments: Vec::new(),
             configs: Vec::new(),
             validate_only: false,
-            by: Maker::Client,
+            by: Creator::Client,
         }
     }
 
@@ -60,11 +60,11 @@ impl CreateTopic {
     #[must_use]
     pub fn offsets() -> Self {
         let compact = ("cleanup.policy".to_owned(), Some("compact".to_owned()));
-        Self { partitions: Some(1), configs: vec![compact], by: Maker::Broker, ..Self::by_defaults(names::OFFSETS) }
+        Self { partitions: Some(1), configs: vec![compact], by: Creator::Broker, ..Self::by_defaults(names::OFFSETS) }
     }
 
     /// How many partitions it asks for: those assigned, or the number it names, or the default.
-    fn asked_partitions(&self, defaults: &Defaults) -> i64 {
+    fn requested_partitions(&self, defaults: &Defaults) -> i64 {
         match (self.assignments.len(), self.partitions) {
             (0, None | Some(-1)) => i64::from(defaults.partitions),
             (0, Some(count)) => i64::from(count.max(0)),
@@ -75,7 +75,7 @@ impl CreateTopic {
 
 /// A topic that may be made: all that is still to draw are its id and its partitions' ids.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Planned {
+pub struct TopicPlan {
     /// How many partitions, at least 1.
     pub partitions: i32,
     /// The settings given to it.
@@ -94,11 +94,11 @@ pub enum AutoCreate {
 
 /// What a topic's name in a Metadata request leads to (M-206).
 #[derive(Debug, Clone)]
-pub enum Named {
+pub enum MetadataLookup {
     /// It exists.
     Exists(Arc<Topic>),
     /// It is to be made first, and then answered complete (M-213).
-    Make(Planned),
+    Create(TopicPlan),
 }
 
 impl Catalog {
@@ -108,15 +108,15 @@ impl Catalog {
     pub fn plan_create(
         &self,
         specs: &[CreateTopic],
-        permit: impl Fn(&str) -> Result<(), Refused>,
+        permit: impl Fn(&str) -> Result<(), CatalogError>,
         defaults: &Defaults,
-    ) -> Vec<(String, Result<Planned, Refused>)> {
+    ) -> Vec<(String, Result<TopicPlan, CatalogError>)> {
         let mut times: BTreeMap<&str, usize> = BTreeMap::new();
         for spec in specs {
             let count = times.entry(&spec.name).or_default();
             *count = count.saturating_add(1);
         }
-        let asked = specs.iter().fold(0_i64, |sum, spec| sum.saturating_add(spec.asked_partitions(defaults)));
+        let asked = specs.iter().fold(0_i64, |sum, spec| sum.saturating_add(spec.requested_partitions(defaults)));
         let mut taken = BTreeSet::new();
         let mut results = Vec::new();
         for spec in specs {
@@ -126,7 +126,7 @@ impl Catalog {
             let result = if asked > MAX_NEW_PARTITIONS {
                 Err(too_many_partitions(asked))
             } else if count > 1 {
-                Err(Refused::new(Refusal::InvalidRequest, "Duplicate topic name."))
+                Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name."))
             } else {
                 let planned = self.plan_one(spec, &permit, defaults);
                 planned.and_then(|planned| take_name(&mut taken, &spec.name).map(|()| planned))
@@ -139,9 +139,9 @@ impl Catalog {
     fn plan_one(
         &self,
         spec: &CreateTopic,
-        permit: impl Fn(&str) -> Result<(), Refused>,
+        permit: impl Fn(&str) -> Result<(), CatalogError>,
         defaults: &Defaults,
-    ) -> Result<Planned, Refused> {
+    ) -> Result<TopicPlan, CatalogError> {
         check_not_reserved(self, spec)?;
         permit(&spec.name)?;
         self.check_create(spec, defaults)
@@ -152,7 +152,7 @@ impl Catalog {
     ///
     /// # Errors
     /// The first rule that is not kept: 42, 17, 36, 40, 39, 38 or 37.
-    pub fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<Planned, Refused> {
+    pub fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<TopicPlan, CatalogError> {
         check_not_reserved(self, spec)?;
         self.check_new_name(&spec.name)?;
         let settings = TopicSettings::of(&spec.configs, &defaults.levels)?;
@@ -161,7 +161,7 @@ impl Catalog {
         } else {
             check_assignments(spec, defaults)?
         };
-        Ok(Planned { partitions, settings })
+        Ok(TopicPlan { partitions, settings })
     }
 
     /// What a name in a Metadata request leads to (M-206, M-210, M-211). Topics of the broker's own are never made
@@ -169,9 +169,9 @@ impl Catalog {
     ///
     /// # Errors
     /// 17 for a name no topic can have or that collides, else 3 when there is none and none is to be made.
-    pub fn named(&self, name: &str, auto_create: AutoCreate, defaults: &Defaults) -> Result<Named, Refusal> {
+    pub fn lookup(&self, name: &str, auto_create: AutoCreate, defaults: &Defaults) -> Result<MetadataLookup, Refusal> {
         if let Some(topic) = self.topic(name) {
-            return Ok(Named::Exists(Arc::clone(topic)));
+            return Ok(MetadataLookup::Exists(Arc::clone(topic)));
         }
         names::check_name(name).map_err(|_| Refusal::InvalidTopic)?;
         let reserved = names::is_internal(name) || name == names::CLUSTER_METADATA;
@@ -180,14 +180,14 @@ impl Catalog {
             AutoCreate::Allowed | AutoCreate::Forbidden => return Err(Refusal::UnknownTopicOrPartition),
         }
         let planned = self.check_create(&CreateTopic::by_defaults(name), defaults);
-        planned.map(Named::Make).map_err(|refused| refused.refusal)
+        planned.map(MetadataLookup::Create).map_err(|refused| refused.refusal)
     }
 
     /// M-222.
-    fn check_new_name(&self, name: &str) -> Result<(), Refused> {
-        names::check_name(name).map_err(|bad| Refused::new(Refusal::InvalidTopic, bad.to_string()))?;
+    fn check_new_name(&self, name: &str) -> Result<(), CatalogError> {
+        names::check_name(name).map_err(|bad| CatalogError::new(Refusal::InvalidTopic, bad.to_string()))?;
         if self.topic(name).is_some() {
-            return Err(Refused::new(Refusal::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
+            return Err(CatalogError::new(Refusal::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
         }
         match self.colliding(name) {
             Some(held) => Err(collides(name, held.as_str())),
@@ -197,46 +197,46 @@ impl Catalog {
 }
 
 /// Takes a name for this request, unless another name of it that collides with it is taken (M-225 R).
-fn take_name(taken: &mut BTreeSet<String>, name: &str) -> Result<(), Refused> {
+fn take_name(taken: &mut BTreeSet<String>, name: &str) -> Result<(), CatalogError> {
     if taken.insert(names::flattened(name)) { Ok(()) } else { Err(collides(name, "another topic of this request")) }
 }
 
-fn collides(name: &str, held: &str) -> Refused {
+fn collides(name: &str, held: &str) -> CatalogError {
     let message = format!("Topic '{name}' collides with {held}: the names differ only in '.' and '_'.");
-    Refused::new(Refusal::InvalidTopic, message)
+    CatalogError::new(Refusal::InvalidTopic, message)
 }
 
-pub(super) fn too_many_partitions(asked: i64) -> Refused {
+pub(super) fn too_many_partitions(asked: i64) -> CatalogError {
     let message =
         format!("The request asks for {asked} new partitions; at most {MAX_NEW_PARTITIONS} are made at once.");
-    Refused::new(Refusal::PolicyViolation, message)
+    CatalogError::new(Refusal::PolicyViolation, message)
 }
 
 /// Names that are the broker's own: Kafka's metadata log (M-221), and the internal topics when the broker has not made
 /// them, since an ordinary topic of that name would be taken for what it is not.
-fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic) -> Result<(), Refused> {
+fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic) -> Result<(), CatalogError> {
     let name = spec.name.as_str();
-    let kept = names::is_internal(name) && spec.by == Maker::Client && catalog.topic(name).is_none();
+    let kept = names::is_internal(name) && spec.by == Creator::Client && catalog.topic(name).is_none();
     let reserved = name == names::CLUSTER_METADATA || kept;
     if reserved {
-        return Err(Refused::new(Refusal::InvalidRequest, format!("The topic name {name} is reserved.")));
+        return Err(CatalogError::new(Refusal::InvalidRequest, format!("The topic name {name} is reserved.")));
     }
     Ok(())
 }
 
 /// Partitions and replicas as numbers (M-224, M-229, M-230).
-fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Refused> {
+fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
     let factor = spec.replication_factor;
     if factor == 0 || factor < -1 {
         let message = format!("The replication factor {factor} is neither positive nor -1.");
-        return Err(Refused::new(Refusal::InvalidReplicationFactor, message));
+        return Err(CatalogError::new(Refusal::InvalidReplicationFactor, message));
     }
     let partitions = match spec.partitions {
         None | Some(-1) => defaults.partitions,
         Some(count) if count > 0 => count,
         Some(count) => {
             let message = format!("The number of partitions {count} is neither positive nor -1.");
-            return Err(Refused::new(Refusal::InvalidPartitions, message));
+            return Err(CatalogError::new(Refusal::InvalidPartitions, message));
         }
     };
     if i64::from(partitions) > MAX_NEW_PARTITIONS {
@@ -248,14 +248,14 @@ fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Refused>
                 "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot \
                  be reached because only 1 broker(s) are registered."
             );
-            Err(Refused::new(Refusal::InvalidReplicationFactor, message))
+            Err(CatalogError::new(Refusal::InvalidReplicationFactor, message))
         }
         Replication::Refuse | Replication::Clamp => Ok(partitions),
     }
 }
 
 /// Partitions with the brokers the client wants (M-224).
-fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Refused> {
+fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
     if spec.replication_factor != -1 {
         return Err(not_both("the replication factor"));
     }
@@ -276,17 +276,17 @@ fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Ref
     i32::try_from(numbers.len()).map_err(|_| too_many_partitions(i64::MAX))
 }
 
-fn not_both(what: &str) -> Refused {
+fn not_both(what: &str) -> CatalogError {
     let message = format!("An assignment of partitions was given, so {what} has to be -1.");
-    Refused::new(Refusal::InvalidRequest, message)
+    CatalogError::new(Refusal::InvalidRequest, message)
 }
 
-fn bad_assignment(message: String) -> Refused {
-    Refused::new(Refusal::InvalidReplicaAssignment, message)
+fn bad_assignment(message: String) -> CatalogError {
+    CatalogError::new(Refusal::InvalidReplicaAssignment, message)
 }
 
 /// The brokers of one partition: on a single node the list is that node, once (M-224).
-pub(super) fn check_brokers(brokers: &[i32], node_id: i32) -> Result<(), Refused> {
+pub(super) fn check_brokers(brokers: &[i32], node_id: i32) -> Result<(), CatalogError> {
     match brokers {
         [only] if *only == node_id => Ok(()),
         [] => Err(bad_assignment("A partition is assigned to no broker.".to_owned())),
@@ -298,6 +298,6 @@ pub(super) fn check_brokers(brokers: &[i32], node_id: i32) -> Result<(), Refused
 }
 
 /// For a message about a name of whatever length.
-pub(super) fn no_such_topic(name: &str) -> Refused {
-    Refused::new(Refusal::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", excerpt(name)))
+pub(super) fn no_such_topic(name: &str) -> CatalogError {
+    CatalogError::new(Refusal::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", excerpt(name)))
 }

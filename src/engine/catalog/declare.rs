@@ -8,7 +8,7 @@ mod tests;
 
 /// The requests that make topics what is declared; nothing is ever deleted, and settings that are not declared stay.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Declared {
+pub struct DeclarationPlan {
     /// Topics that there are not.
     pub create: Vec<CreateTopic>,
     /// Topics with too few partitions.
@@ -38,7 +38,7 @@ pub enum Difference {
         /// The topic.
         topic: TopicName,
         /// How many it has.
-        held: i32,
+        current: i32,
         /// How many are declared.
         declared: i32,
     },
@@ -47,8 +47,8 @@ pub enum Difference {
 impl Catalog {
     /// Compares what is declared with what there is.
     #[must_use]
-    pub fn declare(&self, specs: &[CreateTopic]) -> Declared {
-        let mut declared = Declared::default();
+    pub fn declare(&self, specs: &[CreateTopic]) -> DeclarationPlan {
+        let mut declared = DeclarationPlan::default();
         for spec in specs {
             match self.topic(&spec.name) {
                 None => declared.create.push(spec.clone()),
@@ -59,7 +59,7 @@ impl Catalog {
     }
 }
 
-impl Declared {
+impl DeclarationPlan {
     fn compare(&mut self, topic: &Topic, spec: &CreateTopic) {
         let held = topic.partition_count();
         match spec.partitions {
@@ -67,7 +67,11 @@ impl Declared {
                 self.grow.push(GrowTopic { name: spec.name.clone(), count, assignments: None });
             }
             Some(declared) if declared < held => {
-                self.differences.push(Difference::MorePartitions { topic: topic.name.clone(), held, declared });
+                self.differences.push(Difference::MorePartitions {
+                    topic: topic.name.clone(),
+                    current: held,
+                    declared,
+                });
             }
             Some(_) | None => {}
         }

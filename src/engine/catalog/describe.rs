@@ -4,11 +4,11 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use crate::engine::Refusal;
-use crate::engine::catalog::broker::{BROKER_KEYS, BrokerKey, all_behind};
+use crate::engine::catalog::broker::{BROKER_KEYS, BrokerKey, all_fallbacks};
 use crate::engine::catalog::create::no_such_topic;
 use crate::engine::catalog::keys::{Behind, TopicKey};
 use crate::engine::catalog::settings::excerpt;
-use crate::engine::catalog::{Catalog, Defaults, Refused, TopicSettings, names};
+use crate::engine::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
 
 #[cfg(test)]
 mod tests;
@@ -80,7 +80,6 @@ impl ConfigSource {
 
 /// What kind of value a key has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "each variant is Kafka's own name of the type")]
 pub enum ConfigType {
     Unknown,
     Boolean,
@@ -152,9 +151,9 @@ pub struct ConfigEntry {
 
 /// The keys that are asked for: all of them when none are named, whether by no list or an empty one.
 #[derive(Clone, Copy)]
-struct Wanted<'a>(Option<&'a [String]>);
+struct KeyFilter<'a>(Option<&'a [String]>);
 
-impl Wanted<'_> {
+impl KeyFilter<'_> {
     fn has(self, name: &str) -> bool {
         match self.0 {
             None | Some([]) => true,
@@ -174,43 +173,43 @@ impl Catalog {
         name: &str,
         keys: Option<&[String]>,
         defaults: &Defaults,
-    ) -> Result<Vec<ConfigEntry>, Refused> {
+    ) -> Result<Vec<ConfigEntry>, CatalogError> {
         match kind {
             ResourceKind::Topic => {
-                names::check_name(name).map_err(|bad| Refused::new(Refusal::InvalidTopic, bad.to_string()))?;
+                names::check_name(name).map_err(|bad| CatalogError::new(Refusal::InvalidTopic, bad.to_string()))?;
                 let topic = self.topic(name).ok_or_else(|| no_such_topic(name))?;
                 Ok(topic.settings.describe(keys, defaults))
             }
-            ResourceKind::Broker if name.is_empty() => Ok(describe_all_brokers(Wanted(keys), defaults)),
+            ResourceKind::Broker if name.is_empty() => Ok(describe_all_brokers(KeyFilter(keys), defaults)),
             ResourceKind::Broker => {
                 check_own_id(name, defaults.node_id)?;
-                Ok(describe_broker(Wanted(keys), defaults))
+                Ok(describe_broker(KeyFilter(keys), defaults))
             }
             // The log level is one for the whole process and not a client's to see or set: there are no loggers.
             ResourceKind::BrokerLogger => check_own_id(name, defaults.node_id).map(|()| Vec::new()),
             // Neither has settings of its own here. Any name is allowed, as Kafka allows it, and shows none.
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
-                Err(Refused::new(Refusal::InvalidRequest, "The resource has no name."))
+                Err(CatalogError::new(Refusal::InvalidRequest, "The resource has no name."))
             }
             ResourceKind::ClientMetrics | ResourceKind::Group => Ok(Vec::new()),
         }
     }
 }
 
-pub(super) fn check_own_id(name: &str, node_id: i32) -> Result<(), Refused> {
+pub(super) fn check_own_id(name: &str, node_id: i32) -> Result<(), CatalogError> {
     if name.parse() == Ok(node_id) {
         return Ok(());
     }
     let message = format!("This broker's id is {node_id}, not '{}'.", excerpt(name));
-    Err(Refused::new(Refusal::InvalidRequest, message))
+    Err(CatalogError::new(Refusal::InvalidRequest, message))
 }
 
 impl TopicSettings {
     /// All settings of a topic with these given, sorted by key; also what CreateTopics answers (M-226).
     #[must_use]
     pub fn describe(&self, keys: Option<&[String]>, defaults: &Defaults) -> Vec<ConfigEntry> {
-        let wanted = Wanted(keys);
-        let known = self.shown().filter(|key| wanted.has(key.name)).map(|key| self.describe_key(key, defaults));
+        let wanted = KeyFilter(keys);
+        let known = self.visible_keys().filter(|key| wanted.has(key.name)).map(|key| self.describe_key(key, defaults));
         let unknown = self.unknown().filter(|name| wanted.has(name)).map(describe_unknown);
         let mut entries: Vec<_> = known.chain(unknown).collect();
         entries.sort_by(|a, b| a.name.cmp(&b.name));
@@ -259,25 +258,25 @@ fn describe_unknown(name: &str) -> ConfigEntry {
 }
 
 /// Everything of this broker: what stands behind topics' settings, and what only a restart changes.
-fn describe_broker(wanted: Wanted<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
+fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
     let mut entries = Vec::new();
     for key in BROKER_KEYS.iter().filter(|key| wanted.has(key.name)) {
         entries.extend(describe_broker_key(key, defaults));
     }
-    for (key, behind) in all_behind().filter(|(_, behind)| wanted.has(behind.name)) {
-        entries.push(describe_behind(key, behind, defaults));
+    for (key, behind) in all_fallbacks().filter(|(_, behind)| wanted.has(behind.name)) {
+        entries.push(describe_fallback(key, behind, defaults));
     }
     entries.sort_by(|a, b| a.name.cmp(&b.name));
     entries
 }
 
 /// Only what was set at run time for all brokers.
-fn describe_all_brokers(wanted: Wanted<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
+fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
     let given: BTreeSet<&str> = defaults.levels.dynamic_default.keys().map(String::as_str).collect();
-    let set = all_behind().filter(|(_, behind)| given.contains(behind.name) && wanted.has(behind.name));
+    let set = all_fallbacks().filter(|(_, behind)| given.contains(behind.name) && wanted.has(behind.name));
     let mut entries: Vec<_> = set
         .map(|(key, behind)| {
-            let mut entry = describe_behind(key, behind, defaults);
+            let mut entry = describe_fallback(key, behind, defaults);
             entry.synonyms.retain(|synonym| synonym.source == ConfigSource::DynamicDefaultBroker);
             entry.source = ConfigSource::DynamicDefaultBroker;
             if let Some(synonym) = entry.synonyms.first() {
@@ -290,7 +289,7 @@ fn describe_all_brokers(wanted: Wanted<'_>, defaults: &Defaults) -> Vec<ConfigEn
     entries
 }
 
-fn describe_behind(key: &'static TopicKey, behind: &'static Behind, defaults: &Defaults) -> ConfigEntry {
+fn describe_fallback(key: &'static TopicKey, behind: &'static Behind, defaults: &Defaults) -> ConfigEntry {
     let mut synonyms = broker_synonyms(behind.name, defaults);
     if synonyms.is_empty() {
         synonyms.extend(in_its_unit(key, behind, defaults));

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::engine::catalog::create::{MAX_NEW_PARTITIONS, check_brokers, no_such_topic, too_many_partitions};
-use crate::engine::catalog::{Catalog, Defaults, Refused, Topic};
-use crate::engine::{PartId, Refusal, TopicId};
+use crate::engine::catalog::{Catalog, CatalogError, Defaults, Topic};
+use crate::engine::{PartitionId, Refusal, TopicId};
 
 /// One topic of a CreatePartitions request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +22,7 @@ impl Catalog {
     /// Judges a whole CreatePartitions request: one result per name, in the order the names first appear, how many
     /// partitions the topic gets (M-234). What the request may make in all is limited as for new topics (M-221).
     #[must_use]
-    pub fn plan_grow(&self, specs: &[GrowTopic], defaults: &Defaults) -> Vec<(String, Result<i32, Refused>)> {
+    pub fn plan_grow(&self, specs: &[GrowTopic], defaults: &Defaults) -> Vec<(String, Result<i32, CatalogError>)> {
         let mut times: BTreeMap<&str, usize> = BTreeMap::new();
         for spec in specs {
             let count = times.entry(&spec.name).or_default();
@@ -41,7 +41,7 @@ impl Catalog {
             let result = if asked > MAX_NEW_PARTITIONS {
                 Err(too_many_partitions(asked))
             } else if count > 1 {
-                Err(Refused::new(Refusal::InvalidRequest, "Duplicate topic name."))
+                Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name."))
             } else {
                 self.check_grow(&spec.name, spec.count, spec.assignments.as_deref(), defaults)
             };
@@ -60,16 +60,19 @@ impl Catalog {
         count: i32,
         assignments: Option<&[Vec<i32>]>,
         defaults: &Defaults,
-    ) -> Result<i32, Refused> {
+    ) -> Result<i32, CatalogError> {
         let topic = self.topic(name).ok_or_else(|| no_such_topic(name))?;
         let held = topic.partition_count();
         let added = count.saturating_sub(held);
         if added == 0 {
-            return Err(Refused::new(Refusal::InvalidPartitions, format!("Topic already has {held} partition(s).")));
+            return Err(CatalogError::new(
+                Refusal::InvalidPartitions,
+                format!("Topic already has {held} partition(s)."),
+            ));
         }
         if added < 0 {
             let message = format!("The topic {name} has {held} partition(s); {count} would not be an increase.");
-            return Err(Refused::new(Refusal::InvalidPartitions, message));
+            return Err(CatalogError::new(Refusal::InvalidPartitions, message));
         }
         if i64::from(added) > MAX_NEW_PARTITIONS {
             return Err(too_many_partitions(i64::from(added)));
@@ -79,7 +82,7 @@ impl Catalog {
         };
         if i32::try_from(assignments.len()) != Ok(added) {
             let message = format!("{added} partition(s) are added, but {} are assigned.", assignments.len());
-            return Err(Refused::new(Refusal::InvalidReplicaAssignment, message));
+            return Err(CatalogError::new(Refusal::InvalidReplicaAssignment, message));
         }
         assignments.iter().try_for_each(|brokers| check_brokers(brokers, defaults.node_id))?;
         Ok(added)
@@ -89,7 +92,7 @@ impl Catalog {
     ///
     /// # Errors
     /// 3 when there is none, 42 when it is the broker's own.
-    pub fn check_delete(&self, name: &str) -> Result<&Arc<Topic>, Refused> {
+    pub fn check_delete(&self, name: &str) -> Result<&Arc<Topic>, CatalogError> {
         deletable(self.topic(name).ok_or_else(|| no_such_topic(name))?)
     }
 
@@ -97,16 +100,16 @@ impl Catalog {
     ///
     /// # Errors
     /// 100 when there is none, 42 when it is the broker's own.
-    pub fn check_delete_by_id(&self, id: TopicId) -> Result<&Arc<Topic>, Refused> {
-        let unknown = || Refused::new(Refusal::UnknownTopicId, "No topic has this id.");
+    pub fn check_delete_by_id(&self, id: TopicId) -> Result<&Arc<Topic>, CatalogError> {
+        let unknown = || CatalogError::new(Refusal::UnknownTopicId, "No topic has this id.");
         deletable(self.topic_by_id(id).ok_or_else(unknown)?)
     }
 }
 
-fn deletable(topic: &Arc<Topic>) -> Result<&Arc<Topic>, Refused> {
+fn deletable(topic: &Arc<Topic>) -> Result<&Arc<Topic>, CatalogError> {
     if topic.is_internal() {
         let message = format!("The topic {} is the broker's own.", topic.name);
-        return Err(Refused::new(Refusal::InvalidRequest, message));
+        return Err(CatalogError::new(Refusal::InvalidRequest, message));
     }
     Ok(topic)
 }
@@ -114,7 +117,7 @@ fn deletable(topic: &Arc<Topic>) -> Result<&Arc<Topic>, Refused> {
 impl Topic {
     /// The topic with these partitions behind those it has (M-234).
     #[must_use]
-    pub fn grown(&self, added: impl IntoIterator<Item = PartId>) -> Self {
+    pub fn grown(&self, added: impl IntoIterator<Item = PartitionId>) -> Self {
         let mut topic = self.clone();
         topic.parts.extend(added);
         topic

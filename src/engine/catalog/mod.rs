@@ -22,30 +22,30 @@ mod tests;
 use std::sync::Arc;
 
 use crate::engine::shared_map::SharedMap;
-use crate::engine::{PartId, Refusal, TopicId, TopicName};
+use crate::engine::{PartitionId, Refusal, TopicId, TopicName};
 
 pub use alter::{AlterOp, Alteration};
 pub use broker::{BrokerLevels, Defaults, Replication};
 pub use change::{Change, ChangeConfigs};
-pub use create::{AutoCreate, CreateTopic, MAX_NEW_PARTITIONS, Maker, Named, Planned};
-pub use declare::{Declared, Difference};
+pub use create::{AutoCreate, CreateTopic, Creator, MAX_NEW_PARTITIONS, MetadataLookup, TopicPlan};
+pub use declare::{DeclarationPlan, Difference};
 pub use describe::{ConfigEntry, ConfigSource, ConfigType, ConfigValue, ResourceKind, Synonym};
 pub use grow::GrowTopic;
 pub use names::{BadName, CLUSTER_METADATA, MAX_NAME_LENGTH, OFFSETS, check_name, is_internal};
 pub use row::DamagedRow;
-pub use settings::{Cleanup, LogSettings, TimestampType, TopicSettings};
-pub use topic::{Topic, is_fit_topic_id};
+pub use settings::{Cleanup, LogSettings, TopicSettings};
+pub use topic::{Topic, is_valid_topic_id};
 
 /// A request about topics that was refused: the code, and what a person should read beside it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refused {
+pub struct CatalogError {
     /// The Kafka error.
     pub refusal: Refusal,
     /// One sentence for the answer's ErrorMessage.
     pub message: String,
 }
 
-impl Refused {
+impl CatalogError {
     fn new(refusal: Refusal, message: impl Into<String>) -> Self {
         Self { refusal, message: message.into() }
     }
@@ -57,7 +57,7 @@ pub struct Catalog {
     by_name: SharedMap<TopicName, Arc<Topic>>,
     by_id: SharedMap<TopicId, Arc<Topic>>,
     /// By id rather than by topic, so that a change of settings leaves it alone.
-    parts: SharedMap<PartId, (TopicId, i32)>,
+    parts: SharedMap<PartitionId, (TopicId, i32)>,
     /// From a name with every '.' written '_' to the topic that holds it (M-201).
     flattened: SharedMap<TopicName, TopicName>,
 }
@@ -77,14 +77,14 @@ impl Catalog {
 
     /// The topic a partition belongs to, and the partition's number in it.
     #[must_use]
-    pub fn part(&self, part: PartId) -> Option<(&Arc<Topic>, i32)> {
+    pub fn part(&self, part: PartitionId) -> Option<(&Arc<Topic>, i32)> {
         let (id, index) = self.parts.get(&part)?;
         Some((self.by_id.get(id)?, *index))
     }
 
     /// The id of partition `index` of the topic `name`; none when either does not exist.
     #[must_use]
-    pub fn part_id(&self, name: &str, index: i32) -> Option<PartId> {
+    pub fn part_id(&self, name: &str, index: i32) -> Option<PartitionId> {
         self.topic(name)?.part(index)
     }
 
@@ -145,10 +145,10 @@ impl Catalog {
 
     fn put(&mut self, topic: Arc<Topic>) {
         if let Some(old) = self.by_name.get(&topic.name).cloned() {
-            self.give_way(&old, &topic);
+            self.drop_replaced(&old, &topic);
         }
         if let Some(old) = self.by_id.get(&topic.id).cloned() {
-            self.give_way(&old, &topic);
+            self.drop_replaced(&old, &topic);
         }
         for (index, part) in topic.numbered_parts() {
             if self.parts.get(&part) != Some(&(topic.id, index)) {
@@ -161,7 +161,7 @@ impl Catalog {
     }
 
     /// Takes the old topic out unless the new one is the same topic with no partition fewer: then it is only replaced.
-    fn give_way(&mut self, old: &Topic, new: &Topic) {
+    fn drop_replaced(&mut self, old: &Topic, new: &Topic) {
         let continues = old.id == new.id && old.name == new.name && new.parts.starts_with(&old.parts);
         if !continues {
             self.drop_topic(old);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::engine::catalog::{Topic, TopicSettings};
-use crate::engine::{PartId, TopicId, TopicName};
+use crate::engine::{PartitionId, TopicId, TopicName};
 
 const VERSION: u8 = 1;
 
@@ -50,7 +50,7 @@ impl Topic {
         let count = take_count(&mut rest, "partition count")?;
         let mut parts = Vec::new();
         for _ in 0..count {
-            parts.push(PartId(i64::from_be_bytes(take(&mut rest, "partition id")?)));
+            parts.push(PartitionId(i64::from_be_bytes(take(&mut rest, "partition id")?)));
         }
         Ok(Self { id, name, parts, settings: TopicSettings::decode(rest)? })
     }

@@ -3,11 +3,13 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use crate::engine::batch::check::TimestampType;
+
 use crate::engine::Refusal;
-use crate::engine::batch::repack::Packing;
+use crate::engine::batch::recompress::CompressionType;
 use crate::engine::catalog::describe::ConfigSource;
 use crate::engine::catalog::keys::{KEYS, Parsed, TopicKey, list_items, topic_key};
-use crate::engine::catalog::{BrokerLevels, Refused};
+use crate::engine::catalog::{BrokerLevels, CatalogError};
 
 #[cfg(test)]
 mod tests;
@@ -48,15 +50,6 @@ impl Cleanup {
     }
 }
 
-/// Whose clock a record's timestamp is of (`message.timestamp.type`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TimestampType {
-    /// The producer's.
-    CreateTime,
-    /// The broker's, at the append.
-    LogAppendTime,
-}
-
 /// The settings a partition's log acts by, each with its value in effect.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LogSettings {
@@ -79,7 +72,7 @@ pub struct LogSettings {
     /// `max.message.bytes`: of a batch as it comes.
     pub max_message_bytes: i32,
     /// `compression.type`, and the level that belongs to it.
-    pub packing: Packing,
+    pub compression: CompressionType,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`.
@@ -115,7 +108,7 @@ impl TopicSettings {
     ///
     /// # Errors
     /// 40 INVALID_CONFIG: no value, a key nobody knows, a value that is not valid, or two that contradict (M-223).
-    pub fn of(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, Refused> {
+    pub fn of(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, CatalogError> {
         let mut settings = Self::default();
         for (name, value) in given {
             let Some(value) = value else {
@@ -123,7 +116,7 @@ impl TopicSettings {
             };
             settings = settings.set(name, value)?;
         }
-        settings.check_whole(levels)?;
+        settings.check_consistent(levels)?;
         Ok(settings)
     }
 
@@ -143,7 +136,7 @@ impl TopicSettings {
         self.given.get(name).map(String::as_str)
     }
 
-    pub(super) fn set(mut self, name: &str, value: &str) -> Result<Self, Refused> {
+    pub(super) fn set(mut self, name: &str, value: &str) -> Result<Self, CatalogError> {
         let key = known(name)?;
         check_length(name, value)?;
         key.check
@@ -159,7 +152,7 @@ impl TopicSettings {
     }
 
     /// Checks what no single value shows: whether the values in effect contradict each other.
-    pub(super) fn check_whole(&self, levels: &BrokerLevels) -> Result<(), Refused> {
+    pub(super) fn check_consistent(&self, levels: &BrokerLevels) -> Result<(), CatalogError> {
         let least = self.long("min.compaction.lag.ms", levels);
         let most = self.long("max.compaction.lag.ms", levels);
         if least > most {
@@ -186,7 +179,7 @@ impl TopicSettings {
             segment_index_bytes: self.int("segment.index.bytes", levels),
             index_interval_bytes: self.int("index.interval.bytes", levels),
             max_message_bytes: self.int("max.message.bytes", levels),
-            packing: self.packing(levels),
+            compression: self.compression(levels),
             timestamp_type: self.timestamp_type(levels),
             timestamp_before_max_ms: self.long("message.timestamp.before.max.ms", levels),
             timestamp_after_max_ms: self.long("message.timestamp.after.max.ms", levels),
@@ -258,15 +251,15 @@ impl TopicSettings {
         self.value(name, levels).map_or_else(String::new, |value| value.text())
     }
 
-    fn packing(&self, levels: &BrokerLevels) -> Packing {
+    fn compression(&self, levels: &BrokerLevels) -> CompressionType {
         match self.text("compression.type", levels).as_str() {
-            "uncompressed" => Packing::Uncompressed,
+            "uncompressed" => CompressionType::Uncompressed,
             // -1 is its own default.
-            "gzip" => Packing::Gzip(u32::try_from(self.int("compression.gzip.level", levels)).ok()),
-            "snappy" => Packing::Snappy,
-            "lz4" => Packing::Lz4,
-            "zstd" => Packing::Zstd(self.int("compression.zstd.level", levels)),
-            _ => Packing::AsSent,
+            "gzip" => CompressionType::Gzip(u32::try_from(self.int("compression.gzip.level", levels)).ok()),
+            "snappy" => CompressionType::Snappy,
+            "lz4" => CompressionType::Lz4,
+            "zstd" => CompressionType::Zstd(self.int("compression.zstd.level", levels)),
+            _ => CompressionType::AsSent,
         }
     }
 
@@ -283,18 +276,18 @@ impl TopicSettings {
     }
 
     /// The keys to show: all known ones that have a value.
-    pub(super) fn shown(&self) -> impl Iterator<Item = &'static TopicKey> {
+    pub(super) fn visible_keys(&self) -> impl Iterator<Item = &'static TopicKey> {
         KEYS.iter().filter(|key| key.default.is_some() || self.given.contains_key(key.name))
     }
 }
 
 /// The key, or what an unknown one is told.
-pub(super) fn known(name: &str) -> Result<&'static TopicKey, Refused> {
+pub(super) fn known(name: &str) -> Result<&'static TopicKey, CatalogError> {
     topic_key(name).ok_or_else(|| invalid(format!("Unknown topic config name: {}", excerpt(name))))
 }
 
 ///
-pub(super) fn check_length(name: &str, value: &str) -> Result<(), Refused> {
+pub(super) fn check_length(name: &str, value: &str) -> Result<(), CatalogError> {
     if value.chars().count() <= MAX_VALUE_CHARS {
         return Ok(());
     }
@@ -302,8 +295,8 @@ pub(super) fn check_length(name: &str, value: &str) -> Result<(), Refused> {
     Err(invalid(format!("The value of configuration {name} is longer than {MAX_VALUE_CHARS} characters")))
 }
 
-pub(super) fn invalid(message: String) -> Refused {
-    Refused::new(Refusal::InvalidConfig, message)
+pub(super) fn invalid(message: String) -> CatalogError {
+    CatalogError::new(Refusal::InvalidConfig, message)
 }
 
 /// The start of a client's text, for a message that has to fit an answer whatever the text was.

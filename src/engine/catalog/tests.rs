@@ -8,7 +8,7 @@ pub(super) fn topic(name: &str, number: u8, parts: &[i64]) -> Topic {
     Topic {
         id: TopicId([number; 16]),
         name: TopicName::from(name),
-        parts: parts.iter().copied().map(PartId).collect(),
+        parts: parts.iter().copied().map(PartitionId).collect(),
         settings: TopicSettings::default(),
     }
 }
@@ -65,7 +65,7 @@ fn ids_follow_m_202() {
         ([0xff; 16], true),
     ];
     for (bytes, fit) in table {
-        assert_eq!(is_fit_topic_id(TopicId(bytes)), fit, "M-202 {bytes:?}");
+        assert_eq!(is_valid_topic_id(TopicId(bytes)), fit, "M-202 {bytes:?}");
     }
 }
 
@@ -75,10 +75,10 @@ fn a_catalog_finds_topics_by_name_id_and_part() {
     let new = old.with(topic("c", 3, &[30])).without(&TopicName::from("a"));
     assert_eq!(names_of(&old), ["a", "b"], "what was shared stays as it was");
     assert_eq!(names_of(&new), ["b", "c"]);
-    assert_eq!(new.part(PartId(21)).map(|(t, i)| (t.name.as_str(), i)), Some(("b", 1)));
-    assert_eq!(new.part_id("b", 1), Some(PartId(21)));
+    assert_eq!(new.part(PartitionId(21)).map(|(t, i)| (t.name.as_str(), i)), Some(("b", 1)));
+    assert_eq!(new.part_id("b", 1), Some(PartitionId(21)));
     assert_eq!((new.part_id("b", 2), new.part_id("b", -1), new.part_id("x", 0)), (None, None, None), "C-86");
-    assert!(new.part(PartId(10)).is_none() && old.part(PartId(10)).is_some());
+    assert!(new.part(PartitionId(10)).is_none() && old.part(PartitionId(10)).is_some());
     assert!(new.topic_by_id(TopicId([1; 16])).is_none() && new.topic_by_id(TopicId([3; 16])).is_some());
     assert!(Arc::ptr_eq(old.topic("b").unwrap(), new.topic("b").unwrap()), "shared, not copied");
     assert_eq!(names_of(&new.without(&TopicName::from("nobody"))), ["b", "c"]);
@@ -90,12 +90,12 @@ fn a_new_topic_of_an_old_name_takes_its_place_whole() {
     let catalog = Catalog::default().with(topic("a", 1, &[10, 11])).with(topic("a", 2, &[12]));
     assert_eq!((catalog.len(), catalog.partition_count()), (1, 1));
     assert!(catalog.topic_by_id(TopicId([1; 16])).is_none());
-    assert!(catalog.part(PartId(10)).is_none() && catalog.part(PartId(12)).is_some());
+    assert!(catalog.part(PartitionId(10)).is_none() && catalog.part(PartitionId(12)).is_some());
     let renamed = catalog.with(topic("z", 2, &[12]));
     assert_eq!(names_of(&renamed), ["z"]);
-    let grown = renamed.with(renamed.topic("z").unwrap().grown([PartId(13)]));
-    assert_eq!(grown.part(PartId(13)).map(|(_, index)| index), Some(1));
-    assert_eq!(grown.part(PartId(12)).map(|(_, index)| index), Some(0));
+    let grown = renamed.with(renamed.topic("z").unwrap().grown([PartitionId(13)]));
+    assert_eq!(grown.part(PartitionId(13)).map(|(_, index)| index), Some(1));
+    assert_eq!(grown.part(PartitionId(12)).map(|(_, index)| index), Some(0));
 }
 
 #[test]
@@ -118,12 +118,12 @@ fn ten_thousand_topics_are_made_and_dropped_one_by_one() {
     assert_eq!(catalog.iter_from("t0999").count(), 10, "M-235");
     assert_eq!((catalog.iter_from("").count(), catalog.iter_from("u").count()), (10_000, 0), "M-235");
     for n in 0..10_000 {
-        let (topic, _) = catalog.part(PartId(n)).unwrap();
+        let (topic, _) = catalog.part(PartitionId(n)).unwrap();
         assert_eq!((topic.name.as_str(), topic.id), (name(n).as_str(), id(n)));
     }
     for n in 0..9_999 {
         catalog = catalog.without(&TopicName::from(name(n)));
-        assert!(catalog.part(PartId(n)).is_none());
+        assert!(catalog.part(PartitionId(n)).is_none());
     }
     assert_eq!((catalog.len(), catalog.partition_count()), (1, 1));
 }

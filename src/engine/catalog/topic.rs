@@ -2,7 +2,7 @@
 
 use crate::engine::catalog::TopicSettings;
 use crate::engine::catalog::names;
-use crate::engine::{PartId, TopicId, TopicName};
+use crate::engine::{PartitionId, TopicId, TopicName};
 
 /// A topic as it is stored and shared. A topic made again under the same name is another topic: other id, other parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,7 +12,7 @@ pub struct Topic {
     /// Its name (M-201).
     pub name: TopicName,
     /// Its partitions; the place in the list is the partition's number.
-    pub parts: Vec<PartId>,
+    pub parts: Vec<PartitionId>,
     /// What was set on it, as given.
     pub settings: TopicSettings,
 }
@@ -20,7 +20,7 @@ pub struct Topic {
 impl Topic {
     /// The id of its partition `index`; none when it has no such partition.
     #[must_use]
-    pub fn part(&self, index: i32) -> Option<PartId> {
+    pub fn part(&self, index: i32) -> Option<PartitionId> {
         self.parts.get(usize::try_from(index).ok()?).copied()
     }
 
@@ -31,7 +31,7 @@ impl Topic {
     }
 
     /// Its partitions with their numbers, from 0 on.
-    pub fn numbered_parts(&self) -> impl Iterator<Item = (i32, PartId)> {
+    pub fn numbered_parts(&self) -> impl Iterator<Item = (i32, PartitionId)> {
         (0..).zip(self.parts.iter().copied())
     }
 
@@ -45,7 +45,7 @@ impl Topic {
 /// Whether a drawn uuid may become a topic's id: not one of the reserved ones, and without a '-' in its base64 text,
 /// which a command line would take for an option. The drawer draws again until this holds (M-202).
 #[must_use]
-pub fn is_fit_topic_id(id: TopicId) -> bool {
+pub fn is_valid_topic_id(id: TopicId) -> bool {
     /// Sextet that base64 for URLs writes as '-'.
     const DASH: u128 = 62;
     let bits = u128::from_be_bytes(id.0);

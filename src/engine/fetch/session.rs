@@ -5,68 +5,68 @@
 
 use std::collections::BTreeMap;
 
-use super::{Bounds, Position};
-use crate::engine::{PartId, TopicName};
+use super::{FetchPosition, ReadBounds};
+use crate::engine::{PartitionId, TopicName};
 
 /// What a client wants of one partition. It names the topic; what stands under the name may be deleted and made again.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted {
+pub struct PartitionFetch {
     /// The topic.
     pub topic: TopicName,
     /// The partition's number.
     pub index: i32,
     /// Where the client reads on.
-    pub position: Position,
+    pub position: FetchPosition,
     /// Bytes it wants at most.
     pub max_bytes: usize,
 }
 
 /// What an answer says of a partition that can be read, besides records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Told {
+pub struct ReportedOffsets {
     /// Which partition stood under the name.
-    pub part: PartId,
+    pub part: PartitionId,
     /// Its offsets.
-    pub bounds: Bounds,
+    pub bounds: ReadBounds,
 }
 
 /// What one partition is answered with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Answered {
+pub enum FetchOutcome {
     /// An error.
     Refused,
     /// That the client's log parted from ours.
-    Diverged(Told),
+    Diverged(ReportedOffsets),
     /// Nothing but its offsets.
-    Empty(Told),
+    Empty(ReportedOffsets),
     /// Records.
-    Records(Told),
+    Records(ReportedOffsets),
 }
 
 /// A session between two requests.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Session {
+pub struct SessionPartitions {
     /// By place: partitions are read in this order.
-    places: BTreeMap<u64, Held>,
+    places: BTreeMap<u64, CachedPartition>,
     by_name: BTreeMap<(TopicName, i32), u64>,
     next_place: u64,
     bytes: usize,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Held {
-    wanted: Wanted,
+struct CachedPartition {
+    wanted: PartitionFetch,
     /// `None` when the next answer must have the partition in any case.
-    told: Option<Told>,
+    told: Option<ReportedOffsets>,
 }
 
 /// What a partition takes in memory besides its topic's name, about.
-const HELD_BYTES: usize = 256;
+const PARTITION_OVERHEAD_BYTES: usize = 256;
 
-impl Session {
+impl SessionPartitions {
     /// A session of these partitions. Of one that is named twice the later wish counts.
     #[must_use]
-    pub fn of(wanted: Vec<Wanted>) -> Self {
+    pub fn of(wanted: Vec<PartitionFetch>) -> Self {
         let mut session = Self::default();
         session.apply(wanted, []);
         session
@@ -74,7 +74,7 @@ impl Session {
 
     /// Takes what an incremental request changes: partitions wanted in another way, at their old places; others at the end;
     /// then those that are wanted no more (F-709).
-    pub fn apply(&mut self, wanted: Vec<Wanted>, forgotten: impl IntoIterator<Item = (TopicName, i32)>) {
+    pub fn apply(&mut self, wanted: Vec<PartitionFetch>, forgotten: impl IntoIterator<Item = (TopicName, i32)>) {
         for wanted in wanted {
             let name = (wanted.topic.clone(), wanted.index);
             let held = self.by_name.get(&name).and_then(|place| self.places.get_mut(place));
@@ -82,7 +82,7 @@ impl Session {
                 Some(held) => held.wanted = wanted,
                 None => {
                     self.bytes = self.bytes.saturating_add(bytes_of(&name.0));
-                    self.put(name, Held { wanted, told: None });
+                    self.put(name, CachedPartition { wanted, told: None });
                 }
             }
         }
@@ -94,7 +94,7 @@ impl Session {
         }
     }
 
-    fn put(&mut self, name: (TopicName, i32), held: Held) {
+    fn put(&mut self, name: (TopicName, i32), held: CachedPartition) {
         let place = self.next_place;
         self.next_place = place.saturating_add(1);
         self.by_name.insert(name, place);
@@ -102,28 +102,28 @@ impl Session {
     }
 
     /// The partitions to read, in their order.
-    pub fn wanted(&self) -> impl ExactSizeIterator<Item = &Wanted> {
+    pub fn partitions(&self) -> impl ExactSizeIterator<Item = &PartitionFetch> {
         self.places.values().map(|held| &held.wanted)
     }
 
     /// Which partitions an incremental answer has, when all are answered with these, in their order.
-    pub fn news(&self, answered: &[Answered]) -> Vec<bool> {
-        let is_news = |(held, answered): (&Held, &Answered)| match answered {
-            Answered::Refused | Answered::Diverged(_) | Answered::Records(_) => true,
-            Answered::Empty(told) => held.told != Some(*told),
+    pub fn changed(&self, answered: &[FetchOutcome]) -> Vec<bool> {
+        let is_news = |(held, answered): (&CachedPartition, &FetchOutcome)| match answered {
+            FetchOutcome::Refused | FetchOutcome::Diverged(_) | FetchOutcome::Records(_) => true,
+            FetchOutcome::Empty(told) => held.told != Some(*told),
         };
         self.places.values().zip(answered).map(is_news).collect()
     }
 
     /// The client is told. An error is told again until it is over. Who had records comes last next time (F-712).
-    pub fn note(&mut self, answered: &[Answered]) {
+    pub fn record_response(&mut self, answered: &[FetchOutcome]) {
         let mut served = Vec::new();
         for ((place, held), answered) in self.places.iter_mut().zip(answered) {
             held.told = match answered {
-                Answered::Refused => None,
-                Answered::Diverged(told) | Answered::Empty(told) | Answered::Records(told) => Some(*told),
+                FetchOutcome::Refused => None,
+                FetchOutcome::Diverged(told) | FetchOutcome::Empty(told) | FetchOutcome::Records(told) => Some(*told),
             };
-            if matches!(answered, Answered::Records(_)) {
+            if matches!(answered, FetchOutcome::Records(_)) {
                 served.push(*place);
             }
         }
@@ -154,7 +154,7 @@ impl Session {
 }
 
 fn bytes_of(topic: &TopicName) -> usize {
-    topic.as_str().len().saturating_add(HELD_BYTES)
+    topic.as_str().len().saturating_add(PARTITION_OVERHEAD_BYTES)
 }
 
 #[cfg(test)]

@@ -5,53 +5,53 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::session::Session;
+use super::session::SessionPartitions;
 use crate::engine::Refusal;
 use crate::engine::access::Principal;
 
 /// How many sessions there may be, and how much they may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
+pub struct SessionLimits {
     /// Sessions: `max.incremental.fetch.session.cache.slots`.
     pub slots: usize,
     /// Bytes of all of them; one takes no more than an eighth.
     pub bytes: usize,
     /// How long a session is safe from others that need room, in milliseconds.
-    pub safe_ms: i64,
+    pub eviction_ms: i64,
 }
 
-impl Default for Limits {
+impl Default for SessionLimits {
     fn default() -> Self {
-        Self { slots: 1_000, bytes: 64 << 20, safe_ms: 120_000 }
+        Self { slots: 1_000, bytes: 64 << 20, eviction_ms: 120_000 }
     }
 }
 
 /// What a request is by its session id and epoch.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Begun {
+pub enum FetchKind {
     /// In no session.
-    Alone,
+    Sessionless,
     /// In none yet: it names all its partitions, and asks for one.
-    Fresh,
+    Full,
     /// In this one.
-    Within(Loan),
+    Incremental(SessionLease),
 }
 
 /// A session in the hands of a request.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Loan {
+pub struct SessionLease {
     /// Its id.
     pub id: i32,
     /// The session.
-    pub session: Session,
+    pub session: SessionPartitions,
     number: u64,
 }
 
 /// Those that are kept.
 #[derive(Debug, Default)]
-pub struct Sessions {
-    limits: Limits,
-    kept: BTreeMap<i32, Kept>,
+pub struct FetchSessionCache {
+    limits: SessionLimits,
+    kept: BTreeMap<i32, CachedSession>,
     /// What they take.
     bytes: usize,
     /// Loans so far.
@@ -61,7 +61,7 @@ pub struct Sessions {
 }
 
 #[derive(Debug)]
-struct Kept {
+struct CachedSession {
     /// The only principal that may use or close it.
     owner: Principal,
     /// The epoch of the next request.
@@ -71,20 +71,20 @@ struct Kept {
     /// As of when it was last here.
     partitions: usize,
     bytes: usize,
-    place: Place,
+    place: SessionSlot,
 }
 
 #[derive(Debug)]
-enum Place {
-    Here(Session),
+enum SessionSlot {
+    Idle(SessionPartitions),
     /// With a request, by the loan's number.
-    Lent(u64),
+    Leased(u64),
 }
 
-impl Sessions {
+impl FetchSessionCache {
     /// None yet.
     #[must_use]
-    pub fn new(limits: Limits) -> Self {
+    pub fn new(limits: SessionLimits) -> Self {
         Self { limits, ..Self::default() }
     }
 
@@ -98,24 +98,24 @@ impl Sessions {
     ///
     /// # Errors
     /// `FetchSessionIdNotFound`; `InvalidFetchSessionEpoch`, also while another request goes by the session.
-    pub fn begin(&mut self, id: i32, epoch: i32, now_ms: i64) -> Result<Begun, Refusal> {
+    pub fn begin(&mut self, id: i32, epoch: i32, now_ms: i64) -> Result<FetchKind, Refusal> {
         if matches!(epoch, -1 | 0) {
             self.close(id);
-            return Ok(if epoch == 0 { Begun::Fresh } else { Begun::Alone });
+            return Ok(if epoch == 0 { FetchKind::Full } else { FetchKind::Sessionless });
         }
         let kept = self.kept.get_mut(&id).ok_or(Refusal::FetchSessionIdNotFound)?;
         let number = self.loans.saturating_add(1);
         if kept.epoch != epoch {
             return Err(Refusal::InvalidFetchSessionEpoch);
         }
-        match std::mem::replace(&mut kept.place, Place::Lent(number)) {
-            Place::Here(session) => {
+        match std::mem::replace(&mut kept.place, SessionSlot::Leased(number)) {
+            SessionSlot::Idle(session) => {
                 self.loans = number;
                 kept.epoch = epoch.checked_add(1).unwrap_or(1);
                 kept.used_ms = now_ms;
-                Ok(Begun::Within(Loan { id, session, number }))
+                Ok(FetchKind::Incremental(SessionLease { id, session, number }))
             }
-            lent @ Place::Lent(_) => {
+            lent @ SessionSlot::Leased(_) => {
                 kept.place = lent;
                 Err(Refusal::InvalidFetchSessionEpoch)
             }
@@ -123,9 +123,15 @@ impl Sessions {
     }
 
     /// Keeps a session whose partitions were all answered. Gives its id; 0 if there is no room (F-711).
-    pub fn keep(&mut self, owner: Principal, session: Session, now_ms: i64, mut draw: impl FnMut() -> i32) -> i32 {
+    pub fn insert(
+        &mut self,
+        owner: Principal,
+        session: SessionPartitions,
+        now_ms: i64,
+        mut draw: impl FnMut() -> i32,
+    ) -> i32 {
         let (partitions, bytes) = (session.len(), session.bytes());
-        if !self.make_room((partitions, bytes), 1, now_ms) {
+        if !self.evict_to_fit(partitions, bytes, 1, now_ms) {
             return 0;
         }
         let mut id = draw();
@@ -133,33 +139,34 @@ impl Sessions {
             id = draw();
         }
         self.bytes = self.bytes.saturating_add(bytes);
-        let place = Place::Here(session);
-        self.kept.insert(id, Kept { owner, epoch: 1, made_ms: now_ms, used_ms: now_ms, partitions, bytes, place });
+        let place = SessionSlot::Idle(session);
+        self.kept
+            .insert(id, CachedSession { owner, epoch: 1, made_ms: now_ms, used_ms: now_ms, partitions, bytes, place });
         id
     }
 
     /// Takes a session back with its request's answer. Gives the id to answer with: 0 if it has no partition left (F-710),
     /// has given way meanwhile, or has grown beyond what there is room for.
-    pub fn give_back(&mut self, loan: Loan, now_ms: i64) -> i32 {
-        let Loan { id, session, number } = loan;
-        let Some(kept) = self.kept.get_mut(&id).filter(|kept| kept.is_lent_as(number)) else { return 0 };
+    pub fn release(&mut self, loan: SessionLease, now_ms: i64) -> i32 {
+        let SessionLease { id, session, number } = loan;
+        let Some(kept) = self.kept.get_mut(&id).filter(|kept| kept.is_leased_as(number)) else { return 0 };
         let (partitions, bytes) = (session.len(), session.bytes());
         // Out of the way of its own growth, and safe from giving way for it.
         self.bytes = self.bytes.saturating_sub(std::mem::take(&mut kept.bytes));
         (kept.partitions, kept.used_ms) = (usize::MAX, now_ms);
-        if session.is_empty() || !self.make_room((partitions, bytes), 0, now_ms) {
+        if session.is_empty() || !self.evict_to_fit(partitions, bytes, 0, now_ms) {
             self.kept.remove(&id);
             return 0;
         }
         let Some(kept) = self.kept.get_mut(&id) else { return 0 };
-        (kept.partitions, kept.bytes, kept.place) = (partitions, bytes, Place::Here(session));
+        (kept.partitions, kept.bytes, kept.place) = (partitions, bytes, SessionSlot::Idle(session));
         self.bytes = self.bytes.saturating_add(bytes);
         id
     }
 
     /// A session does not come back: its client hung up, and will name its partitions again.
-    pub fn forfeit(&mut self, loan: &Loan) {
-        if self.kept.get(&loan.id).is_some_and(|kept| kept.is_lent_as(loan.number)) {
+    pub fn abandon(&mut self, loan: &SessionLease) {
+        if self.kept.get(&loan.id).is_some_and(|kept| kept.is_leased_as(loan.number)) {
             self.close(loan.id);
         }
     }
@@ -171,8 +178,8 @@ impl Sessions {
     }
 
     /// Whether there is room for one more of this size, or can be made.
-    fn make_room(&mut self, (partitions, bytes): (usize, usize), slots: usize, now_ms: i64) -> bool {
-        let Limits { slots: most_slots, bytes: most_bytes, .. } = self.limits;
+    fn evict_to_fit(&mut self, partitions: usize, bytes: usize, slots: usize, now_ms: i64) -> bool {
+        let SessionLimits { slots: most_slots, bytes: most_bytes, .. } = self.limits;
         if bytes > most_bytes / 8 {
             return false;
         }
@@ -180,7 +187,7 @@ impl Sessions {
         let mut leaving = BTreeSet::new();
         let (mut count, mut held) = (self.kept.len(), self.bytes);
         while count.saturating_add(slots) > most_slots || held.saturating_add(bytes) > most_bytes {
-            let Some((id, frees)) = self.weakest(partitions, now_ms, &leaving) else { return false };
+            let Some((id, frees)) = self.eviction_candidate(partitions, now_ms, &leaving) else { return false };
             (count, held) = (count.saturating_sub(1), held.saturating_sub(frees));
             leaving.insert(id);
         }
@@ -193,14 +200,14 @@ impl Sessions {
 
     /// How many there are, and how many gave way so far.
     #[must_use]
-    pub fn figures(&self) -> (usize, u64) {
+    pub fn stats(&self) -> (usize, u64) {
         (self.kept.len(), self.evicted)
     }
 
     /// Who gives way: whoever was not used for longest, if that is long enough; else the smallest, if it is smaller than
     /// `partitions` and has had its time (F-711). Gives its id and what it holds, in bytes.
-    fn weakest(&self, partitions: usize, now_ms: i64, leaving: &BTreeSet<i32>) -> Option<(i32, usize)> {
-        let is_past = |moment_ms: i64| now_ms.saturating_sub(moment_ms) > self.limits.safe_ms;
+    fn eviction_candidate(&self, partitions: usize, now_ms: i64, leaving: &BTreeSet<i32>) -> Option<(i32, usize)> {
+        let is_past = |moment_ms: i64| now_ms.saturating_sub(moment_ms) > self.limits.eviction_ms;
         let stays = || self.kept.iter().filter(|(id, _)| !leaving.contains(id));
         let idle = stays().min_by_key(|(_, kept)| kept.used_ms).filter(|(_, kept)| is_past(kept.used_ms));
         let smaller = || {
@@ -211,9 +218,9 @@ impl Sessions {
     }
 }
 
-impl Kept {
-    fn is_lent_as(&self, number: u64) -> bool {
-        matches!(self.place, Place::Lent(lent) if lent == number)
+impl CachedSession {
+    fn is_leased_as(&self, number: u64) -> bool {
+        matches!(self.place, SessionSlot::Leased(lent) if lent == number)
     }
 }
 

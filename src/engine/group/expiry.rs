@@ -64,7 +64,7 @@ impl Group {
     /// is in use without saying what it reads. An offset with a pending transactional one beside it is kept whatever
     /// this says (T-826): the caller knows.
     #[must_use]
-    pub fn forgets(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
+    pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
         let counted_from_ms = match &self.state {
             State::Empty { since_ms } if self.protocol_type.is_some() => *since_ms,
             State::Empty { .. } => offset.committed_ms,
@@ -78,7 +78,7 @@ impl Group {
     /// Whether the group may be removed once it has no offset left, pending ones included (O-644, T-826). Not while an
     /// id it gave out may come back as a member.
     #[must_use]
-    pub fn may_vanish(&self) -> bool {
+    pub fn is_removable(&self) -> bool {
         self.is_empty() && self.pending.is_empty()
     }
 }

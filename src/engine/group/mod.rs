@@ -9,7 +9,7 @@
 //!                                      └───────────────── the same ────────────────────── Stable
 //! ```
 //!
-//! A [`Group`] is a value. A request is judged on it and gives a [`Step`]: the next value, the answers that follow, and
+//! A [`Group`] is a value. A request is judged on it and gives a [`GroupStep`]: the next value, the answers that follow, and
 //! whether the durable row changed. Requests that must wait are data inside the group, as the numbers their answers go
 //! under; deadlines are data too. There is no Dead state: one owner takes every letter in order, so a group that is
 //! removed is simply unknown to whatever comes after.
@@ -21,14 +21,14 @@
 //! To a group that does not exist, SyncGroup and Heartbeat say `UnknownMemberId` (G-441, G-451), LeaveGroup the same
 //! for each member (G-456); for the others see [`join_unknown`] and [`commit_to_unknown`].
 
-mod answer;
-mod commit;
-mod complete;
 mod departure;
 mod describe;
 mod expiry;
 mod join;
-mod member;
+mod liveness;
+mod messages;
+mod offsets;
+mod rebalance;
 mod roster;
 mod row;
 mod sync;
@@ -40,15 +40,15 @@ use std::sync::Arc;
 
 use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
-pub use answer::{
-    GroupAnswer, Join, JoinAnswer, JoinVersion, JoinedMember, LeaveAnswer, LeavingMember, Settings, Step, Sync,
-    SyncAnswer,
-};
-pub use commit::commit_to_unknown;
-pub use departure::{Departure, Why};
+pub use departure::{Departure, DepartureReason};
 pub use describe::{GroupDescription, GroupListing, MemberDescription, STATE_NAMES};
 pub use expiry::{OffsetAge, Subscription};
 pub use join::join_unknown;
+pub use messages::{
+    GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, JoinVersion, JoinedMember, LeaveReply, LeavingMember,
+    SyncReply, SyncRequest,
+};
+pub use offsets::commit_to_unknown;
 pub use roster::Member;
 pub use row::{GroupRow, RowState};
 
@@ -89,7 +89,7 @@ enum State {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Preparing {
-    wait: Wait,
+    wait: JoinWait,
     /// Who led the last generation, and leads the next if it comes back in time.
     leader: Option<MemberId>,
     parked: BTreeMap<MemberId, ReplyTo>,
@@ -99,7 +99,7 @@ struct Preparing {
 
 /// What ends the join phase besides everyone's arrival.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Wait {
+enum JoinWait {
     /// The group was empty: others are given the time to come, even when all known members are here (G-433).
     Initial {
         /// Monotonic milliseconds.
@@ -118,14 +118,14 @@ enum Wait {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Completing {
     elected: Elected,
-    barrier: Barrier,
+    barrier: SyncBarrier,
     parked: BTreeMap<MemberId, ReplyTo>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Stable {
     elected: Elected,
-    barrier: Barrier,
+    barrier: SyncBarrier,
 }
 
 /// What a join phase decided.
@@ -138,12 +138,12 @@ struct Elected {
 /// Who of this generation has not sent SyncGroup, and until when that is suffered (G-407i). Without it a member that
 /// joins and never syncs would hold the group for ever (C-83).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-struct Barrier {
+struct SyncBarrier {
     missing: BTreeSet<MemberId>,
     until_ms: i64,
 }
 
-impl Barrier {
+impl SyncBarrier {
     fn rename(&mut self, old: &MemberId, new: &MemberId) {
         if self.missing.remove(old) {
             self.missing.insert(new.clone());
@@ -198,7 +198,7 @@ impl Group {
     /// The group as it stands after a restart (G-482): every member gets a fresh session. One that holds more members
     /// than `settings` now allow rebalances at once (G-483).
     #[must_use]
-    pub fn from_row(row: GroupRow, settings: &Settings, now: Now) -> Self {
+    pub fn from_row(row: GroupRow, settings: &GroupConfig, now: Now) -> Self {
         let row = Arc::new(row);
         let mut group = Self {
             generation: row.generation,
@@ -212,12 +212,12 @@ impl Group {
             RowState::Stable { leader, protocol, members } => {
                 group.roster = Roster::of(members);
                 let elected = Elected { leader: leader.clone(), protocol: Arc::clone(protocol) };
-                group.state = State::Stable(Stable { elected, barrier: Barrier::default() });
+                group.state = State::Stable(Stable { elected, barrier: SyncBarrier::default() });
                 group.restart_sessions(now);
             }
         }
         if group.roster.len() > settings.max_size {
-            let mut step = Step::of(&group);
+            let mut step = GroupStep::of(&group);
             step.open_rebalance(now);
             group = step.next;
         }
@@ -225,17 +225,17 @@ impl Group {
     }
 
     /// Answers every parked request NOT_COORDINATOR, as the broker stops (G-484).
-    pub fn stop(&self) -> Step {
-        let mut step = Step::of(self);
+    pub fn stop(&self) -> GroupStep {
+        let mut step = GroupStep::of(self);
         match &mut step.next.state {
             State::Preparing(preparing) => {
                 for (id, reply) in std::mem::take(&mut preparing.parked) {
-                    step.answers.push((reply, JoinAnswer::refused(Refusal::NotCoordinator, id).into()));
+                    step.replies.push((reply, JoinReply::refused(Refusal::NotCoordinator, id).into()));
                 }
             }
             State::Completing(completing) => {
                 for reply in std::mem::take(&mut completing.parked).into_values() {
-                    step.answers.push((reply, SyncAnswer::refused(Refusal::NotCoordinator).into()));
+                    step.replies.push((reply, SyncReply::refused(Refusal::NotCoordinator).into()));
                 }
             }
             State::Empty { .. } | State::Stable(_) => {}
@@ -246,13 +246,13 @@ impl Group {
     /// When something falls due, monotonic milliseconds; `None` when nothing ever will by itself.
     #[must_use]
     pub fn deadline(&self) -> Option<i64> {
-        let sessions = self.sessions.iter().filter(|(id, _)| !self.waits_for_us(id)).map(|(_, until)| *until);
+        let sessions = self.sessions.iter().filter(|(id, _)| !self.is_session_paused(id)).map(|(_, until)| *until);
         self.pending.values().copied().chain(sessions).chain(self.phase_deadline()).min()
     }
 
     /// Whether the member's silence is our doing: it has asked and not been answered, so its session does not run
     /// (G-434). A newcomer's does: the broker could not tell that it has vanished.
-    fn waits_for_us(&self, id: &MemberId) -> bool {
+    fn is_session_paused(&self, id: &MemberId) -> bool {
         match &self.state {
             State::Preparing(preparing) => preparing.parked.contains_key(id) && !preparing.newcomers.contains(id),
             State::Completing(completing) => completing.parked.contains_key(id),
@@ -265,7 +265,7 @@ impl Group {
             State::Empty { .. } => return None,
             State::Preparing(preparing) => {
                 return Some(match preparing.wait {
-                    Wait::Initial { until_ms, .. } | Wait::Joining { until_ms } => until_ms,
+                    JoinWait::Initial { until_ms, .. } | JoinWait::Joining { until_ms } => until_ms,
                 });
             }
             State::Completing(completing) => &completing.barrier,
@@ -283,7 +283,7 @@ impl Group {
     }
 
     /// Whether member and instance belong together and to this group (G-428).
-    fn recognise(&self, member: &MemberId, instance: Option<&InstanceId>) -> Result<(), Refusal> {
+    fn check_member(&self, member: &MemberId, instance: Option<&InstanceId>) -> Result<(), Refusal> {
         if let Some(instance) = instance {
             match self.roster.holder(instance) {
                 None => return Err(Refusal::UnknownMemberId),
@@ -294,7 +294,7 @@ impl Group {
         if self.roster.contains(member) { Ok(()) } else { Err(Refusal::UnknownMemberId) }
     }
 
-    /// Gives the member its session time-out anew. Never shortens: a newcomer that heartbeats keeps its first time.
+    /// Gives the member its session time-out again. Never shortens: a newcomer that heartbeats keeps its first time.
     fn restart_session(&mut self, id: &MemberId, now: Now) {
         let Some(member) = self.roster.get(id) else { return };
         let until = now.mono_ms.saturating_add(i64::from(member.session_timeout_ms));

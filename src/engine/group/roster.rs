@@ -27,7 +27,7 @@ pub struct Member {
     /// What the leader last gave it.
     pub assignment: Bytes,
     /// Its place in the order of arrival; a replacement takes the place of the one it replaces.
-    pub place: u64,
+    pub join_order: u64,
 }
 
 impl Member {
@@ -37,7 +37,7 @@ impl Member {
         self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| bytes.clone()).unwrap_or_default()
     }
 
-    fn speaks(&self) -> BTreeSet<&str> {
+    fn protocol_names(&self) -> BTreeSet<&str> {
         self.protocols.iter().map(|(name, _)| name.as_str()).collect()
     }
 }
@@ -91,8 +91,8 @@ impl Roster {
     }
 
     /// The place of whoever comes next.
-    pub(super) fn next_place(&self) -> u64 {
-        self.iter().map(|m| m.place.saturating_add(1)).max().unwrap_or(0)
+    pub(super) fn next_join_order(&self) -> u64 {
+        self.iter().map(|m| m.join_order.saturating_add(1)).max().unwrap_or(0)
     }
 
     pub(super) fn put(&mut self, member: Member) {
@@ -133,7 +133,7 @@ impl Roster {
     /// The protocols that every member speaks.
     fn common(&self) -> BTreeSet<&str> {
         let mut speakers: BTreeMap<&str, usize> = BTreeMap::new();
-        for name in self.iter().flat_map(|m| m.speaks()) {
+        for name in self.iter().flat_map(|m| m.protocol_names()) {
             let count = speakers.entry(name).or_default();
             *count = count.saturating_add(1);
         }
@@ -141,7 +141,7 @@ impl Roster {
     }
 
     /// Whether one of `protocols` is spoken by every member (G-413).
-    pub(super) fn all_speak_one_of(&self, protocols: &[(String, Bytes)]) -> bool {
+    pub(super) fn all_support_one_of(&self, protocols: &[(String, Bytes)]) -> bool {
         let common = self.common();
         protocols.iter().any(|(name, _)| common.contains(name.as_str()))
     }

@@ -100,7 +100,7 @@ fn put_member(out: &mut Vec<u8>, member: &Member) {
     put_bytes(out, member.client_host.as_bytes());
     out.extend(member.session_timeout_ms.to_be_bytes());
     out.extend(member.rebalance_timeout_ms.to_be_bytes());
-    out.extend(member.place.to_be_bytes());
+    out.extend(member.join_order.to_be_bytes());
     put_bytes(out, &member.assignment);
     put_count(out, member.protocols.len());
     for (name, metadata) in &member.protocols {
@@ -186,7 +186,7 @@ impl<'a> Reader<'a> {
             client_host: self.text()?.to_owned(),
             session_timeout_ms: self.i32()?,
             rebalance_timeout_ms: self.i32()?,
-            place: u64::from_be_bytes(self.array()?),
+            join_order: u64::from_be_bytes(self.array()?),
             assignment: Bytes::copy_from_slice(self.bytes()?),
             protocols: self.protocols()?,
         })

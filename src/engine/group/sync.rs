@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use super::{Elected, Group, Stable, State, Step, Sync, SyncAnswer};
+use super::{Elected, Group, GroupStep, Stable, State, SyncReply, SyncRequest};
 use crate::engine::{MemberId, Now, Refusal, ReplyTo};
 
 impl Group {
     /// SyncGroup to this group. The leader's makes the group Stable and answers everyone parked, all in this step; the
-    /// answers wait for the row, as [`Step`] says.
-    pub fn sync(&self, sync: &Sync, reply: ReplyTo, now: Now) -> Step {
-        let mut step = Step::of(self);
+    /// answers wait for the row, as [`GroupStep`] says.
+    pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, now: Now) -> GroupStep {
+        let mut step = GroupStep::of(self);
         if let Err(refusal) = self.check_sync(sync) {
-            step.answer(reply, SyncAnswer::refused(refusal));
+            step.reply(reply, SyncReply::refused(refusal));
             return step;
         }
         let member = &sync.claim.member;
@@ -20,17 +20,17 @@ impl Group {
             State::Stable(stable) => {
                 stable.barrier.missing.remove(member);
                 step.next.restart_session(member, now);
-                step.answer_sync(member, reply);
+                step.reply_to_sync(member, reply);
             }
             State::Completing(completing) => {
                 completing.barrier.missing.remove(member);
                 let earlier = completing.parked.insert(member.clone(), reply);
                 let leads = completing.elected.leader == *member;
                 if let Some(earlier) = earlier {
-                    step.answer(earlier, SyncAnswer::refused(Refusal::RebalanceInProgress));
+                    step.reply(earlier, SyncReply::refused(Refusal::RebalanceInProgress));
                 }
                 if leads {
-                    step.settle(sync, now);
+                    step.apply_assignment(sync, now);
                 }
             }
         }
@@ -39,19 +39,19 @@ impl Group {
 
     /// The row of a leader's SyncGroup could not be stored, so that step is void: everyone parked is told `refusal` and
     /// the group rebalances (G-446). The leader's own request, which this value never saw, is its caller's to answer.
-    pub fn sync_not_stored(&self, refusal: Refusal, now: Now) -> Step {
-        let mut step = Step::of(self);
+    pub fn sync_not_stored(&self, refusal: Refusal, now: Now) -> GroupStep {
+        let mut step = GroupStep::of(self);
         if let State::Completing(completing) = &mut step.next.state {
             for reply in std::mem::take(&mut completing.parked).into_values() {
-                step.answers.push((reply, SyncAnswer::refused(refusal).into()));
+                step.replies.push((reply, SyncReply::refused(refusal).into()));
             }
-            step.settle_after_removal(now);
+            step.rebalance_after_removal(now);
         }
         step
     }
 
-    fn check_sync(&self, sync: &Sync) -> Result<(), Refusal> {
-        self.recognise(&sync.claim.member, sync.claim.instance.as_ref())?;
+    fn check_sync(&self, sync: &SyncRequest) -> Result<(), Refusal> {
+        self.check_member(&sync.claim.member, sync.claim.instance.as_ref())?;
         if sync.claim.generation != self.generation {
             return Err(Refusal::IllegalGeneration);
         }
@@ -69,8 +69,8 @@ impl Group {
         }
     }
 
-    fn sync_answer(&self, id: &MemberId, elected: &Elected) -> SyncAnswer {
-        SyncAnswer {
+    fn sync_reply(&self, id: &MemberId, elected: &Elected) -> SyncReply {
+        SyncReply {
             refusal: None,
             protocol_type: self.protocol_type.clone(),
             protocol: Some(Arc::clone(&elected.protocol)),
@@ -79,9 +79,9 @@ impl Group {
     }
 }
 
-impl Step {
+impl GroupStep {
     /// Everyone's share is known (G-444). Members that have not asked yet are still waited for, and served then.
-    fn settle(&mut self, sync: &Sync, now: Now) {
+    fn apply_assignment(&mut self, sync: &SyncRequest, now: Now) {
         let State::Completing(completing) = &mut self.next.state else {
             return;
         };
@@ -92,15 +92,15 @@ impl Step {
         self.store_row();
         for (id, reply) in parked {
             self.next.restart_session(&id, now);
-            self.answer_sync(&id, reply);
+            self.reply_to_sync(&id, reply);
         }
     }
 
-    fn answer_sync(&mut self, id: &MemberId, reply: ReplyTo) {
+    fn reply_to_sync(&mut self, id: &MemberId, reply: ReplyTo) {
         let answer = match self.next.elected() {
-            Some(elected) => self.next.sync_answer(id, elected),
-            None => SyncAnswer::refused(Refusal::RebalanceInProgress),
+            Some(elected) => self.next.sync_reply(id, elected),
+            None => SyncReply::refused(Refusal::RebalanceInProgress),
         };
-        self.answer(reply, answer);
+        self.reply(reply, answer);
     }
 }

@@ -8,7 +8,7 @@ pub struct LeaderEpochs(Vec<(i32, Offset)>);
 
 impl LeaderEpochs {
     /// Notes a batch of `epoch` at `start`. True when this is the epoch's first.
-    pub fn note(&mut self, epoch: i32, start: Offset) -> bool {
+    pub fn record(&mut self, epoch: i32, start: Offset) -> bool {
         if self.0.last().is_some_and(|(last, _)| *last >= epoch) {
             return false;
         }

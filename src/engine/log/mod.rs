@@ -1,16 +1,16 @@
 //! The arithmetic of a partition's log: names, rolling, sparse indexes, what a scan may accept, leader epochs.
 
 pub mod epochs;
+pub mod incarnations;
 pub mod index;
 pub mod outline;
 pub mod retention;
 pub mod scan;
 pub mod segments;
-pub mod starts;
-pub mod times;
+pub mod timestamps;
 
 pub use epochs::LeaderEpochs;
+pub use incarnations::Incarnations;
 pub use index::{Entry, OffsetEntry, TimeEntry};
-pub use retention::{Extent, Retention};
-pub use segments::{Growth, LogSettings};
-pub use starts::Starts;
+pub use retention::{Retention, SegmentSpan};
+pub use segments::{SegmentSettings, SegmentStats};

@@ -14,7 +14,7 @@ pub struct Retention {
 
 /// A segment as retention looks at it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Extent {
+pub struct SegmentSpan {
     /// First offset.
     pub base: Offset,
     /// Offset after the last.
@@ -45,7 +45,7 @@ impl Retention {
     /// Those of `time_of`.
     pub fn expired<E>(
         &self,
-        extents: &[Extent],
+        extents: &[SegmentSpan],
         limit: Offset,
         now_ms: i64,
         time_of: &mut dyn FnMut(usize) -> Result<i64, E>,

@@ -2,7 +2,7 @@
 
 use crate::engine::batch::Header;
 use crate::engine::log::index::{OffsetEntry, TimeEntry};
-use crate::engine::{Offset, PartId};
+use crate::engine::{Offset, PartitionId};
 
 /// Positions and relative offsets are `int32`: no segment grows beyond this, whatever the settings say.
 pub const MAX_SEGMENT_BYTES: u64 = 2_147_483_647;
@@ -12,7 +12,7 @@ const MAX_NAME_BYTES: usize = 255;
 
 /// What a topic's configuration says about its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LogSettings {
+pub struct SegmentSettings {
     /// `segment.bytes`: a batch that would take the segment beyond it starts the next one.
     pub segment_bytes: u32,
     /// `segment.index.bytes`: a batch that finds an index full starts the next segment.
@@ -86,7 +86,7 @@ pub fn partition_dir(topic: &str, partition: i32) -> String {
 
 /// The name a partition's directory has on its way out. `unique` keeps a second deletion of the same name apart.
 #[must_use]
-pub fn condemned_dir(dir: &str, unique: u128) -> String {
+pub fn deleted_dir(dir: &str, unique: u128) -> String {
     let suffix = format!(".{unique:032x}-delete");
     let room = MAX_NAME_BYTES.saturating_sub(suffix.len());
     let kept: String =
@@ -96,14 +96,14 @@ pub fn condemned_dir(dir: &str, unique: u128) -> String {
 
 /// Whether a directory's name says that it is on its way out.
 #[must_use]
-pub fn is_condemned(dir: &str) -> bool {
+pub fn is_deleted_dir(dir: &str) -> bool {
     let unique = dir.strip_suffix("-delete").and_then(|kept| kept.rsplit_once('.')).map(|(_, unique)| unique);
     unique.is_some_and(|unique| unique.len() == 32 && unique.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 /// What the next batch's fate depends on: how far a segment has grown and what its indexes hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Growth {
+pub struct SegmentStats {
     /// The segment's first offset.
     pub base: Offset,
     /// Bytes of whole batches.
@@ -124,7 +124,7 @@ pub struct Growth {
     pub created_ms: i64,
 }
 
-impl Growth {
+impl SegmentStats {
     /// An empty segment.
     #[must_use]
     pub fn empty(base: Offset, created_ms: i64) -> Self {
@@ -143,7 +143,7 @@ impl Growth {
 
     /// Whether this batch must start the next segment.
     #[must_use]
-    pub fn must_roll(&self, batch: &Header, size: u64, settings: &LogSettings, now_ms: i64) -> bool {
+    pub fn must_roll(&self, batch: &Header, size: u64, settings: &SegmentSettings, now_ms: i64) -> bool {
         if self.bytes == 0 {
             return false;
         }
@@ -215,7 +215,7 @@ impl Growth {
 /// A partition's own age at which it begins a segment: `segment.ms`, less a part of `segment.jitter.ms` that differs from
 /// one partition to the next, so that those made together do not all begin one at the same moment.
 #[must_use]
-pub fn spread(segment_ms: i64, jitter_ms: i64, part: PartId) -> i64 {
+pub fn jittered_segment_ms(segment_ms: i64, jitter_ms: i64, part: PartitionId) -> i64 {
     // A prime far from any step in which ids are drawn: neighbours land far from each other.
     const STRIDE: i64 = 2_654_435_761;
     let earlier = part.0.wrapping_mul(STRIDE).checked_rem_euclid(jitter_ms.min(segment_ms)).unwrap_or(0);
@@ -229,7 +229,7 @@ pub fn relative(offset: Offset, base: Offset) -> Option<i32> {
     i32::try_from(distance).ok().filter(|distance| *distance >= 0)
 }
 
-fn is_full(entries: u64, entry_bytes: u64, settings: &LogSettings) -> bool {
+fn is_full(entries: u64, entry_bytes: u64, settings: &SegmentSettings) -> bool {
     entries.saturating_add(1).saturating_mul(entry_bytes) > u64::from(settings.segment_index_bytes)
 }
 

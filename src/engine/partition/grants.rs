@@ -19,38 +19,38 @@ pub struct Grant {
 
 /// A grant and whether it still stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Permission {
+pub(super) struct GrantEntry {
     pub(super) grant: Grant,
-    pub(super) state: PermissionState,
+    pub(super) state: GrantState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PermissionState {
+pub(super) enum GrantState {
     /// Batches of the transaction are taken.
-    Given,
+    Open,
     /// How the transaction ends is being decided: what comes now is not part of it.
     Sealed,
 }
 
 /// One grant for each producer id.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Grants(BTreeMap<i64, Permission>);
+pub(super) struct Grants(BTreeMap<i64, GrantEntry>);
 
 impl Grants {
-    pub(super) fn get(&self, producer_id: i64) -> Option<&Permission> {
+    pub(super) fn get(&self, producer_id: i64) -> Option<&GrantEntry> {
         self.0.get(&producer_id)
     }
 
     /// Takes a grant. One of the same or an earlier transaction than the known changes nothing, so a repeat cannot
     /// open what a seal has closed.
-    pub(super) fn give(&mut self, grant: Grant) {
+    pub(super) fn insert(&mut self, grant: Grant) {
         let known = self.0.get(&grant.producer.id).map(|known| known.grant.txn_no);
         if known.is_none_or(|known| known < grant.txn_no) {
-            self.0.insert(grant.producer.id, Permission { grant, state: PermissionState::Given });
+            self.0.insert(grant.producer.id, GrantEntry { grant, state: GrantState::Open });
         }
     }
 
-    pub(super) fn set_state(&mut self, producer_id: i64, txn_no: u64, state: PermissionState) {
+    pub(super) fn set_state(&mut self, producer_id: i64, txn_no: u64, state: GrantState) {
         if let Some(known) = self.0.get_mut(&producer_id).filter(|known| known.grant.txn_no == txn_no) {
             known.state = state;
         }
@@ -58,7 +58,7 @@ impl Grants {
 
     /// Takes back what a marker ends: the grant of the marker's transaction, and any of a lower epoch.
     pub(super) fn close(&mut self, marker: Producer, txn_no: Option<u64>) {
-        let ends = |known: &Permission| txn_no == Some(known.grant.txn_no) || known.grant.producer.epoch < marker.epoch;
+        let ends = |known: &GrantEntry| txn_no == Some(known.grant.txn_no) || known.grant.producer.epoch < marker.epoch;
         if self.0.get(&marker.id).is_some_and(ends) {
             self.0.remove(&marker.id);
         }

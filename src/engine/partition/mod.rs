@@ -5,23 +5,23 @@
 //! bytes at once; should that write fail, it takes the state from the disk again, so nobody learns what was not stored.
 
 mod grants;
-mod marks;
-mod missed;
+mod markers;
 mod open;
 mod producers;
 mod replay;
+mod retries;
 mod snapshot;
 
 pub use grants::Grant;
-pub use marks::{AdminMark, MarkOrder, MarkStep, Written};
-pub use missed::Missed;
+pub use markers::{AdminMarker, AppendedMarker, MarkerRequest, MarkerStep};
 pub use open::{Aborted, OpenTransaction};
-pub use producers::{Protocol, RETAINED_BATCHES};
-pub use snapshot::{EMPTY_SNAPSHOT_BYTES, Invalid};
+pub use producers::{RETAINED_BATCHES, TxnProtocol};
+pub use retries::PendingRetries;
+pub use snapshot::{EMPTY_SNAPSHOT_BYTES, InvalidSnapshot};
 
-use grants::{Grants, Permission, PermissionState};
-use open::Open;
-use producers::{Batch, Entry, Producers, check_epoch, check_sequence};
+use grants::{GrantEntry, GrantState, Grants};
+use open::OpenTxns;
+use producers::{ProducerEntry, Producers, RetainedBatch, check_epoch, check_sequence};
 
 use crate::engine::batch::Header;
 use crate::engine::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
@@ -32,9 +32,9 @@ pub struct Partition {
     log_start: Offset,
     log_end: Offset,
     producers: Producers,
-    open: Open,
+    open: OpenTxns,
     grants: Grants,
-    missed: Missed,
+    pending_retries: PendingRetries,
 }
 
 /// A batch that may be acknowledged.
@@ -45,7 +45,7 @@ pub enum Admission {
         /// Offset of its first record.
         base_offset: Offset,
     },
-    /// It is stored already, maybe not yet synced: to be answered once the watermark has passed it (T-352).
+    /// It is stored already, maybe not yet synced: to be answered once the high watermark has passed it (T-352).
     Duplicate {
         /// Offset of the first record then.
         base_offset: Offset,
@@ -99,9 +99,9 @@ impl Partition {
             log_start,
             log_end,
             producers: Producers::new(),
-            open: Open::default(),
+            open: OpenTxns::default(),
             grants: Grants::default(),
-            missed: Missed::default(),
+            pending_retries: PendingRetries::default(),
         }
     }
 
@@ -140,7 +140,7 @@ impl Partition {
         txn: Option<&TransactionalId>,
         now: Now,
     ) -> Result<Admission, NotAdmitted> {
-        match self.judge(header, txn, now) {
+        match self.check_batch(header, txn, now) {
             Ok(Some(batch)) => Ok(Admission::Duplicate {
                 base_offset: batch.base_offset(),
                 last_offset: batch.last_offset,
@@ -148,13 +148,13 @@ impl Partition {
             }),
             Ok(None) => {
                 let base_offset = self.log_end;
-                self.take(&Header { base_offset, ..*header }, now);
-                self.missed.forget(header.producer_id);
+                self.apply_batch(&Header { base_offset, ..*header }, now);
+                self.pending_retries.remove(header.producer_id);
                 Ok(Admission::Append { base_offset })
             }
             Err(why) => {
                 if matches!(why, NotAdmitted::Unverified | NotAdmitted::Deciding) {
-                    self.missed.note(header, now);
+                    self.pending_retries.record(header, now);
                 }
                 Err(why)
             }
@@ -162,42 +162,42 @@ impl Partition {
     }
 
     /// The batch that this one repeats, if it does.
-    fn judge(
+    fn check_batch(
         &mut self,
         header: &Header,
         txn: Option<&TransactionalId>,
         now: Now,
-    ) -> Result<Option<Batch>, NotAdmitted> {
+    ) -> Result<Option<RetainedBatch>, NotAdmitted> {
         let Some(producer) = header.producer() else { return Ok(None) };
         let entry = self.producers.get(&producer.id);
         check_epoch(entry, producer.epoch)?;
-        let permission = self.permission(header, producer, txn)?;
+        let permission = self.check_grant(header, producer, txn)?;
         if let Some(batch) = entry.and_then(|entry| entry.duplicate_of(header)) {
             return Ok(Some(*batch));
         }
         check_writer(entry, header, permission)?;
-        if entry.is_none() && self.missed.holds_back(header, now) {
+        if entry.is_none() && self.pending_retries.holds_back(header, now) {
             return Err(Refusal::OutOfOrderSequence.into());
         }
         Ok(None)
     }
 
     /// Batches that were refused before this partition could judge them.
-    pub fn missed(&mut self) -> &mut Missed {
-        &mut self.missed
+    pub fn pending_retries(&mut self) -> &mut PendingRetries {
+        &mut self.pending_retries
     }
 
     /// The permission that a transactional batch needs; `None` for another batch, which needs none.
-    fn permission(
+    fn check_grant(
         &self,
         header: &Header,
         producer: Producer,
         txn: Option<&TransactionalId>,
-    ) -> Result<Option<PermissionState>, NotAdmitted> {
+    ) -> Result<Option<GrantState>, NotAdmitted> {
         if !header.is_transactional() {
             return Ok(None);
         }
-        let Some(Permission { grant, state }) = self.grants.get(producer.id) else {
+        let Some(GrantEntry { grant, state }) = self.grants.get(producer.id) else {
             return Err(NotAdmitted::Unverified);
         };
         if producer.epoch < grant.producer.epoch {
@@ -213,14 +213,14 @@ impl Partition {
     }
 
     /// Adds a batch that is to be stored, or is: the log end, its producer's entry, and the transaction it may open.
-    fn take(&mut self, header: &Header, now: Now) {
+    fn apply_batch(&mut self, header: &Header, now: Now) {
         self.log_end = self.log_end.max(header.next_offset());
         let Some(producer) = header.producer() else { return };
-        let entry = self.producers.entry(producer.id).or_insert_with(|| Entry::new(producer.epoch, now));
+        let entry = self.producers.entry(producer.id).or_insert_with(|| ProducerEntry::new(producer.epoch, now));
         entry.set_epoch(producer.epoch);
         entry.arrived = now;
         if header.base_sequence >= 0 {
-            entry.recent.push(Batch {
+            entry.recent.push(RetainedBatch {
                 last_sequence: header.last_sequence(),
                 last_offset: header.last_offset(),
                 offset_delta: header.last_offset_delta,
@@ -240,28 +240,28 @@ impl Partition {
     /// transaction was found by a start, or by a reload, which do not know when it began.
     pub fn grant(&mut self, grant: Grant) {
         if self.producers.get(&grant.producer.id).is_some_and(|entry| entry.epoch == grant.producer.epoch) {
-            self.began(grant.producer.id, grant.started_wall_ms);
+            self.set_txn_start(grant.producer.id, grant.started_wall_ms);
         }
-        self.grants.give(grant);
+        self.grants.insert(grant);
     }
 
     /// The coordinator says when the transaction began that a producer has open here.
-    pub fn began(&mut self, producer_id: i64, wall_ms: i64) {
+    pub fn set_txn_start(&mut self, producer_id: i64, wall_ms: i64) {
         if let Some(first) = self.producers.get(&producer_id).and_then(|entry| entry.open) {
-            self.open.began(first, wall_ms);
+            self.open.set_start(first, wall_ms);
         }
     }
 
     /// Closes the permission of a transaction, at this place among all that comes to the partition, and gives the log
     /// end: what of the transaction lies below it is all there is. Without such a grant there is nothing to close.
     pub fn seal(&mut self, producer_id: i64, txn_no: u64) -> Offset {
-        self.grants.set_state(producer_id, txn_no, PermissionState::Sealed);
+        self.grants.set_state(producer_id, txn_no, GrantState::Sealed);
         self.log_end
     }
 
     /// Opens the permission again: the decision could not be stored.
     pub fn unseal(&mut self, producer_id: i64, txn_no: u64) {
-        self.grants.set_state(producer_id, txn_no, PermissionState::Given);
+        self.grants.set_state(producer_id, txn_no, GrantState::Open);
     }
 
     /// Whether all that the producer's open transaction has written here lies below `offset`.
@@ -272,7 +272,7 @@ impl Partition {
     }
 
     /// First offset that is not decided, at least the log start (T-501, T-541 R). The last stable offset is the lesser
-    /// of it and the watermark.
+    /// of it and the high watermark.
     #[must_use]
     pub fn first_unstable(&self) -> Option<Offset> {
         self.open.earliest().map(|first| first.max(self.log_start))
@@ -286,7 +286,7 @@ impl Partition {
     /// All producers that are known, by id (T-830).
     #[must_use]
     pub fn describe(&self) -> Vec<ProducerState> {
-        let shown = |(id, entry): (&i64, &Entry)| ProducerState {
+        let shown = |(id, entry): (&i64, &ProducerEntry)| ProducerState {
             id: *id,
             epoch: entry.epoch,
             last_sequence: entry.recent.newest().map_or(-1, |batch| batch.last_sequence),
@@ -342,7 +342,7 @@ impl Partition {
         } else if let Some(entry) = entry
             && let Some(stored) = entry.duplicate_of(header)
             && entry.open.is_none_or(|first| stored.last_offset < first)
-            && self.permission(header, producer, txn).is_ok()
+            && self.check_grant(header, producer, txn).is_ok()
         {
             return Err(Refusal::OutOfOrderSequence.into());
         }
@@ -358,21 +358,21 @@ impl Partition {
 
 /// The rules that a batch must pass which is no repeat: seal, sequence, and whose transaction is open.
 fn check_writer(
-    entry: Option<&Entry>,
+    entry: Option<&ProducerEntry>,
     header: &Header,
-    permission: Option<PermissionState>,
+    permission: Option<GrantState>,
 ) -> Result<(), NotAdmitted> {
     let open = entry.and_then(|entry| entry.open.map(|_| entry.epoch));
     match permission {
-        Some(PermissionState::Sealed) => return Err(NotAdmitted::Deciding),
+        Some(GrantState::Sealed) => return Err(NotAdmitted::Deciding),
         // A transaction is granted when the markers of the one before are appended, so this is but caution: nothing
         // may ever join a transaction of another epoch.
-        Some(PermissionState::Given) if open.is_some_and(|epoch| epoch != header.producer_epoch) => {
+        Some(GrantState::Open) if open.is_some_and(|epoch| epoch != header.producer_epoch) => {
             return Err(NotAdmitted::Deciding);
         }
-        Some(PermissionState::Given) | None => {}
+        Some(GrantState::Open) | None => {}
     }
-    let opens = permission.filter(|_| open.is_none()).map(|_| Protocol::Classic);
+    let opens = permission.filter(|_| open.is_none()).map(|_| TxnProtocol::Classic);
     check_sequence(entry, header, opens)?;
     if permission.is_none() && open.is_some() {
         return Err(Refusal::InvalidTxnState.into());

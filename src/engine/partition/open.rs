@@ -31,22 +31,22 @@ pub struct Aborted {
 
 /// All open transactions, by first offset. No two begin at the same one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Open(BTreeMap<Offset, Begun>);
+pub(super) struct OpenTxns(BTreeMap<Offset, TxnStart>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Begun {
+struct TxnStart {
     producer: Producer,
     wall_ms: i64,
 }
 
-impl Open {
+impl OpenTxns {
     /// `false` if one already begins there.
     pub(super) fn begin(&mut self, producer: Producer, first: Offset, wall_ms: i64) -> bool {
-        self.0.insert(first, Begun { producer, wall_ms }).is_none()
+        self.0.insert(first, TxnStart { producer, wall_ms }).is_none()
     }
 
     /// The coordinator says when the transaction began whose first record this is.
-    pub(super) fn began(&mut self, first: Offset, wall_ms: i64) {
+    pub(super) fn set_start(&mut self, first: Offset, wall_ms: i64) {
         if let Some(begun) = self.0.get_mut(&first) {
             begun.wall_ms = begun.wall_ms.min(wall_ms);
         }

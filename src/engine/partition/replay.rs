@@ -12,7 +12,7 @@ impl Partition {
     /// When a batch arrived is not in the log, so it counts as arrived now: a producer is rather remembered too long.
     pub fn replay(&mut self, header: &Header, control: Option<&[u8]>, now: Now) -> Option<Aborted> {
         if !header.is_control() {
-            self.take(header, now);
+            self.apply_batch(header, now);
             return None;
         }
         self.log_end = self.log_end.max(header.next_offset());

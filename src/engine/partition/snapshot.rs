@@ -7,8 +7,8 @@
 use std::fmt;
 
 use super::Partition;
-use super::open::Open;
-use super::producers::{Batch, Entry, Producers};
+use super::open::OpenTxns;
+use super::producers::{ProducerEntry, Producers, RetainedBatch};
 use crate::engine::{Epoch, Now, Offset, Producer};
 
 const VERSION: i16 = 1;
@@ -22,7 +22,7 @@ pub const EMPTY_SNAPSHOT_BYTES: usize = 10;
 
 /// Why bytes are no snapshot. The caller tries an older one, or the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Invalid {
+pub enum InvalidSnapshot {
     /// Fewer bytes than the entries need.
     Short,
     /// A version that is not known.
@@ -33,7 +33,7 @@ pub enum Invalid {
     Contents,
 }
 
-impl fmt::Display for Invalid {
+impl fmt::Display for InvalidSnapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Short => f.write_str("the snapshot is cut short"),
@@ -44,7 +44,7 @@ impl fmt::Display for Invalid {
     }
 }
 
-impl std::error::Error for Invalid {}
+impl std::error::Error for InvalidSnapshot {}
 
 /// One entry of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,19 +70,19 @@ impl Partition {
     /// ends are not in it. `now` places the stored times of arrival on the clock that never goes back.
     ///
     /// # Errors
-    /// [`Invalid`]; nothing has changed then.
-    pub fn restore(&mut self, bytes: &[u8], now: Now) -> Result<(), Invalid> {
+    /// [`InvalidSnapshot`]; nothing has changed then.
+    pub fn restore(&mut self, bytes: &[u8], now: Now) -> Result<(), InvalidSnapshot> {
         let mut producers = Producers::new();
         for row in decode(bytes)? {
-            take_row(&mut producers, &row, now)?;
+            apply_row(&mut producers, &row, now)?;
         }
-        let mut open = Open::default();
+        let mut open = OpenTxns::default();
         for (id, entry) in &producers {
             let Some(first) = entry.open else { continue };
             let started = entry.recent.iter().rfind(|batch| batch.base_offset() >= first);
             let wall_ms = started.map_or(entry.arrived.wall_ms, |batch| batch.arrived_wall_ms);
             if !open.begin(Producer { id: *id, epoch: entry.epoch }, first, wall_ms) {
-                return Err(Invalid::Contents);
+                return Err(InvalidSnapshot::Contents);
             }
         }
         self.producers = producers;
@@ -93,7 +93,7 @@ impl Partition {
 
 /// The entries of one producer. The last one carries the time of the newest batch or marker, so that of the newest batch
 /// itself is lost if a marker came after it.
-fn rows_of(id: i64, entry: &Entry) -> Vec<Row> {
+fn rows_of(id: i64, entry: &ProducerEntry) -> Vec<Row> {
     let row = Row {
         producer: Producer { id, epoch: entry.epoch },
         last_sequence: -1,
@@ -103,7 +103,7 @@ fn rows_of(id: i64, entry: &Entry) -> Vec<Row> {
         coordinator_epoch: entry.coordinator_epoch,
         first_offset: -1,
     };
-    let of_batch = |batch: &Batch| Row {
+    let of_batch = |batch: &RetainedBatch| Row {
         last_sequence: batch.last_sequence,
         last_offset: batch.last_offset,
         offset_delta: batch.offset_delta,
@@ -121,19 +121,19 @@ fn rows_of(id: i64, entry: &Entry) -> Vec<Row> {
     rows
 }
 
-fn take_row(producers: &mut Producers, row: &Row, now: Now) -> Result<(), Invalid> {
+fn apply_row(producers: &mut Producers, row: &Row, now: Now) -> Result<(), InvalidSnapshot> {
     if row.producer.id < 0 || row.offset_delta < 0 || row.first_offset < -1 {
-        return Err(Invalid::Contents);
+        return Err(InvalidSnapshot::Contents);
     }
     let idle_ms = now.wall_ms.saturating_sub(row.timestamp).max(0);
     let arrived = Now { mono_ms: now.mono_ms.saturating_sub(idle_ms), wall_ms: row.timestamp };
-    let entry = producers.entry(row.producer.id).or_insert_with(|| Entry::new(row.producer.epoch, arrived));
+    let entry = producers.entry(row.producer.id).or_insert_with(|| ProducerEntry::new(row.producer.epoch, arrived));
     entry.set_epoch(row.producer.epoch);
     entry.coordinator_epoch = row.coordinator_epoch;
     entry.arrived = arrived;
     entry.open = (row.first_offset >= 0).then_some(row.first_offset);
     if row.last_offset >= 0 && row.last_sequence >= 0 {
-        entry.recent.push(Batch {
+        entry.recent.push(RetainedBatch {
             last_sequence: row.last_sequence,
             last_offset: row.last_offset,
             offset_delta: row.offset_delta,
@@ -165,19 +165,19 @@ fn encode(rows: &[Row]) -> Vec<u8> {
 }
 
 /// Bytes after the entries are left alone: the checksum covers them, their meaning is not ours.
-fn decode(bytes: &[u8]) -> Result<Vec<Row>, Invalid> {
+fn decode(bytes: &[u8]) -> Result<Vec<Row>, InvalidSnapshot> {
     let mut fields = Fields(bytes);
     let version = i16::from_be_bytes(fields.take()?);
     if version != VERSION {
-        return Err(Invalid::Version(version));
+        return Err(InvalidSnapshot::Version(version));
     }
     let crc = u32::from_be_bytes(fields.take()?);
     if crc32c::crc32c(fields.0) != crc {
-        return Err(Invalid::Checksum);
+        return Err(InvalidSnapshot::Checksum);
     }
-    let count = usize::try_from(i32::from_be_bytes(fields.take()?)).map_err(|_| Invalid::Contents)?;
+    let count = usize::try_from(i32::from_be_bytes(fields.take()?)).map_err(|_| InvalidSnapshot::Contents)?;
     if fields.0.len() < count.saturating_mul(ENTRY_BYTES) {
-        return Err(Invalid::Short);
+        return Err(InvalidSnapshot::Short);
     }
     (0..count).map(|_| fields.row()).collect()
 }
@@ -186,13 +186,13 @@ fn decode(bytes: &[u8]) -> Result<Vec<Row>, Invalid> {
 struct Fields<'a>(&'a [u8]);
 
 impl Fields<'_> {
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], Invalid> {
-        let (front, rest) = self.0.split_first_chunk().ok_or(Invalid::Short)?;
+    fn take<const N: usize>(&mut self) -> Result<[u8; N], InvalidSnapshot> {
+        let (front, rest) = self.0.split_first_chunk().ok_or(InvalidSnapshot::Short)?;
         self.0 = rest;
         Ok(*front)
     }
 
-    fn row(&mut self) -> Result<Row, Invalid> {
+    fn row(&mut self) -> Result<Row, InvalidSnapshot> {
         Ok(Row {
             producer: Producer { id: i64::from_be_bytes(self.take()?), epoch: Epoch::from_be_bytes(self.take()?) },
             last_sequence: i32::from_be_bytes(self.take()?),

@@ -118,7 +118,7 @@ fn check(story: &str, steps: &[Step]) {
             Seal(txn_no, end) => assert_eq!(partition.seal(P, txn_no), end, "{place}"),
             Unseal(txn_no) => partition.unseal(P, txn_no),
             Mark(epoch, txn_no) => {
-                let order = MarkOrder {
+                let order = MarkerRequest {
                     producer: Producer { id: P, epoch },
                     outcome: Outcome::Commit,
                     coordinator_epoch: 0,
@@ -126,14 +126,14 @@ fn check(story: &str, steps: &[Step]) {
                     txn_no: Some(txn_no),
                     redo: false,
                 };
-                assert!(matches!(partition.mark(&order, now(ms)), MarkStep::Write(_)), "{place}");
+                assert!(matches!(partition.apply_marker(&order, now(ms)), MarkerStep::Write(_)), "{place}");
             }
             Idle(idle_ms) => {
                 ms += idle_ms;
                 partition.expire(now(ms), 1000);
             }
             Start(offset) => partition.set_log_start(offset),
-            Miss(sent) => partition.missed().note(&header(&sent), now(ms)),
+            Miss(sent) => partition.pending_retries().record(&header(&sent), now(ms)),
             Reload => {
                 let mut loaded = Partition::new(partition.log_start(), partition.log_end());
                 loaded.restore(&partition.snapshot(), now(ms)).unwrap();
@@ -269,7 +269,7 @@ fn missed_batches_are_bounded() {
     let mut partition = Partition::new(0, 0);
     let sent = |id, sequence| header(&Sent { id, ..plain(0, sequence, 1) });
     for id in 0..5000 {
-        partition.missed().note(&sent(id, 0), now(id));
+        partition.pending_retries().record(&sent(id, 0), now(id));
     }
     assert_eq!(answer(partition.admit(&sent(4999, 1), None, now(5000))), GAP);
     assert_eq!(answer(partition.admit(&sent(4000, 1), None, now(5000))), GAP);
@@ -286,14 +286,14 @@ fn repeats_and_sequences() {
 /// T-354, second row: not offered yet, so judged alone.
 #[test]
 fn sequence_that_opens_an_own_epoch() {
-    let entry = Entry::new(3, now(0));
+    let entry = ProducerEntry::new(3, now(0));
     let lines = [
-        (None, 0, Some(Protocol::EpochPerTransaction), true),
-        (None, 5, Some(Protocol::EpochPerTransaction), false),
-        (None, 5, Some(Protocol::Classic), true),
+        (None, 0, Some(TxnProtocol::EpochPerTransaction), true),
+        (None, 5, Some(TxnProtocol::EpochPerTransaction), false),
+        (None, 5, Some(TxnProtocol::Classic), true),
         (None, 5, None, true),
-        (Some(&entry), 5, Some(Protocol::Classic), false),
-        (Some(&entry), 0, Some(Protocol::EpochPerTransaction), true),
+        (Some(&entry), 5, Some(TxnProtocol::Classic), false),
+        (Some(&entry), 0, Some(TxnProtocol::EpochPerTransaction), true),
     ];
     for (entry, sequence, opens, fits) in lines {
         let got = producers::check_sequence(entry, &header(&txn(3, sequence, 1)), opens);
@@ -392,21 +392,25 @@ fn first_unstable() {
     assert_eq!(partition.log_start(), 11);
 }
 
-fn order(producer: Producer, outcome: Outcome) -> MarkOrder {
-    MarkOrder { producer, outcome, coordinator_epoch: 7, sealed_end: 20, txn_no: Some(1), redo: false }
+fn order(producer: Producer, outcome: Outcome) -> MarkerRequest {
+    MarkerRequest { producer, outcome, coordinator_epoch: 7, sealed_end: 20, txn_no: Some(1), redo: false }
 }
 
 /// What markers do (T-408, T-505, T-506).
 #[test]
 fn markers() {
     let mut partition = two_open();
-    let step = partition.mark(&order(OTHER, Outcome::Abort), now(8));
+    let step = partition.apply_marker(&order(OTHER, Outcome::Abort), now(8));
     let aborted = Aborted { producer_id: Q, first_offset: 10, last_offset: 20, last_stable_offset: 12 };
-    assert_eq!(step, MarkStep::Write(Written { offset: 20, closes: Some(10), aborted: Some(aborted) }), "T-505, T-506");
+    assert_eq!(
+        step,
+        MarkerStep::Write(AppendedMarker { offset: 20, closes: Some(10), aborted: Some(aborted) }),
+        "T-505, T-506"
+    );
     assert_eq!((partition.first_unstable(), partition.grants.get(Q).is_some()), (Some(12), false));
     let fence = Producer { epoch: 4, ..OWNER };
-    let step = partition.mark(&order(fence, Outcome::Commit), now(9));
-    assert_eq!(step, MarkStep::Write(Written { offset: 21, closes: Some(12), aborted: None }));
+    let step = partition.apply_marker(&order(fence, Outcome::Commit), now(9));
+    assert_eq!(step, MarkerStep::Write(AppendedMarker { offset: 21, closes: Some(12), aborted: None }));
     assert_eq!((partition.first_unstable(), partition.log_end(), partition.producer_count()), (None, 22, 2));
     let known = partition.describe()[0];
     assert_eq!((known.epoch, known.last_sequence, known.coordinator_epoch), (4, -1, 7), "T-408");
@@ -416,7 +420,7 @@ fn markers() {
 #[test]
 fn described() {
     let mut partition = two_open();
-    partition.mark(&order(OTHER, Outcome::Abort), now(8));
+    partition.apply_marker(&order(OTHER, Outcome::Abort), now(8));
     let shown = |id, epoch, last_sequence, ms| {
         let last_timestamp = now(ms).wall_ms;
         ProducerState { id, epoch, last_sequence, last_timestamp, coordinator_epoch: -1, current_txn_start: None }

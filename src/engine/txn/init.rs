@@ -1,11 +1,11 @@
 //! InitProducerId: who owns an id, and who is fenced by that (T-101 to T-149).
 
-use super::{LAST_EPOCH, State, Txn};
+use super::{LAST_EPOCH, Txn, TxnState};
 use crate::engine::{Now, Producer, Refusal};
 
 /// What InitProducerId asks for, when it names a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Init {
+pub struct InitRequest {
     /// Timeout of its transactions, in milliseconds.
     pub timeout_ms: i32,
     /// The pair the caller believes to hold, when it recovers (KIP-360).
@@ -14,7 +14,7 @@ pub struct Init {
 
 /// What follows from an InitProducerId.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Initialised {
+pub enum InitStep {
     /// The id has this value now; a fresh producer id was used up if `used_fresh`.
     Owned {
         /// The value to store.
@@ -24,14 +24,14 @@ pub enum Initialised {
     },
     /// A transaction of the previous owner is open: it is ended first, as an abort with a higher epoch; the caller is
     /// told ConcurrentTransactions at once and asks again (T-140, T-147).
-    EndFirst,
+    AbortFirst,
 }
 
 /// The pair of a request, checked for shape (T-104; negative pairs other than -1/-1 refused, our choice).
 ///
 /// # Errors
 /// `InvalidRequest` if just one half is given or either is negative otherwise.
-pub fn expected(id: i64, epoch: i16) -> Result<Option<Producer>, Refusal> {
+pub fn expected_producer(id: i64, epoch: i16) -> Result<Option<Producer>, Refusal> {
     match (id, epoch) {
         (-1, -1) => Ok(None),
         (0.., 0..) => Ok(Some(Producer { id, epoch })),
@@ -51,7 +51,7 @@ pub fn check_timeout(timeout_ms: i32, max_ms: i32) -> Result<(), Refusal> {
 ///
 /// # Errors
 /// `ProducerFenced` for a pair that is not the owner's, before anything is disturbed (T-113, T-145 R).
-pub fn init(txn: Option<&Txn>, request: Init, fresh: i64, now: Now) -> Result<Initialised, Refusal> {
+pub fn init(txn: Option<&Txn>, request: InitRequest, fresh: i64, now: Now) -> Result<InitStep, Refusal> {
     let Some(txn) = txn else {
         return Ok(owned(Producer { id: fresh, epoch: 0 }, -1, -1, request, now));
     };
@@ -65,13 +65,13 @@ pub fn init(txn: Option<&Txn>, request: Init, fresh: i64, now: Now) -> Result<In
         return Err(Refusal::ProducerFenced);
     }
     if txn.ongoing().is_some() {
-        return Ok(Initialised::EndFirst);
+        return Ok(InitStep::AbortFirst);
     }
     let repeated = request.expected.is_some_and(|pair| pair.epoch != epoch || rotated);
     if repeated {
         let next =
-            Txn { timeout_ms: request.timeout_ms, state: State::Empty, updated_wall_ms: now.wall_ms, ..txn.clone() };
-        return Ok(Initialised::Owned { next, used_fresh: false });
+            Txn { timeout_ms: request.timeout_ms, state: TxnState::Empty, updated_wall_ms: now.wall_ms, ..txn.clone() };
+        return Ok(InitStep::Owned { next, used_fresh: false });
     }
     let last_epoch = if request.expected.is_some() { epoch } else { -1 };
     if epoch >= LAST_EPOCH {
@@ -79,19 +79,19 @@ pub fn init(txn: Option<&Txn>, request: Init, fresh: i64, now: Now) -> Result<In
     }
     let producer = Producer { id: txn.producer.id, epoch: epoch.saturating_add(1) };
     match owned(producer, last_epoch, txn.producer.id, request, now) {
-        Initialised::Owned { next, .. } => Ok(Initialised::Owned { next, used_fresh: false }),
-        Initialised::EndFirst => Ok(Initialised::EndFirst),
+        InitStep::Owned { next, .. } => Ok(InitStep::Owned { next, used_fresh: false }),
+        InitStep::AbortFirst => Ok(InitStep::AbortFirst),
     }
 }
 
-fn owned(producer: Producer, last_epoch: i16, previous: i64, request: Init, now: Now) -> Initialised {
+fn owned(producer: Producer, last_epoch: i16, previous: i64, request: InitRequest, now: Now) -> InitStep {
     let next = Txn {
         producer,
         last_epoch,
         previous_producer_id: previous,
         timeout_ms: request.timeout_ms,
-        state: State::Empty,
+        state: TxnState::Empty,
         updated_wall_ms: now.wall_ms,
     };
-    Initialised::Owned { next, used_fresh: true }
+    InitStep::Owned { next, used_fresh: true }
 }

@@ -12,12 +12,11 @@
 
 pub mod end;
 pub mod init;
-pub mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::engine::{Epoch, GroupId, Now, Offset, Outcome, PartId, Producer, Refusal, TransactionalId};
+use crate::engine::{Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
 /// Highest epoch that is ever handed to a client; an id that holds it is exhausted (T-0.3).
 pub const LAST_EPOCH: Epoch = 32766;
@@ -35,14 +34,14 @@ pub struct Txn {
     /// How long a transaction may stay open, in milliseconds.
     pub timeout_ms: i32,
     /// Where the id stands.
-    pub state: State,
+    pub state: TxnState,
     /// Wall clock of the last change; decides expiry of idle ids only (T-612).
     pub updated_wall_ms: i64,
 }
 
 /// Where a transactional id stands. Stored with the row.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum State {
+pub enum TxnState {
     /// Owned, nothing begun since.
     Empty,
     /// A transaction is open.
@@ -62,11 +61,11 @@ pub struct Ongoing {
     /// Tells this transaction from every other, of this id or another; classic transactions share their epoch.
     pub number: u64,
     /// Partitions it may write to, with data or not. All get a marker (T-405).
-    pub parts: Arc<BTreeSet<PartId>>,
+    pub parts: Arc<BTreeSet<PartitionId>>,
     /// Groups whose offsets it may carry.
     pub groups: Arc<BTreeSet<GroupId>>,
     /// Offsets it will commit. Invisible until its markers are written (T-247).
-    pub staged: Arc<BTreeMap<(GroupId, PartId), Staged>>,
+    pub staged: Arc<BTreeMap<(GroupId, PartitionId), StagedOffset>>,
     /// First add, wall clock, for tools.
     pub started_wall_ms: i64,
     /// Moment from which the timeout counts, on the monotonic clock; the restart's, for one found at a start.
@@ -75,7 +74,7 @@ pub struct Ongoing {
 
 /// A consumer's position as committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Position {
+pub struct ConsumerOffset {
     /// Next offset to read; any value, not compared with the log (O-617).
     pub offset: Offset,
     /// Leader epoch of the last record read, -1 for none.
@@ -86,16 +85,16 @@ pub struct Position {
 
 /// An offset that a transaction carries.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Staged {
+pub struct StagedOffset {
     /// Place in the order of all offset writes. A plain commit made later has a higher one and wins (T-823).
     pub order: u64,
     /// The position.
-    pub position: Position,
+    pub position: ConsumerOffset,
 }
 
 /// What a request says of itself: which id, held by which producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Claimed<'a> {
+pub struct TxnClaim<'a> {
     /// The transactional id.
     pub id: &'a TransactionalId,
     /// Who claims to hold it.
@@ -106,14 +105,14 @@ pub struct Claimed<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Addition {
     /// AddPartitionsToTxn.
-    Parts(BTreeSet<PartId>),
+    Parts(BTreeSet<PartitionId>),
     /// AddOffsetsToTxn.
     Group(GroupId),
 }
 
 impl Addition {
     /// The partitions that are asked for.
-    pub fn parts(&self) -> impl Iterator<Item = &PartId> {
+    pub fn parts(&self) -> impl Iterator<Item = &PartitionId> {
         let parts = match self {
             Self::Parts(parts) => Some(parts),
             Self::Group(_) => None,
@@ -125,7 +124,7 @@ impl Addition {
 impl Ongoing {
     /// A transaction that has just begun, with nothing in it. Its timeout counts from `now`.
     #[must_use]
-    pub fn begun(number: u64, now: Now) -> Self {
+    pub fn new(number: u64, now: Now) -> Self {
         Self {
             number,
             parts: Arc::default(),
@@ -148,12 +147,12 @@ impl Txn {
     #[must_use]
     pub fn ongoing(&self) -> Option<&Ongoing> {
         match &self.state {
-            State::Ongoing(ongoing) => Some(ongoing),
-            State::Empty | State::Ended { .. } => None,
+            TxnState::Ongoing(ongoing) => Some(ongoing),
+            TxnState::Empty | TxnState::Ended { .. } => None,
         }
     }
 
-    /// When the open transaction times out, on the monotonic clock (T-601, and the order: counted anew after a
+    /// When the open transaction times out, on the monotonic clock (T-601, and the order: counted again after a
     /// restart).
     #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
@@ -165,7 +164,7 @@ impl Txn {
     ///
     /// # Errors
     /// `InvalidProducerIdMapping` for another producer id, `ProducerFenced` for another epoch.
-    pub fn owned_by(&self, claimed: Producer) -> Result<(), Refusal> {
+    pub fn check_producer(&self, claimed: Producer) -> Result<(), Refusal> {
         if claimed.id != self.producer.id {
             return Err(Refusal::InvalidProducerIdMapping);
         }
@@ -179,10 +178,10 @@ impl Txn {
     /// `number` is used if this begins a transaction.
     ///
     /// # Errors
-    /// As [`Txn::owned_by`].
+    /// As [`Txn::check_producer`].
     pub fn add(&self, claimed: Producer, addition: &Addition, number: u64, now: Now) -> Result<Option<Self>, Refusal> {
-        self.owned_by(claimed)?;
-        let mut ongoing = self.ongoing().cloned().unwrap_or_else(|| Ongoing::begun(number, now));
+        self.check_producer(claimed)?;
+        let mut ongoing = self.ongoing().cloned().unwrap_or_else(|| Ongoing::new(number, now));
         let grew = match addition {
             Addition::Parts(parts) if parts.is_subset(&ongoing.parts) => false,
             Addition::Parts(parts) => {
@@ -198,25 +197,25 @@ impl Txn {
         if !grew && self.ongoing().is_some() {
             return Ok(None);
         }
-        Ok(Some(self.with(State::Ongoing(ongoing), now)))
+        Ok(Some(self.with(TxnState::Ongoing(ongoing), now)))
     }
 
     /// TxnOffsetCommit: the offsets join the open transaction. The group must have been added (T-242).
     ///
     /// # Errors
-    /// `InvalidTxnState` if no transaction is open or the group is not in it; as [`Txn::owned_by`] otherwise.
+    /// `InvalidTxnState` if no transaction is open or the group is not in it; as [`Txn::check_producer`] otherwise.
     pub fn stage(
         &self,
         claimed: Producer,
         group: &GroupId,
-        offsets: Vec<(PartId, Staged)>,
+        offsets: Vec<(PartitionId, StagedOffset)>,
         now: Now,
     ) -> Result<Self, Refusal> {
         self.may_stage(claimed, group)?;
         let mut ongoing = self.ongoing().cloned().ok_or(Refusal::InvalidTxnState)?;
         let staged = Arc::make_mut(&mut ongoing.staged);
         staged.extend(offsets.into_iter().map(|(part, offset)| ((group.clone(), part), offset)));
-        Ok(self.with(State::Ongoing(ongoing), now))
+        Ok(self.with(TxnState::Ongoing(ongoing), now))
     }
 
     /// Whether `claimed` may stage offsets of `group` now (T-242, judged before the group itself).
@@ -224,7 +223,7 @@ impl Txn {
     /// # Errors
     /// As [`Txn::stage`].
     pub fn may_stage(&self, claimed: Producer, group: &GroupId) -> Result<(), Refusal> {
-        self.owned_by(claimed)?;
+        self.check_producer(claimed)?;
         match self.ongoing() {
             Some(ongoing) if ongoing.groups.contains(group) => Ok(()),
             Some(_) | None => Err(Refusal::InvalidTxnState),
@@ -235,13 +234,13 @@ impl Txn {
     /// knows of no permission.
     ///
     /// # Errors
-    /// As [`Txn::owned_by`]; `InvalidTxnState` if the partition is not in an open transaction.
-    pub fn may_write(&self, claimed: Producer, part: PartId) -> Result<&Ongoing, Refusal> {
-        self.owned_by(claimed)?;
+    /// As [`Txn::check_producer`]; `InvalidTxnState` if the partition is not in an open transaction.
+    pub fn may_write(&self, claimed: Producer, part: PartitionId) -> Result<&Ongoing, Refusal> {
+        self.check_producer(claimed)?;
         self.ongoing().filter(|ongoing| ongoing.parts.contains(&part)).ok_or(Refusal::InvalidTxnState)
     }
 
-    fn with(&self, state: State, now: Now) -> Self {
+    fn with(&self, state: TxnState, now: Now) -> Self {
         Self { state, updated_wall_ms: now.wall_ms, previous_producer_id: self.producer.id, ..self.clone() }
     }
 }

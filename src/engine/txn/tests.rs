@@ -3,9 +3,11 @@
 #![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
 #![expect(clippy::type_complexity, reason = "a table says its columns where it stands")]
 
-use super::end::{Cause, Verdict, end, judge};
-use super::init::{Init, Initialised, check_timeout, expected, init};
-use super::work::{Owed, OwedPart, PARKED_FREE_MS, RETRY_FIRST_MS, RETRY_MAX_MS, Stage, after_failure};
+use super::end::{EndCause, EndCheck, check_end, end};
+use super::end::{
+    MarkerState, PARKED_TIMEOUT_MS, PendingMarker, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, after_failure,
+};
+use super::init::{InitRequest, InitStep, check_timeout, expected_producer, init};
 use super::*;
 
 const P: i64 = 7;
@@ -22,7 +24,7 @@ fn producer(epoch: Epoch) -> Producer {
 fn ongoing(parts: &[i64], groups: &[&str]) -> Ongoing {
     Ongoing {
         number: 5,
-        parts: Arc::new(parts.iter().copied().map(PartId).collect()),
+        parts: Arc::new(parts.iter().copied().map(PartitionId).collect()),
         groups: Arc::new(groups.iter().copied().map(GroupId::from).collect()),
         staged: Arc::default(),
         started_wall_ms: 1_000_010,
@@ -30,11 +32,11 @@ fn ongoing(parts: &[i64], groups: &[&str]) -> Ongoing {
     }
 }
 
-fn ended(outcome: Outcome) -> State {
-    State::Ended { outcome, started_wall_ms: 77 }
+fn ended(outcome: Outcome) -> TxnState {
+    TxnState::Ended { outcome, started_wall_ms: 77 }
 }
 
-fn txn(epoch: Epoch, last_epoch: Epoch, state: State) -> Txn {
+fn txn(epoch: Epoch, last_epoch: Epoch, state: TxnState) -> Txn {
     let producer = producer(epoch);
     Txn { producer, last_epoch, previous_producer_id: -1, timeout_ms: 60_000, state, updated_wall_ms: 1 }
 }
@@ -50,13 +52,13 @@ enum Line {
 
 fn run(before: Option<&Txn>, pair: Option<(i64, Epoch)>) -> Line {
     let expected = pair.map(|(id, epoch)| Producer { id, epoch });
-    match init(before, Init { timeout_ms: 5_000, expected }, FRESH, now(3)) {
-        Ok(Initialised::Owned { next, used_fresh }) => {
-            assert_eq!((next.state, next.timeout_ms), (State::Empty, 5_000), "T-143");
+    match init(before, InitRequest { timeout_ms: 5_000, expected }, FRESH, now(3)) {
+        Ok(InitStep::Owned { next, used_fresh }) => {
+            assert_eq!((next.state, next.timeout_ms), (TxnState::Empty, 5_000), "T-143");
             let Producer { id, epoch } = next.producer;
             Line::Owns(id, epoch, next.last_epoch, next.previous_producer_id, used_fresh)
         }
-        Ok(Initialised::EndFirst) => Line::EndFirst,
+        Ok(InitStep::AbortFirst) => Line::EndFirst,
         Err(refusal) => Line::Refused(refusal),
     }
 }
@@ -65,10 +67,10 @@ fn run(before: Option<&Txn>, pair: Option<(i64, Epoch)>) -> Line {
 fn init_by_state_and_pair() {
     use Line::{EndFirst, Owns, Refused};
     let fenced = Refused(Refusal::ProducerFenced);
-    let idle = |epoch, last| txn(epoch, last, State::Empty);
+    let idle = |epoch, last| txn(epoch, last, TxnState::Empty);
     let done = |epoch, last| txn(epoch, last, ended(Outcome::Commit));
-    let open = |epoch, last| txn(epoch, last, State::Ongoing(ongoing(&[1], &[])));
-    let rotated = Txn { previous_producer_id: 3, ..txn(0, 32_766, State::Empty) };
+    let open = |epoch, last| txn(epoch, last, TxnState::Ongoing(ongoing(&[1], &[])));
+    let rotated = Txn { previous_producer_id: 3, ..txn(0, 32_766, TxnState::Empty) };
     let table: &[(&str, Option<Txn>, Option<(i64, Epoch)>, Line)] = &[
         ("T-111", None, None, Owns(FRESH, 0, -1, -1, true)),
         ("T-119, T-123", None, Some((P, 4)), Owns(FRESH, 0, -1, -1, true)),
@@ -126,27 +128,27 @@ fn epochs_that_an_application_sees() {
             let holder = id.as_ref().map(|txn| txn.producer);
             match deed {
                 I => {
-                    let step = init(id.as_ref(), Init { timeout_ms: 1, expected: None }, FRESH, now(0)).unwrap();
-                    let Initialised::Owned { next, .. } = step else { panic!("open") };
+                    let step = init(id.as_ref(), InitRequest { timeout_ms: 1, expected: None }, FRESH, now(0)).unwrap();
+                    let InitStep::Owned { next, .. } = step else { panic!("open") };
                     given.push((next.producer.id, next.producer.epoch));
                     id = Some(next);
                 }
                 Begin => {
-                    let addition = Addition::Parts(BTreeSet::from([PartId(1)]));
+                    let addition = Addition::Parts(BTreeSet::from([PartitionId(1)]));
                     id = id.unwrap().add(holder.unwrap(), &addition, 9, now(0)).unwrap();
                 }
-                Commit => id = Some(end(&id.unwrap(), 9, Outcome::Commit, Cause::Client, now(0)).unwrap().next),
-                TakeOver => id = Some(end(&id.unwrap(), 9, Outcome::Abort, Cause::NewOwner, now(0)).unwrap().next),
+                Commit => id = Some(end(&id.unwrap(), 9, Outcome::Commit, EndCause::Client, now(0)).unwrap().next),
+                TakeOver => id = Some(end(&id.unwrap(), 9, Outcome::Abort, EndCause::NewOwner, now(0)).unwrap().next),
             }
         }
         assert_eq!(given, *wanted);
     }
     // The last epoch: the fence is 32767, which nobody is ever given; then a new id.
-    let open = txn(32_766, -1, State::Ongoing(ongoing(&[1], &[])));
-    let fence = end(&open, 5, Outcome::Abort, Cause::NewOwner, now(0)).unwrap();
+    let open = txn(32_766, -1, TxnState::Ongoing(ongoing(&[1], &[])));
+    let fence = end(&open, 5, Outcome::Abort, EndCause::NewOwner, now(0)).unwrap();
     assert_eq!(fence.marker.epoch, 32_767);
     assert_eq!(run(Some(&fence.next), None), Line::Owns(FRESH, 0, -1, P, true));
-    assert_eq!(fence.next.owned_by(producer(32_767)), Err(Refusal::ProducerFenced), "nobody holds it");
+    assert_eq!(fence.next.check_producer(producer(32_767)), Err(Refusal::ProducerFenced), "nobody holds it");
 }
 
 #[test]
@@ -162,7 +164,7 @@ fn pairs_and_timeouts_of_a_request() {
         ((i64::MIN, i16::MAX), Err(Refusal::InvalidRequest)),
     ];
     for ((id, epoch), wanted) in pairs {
-        assert_eq!(expected(*id, *epoch), *wanted, "T-104 ({id}, {epoch})");
+        assert_eq!(expected_producer(*id, *epoch), *wanted, "T-104 ({id}, {epoch})");
     }
     let refused = Err(Refusal::InvalidTransactionTimeout);
     for (timeout, wanted) in
@@ -174,8 +176,8 @@ fn pairs_and_timeouts_of_a_request() {
 
 #[test]
 fn adding_to_a_transaction() {
-    let parts = |parts: &[i64]| Addition::Parts(parts.iter().copied().map(PartId).collect());
-    let open = txn(3, -1, State::Ongoing(ongoing(&[1, 2], &["g"])));
+    let parts = |parts: &[i64]| Addition::Parts(parts.iter().copied().map(PartitionId).collect());
+    let open = txn(3, -1, TxnState::Ongoing(ongoing(&[1, 2], &["g"])));
     let owners: &[(&str, Producer, Refusal)] = &[
         ("T-212 row 5", Producer { id: P + 1, epoch: 3 }, Refusal::InvalidProducerIdMapping),
         ("T-212 rows 5, 6", Producer { id: P + 1, epoch: 2 }, Refusal::InvalidProducerIdMapping),
@@ -184,7 +186,7 @@ fn adding_to_a_transaction() {
     ];
     for (rule, claimed, refusal) in owners {
         assert_eq!(open.add(*claimed, &parts(&[9]), 6, now(20)), Err(*refusal), "{rule}");
-        assert_eq!(open.may_write(*claimed, PartId(1)), Err(*refusal), "{rule}");
+        assert_eq!(open.may_write(*claimed, PartitionId(1)), Err(*refusal), "{rule}");
         assert_eq!(open.may_stage(*claimed, &GroupId::from("g")), Err(*refusal), "{rule}");
     }
     assert_eq!(open.add(producer(3), &parts(&[1]), 6, now(20)), Ok(None), "T-212 row 8");
@@ -192,29 +194,32 @@ fn adding_to_a_transaction() {
     let grown = open.add(producer(3), &parts(&[2, 3]), 6, now(20)).unwrap().unwrap();
     let after = grown.ongoing().unwrap();
     assert_eq!((after.number, after.parts.len(), after.since_mono_ms), (5, 3, 10), "T-212 row 9, T-602");
-    for state in [State::Empty, ended(Outcome::Commit), ended(Outcome::Abort)] {
+    for state in [TxnState::Empty, ended(Outcome::Commit), ended(Outcome::Abort)] {
         let begun = txn(3, -1, state.clone()).add(producer(3), &parts(&[4]), 6, now(20)).unwrap().unwrap();
         let begun = begun.ongoing().unwrap();
         assert_eq!((begun.number, begun.since_mono_ms, begun.started_wall_ms), (6, 20, 1_000_020), "T-019 {state:?}");
     }
-    assert_eq!(open.may_write(producer(3), PartId(3)), Err(Refusal::InvalidTxnState), "T-222");
-    assert!(open.may_write(producer(3), PartId(2)).is_ok());
+    assert_eq!(open.may_write(producer(3), PartitionId(3)), Err(Refusal::InvalidTxnState), "T-222");
+    assert!(open.may_write(producer(3), PartitionId(2)).is_ok());
 }
 
 #[test]
 fn staging_offsets() {
     let group = GroupId::from("g");
-    let staged = |order| Staged { order, position: Position { offset: 4, leader_epoch: -1, metadata: String::new() } };
-    let open = txn(3, -1, State::Ongoing(ongoing(&[1], &["g"])));
+    let staged = |order| StagedOffset {
+        order,
+        position: ConsumerOffset { offset: 4, leader_epoch: -1, metadata: String::new() },
+    };
+    let open = txn(3, -1, TxnState::Ongoing(ongoing(&[1], &["g"])));
     assert_eq!(open.may_stage(producer(3), &"h".into()), Err(Refusal::InvalidTxnState), "T-242, T-243");
-    for state in [State::Empty, ended(Outcome::Commit)] {
+    for state in [TxnState::Empty, ended(Outcome::Commit)] {
         let none = txn(3, -1, state);
         assert_eq!(none.stage(producer(3), &group, Vec::new(), now(0)), Err(Refusal::InvalidTxnState), "T-242");
     }
-    let once = open.stage(producer(3), &group, vec![(PartId(1), staged(7))], now(30)).unwrap();
-    let twice = once.stage(producer(3), &group, vec![(PartId(1), staged(8))], now(30)).unwrap();
+    let once = open.stage(producer(3), &group, vec![(PartitionId(1), staged(7))], now(30)).unwrap();
+    let twice = once.stage(producer(3), &group, vec![(PartitionId(1), staged(8))], now(30)).unwrap();
     let held = &twice.ongoing().unwrap().staged;
-    assert_eq!(held.get(&(group, PartId(1))).map(|staged| staged.order), Some(8), "T-247: the later one");
+    assert_eq!(held.get(&(group, PartitionId(1))).map(|staged| staged.order), Some(8), "T-247: the later one");
     assert_eq!(twice.deadline_mono_ms(), Some(60_010), "T-602: nothing prolongs it");
 }
 
@@ -222,64 +227,64 @@ fn staging_offsets() {
 fn what_an_end_meets() {
     use Outcome::{Abort, Commit};
     let invalid = Err(Refusal::InvalidTxnState);
-    let under = |same| Ok(Verdict::UnderWay { same });
-    let table: &[(&str, State, bool, Outcome, Result<Verdict, Refusal>)] = &[
-        ("Empty", State::Empty, false, Commit, invalid),
-        ("Empty", State::Empty, false, Abort, invalid),
-        ("Ongoing", State::Ongoing(ongoing(&[], &[])), false, Commit, Ok(Verdict::Decide)),
-        ("Ongoing", State::Ongoing(ongoing(&[], &[])), false, Abort, Ok(Verdict::Decide)),
+    let under = |same| Ok(EndCheck::InProgress { same });
+    let table: &[(&str, TxnState, bool, Outcome, Result<EndCheck, Refusal>)] = &[
+        ("Empty", TxnState::Empty, false, Commit, invalid),
+        ("Empty", TxnState::Empty, false, Abort, invalid),
+        ("Ongoing", TxnState::Ongoing(ongoing(&[], &[])), false, Commit, Ok(EndCheck::Decide)),
+        ("Ongoing", TxnState::Ongoing(ongoing(&[], &[])), false, Abort, Ok(EndCheck::Decide)),
         ("PrepareCommit", ended(Commit), true, Commit, under(true)),
         ("PrepareCommit", ended(Commit), true, Abort, under(false)),
         ("PrepareAbort", ended(Abort), true, Commit, under(false)),
         ("PrepareAbort", ended(Abort), true, Abort, under(true)),
-        ("CompleteCommit", ended(Commit), false, Commit, Ok(Verdict::Repeated)),
+        ("CompleteCommit", ended(Commit), false, Commit, Ok(EndCheck::Repeated)),
         ("CompleteCommit", ended(Commit), false, Abort, invalid),
         ("CompleteAbort", ended(Abort), false, Commit, invalid),
-        ("CompleteAbort", ended(Abort), false, Abort, Ok(Verdict::Repeated)),
+        ("CompleteAbort", ended(Abort), false, Abort, Ok(EndCheck::Repeated)),
     ];
     for (state_name, state, owed, asked, verdict) in table {
         let id = txn(3, -1, state.clone());
-        assert_eq!(judge(&id, producer(3), *asked, *owed), *verdict, "T-253 {state_name} {asked:?}");
+        assert_eq!(check_end(&id, producer(3), *asked, *owed), *verdict, "T-253 {state_name} {asked:?}");
         for (rule, claimed, refusal) in [
             ("T-253 step 4", Producer { id: 1, epoch: 3 }, Refusal::InvalidProducerIdMapping),
             ("T-253 step 5, X-7", producer(4), Refusal::ProducerFenced),
             ("T-253 step 5", producer(2), Refusal::ProducerFenced),
         ] {
-            assert_eq!(judge(&id, claimed, *asked, *owed), Err(refusal), "{rule} {state_name}");
+            assert_eq!(check_end(&id, claimed, *asked, *owed), Err(refusal), "{rule} {state_name}");
         }
     }
 }
 
 #[test]
 fn the_one_step_of_every_end() {
-    let open = txn(3, 2, State::Ongoing(ongoing(&[1], &[])));
-    let table: &[(&str, Cause, Epoch, Epoch)] =
-        &[("T-404", Cause::Client, 3, 2), ("T-141", Cause::NewOwner, 4, -1), ("T-603", Cause::Timeout, 4, -1)];
+    let open = txn(3, 2, TxnState::Ongoing(ongoing(&[1], &[])));
+    let table: &[(&str, EndCause, Epoch, Epoch)] =
+        &[("T-404", EndCause::Client, 3, 2), ("T-141", EndCause::NewOwner, 4, -1), ("T-603", EndCause::Timeout, 4, -1)];
     for (rule, cause, epoch, last_epoch) in table {
         let ended = end(&open, 5, Outcome::Abort, *cause, now(50)).unwrap();
         assert_eq!((ended.marker, ended.next.producer), (producer(*epoch), producer(*epoch)), "{rule}");
         assert_eq!(ended.next.last_epoch, *last_epoch, "{rule}");
-        let kept = State::Ended { outcome: Outcome::Abort, started_wall_ms: 1_000_010 };
+        let kept = TxnState::Ended { outcome: Outcome::Abort, started_wall_ms: 1_000_010 };
         assert_eq!(ended.next.state, kept, "T-019, T-803 {rule}");
     }
-    assert!(end(&open, 4, Outcome::Commit, Cause::Client, now(50)).is_err(), "another transaction's seal is void");
+    assert!(end(&open, 4, Outcome::Commit, EndCause::Client, now(50)).is_err(), "another transaction's seal is void");
     let over = txn(3, 2, ended(Outcome::Abort));
-    assert!(end(&over, 5, Outcome::Commit, Cause::Client, now(50)).is_err());
+    assert!(end(&over, 5, Outcome::Commit, EndCause::Client, now(50)).is_err());
 }
 
 #[test]
 fn timeouts_count_from_the_first_add() {
-    assert_eq!(txn(1, -1, State::Empty).deadline_mono_ms(), None);
+    assert_eq!(txn(1, -1, TxnState::Empty).deadline_mono_ms(), None);
     assert_eq!(txn(1, -1, ended(Outcome::Abort)).deadline_mono_ms(), None, "T-605");
-    let open = txn(1, -1, State::Ongoing(ongoing(&[], &[])));
+    let open = txn(1, -1, TxnState::Ongoing(ongoing(&[], &[])));
     assert_eq!(open.deadline_mono_ms(), Some(60_010), "T-601, T-602");
     let far = Txn { timeout_ms: i32::MAX, ..open };
     assert_eq!(far.deadline_mono_ms(), Some(10 + i64::from(i32::MAX)));
 }
 
-fn owed(stages: &[Stage]) -> Owed {
-    let parts = (0..).zip(stages).map(|(n, stage)| (PartId(n), OwedPart { sealed_end: 1, stage: *stage }));
-    Owed {
+fn owed(stages: &[MarkerState]) -> PendingMarkers {
+    let parts = (0..).zip(stages).map(|(n, stage)| (PartitionId(n), PendingMarker { sealed_end: 1, state: *stage }));
+    PendingMarkers {
         id: "a".into(),
         number: 5,
         marker: producer(3),
@@ -293,44 +298,44 @@ fn owed(stages: &[Stage]) -> Owed {
 
 #[test]
 fn pauses_double_up_to_a_second() {
-    let mut stage = Stage::Asked { tries: 0 };
+    let mut stage = MarkerState::Requested { tries: 0 };
     let mut pauses = Vec::new();
     for _ in 0..10 {
         stage = after_failure(stage, 0);
-        let Stage::Due { at_mono_ms, .. } = stage else { panic!("{stage:?}") };
+        let MarkerState::Due { at_mono_ms, .. } = stage else { panic!("{stage:?}") };
         pauses.push(at_mono_ms);
     }
     assert_eq!(pauses, [10, 20, 40, 80, 160, 320, 640, 1_000, 1_000, 1_000], "C-135");
     assert_eq!((pauses[0], pauses[9]), (RETRY_FIRST_MS, RETRY_MAX_MS));
-    let at_last = after_failure(Stage::Due { at_mono_ms: 0, tries: u32::MAX }, i64::MAX);
-    assert_eq!(at_last, Stage::Due { at_mono_ms: i64::MAX, tries: u32::MAX });
-    for over in [Stage::Parked, Stage::Left, Stage::Synced] {
+    let at_last = after_failure(MarkerState::Due { at_mono_ms: 0, tries: u32::MAX }, i64::MAX);
+    assert_eq!(at_last, MarkerState::Due { at_mono_ms: i64::MAX, tries: u32::MAX });
+    for over in [MarkerState::Parked, MarkerState::Deferred, MarkerState::Synced] {
         assert_eq!(after_failure(over, 0), over);
     }
 }
 
 #[test]
 fn when_a_debt_is_over_done_and_due() {
-    let due = |at_mono_ms| Stage::Due { at_mono_ms, tries: 1 };
+    let due = |at_mono_ms| MarkerState::Due { at_mono_ms, tries: 1 };
     // Stages; over, done, next moment.
-    let table: &[(&[Stage], bool, bool, Option<i64>)] = &[
-        (&[Stage::Synced, Stage::Synced], true, true, None),
-        (&[Stage::Synced, Stage::Asked { tries: 0 }], false, false, None),
-        (&[Stage::Synced, due(130)], false, false, Some(130)),
+    let table: &[(&[MarkerState], bool, bool, Option<i64>)] = &[
+        (&[MarkerState::Synced, MarkerState::Synced], true, true, None),
+        (&[MarkerState::Synced, MarkerState::Requested { tries: 0 }], false, false, None),
+        (&[MarkerState::Synced, due(130)], false, false, Some(130)),
         (&[due(150), due(130)], false, false, Some(130)),
-        (&[Stage::Synced, Stage::Parked], false, false, Some(100 + PARKED_FREE_MS)),
-        (&[Stage::Synced, Stage::Left], true, false, None),
+        (&[MarkerState::Synced, MarkerState::Parked], false, false, Some(100 + PARKED_TIMEOUT_MS)),
+        (&[MarkerState::Synced, MarkerState::Deferred], true, false, None),
     ];
     for (stages, over, done, deadline) in table {
         let debt = owed(stages);
-        assert_eq!(debt.is_over(), *over, "{stages:?}");
-        assert_eq!((debt.is_done(), debt.deadline_mono_ms()), (*done, *deadline), "{stages:?}");
+        assert_eq!(debt.is_complete(), *over, "{stages:?}");
+        assert_eq!((debt.all_synced(), debt.deadline_mono_ms()), (*done, *deadline), "{stages:?}");
     }
-    let mut parked = owed(&[Stage::Parked, due(9_000)]);
-    assert!(!parked.leave_parked(100 + PARKED_FREE_MS - 1));
-    assert!(parked.leave_parked(100 + PARKED_FREE_MS));
-    assert!(!parked.leave_parked(100 + PARKED_FREE_MS), "once");
+    let mut parked = owed(&[MarkerState::Parked, due(9_000)]);
+    assert!(!parked.defer_parked(100 + PARKED_TIMEOUT_MS - 1));
+    assert!(parked.defer_parked(100 + PARKED_TIMEOUT_MS));
+    assert!(!parked.defer_parked(100 + PARKED_TIMEOUT_MS), "once");
     assert_eq!(parked.deadline_mono_ms(), Some(9_000), "the parked one asks for nothing any more");
-    let asked: Vec<PartId> = owed(&[due(100), due(101)]).due(100).map(|(part, _)| part).collect();
-    assert_eq!(asked, [PartId(0)]);
+    let asked: Vec<PartitionId> = owed(&[due(100), due(101)]).due(100).map(|(part, _)| part).collect();
+    assert_eq!(asked, [PartitionId(0)]);
 }

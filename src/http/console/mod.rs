@@ -30,7 +30,7 @@ pub(crate) use sign_in::SignIn;
 
 use super::connections::{self, Listening, Remote};
 use super::routes::outliving;
-use super::v1::{NotActed, STOPS, Who, problem};
+use super::v1::{OpsError, Requester, SHUTTING_DOWN, problem};
 use super::{Caller, Pending, answer};
 use crate::auth::tls::Acceptor;
 use crate::config;
@@ -55,7 +55,12 @@ pub(crate) trait Backend: Send + Sync {
     fn query(self: Arc<Self>, query: Query, caller: Caller) -> Pending<'static, Result<Reply, ApiError>>;
 
     /// Carries out a change that has passed the guard, and logs who asked for it.
-    fn change(self: Arc<Self>, change: Change, who: Who, caller: Caller) -> Pending<'static, Result<Reply, ApiError>>;
+    fn change(
+        self: Arc<Self>,
+        change: Change,
+        who: Requester,
+        caller: Caller,
+    ) -> Pending<'static, Result<Reply, ApiError>>;
 
     /// In a debug build, one of the packed files as the source tree has it now, so that a reload shows an edit.
     fn source_file(&self, path: &'static str) -> Option<Vec<u8>>;
@@ -108,13 +113,13 @@ impl ApiError {
     }
 }
 
-impl From<NotActed> for ApiError {
-    fn from(why: NotActed) -> Self {
+impl From<OpsError> for ApiError {
+    fn from(why: OpsError) -> Self {
         match why {
-            NotActed::Unknown => Self::unknown("There is no such transactional id."),
-            NotActed::Forbidden(why) => Self::forbidden(why),
-            NotActed::Conflict(why) => Self::conflict(why),
-            NotActed::Unavailable(why) => Self::unavailable(why),
+            OpsError::Unknown => Self::unknown("There is no such transactional id."),
+            OpsError::Forbidden(why) => Self::forbidden(why),
+            OpsError::Conflict(why) => Self::conflict(why),
+            OpsError::Unavailable(why) => Self::unavailable(why),
         }
     }
 }
@@ -156,7 +161,7 @@ pub(crate) async fn serve(
         async move {
             // A browser that hangs up neither cuts a change short, nor frees a place whose work goes on.
             let routed = outliving(async move { port.route(request, peer).await }).await;
-            let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(STOPS)));
+            let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));
             let mut response = routed.unwrap_or_else(|error| problem(error.status, error.sentence).map(Either::Left));
             guard::protect(response.headers_mut());
             response
@@ -218,7 +223,7 @@ impl Port {
         let mut bytes = Bytes::from(bytes);
         // Small answers are bounded by the number of connections, and get through whatever other browsers do.
         if bytes.len() >= COMPRESSED_FROM_BYTES {
-            bytes = timeout(PATIENCE, self.unsent.exactly(bytes.len())).await.map_err(|_| busy())?.bind(bytes);
+            bytes = timeout(PATIENCE, self.unsent.reserve_exact(bytes.len())).await.map_err(|_| busy())?.bind(bytes);
         }
         let mut response = answer(status, kind, bytes);
         response.headers_mut().extend(header);

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 
 use super::ApiError;
 use super::requests::{Change, Field, Listing, MAX_ROWS, Query, RecordAt, Rows, Start};
-use crate::http::v1::{Action, Filter, LIMIT, LIMIT_MOST, decoded};
+use crate::http::v1::{Action, DEFAULT_LIMIT, Filter, MAX_LIMIT, decoded};
 
 const ROWS: usize = 200;
 const MAX_CUT_BYTES: usize = 1_024;
@@ -60,7 +60,7 @@ pub(super) fn query(request: &Parts) -> Result<Query, ApiError> {
         }
         ["transactions", id] => Query::Transaction(id.into()),
         ["partitions", "blocked"] => Query::Blocked,
-        ["fencings"] => Query::Fencings { limit: given.bounded("limit", LIMIT, LIMIT_MOST)? },
+        ["fencings"] => Query::Fencings { limit: given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)? },
         _ => return Err(no_route(request)),
     };
     given.finish().map(|()| query)
@@ -148,7 +148,7 @@ impl<'a> Parameters<'a> {
     }
 
     fn listing(&mut self) -> Result<Listing, ApiError> {
-        Ok(Listing { prefix: self.text("prefix"), limit: self.bounded("limit", LIMIT, LIMIT_MOST)? })
+        Ok(Listing { prefix: self.text("prefix"), limit: self.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)? })
     }
 
     fn rows(&mut self) -> Result<Rows, ApiError> {

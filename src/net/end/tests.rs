@@ -1,11 +1,11 @@
-use super::{Complaints, End, SILENCE};
-use crate::wire::frame::Foreign;
+use super::{CloseReason, ConnectionLog, LOG_INTERVAL};
+use crate::wire::frame::FrameError;
 use std::time::Duration;
 use tokio::time::Instant;
 
 #[test]
 fn of_one_cause_one_line_in_ten_seconds() {
-    let complaints = Complaints::default();
+    let complaints = ConnectionLog::default();
     let start = Instant::now();
     let second = Duration::from_secs(1);
     let table = [
@@ -13,21 +13,21 @@ fn of_one_cause_one_line_in_ten_seconds() {
         ("http", start, None),
         ("http", start + 9 * second, None),
         ("tls", start + 9 * second, Some(0)),
-        ("http", start + SILENCE, Some(2)),
-        ("http", start + SILENCE + second, None),
-        ("http", start + 3 * SILENCE, Some(1)),
+        ("http", start + LOG_INTERVAL, Some(2)),
+        ("http", start + LOG_INTERVAL + second, None),
+        ("http", start + 3 * LOG_INTERVAL, Some(1)),
     ];
     for (cause, now, expected) in table {
-        assert_eq!(complaints.admits(cause, now), expected, "{cause} after {:?}", now.duration_since(start));
+        assert_eq!(complaints.should_log(cause, now), expected, "{cause} after {:?}", now.duration_since(start));
     }
 }
 
 #[test]
 fn a_line_says_what_to_do_and_shows_no_control_characters() {
-    let http = End::from(Foreign::Http).to_string();
+    let http = CloseReason::from(FrameError::Http).to_string();
     assert!(http.starts_with("an HTTP request on the Kafka port"), "{http}");
     let client = "x\n2026-01-01 INFO fake \u{1b}[2J".to_owned();
     let why = crate::wire::Malformed::Truncated;
-    let line = End::Malformed { api: crate::wire::Api::Fetch, version: 4, client, why }.to_string();
+    let line = CloseReason::Malformed { api: crate::wire::Api::Fetch, version: 4, client, why }.to_string();
     assert!(!line.contains(['\n', '\u{1b}']), "{line}: C-119");
 }

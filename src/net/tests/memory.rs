@@ -7,7 +7,7 @@ use crate::wire::frame::FrameLimits;
 #[tokio::test]
 async fn a_long_frame_passes_alone() {
     let frame = FrameLimits { max_bytes: 3 << 20, plain_max_bytes: 1 << 20 };
-    let mut broker = Broker::start(Limits { in_flight_bytes: 1 << 20, frame, ..Limits::default() }).await;
+    let mut broker = Broker::start(NetLimits { in_flight_bytes: 1 << 20, frame, ..NetLimits::default() }).await;
     let free = broker.edge.budget().free_bytes();
     let (mut first, mut second, mut third) = (broker.connect().await, broker.connect().await, broker.connect().await);
     first.write_all(&produce(1, 100_000)).await.unwrap();
@@ -37,7 +37,7 @@ async fn a_long_frame_passes_alone() {
 #[tokio::test]
 async fn a_produce_that_is_too_long_is_answered() {
     let frame = FrameLimits { max_bytes: 1 << 20, plain_max_bytes: 1 << 20 };
-    let mut broker = Broker::start(Limits { in_flight_bytes: 1 << 20, frame, ..Limits::default() }).await;
+    let mut broker = Broker::start(NetLimits { in_flight_bytes: 1 << 20, frame, ..NetLimits::default() }).await;
     let mut client = broker.connect().await;
     client.write_all(&[produce(1, 3 << 20), produce(2, 10)].concat()).await.unwrap();
     let (id, body) = read_answer(&mut client).await.unwrap();
@@ -57,15 +57,15 @@ struct Large {
 const LARGE_BYTES: usize = 5 << 20;
 
 impl Service for Large {
-    fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> Pending {
-        Box::pin(std::future::ready(Reply::Answer(vec![Bytes::from(vec![0; LARGE_BYTES])])))
+    fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> ReplyFuture {
+        Box::pin(std::future::ready(Reply::Response(vec![Bytes::from(vec![0; LARGE_BYTES])])))
     }
 
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> Pending {
+    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
         self.call(peer, request)
     }
 
-    fn is_memory_wanted(&self) -> bool {
+    fn has_memory_waiters(&self) -> bool {
         self.is_wanted
     }
 }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::{Active, Faults, Force};
-use crate::engine::catalog::Planned;
-use crate::engine::ledger::reset::Emptied;
+use super::{ActiveFault, CoordinatorFault, Faults};
+use crate::engine::catalog::TopicPlan;
+use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::{Refusal, TransactionalId};
-use crate::runtime::broker::{Broker, fresh_topic_id, misplaced};
-use crate::runtime::post::{Answer, Command};
+use crate::runtime::broker::{Broker, new_topic_id, unexpected_reply};
+use crate::runtime::messages::{Command, Reply};
 
 impl Broker {
     /// The faults that wait or last; `None` where they are not switched on.
@@ -18,7 +18,7 @@ impl Broker {
 
     /// Whether a full disk is pretended.
     #[must_use]
-    pub fn pretends_full_disk(&self) -> bool {
+    pub fn simulates_full_disk(&self) -> bool {
         self.faults.as_ref().is_some_and(|faults| faults.is_disk_full(self.clock().now()))
     }
 
@@ -28,19 +28,19 @@ impl Broker {
     /// # Errors
     /// As [`Broker::abort_txn`].
     pub async fn time_out_txn(&self, id: TransactionalId) -> Result<(), Refusal> {
-        self.ask(Command::Force(Force::TimeOut(id))).await.map(drop)
+        self.request(Command::Fault(CoordinatorFault::TimeOut(id))).await.map(drop)
     }
 
     /// Takes away the fault of this number, or all; markers that one of them held back are written now.
     ///
     /// # Errors
     /// Only when the process stops.
-    pub async fn lift_faults(&self, number: Option<u64>) -> Result<Vec<Active>, Refusal> {
+    pub async fn remove_faults(&self, number: Option<u64>) -> Result<Vec<ActiveFault>, Refusal> {
         let Some(faults) = &self.faults else { return Ok(Vec::new()) };
-        let lifted = faults.lift(number, self.clock().now());
+        let lifted = faults.remove(number, self.clock().now());
         let held: Vec<u64> = lifted.iter().filter_map(|active| active.held).collect();
         if !held.is_empty() {
-            self.ask(Command::Force(Force::ReleaseMarkers(held))).await?;
+            self.request(Command::Fault(CoordinatorFault::ReleaseMarkers(held))).await?;
         }
         Ok(lifted)
     }
@@ -50,11 +50,11 @@ impl Broker {
     ///
     /// # Errors
     /// `NotCoordinator` when there is no room to store it, or the process stops.
-    pub async fn reset(&self, declared: Vec<(String, Planned)>) -> Result<Emptied, Refusal> {
-        self.lift_faults(None).await?;
-        let drawn = declared.into_iter().map(|(name, planned)| (fresh_topic_id(), name, planned)).collect();
-        let reset = Command::Force(Force::Reset(drawn));
-        let Answer::Emptied(emptied) = self.ask(reset).await? else { return Err(misplaced()) };
+    pub async fn reset(&self, declared: Vec<(String, TopicPlan)>) -> Result<ResetSummary, Refusal> {
+        self.remove_faults(None).await?;
+        let drawn = declared.into_iter().map(|(name, planned)| (new_topic_id(), name, planned)).collect();
+        let reset = Command::Fault(CoordinatorFault::Reset(drawn));
+        let Reply::Reset(emptied) = self.request(reset).await? else { return Err(unexpected_reply()) };
         Ok(*emptied)
     }
 }

@@ -13,26 +13,26 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::catalog::Planned;
+use crate::engine::catalog::TopicPlan;
 use crate::engine::{Now, TopicId, TransactionalId};
 use crate::metrics::{FaultKind, Metrics};
 
 /// Most faults that wait or last at one time.
-pub const FAULTS_MOST: usize = 100;
+pub const MAX_FAULTS: usize = 100;
 /// Most requests that one fault meets.
-pub const COUNT_MOST: u32 = 10_000;
+pub const MAX_FAULT_COUNT: u32 = 10_000;
 /// Longest that a fault waits for what it is to meet, or lasts, in milliseconds.
-pub const LASTS_MOST_MS: i64 = 600_000;
+pub const MAX_FAULT_MS: i64 = 600_000;
 
-/// A fault that the ledger carries out by itself.
+/// A fault that the coordinator carries out by itself.
 #[derive(Debug, Clone)]
-pub enum Force {
+pub enum CoordinatorFault {
     /// The id's open transaction ends as if its timeout had passed.
     TimeOut(TransactionalId),
     /// Markers of these decisions were held back; they are to be written now.
     ReleaseMarkers(Vec<u64>),
     /// Topics, groups, offsets and open transactions go, all at once, and these topics come in the same step.
-    Reset(Vec<(TopicId, String, Planned)>),
+    Reset(Vec<(TopicId, String, TopicPlan)>),
 }
 
 /// A fault that waits for something to meet, or lasts for a time.
@@ -46,9 +46,9 @@ pub enum Fault {
         hold_ms: i64,
     },
     /// Requests are carried out, and their connection is closed instead of an answer.
-    LoseAnswer(Requests),
+    LoseAnswer(RequestPattern),
     /// Requests are answered with this error code, and not carried out.
-    Error(Requests, i16),
+    Error(RequestPattern, i16),
     /// Records and new topics are refused as on a full disk.
     DiskFull,
 }
@@ -79,7 +79,7 @@ impl Fault {
 
 /// Which requests a fault meets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Requests {
+pub struct RequestPattern {
     /// Of this API, by its key.
     pub api: i16,
     /// That name this transactional id; any if `None`.
@@ -88,9 +88,9 @@ pub struct Requests {
     pub client_id: Option<String>,
 }
 
-impl Requests {
+impl RequestPattern {
     /// Whether this request is one of them; each wish that is left open is met.
-    fn meet(&self, request: &Self) -> bool {
+    fn matches(&self, request: &Self) -> bool {
         let fits = |wish: &Option<String>, is: &Option<String>| wish.is_none() || wish == is;
         self.api == request.api
             && fits(&self.transactional_id, &request.transactional_id)
@@ -100,7 +100,7 @@ impl Requests {
 
 /// A fault that waits or lasts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Active {
+pub struct ActiveFault {
     /// By which it is lifted.
     pub number: u64,
     /// What it is.
@@ -115,21 +115,21 @@ pub struct Active {
     pub held: Option<u64>,
 }
 
-impl Active {
-    fn is_over(&self, now: Now) -> bool {
+impl ActiveFault {
+    fn is_expired(&self, now: Now) -> bool {
         self.until_mono_ms <= now.mono_ms || self.left == 0 && self.held.is_none()
     }
 }
 
 /// A fault as somebody asks for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wish {
+pub struct FaultSpec {
     /// What it is.
     pub fault: Fault,
-    /// How often it strikes, up to [`COUNT_MOST`].
+    /// How often it strikes, up to [`MAX_FAULT_COUNT`].
     pub count: u32,
-    /// How long it lasts, or waits, up to [`LASTS_MOST_MS`].
-    pub lasts_ms: i64,
+    /// How long it lasts, or waits, up to [`MAX_FAULT_MS`].
+    pub duration_ms: i64,
     /// Who asks.
     pub operator: String,
 }
@@ -139,13 +139,13 @@ pub struct Faults {
     metrics: Arc<Metrics>,
     /// How many there are: where there is none, nobody waits for the lock.
     count: AtomicUsize,
-    state: Mutex<State>,
+    state: Mutex<FaultList>,
 }
 
 #[derive(Default)]
-struct State {
+struct FaultList {
     last: u64,
-    active: Vec<Active>,
+    active: Vec<ActiveFault>,
 }
 
 impl Faults {
@@ -155,20 +155,20 @@ impl Faults {
         Self { metrics, count: AtomicUsize::new(0), state: Mutex::default() }
     }
 
-    /// Adds a fault; `None` when there are [`FAULTS_MOST`] already.
+    /// Adds a fault; `None` when there are [`MAX_FAULTS`] already.
     #[must_use]
-    pub fn add(&self, wish: Wish, now: Now) -> Option<Active> {
-        let Wish { fault, count, lasts_ms, operator } = wish;
+    pub fn add(&self, wish: FaultSpec, now: Now) -> Option<ActiveFault> {
+        let FaultSpec { fault, count, duration_ms: lasts_ms, operator } = wish;
         self.change(now, |state| {
-            if state.active.len() >= FAULTS_MOST {
+            if state.active.len() >= MAX_FAULTS {
                 return None;
             }
             state.last = state.last.saturating_add(1);
-            let until_mono_ms = now.mono_ms.saturating_add(lasts_ms.min(LASTS_MOST_MS));
-            let left = count.min(COUNT_MOST);
-            let added = Active { number: state.last, fault, left, until_mono_ms, operator, held: None };
+            let until_mono_ms = now.mono_ms.saturating_add(lasts_ms.min(MAX_FAULT_MS));
+            let left = count.min(MAX_FAULT_COUNT);
+            let added = ActiveFault { number: state.last, fault, left, until_mono_ms, operator, held: None };
             if added.fault == Fault::DiskFull {
-                self.tell(&added);
+                self.report(&added);
             }
             state.active.push(added.clone());
             Some(added)
@@ -177,13 +177,13 @@ impl Faults {
 
     /// Those that wait or last, in the order in which they came.
     #[must_use]
-    pub fn active(&self, now: Now) -> Vec<Active> {
+    pub fn active(&self, now: Now) -> Vec<ActiveFault> {
         self.change(now, |state| state.active.clone())
     }
 
     /// Takes away the fault of this number, or all. Markers that one of them holds are the caller's to release.
     #[must_use]
-    pub fn lift(&self, number: Option<u64>, now: Now) -> Vec<Active> {
+    pub fn remove(&self, number: Option<u64>, now: Now) -> Vec<ActiveFault> {
         self.change(now, |state| {
             state.active.extract_if(.., |fault| number.is_none_or(|number| fault.number == number)).collect()
         })
@@ -191,7 +191,7 @@ impl Faults {
 
     /// Whether a fault may meet requests of this API.
     #[must_use]
-    pub fn concern(&self, api: i16) -> bool {
+    pub fn affects(&self, api: i16) -> bool {
         self.is_any()
             && self.state.lock().active.iter().any(|active| match &active.fault {
                 Fault::LoseAnswer(requests) | Fault::Error(requests, _) => requests.api == api,
@@ -199,32 +199,32 @@ impl Faults {
             })
     }
 
-    /// The error code that this request is to be answered with. It counts once [`Faults::strike`] has been told.
+    /// The error code that this request is to be answered with. It counts once [`Faults::trigger`] has been told.
     #[must_use]
-    pub fn error_for(&self, request: &Requests, now: Now) -> Option<(u64, i16)> {
+    pub fn error_for(&self, request: &RequestPattern, now: Now) -> Option<(u64, i16)> {
         self.find(now, |fault| match fault {
-            Fault::Error(requests, code) if requests.meet(request) => Some(*code),
+            Fault::Error(requests, code) if requests.matches(request) => Some(*code),
             Fault::Error(..) | Fault::LoseAnswer(_) | Fault::HoldMarkers { .. } | Fault::DiskFull => None,
         })
     }
 
     /// Whether the answer to this request, which was carried out, is to be lost. It counts as lost then.
     #[must_use]
-    pub fn loses_answer(&self, request: &Requests, now: Now) -> bool {
+    pub fn loses_response(&self, request: &RequestPattern, now: Now) -> bool {
         let found = self.find(now, |fault| match fault {
-            Fault::LoseAnswer(requests) if requests.meet(request) => Some(()),
+            Fault::LoseAnswer(requests) if requests.matches(request) => Some(()),
             Fault::Error(..) | Fault::LoseAnswer(_) | Fault::HoldMarkers { .. } | Fault::DiskFull => None,
         });
-        found.is_some_and(|(number, ())| self.strike(number, now))
+        found.is_some_and(|(number, ())| self.trigger(number, now))
     }
 
     /// The fault strikes once more; false if another request came first and it is over.
     #[must_use]
-    pub fn strike(&self, number: u64, now: Now) -> bool {
+    pub fn trigger(&self, number: u64, now: Now) -> bool {
         self.change(now, |state| {
             let Some(active) = state.active.iter_mut().find(|active| active.number == number) else { return false };
             active.left = active.left.saturating_sub(1);
-            self.tell(active);
+            self.report(active);
             true
         })
     }
@@ -246,7 +246,7 @@ impl Faults {
             })?;
             let until_mono_ms = now.mono_ms.saturating_add(hold_ms);
             (active.left, active.held, active.until_mono_ms) = (0, Some(debt), until_mono_ms);
-            self.tell(active);
+            self.report(active);
             Some(until_mono_ms)
         })
     }
@@ -267,23 +267,23 @@ impl Faults {
             return None;
         }
         let state = self.state.lock();
-        let lasting = state.active.iter().filter(|active| !active.is_over(now));
+        let lasting = state.active.iter().filter(|active| !active.is_expired(now));
         lasting.filter_map(|active| Some((active.number, wanted(&active.fault)?))).next()
     }
 
     /// Changes the list. What is over is taken out before and after.
-    fn change<T>(&self, now: Now, change: impl FnOnce(&mut State) -> T) -> T {
+    fn change<T>(&self, now: Now, change: impl FnOnce(&mut FaultList) -> T) -> T {
         let mut state = self.state.lock();
-        state.active.retain(|active| !active.is_over(now));
+        state.active.retain(|active| !active.is_expired(now));
         let result = change(&mut state);
-        state.active.retain(|active| !active.is_over(now));
+        state.active.retain(|active| !active.is_expired(now));
         self.count.store(state.active.len(), Ordering::Relaxed);
         result
     }
 
-    fn tell(&self, active: &Active) {
+    fn report(&self, active: &ActiveFault) {
         self.metrics.fault(active.fault.kind());
-        let Active { number, left, operator, .. } = active;
+        let ActiveFault { number, left, operator, .. } = active;
         let fault = active.fault.name();
         tracing::warn!(target: "oncelog::audit", number, fault, left, ?operator, "a fault that was asked for takes effect");
     }

@@ -15,12 +15,12 @@ fn faults() -> Faults {
     Faults::new(Arc::new(Metrics::new(&Config::builtin(), &[]).unwrap()))
 }
 
-fn requests(api: i16, id: Option<&str>, client: Option<&str>) -> Requests {
-    Requests { api, transactional_id: id.map(str::to_owned), client_id: client.map(str::to_owned) }
+fn requests(api: i16, id: Option<&str>, client: Option<&str>) -> RequestPattern {
+    RequestPattern { api, transactional_id: id.map(str::to_owned), client_id: client.map(str::to_owned) }
 }
 
-fn wish(fault: Fault, count: u32, lasts_ms: i64) -> Wish {
-    Wish { fault, count, lasts_ms, operator: "ada".to_owned() }
+fn wish(fault: Fault, count: u32, lasts_ms: i64) -> FaultSpec {
+    FaultSpec { fault, count, duration_ms: lasts_ms, operator: "ada".to_owned() }
 }
 
 #[test]
@@ -46,13 +46,13 @@ fn each_fault_ends_by_itself() {
     let faults = faults();
     let request = requests(END_TXN, Some("a"), None);
     faults.add(wish(Fault::LoseAnswer(requests(END_TXN, None, None)), 2, 10), at(0)).unwrap();
-    assert_eq!([(); 3].map(|()| faults.loses_answer(&request, at(0))), [true, true, false], "after so many");
+    assert_eq!([(); 3].map(|()| faults.loses_response(&request, at(0))), [true, true, false], "after so many");
     faults.add(wish(Fault::LoseAnswer(requests(END_TXN, None, None)), u32::MAX, i64::MAX), at(0)).unwrap();
-    assert_eq!(faults.active(at(LASTS_MOST_MS - 1))[0].left, COUNT_MOST);
-    assert!(!faults.loses_answer(&request, at(LASTS_MOST_MS)), "after the longest time there is");
+    assert_eq!(faults.active(at(MAX_FAULT_MS - 1))[0].left, MAX_FAULT_COUNT);
+    assert!(!faults.loses_response(&request, at(MAX_FAULT_MS)), "after the longest time there is");
     faults.add(wish(Fault::DiskFull, 1, 10), at(0)).unwrap();
     assert_eq!((faults.is_disk_full(at(9)), faults.is_disk_full(at(10))), (true, false));
-    assert!(faults.active(at(LASTS_MOST_MS)).is_empty());
+    assert!(faults.active(at(MAX_FAULT_MS)).is_empty());
 }
 
 #[test]
@@ -70,12 +70,12 @@ fn markers_are_held_for_a_time_that_begins_with_the_commit() {
 #[test]
 fn there_are_only_so_many_and_they_can_be_lifted() {
     let faults = faults();
-    for _ in 0..FAULTS_MOST {
+    for _ in 0..MAX_FAULTS {
         faults.add(wish(Fault::DiskFull, 1, 10), at(0)).unwrap();
     }
     assert_eq!(faults.add(wish(Fault::DiskFull, 1, 10), at(0)), None);
-    assert_eq!(faults.lift(Some(3), at(0))[0].number, 3);
-    assert!(faults.lift(Some(3), at(0)).is_empty());
-    assert_eq!(faults.lift(None, at(0)).len(), FAULTS_MOST - 1);
+    assert_eq!(faults.remove(Some(3), at(0))[0].number, 3);
+    assert!(faults.remove(Some(3), at(0)).is_empty());
+    assert_eq!(faults.remove(None, at(0)).len(), MAX_FAULTS - 1);
     assert!(!faults.is_disk_full(at(0)));
 }

@@ -1,6 +1,6 @@
 //! Group commit: everything that waits for the disk waits here, in the order of the journal's entries.
 //!
-//! * The ledger queues a commit before it sends anything that rests on it. So a transaction's records are behind the row that
+//! * The coordinator queues a commit before it sends anything that rests on it. So a transaction's records are behind the row that
 //!   let it write, and its markers are behind the decision, and one flush covers both.
 //! * A partition queues a small append as it is. It flushes a large one in its own file, and then queues only the new end.
 //! * Readers see an append, and its producer is answered, when the entry is on disk.
@@ -16,18 +16,18 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::clock::Clock;
 use crate::config::Durability;
-use crate::engine::PartId;
+use crate::engine::PartitionId;
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::{Metrics, SyncedFile};
-use crate::runtime::ledger::{Needs, Turn};
-use crate::runtime::partition::Syncing;
-use crate::runtime::partition::published::{Availability, Published, Shared};
-use crate::runtime::post::{PartLetter, Post};
+use crate::runtime::coordinator::{CoordinatorTurn, FlushLevel};
+use crate::runtime::messages::{Outgoing, PartitionMessage};
+use crate::runtime::partition::PendingFlush;
+use crate::runtime::partition::published::{Availability, Published, SharedPartition};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::flush_queue::FlushQueue;
 use crate::store::journal::{Group, Journal};
-use crate::store::lane::Lane;
-use crate::store::space::{Room, Space};
+use crate::store::space::{Space, SpaceLevel};
 use threads::Demand;
 
 /// From this many files on, one flush of the whole file system is cheaper than one for each.
@@ -37,7 +37,7 @@ const SYNC_ALL_FILES: usize = 32;
 pub type FlushRows = Box<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
 
 /// What group commit works with besides the journal.
-pub struct Storage {
+pub struct CommitStorage {
     /// The data directory.
     pub disk: Arc<dyn Disk>,
     /// Its free space.
@@ -50,11 +50,11 @@ pub struct Storage {
 
 /// The journal and those that wait for it.
 pub struct GroupCommit {
-    storage: Storage,
+    storage: CommitStorage,
     clock: Clock,
     metrics: Arc<Metrics>,
     state: Mutex<State>,
-    waiters: Lane<Waiter>,
+    waiters: FlushQueue<Waiter>,
     writer: Condvar,
     settler: Condvar,
     /// How many transactions are under way.
@@ -63,22 +63,22 @@ pub struct GroupCommit {
 
 struct State {
     journal: Journal,
-    /// The entry of the ledger's last commit.
+    /// The entry of the coordinator's last commit.
     rows_entry: u64,
     demand: Demand,
 }
 
 enum Waiter {
-    Post(Post),
+    Outgoing(Outgoing),
     /// A partition, and what its readers may see.
-    View(Arc<Shared>, Published),
+    View(Arc<SharedPartition>, Published),
 }
 
 impl Waiter {
-    fn leave(self, posts: &mut Vec<Post>) {
+    fn release(self, outbox: &mut Vec<Outgoing>) {
         match self {
-            Self::Post(post) => posts.push(post),
-            Self::View(shared, view) => posts.append(&mut shared.synced(view)),
+            Self::Outgoing(outgoing) => outbox.push(outgoing),
+            Self::View(shared, view) => outbox.append(&mut shared.synced(view)),
         }
     }
 }
@@ -86,104 +86,115 @@ impl Waiter {
 impl GroupCommit {
     /// Group commit over an empty journal.
     #[must_use]
-    pub fn new(journal: Journal, storage: Storage, clock: Clock, metrics: Arc<Metrics>) -> Self {
+    pub fn new(journal: Journal, storage: CommitStorage, clock: Clock, metrics: Arc<Metrics>) -> Self {
         let state = Mutex::new(State { journal, rows_entry: 0, demand: Demand::default() });
         Self {
             storage,
             clock,
             metrics,
             state,
-            waiters: Lane::new(0),
+            waiters: FlushQueue::new(0),
             writer: Condvar::new(),
             settler: Condvar::new(),
             transactions: AtomicUsize::new(0),
         }
     }
 
-    /// Takes a turn of the ledger, and returns the posts that may leave now.
+    /// Takes a turn of the coordinator, and returns the outgoing messages that may leave now.
     #[must_use]
-    pub fn commit(&self, turn: Turn) -> Vec<Post> {
-        let Turn { mut at_once, mut held, markers, commits, redo, needs } = turn;
+    pub fn commit(&self, turn: CoordinatorTurn) -> Vec<Outgoing> {
+        let CoordinatorTurn { mut at_once, mut held, markers, commits, redo, needs } = turn;
         let mut state = self.state.lock();
-        if commits > 0 && (self.storage.durability == Durability::Strict || needs == Needs::Disk) {
-            state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == Needs::AsSet));
+        if commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
+            state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == FlushLevel::Configured));
         }
         for (part, orders) in markers {
             // A marker may be written before its decision is on disk only where a start could remove it again.
-            let is_safe = state.journal.knows(part) || is_in(Bug::MarkerIntoUnknownLog);
-            if is_safe { &mut at_once } else { &mut held }.push(Post::Part(part, PartLetter::Mark(orders)));
+            let is_safe = state.journal.tracks_end(part) || is_in(Bug::MarkerIntoUnknownLog);
+            if is_safe { &mut at_once } else { &mut held }
+                .push(Outgoing::Partition(part, PartitionMessage::WriteMarkers(orders)));
         }
-        let (entry, mut posts) = (state.rows_entry, Vec::new());
+        let (entry, mut outbox) = (state.rows_entry, Vec::new());
         drop(state);
-        held.into_iter().for_each(|post| self.wait(entry, Waiter::Post(post), &mut posts));
-        posts.append(&mut at_once);
-        posts
+        held.into_iter().for_each(|outgoing| self.wait(entry, Waiter::Outgoing(outgoing), &mut outbox));
+        outbox.append(&mut at_once);
+        outbox
     }
 
-    /// Takes what a partition's turn has written, before its next turn begins. Posts that may leave are added to `posts`.
+    /// Takes what a partition's turn has written, before its next turn begins. Posts that may leave are added to `outgoing messages`.
     /// If a flush is returned, the caller runs it and then calls [`flushed`](Self::flushed).
     #[must_use]
-    pub fn append(&self, shared: &Arc<Shared>, written: Syncing, posts: &mut Vec<Post>) -> Option<Syncing> {
+    pub fn append(
+        &self,
+        shared: &Arc<SharedPartition>,
+        written: PendingFlush,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
         let mut flushes = shared.flushes.lock();
         if flushes.is_in_flight && !(is_in(Bug::SmallOvertakesLarge) && written.batches.is_some()) {
             // An entry vouches for everything before it, so this append has to wait.
             flushes.waiting = Some(match flushes.waiting.take() {
-                Some(before) => before.and(written),
+                Some(before) => before.merge(written),
                 None => written,
             });
             return None;
         }
-        let flush = self.queue_if_small(shared, written, &mut flushes.last_entry, posts);
+        let flush = self.queue_if_small(shared, written, &mut flushes.last_entry, outbox);
         flushes.is_in_flight |= flush.is_some();
         flush
     }
 
     /// Takes a flush that has succeeded, and returns the partition's next one.
     #[must_use]
-    pub fn flushed(&self, shared: &Arc<Shared>, done: &Syncing, posts: &mut Vec<Post>) -> Option<Syncing> {
+    pub fn flushed(
+        &self,
+        shared: &Arc<SharedPartition>,
+        done: &PendingFlush,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
         let mut flushes = shared.flushes.lock();
         if shared.published().availability != Availability::Gone {
-            let entry = self.state.lock().journal.add_end(done.part, done.job.mark());
+            let entry = self.state.lock().journal.add_end(done.part, done.job.position());
             // Other batches rest on no row, and a start keeps them unless an unproven marker lies before them.
             if done.is_transactional {
                 flushes.last_entry = entry;
             }
         }
-        self.wait(flushes.last_entry, Waiter::View(Arc::clone(shared), done.then), posts);
+        self.wait(flushes.last_entry, Waiter::View(Arc::clone(shared), done.view), outbox);
         let next = flushes.waiting.take();
-        let next = next.and_then(|next| self.queue_if_small(shared, next, &mut flushes.last_entry, posts));
+        let next = next.and_then(|next| self.queue_if_small(shared, next, &mut flushes.last_entry, outbox));
         flushes.is_in_flight = next.is_some();
         next
     }
 
     fn queue_if_small(
         &self,
-        shared: &Arc<Shared>,
-        mut written: Syncing,
+        shared: &Arc<SharedPartition>,
+        mut written: PendingFlush,
         last_entry: &mut u64,
-        posts: &mut Vec<Post>,
-    ) -> Option<Syncing> {
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
         let is_gone = shared.published().availability == Availability::Gone;
         let mut state = self.state.lock();
-        let Some(batches) = written.batches.take().filter(|batches| !is_gone && state.journal.takes(batches.len()))
+        let Some(batches) = written.batches.take().filter(|batches| !is_gone && state.journal.accepts(batches.len()))
         else {
             return Some(written);
         };
         *last_entry = state.journal.add_batches(written.part, written.job, batches);
         drop(state);
-        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.then), posts);
+        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
         None
     }
 
-    fn wait(&self, entry: u64, waiter: Waiter, posts: &mut Vec<Post>) {
+    fn wait(&self, entry: u64, waiter: Waiter, outbox: &mut Vec<Outgoing>) {
         match self.waiters.wait(entry, waiter) {
-            Some(waiter) => waiter.leave(posts),
+            Some(waiter) => waiter.release(outbox),
             None => self.demand(entry),
         }
     }
 
     /// Lets go of a deleted partition's file.
-    pub fn forget(&self, part: PartId) {
+    pub fn forget(&self, part: PartitionId) {
         let file = self.state.lock().journal.forget(part);
         drop(file);
     }
@@ -209,10 +220,10 @@ impl GroupCommit {
         &self,
         group: &Group,
         buffer: &mut Vec<u8>,
-        mut deliver: impl FnMut(Vec<Post>),
+        mut deliver: impl FnMut(Vec<Outgoing>),
     ) -> Result<(), StoreError> {
         if group.flushes_rows {
-            self.timed(SyncedFile::Ledger, &self.storage.flush_rows)?;
+            self.timed(SyncedFile::MetaDb, &self.storage.flush_rows)?;
         }
         if group.has_file() {
             let written = match self.timed(SyncedFile::Journal, || group.write(buffer)) {
@@ -227,10 +238,10 @@ impl GroupCommit {
             })?;
         }
         self.state.lock().journal.written(group);
-        self.waiters.reach(group.last_entry, |waiters| {
-            let mut posts = Vec::with_capacity(waiters.len());
-            waiters.into_iter().for_each(|waiter| waiter.leave(&mut posts));
-            deliver(posts);
+        self.waiters.advance_with(group.last_entry, |waiters| {
+            let mut outbox = Vec::with_capacity(waiters.len());
+            waiters.into_iter().for_each(|waiter| waiter.release(&mut outbox));
+            deliver(outbox);
         });
         Ok(())
     }
@@ -255,7 +266,7 @@ impl GroupCommit {
             settlement.logs.iter().try_for_each(|job| self.timed(SyncedFile::Log, || job.run()))?;
         }
         if settlement.flushes_rows {
-            self.timed(SyncedFile::Ledger, &self.storage.flush_rows)?;
+            self.timed(SyncedFile::MetaDb, &self.storage.flush_rows)?;
         }
         self.state.lock().journal.settled(&settlement);
         Ok(())
@@ -267,7 +278,7 @@ impl GroupCommit {
     /// `Broken`. Without room the half just stays shorter.
     pub fn extend(&self) -> Result<bool, StoreError> {
         let Some(extension) = self.state.lock().journal.next_extension() else { return Ok(false) };
-        let written = match (self.storage.space.room() == Room::Ample).then(|| extension.write()) {
+        let written = match (self.storage.space.level() == SpaceLevel::Ample).then(|| extension.write()) {
             Some(Ok(())) => Some(&extension),
             None | Some(Err(StoreError::Full(_) | StoreError::Busy(_))) => None,
             Some(Err(error)) => return Err(error),

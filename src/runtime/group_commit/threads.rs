@@ -73,9 +73,9 @@ impl GroupCommit {
 
     /// The last entry that was waited for, if nobody waits any more.
     #[must_use]
-    pub fn rests_at(&self) -> Option<u64> {
+    pub fn idle_at(&self) -> Option<u64> {
         let entry = self.state.lock().demand.entry;
-        (self.waiters.is_at() >= entry).then_some(entry)
+        (self.waiters.position() >= entry).then_some(entry)
     }
 
     /// Ends both threads. The writer first writes what it can.
@@ -92,10 +92,10 @@ impl GroupCommit {
     pub fn run_writer(&self, router: &Router) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
         while let Some(group) = self.await_group()
-            && router.why_broken().is_none()
+            && router.failure().is_none()
         {
             let began = self.clock.exact();
-            self.write(&group, &mut buffer, |posts| router.deliver_all(posts))?;
+            self.write(&group, &mut buffer, |outbox| router.deliver_all(outbox))?;
             self.linger(self.clock.exact().saturating_sub(began));
         }
         Ok(())
@@ -113,7 +113,7 @@ impl GroupCommit {
         }
     }
 
-    /// How many transactions were under way after the ledger's last turn.
+    /// How many transactions were under way after the coordinator's last turn.
     pub(in crate::runtime) fn transactions(&self) -> usize {
         self.transactions.load(Ordering::Relaxed)
     }

@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-pub use timeline::{End, InGroup, InPartition, Timeline};
+pub use timeline::{InGroup, InPartition, TimedEnd, Timeline};
 
 use crate::clock::Clock;
 use crate::engine::batch::Header;
-use crate::engine::ledger::clients::Client;
+use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::txn::{Addition, Ongoing};
-use crate::engine::{PartId, Producer, TransactionalId};
+use crate::engine::{PartitionId, Producer, TransactionalId};
 use crate::metrics::FencingReason;
 use crate::runtime::fencing::Fencing;
 use crate::runtime::tracks::Moment;
@@ -53,7 +53,7 @@ pub struct PastFencing {
     /// The producer id and epoch that replaced it.
     pub new: Producer,
     /// The client that has the id since then.
-    pub client: Option<Arc<Client>>,
+    pub client: Option<Arc<TxnClient>>,
     /// The operator who asked for it.
     pub operator: Option<String>,
 }
@@ -68,7 +68,7 @@ impl History {
     /// Copies of the newest `most` transactions that are `wanted`, the newest first.
     pub fn timelines(&self, most: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
         let all = self.current();
-        let newest = all.over.iter().chain(all.running.values()).rev().map(Box::as_ref);
+        let newest = all.finished.iter().chain(all.running.values()).rev().map(Box::as_ref);
         newest.filter(|own| wanted(own)).take(most).cloned().collect()
     }
 
@@ -126,7 +126,7 @@ impl History {
     }
 
     /// These batches are in the partition's file, at the offsets that their headers name.
-    pub(super) fn wrote(&self, part: PartId, batches: &[Header]) {
+    pub(super) fn wrote(&self, part: PartitionId, batches: &[Header]) {
         for batch in batches.iter().filter(|batch| batch.is_transactional()) {
             self.report(Report::Wrote {
                 producer_id: batch.producer_id,
@@ -139,17 +139,17 @@ impl History {
     /// Takes the moments of a transaction's end.
     pub(super) fn note(&self, moment: &Moment<'_>) {
         self.report(match *moment {
-            Moment::Asked { number, outcome, cause } => Report::Asked { number, outcome, cause },
+            Moment::EndRequested { number, outcome, cause } => Report::EndRequested { number, outcome, cause },
             Moment::Sealed { number, part } => Report::Sealed { number, part },
             Moment::Decided { number, debt: seq, outcome, cause, partitions, .. } => {
                 Report::Decided { number, seq, outcome, cause, partitions }
             }
-            Moment::Marked { debt: seq, part, result } => Report::Marked { seq, part, result },
-            Moment::Over { debt: seq } => Report::Over { seq },
+            Moment::MarkerReported { debt: seq, part, result } => Report::MarkerReported { seq, part, result },
+            Moment::Finished { debt: seq } => Report::Finished { seq },
             Moment::Begun { .. }
-            | Moment::Ordered { .. }
+            | Moment::MarkerRequested { .. }
             | Moment::Undone { .. }
-            | Moment::Appended { .. }
+            | Moment::MarkerAppended { .. }
             | Moment::Fenced { .. } => return,
         });
     }

@@ -1,17 +1,17 @@
 use super::*;
 use crate::engine::Outcome;
-use crate::engine::txn::end::Cause;
+use crate::engine::txn::end::EndCause;
 
 fn begin(history: &History, number: u64, id: &str) {
     let producer = Producer { id: number.cast_signed(), epoch: 0 };
     history.begun(number, id.into(), producer, 0);
-    history.added(producer.id, &Addition::Parts([PartId(1), PartId(2)].into()), 0);
+    history.added(producer.id, &Addition::Parts([PartitionId(1), PartitionId(2)].into()), 0);
 }
 
 fn commit(history: &History, number: u64) {
-    let (outcome, cause) = (Outcome::Commit, Cause::Client);
+    let (outcome, cause) = (Outcome::Commit, EndCause::Client);
     history.note(&Moment::Decided { number, debt: Some(number), outcome, cause, places: &[], partitions: 2 });
-    history.note(&Moment::Over { debt: number });
+    history.note(&Moment::Finished { debt: number });
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn an_open_transaction_outlives_any_number_of_later_ones() {
     }
     assert_eq!(history.timelines(9, |own| own.id.as_str() == "hangs").len(), 1);
     let all = history.current();
-    assert!((TRANSACTIONS..=TRANSACTIONS + 1).contains(&all.over.len()));
+    assert!((TRANSACTIONS..=TRANSACTIONS + 1).contains(&all.finished.len()));
     assert_eq!((all.running.len(), all.by_producer.len(), all.by_decision.len()), (1, 1, 0));
 }
 
@@ -40,7 +40,7 @@ fn long_ids_stay_within_the_memory_whether_their_transactions_end_or_not() {
             }
         }
         let all = history.current();
-        let bytes: usize = all.over.iter().chain(all.running.values()).map(|own| own.bytes()).sum();
+        let bytes: usize = all.finished.iter().chain(all.running.values()).map(|own| own.bytes()).sum();
         assert!(bytes.abs_diff(1 << 20) < 32_000, "{bytes}");
         assert_eq!(all.bytes, bytes);
     }

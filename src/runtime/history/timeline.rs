@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use crate::engine::txn::end::Cause;
-use crate::engine::{GroupId, Offset, Outcome, PartId, Producer, TransactionalId};
-use crate::runtime::post::MarkResult;
+use crate::engine::txn::end::EndCause;
+use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, TransactionalId};
+use crate::runtime::messages::MarkerStatus;
 
 /// Partitions, and groups, of one transaction that are remembered one by one. Further ones are only counted.
-const DETAILED: usize = 64;
+const MAX_DETAILED: usize = 64;
 
 /// One transaction from its beginning to its last marker.
 #[derive(Debug, Clone)]
@@ -26,35 +26,35 @@ pub struct Timeline {
     /// The first of the groups whose offsets it carries.
     pub groups: Vec<InGroup>,
     /// The last request to end it.
-    pub asked: Option<End>,
+    pub requested: Option<TimedEnd>,
     /// When the last partition was sealed.
     pub sealed_us: Option<i64>,
     /// The decision.
-    pub decided: Option<End>,
+    pub decided: Option<TimedEnd>,
     /// How many partitions it had at the decision.
     pub partitions: usize,
     /// When the first marker was on disk, and the decision with it.
     pub flushed_us: Option<i64>,
     /// When the last marker was on disk.
-    pub over_us: Option<i64>,
+    pub finished_us: Option<i64>,
 }
 
 /// A request to end a transaction, or the decision.
 #[derive(Debug, Clone, Copy)]
-pub struct End {
+pub struct TimedEnd {
     /// When it came.
     pub at_us: i64,
     /// Commit or abort.
     pub outcome: Outcome,
     /// Who wanted it.
-    pub cause: Cause,
+    pub cause: EndCause,
 }
 
 /// A transaction in one partition.
 #[derive(Debug, Clone)]
 pub struct InPartition {
     /// The partition.
-    pub part: PartId,
+    pub part: PartitionId,
     /// When it was added.
     pub added_us: i64,
     /// How many records were written.
@@ -66,7 +66,7 @@ pub struct InPartition {
     /// When it was sealed.
     pub sealed_us: Option<i64>,
     /// The last news of its marker, and when that came.
-    pub marker: Option<(i64, MarkResult)>,
+    pub marker: Option<(i64, MarkerStatus)>,
 }
 
 /// A transaction's offsets of one group.
@@ -90,12 +90,12 @@ impl Timeline {
             records: Some(0),
             parts: Vec::new(),
             groups: Vec::new(),
-            asked: None,
+            requested: None,
             sealed_us: None,
             decided: None,
             partitions: 0,
             flushed_us: None,
-            over_us: None,
+            finished_us: None,
         }
     }
 
@@ -106,12 +106,12 @@ impl Timeline {
         size_of::<Self>() + self.id.as_str().len() + names + lists
     }
 
-    pub(super) fn part(&mut self, part: PartId) -> Option<&mut InPartition> {
+    pub(super) fn part(&mut self, part: PartitionId) -> Option<&mut InPartition> {
         self.parts.iter_mut().find(|own| own.part == part)
     }
 
-    pub(super) fn add_part(&mut self, part: PartId, added_us: i64) {
-        if self.parts.len() < DETAILED && self.part(part).is_none() {
+    pub(super) fn add_part(&mut self, part: PartitionId, added_us: i64) {
+        if self.parts.len() < MAX_DETAILED && self.part(part).is_none() {
             self.parts.reserve_exact(1);
             self.parts.push(InPartition {
                 part,
@@ -128,13 +128,13 @@ impl Timeline {
     pub(super) fn add_group(&mut self, group: &GroupId, offsets: usize, at_us: i64) {
         if let Some(known) = self.groups.iter_mut().find(|own| own.group == *group) {
             (known.at_us, known.offsets) = (at_us, known.offsets.max(offsets));
-        } else if self.groups.len() < DETAILED {
+        } else if self.groups.len() < MAX_DETAILED {
             self.groups.reserve_exact(1);
             self.groups.push(InGroup { group: group.clone(), at_us, offsets });
         }
     }
 
-    pub(super) fn add_records(&mut self, part: PartId, offsets: Range<Offset>, at_us: i64) {
+    pub(super) fn add_records(&mut self, part: PartitionId, offsets: Range<Offset>, at_us: i64) {
         let count = offsets.end.saturating_sub(offsets.start);
         self.records = self.records.map(|records| records.saturating_add(count));
         if let Some(own) = self.part(part) {

@@ -3,22 +3,22 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use super::{End, TRANSACTIONS, Timeline};
-use crate::engine::txn::end::Cause;
-use crate::engine::{GroupId, Offset, Outcome, PartId, Producer, TransactionalId};
-use crate::runtime::post::MarkResult;
+use super::{TRANSACTIONS, TimedEnd, Timeline};
+use crate::engine::txn::end::EndCause;
+use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, TransactionalId};
+use crate::runtime::messages::MarkerStatus;
 
 /// What an owner reported of a transaction.
 pub(super) enum Report {
     Begun { number: u64, id: TransactionalId, producer: Producer, wall_ms: i64 },
-    Partition { producer_id: i64, part: PartId },
+    Partition { producer_id: i64, part: PartitionId },
     Group { producer_id: i64, group: GroupId, offsets: usize },
-    Wrote { producer_id: i64, part: PartId, offsets: Range<Offset> },
-    Asked { number: u64, outcome: Outcome, cause: Cause },
-    Sealed { number: u64, part: PartId },
-    Decided { number: u64, seq: Option<u64>, outcome: Outcome, cause: Cause, partitions: usize },
-    Marked { seq: u64, part: PartId, result: MarkResult },
-    Over { seq: u64 },
+    Wrote { producer_id: i64, part: PartitionId, offsets: Range<Offset> },
+    EndRequested { number: u64, outcome: Outcome, cause: EndCause },
+    Sealed { number: u64, part: PartitionId },
+    Decided { number: u64, seq: Option<u64>, outcome: Outcome, cause: EndCause, partitions: usize },
+    MarkerReported { seq: u64, part: PartitionId, result: MarkerStatus },
+    Finished { seq: u64 },
 }
 
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub(super) struct Timelines {
     /// The number of the transaction of each decision whose markers are pending.
     pub(super) by_decision: BTreeMap<u64, u64>,
     /// The oldest first.
-    pub(super) over: VecDeque<Box<Timeline>>,
+    pub(super) finished: VecDeque<Box<Timeline>>,
     pub(super) bytes: usize,
     /// When the newest of the forgotten transactions began.
     pub(super) forgotten_wall_ms: Option<i64>,
@@ -60,8 +60,10 @@ impl Timelines {
             Report::Wrote { producer_id, part, offsets } => {
                 self.change(Key::Producer(producer_id), now_us, |own, at_us| own.add_records(part, offsets, at_us));
             }
-            Report::Asked { number, outcome, cause } => {
-                self.change(Key::Number(number), now_us, |own, at_us| own.asked = Some(End { at_us, outcome, cause }));
+            Report::EndRequested { number, outcome, cause } => {
+                self.change(Key::Number(number), now_us, |own, at_us| {
+                    own.requested = Some(TimedEnd { at_us, outcome, cause })
+                });
             }
             Report::Sealed { number, part } => self.change(Key::Number(number), now_us, |own, at_us| {
                 own.sealed_us = Some(at_us);
@@ -69,7 +71,7 @@ impl Timelines {
             }),
             Report::Decided { number, seq, outcome, cause, partitions } => {
                 let Some(own) = self.running.get_mut(&number) else { return };
-                own.decided = Some(End { at_us: now_us.saturating_sub(own.began_mono_us), outcome, cause });
+                own.decided = Some(TimedEnd { at_us: now_us.saturating_sub(own.began_mono_us), outcome, cause });
                 own.partitions = partitions;
                 self.by_producer.remove(&own.producer.id);
                 match seq {
@@ -77,11 +79,11 @@ impl Timelines {
                     None => self.finish(number, now_us),
                 }
             }
-            Report::Marked { seq, part, result } => self.change(Key::Decision(seq), now_us, |own, at_us| {
-                own.flushed_us = own.flushed_us.or((result == MarkResult::Synced).then_some(at_us));
+            Report::MarkerReported { seq, part, result } => self.change(Key::Decision(seq), now_us, |own, at_us| {
+                own.flushed_us = own.flushed_us.or((result == MarkerStatus::Synced).then_some(at_us));
                 own.part(part).into_iter().for_each(|part| part.marker = Some((at_us, result)));
             }),
-            Report::Over { seq } => {
+            Report::Finished { seq } => {
                 if let Some(number) = self.by_decision.remove(&seq) {
                     self.finish(number, now_us);
                 }
@@ -90,7 +92,7 @@ impl Timelines {
     }
 
     pub(super) fn insert(&mut self, number: u64, timeline: Timeline, most_bytes: usize) {
-        if self.make_room(most_bytes) {
+        if self.evict(most_bytes) {
             self.bytes += timeline.bytes();
             self.by_producer.insert(timeline.producer.id, number);
             self.running.insert(number, Box::new(timeline));
@@ -99,7 +101,7 @@ impl Timelines {
 
     /// A change that may take more memory.
     fn grow(&mut self, producer_id: i64, now_us: i64, most_bytes: usize, change: impl FnOnce(&mut Timeline, i64)) {
-        let has_room = self.make_room(most_bytes);
+        let has_room = self.evict(most_bytes);
         let Some(timeline) = self.find(Key::Producer(producer_id)).filter(|_| has_room) else { return };
         let (before, at_us) = (timeline.bytes(), now_us.saturating_sub(timeline.began_mono_us));
         change(timeline, at_us);
@@ -123,9 +125,9 @@ impl Timelines {
     }
 
     /// Forgets the oldest transactions that are over. False if the running ones take all the room.
-    fn make_room(&mut self, most_bytes: usize) -> bool {
-        while self.bytes >= most_bytes || self.over.len() > TRANSACTIONS {
-            let Some(oldest) = self.over.pop_front() else { return false };
+    fn evict(&mut self, most_bytes: usize) -> bool {
+        while self.bytes >= most_bytes || self.finished.len() > TRANSACTIONS {
+            let Some(oldest) = self.finished.pop_front() else { return false };
             self.forgotten_wall_ms = self.forgotten_wall_ms.max(Some(oldest.began_wall_ms));
             self.bytes = self.bytes.saturating_sub(oldest.bytes());
         }
@@ -134,8 +136,8 @@ impl Timelines {
 
     fn finish(&mut self, number: u64, now_us: i64) {
         if let Some(mut timeline) = self.running.remove(&number) {
-            timeline.over_us = Some(now_us.saturating_sub(timeline.began_mono_us));
-            self.over.push_back(timeline);
+            timeline.finished_us = Some(now_us.saturating_sub(timeline.began_mono_us));
+            self.finished.push_back(timeline);
         }
     }
 }

@@ -4,32 +4,32 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
-use super::debt::Debt;
-use super::published::{Availability, Published, Shared};
-use super::room::Memory;
-use super::tally::Tally;
-use super::{PartitionOwner, Settings};
+use super::checkpoint::UnverifiedBytes;
+use super::published::{Availability, Published, SharedPartition};
+use super::room::MemoryState;
+use super::traffic::TrafficCounter;
+use super::{PartitionOwner, PartitionSettings};
 use crate::engine::batch::Header;
-use crate::engine::batch::check::Times;
+use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::Topic;
-use crate::engine::ledger::rows::PartRow;
+use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::scan::Verdict;
-use crate::engine::log::{LogSettings, Retention, Starts};
+use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::{Aborted, Partition};
-use crate::engine::{Now, Offset, PartId, Producer};
-use crate::runtime::backup::{Cut, Located, Look};
-use crate::runtime::post::Keeping;
+use crate::engine::{Now, Offset, PartitionId, Producer};
+use crate::runtime::backup::{BackupFiles, FilesLookup, TailCut};
+use crate::runtime::messages::PartitionConfig;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::{
-    AbortedLists, Belongs, Log, LogReader, OpenHow, Opened, Replay, Torn, belongs_to, delete_dir_of, name_again,
-    span_of,
+    DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
+    span_of, write_topic_id,
 };
 
 /// Where a partition's files are, and how its topic wants it kept.
 #[derive(Clone)]
-pub struct Source {
+pub struct PartitionSource {
     /// The disk.
     pub disk: Arc<dyn Disk>,
     /// The partition's directory.
@@ -37,19 +37,19 @@ pub struct Source {
     /// Its topic.
     pub topic: Arc<Topic>,
     /// Its row as the start found it, or as it was made.
-    pub row: PartRow,
+    pub row: PartitionRow,
     /// Segment and index settings in effect.
-    pub log: LogSettings,
+    pub log: SegmentSettings,
     /// Whether the process before stopped in order: sizes can be trusted then.
     pub clean: bool,
     /// Whose timestamps the topic keeps.
-    pub times: Times,
+    pub timestamp_type: TimestampType,
     /// What goes by age or size, if anything does.
     pub retention: Option<Retention>,
     /// A log end that is known to have been on disk: what is missing below it is damage, not a torn tail.
-    pub witness: i64,
+    pub durable_end: i64,
     /// Why the journal could not be applied to the log, which is then not served beyond `witness`.
-    pub unreplayed: Option<String>,
+    pub replay_error: Option<String>,
 }
 
 /// Feeds a partition's engine from its log.
@@ -81,18 +81,18 @@ impl PartitionOwner {
     /// # Errors
     /// `Damaged`: the partition is not served. `Broken`, `Full`.
     pub fn load(
-        part: PartId,
-        source: Source,
-        settings: Settings,
-        shared: Arc<Shared>,
+        part: PartitionId,
+        source: PartitionSource,
+        settings: PartitionSettings,
+        shared: Arc<SharedPartition>,
         now: Now,
     ) -> Result<Self, StoreError> {
         let (log, engine) = open(&source, &settings, now)?;
-        let mut debt = Debt::none(&settings.debts);
-        debt.set(log.debt());
+        let mut debt = UnverifiedBytes::none(&settings.unverified);
+        debt.set(log.unverified_bytes());
         shared.set_reader(log.reader());
         shared.set_producers(engine.producer_count());
-        let tally = Tally::of(settings.events.metrics(), &source.topic.name);
+        let tally = TrafficCounter::of(settings.events.metrics(), &source.topic.name);
         let mut owner = Self {
             part,
             engine,
@@ -103,10 +103,10 @@ impl PartitionOwner {
             grants: Vec::new(),
             sealed: BTreeSet::new(),
             moving: None,
-            memory: Memory::AsFiles,
+            memory: MemoryState::InSync,
             marker_end: 0,
             next_point: None,
-            debt,
+            unverified: debt,
             tally,
             last_turn: now,
             next_expiry_mono_ms: now.mono_ms.saturating_add(super::EXPIRY_MS),
@@ -114,26 +114,26 @@ impl PartitionOwner {
         // From here on the files are this process's own: a reload trusts its row no further than a crash would.
         owner.source.clean = false;
         let end = u64::try_from(owner.engine.log_end()).unwrap_or(0);
-        let waiting = owner.shared.lane.reached(end);
+        let waiting = owner.shared.flush_queue.advance(end);
         debug_assert!(waiting.is_empty(), "nobody can wait for a partition that was not loaded");
         Ok(owner)
     }
 
-    /// Reads the partition anew after a write that failed: memory had run ahead of the file. Permissions stay. What is
+    /// Reads the partition again after a write that failed: memory had run ahead of the file. Permissions stay. What is
     /// on disk by this process's own knowledge must be found: its loss is damage, not a torn tail.
     pub(super) fn reload(&mut self) -> Result<(), StoreError> {
-        self.memory = Memory::Ahead;
-        let synced = Offset::try_from(self.shared.lane.is_at()).unwrap_or(0);
-        self.source.witness = self.source.witness.max(synced);
+        self.memory = MemoryState::Ahead;
+        let synced = Offset::try_from(self.shared.flush_queue.position()).unwrap_or(0);
+        self.source.durable_end = self.source.durable_end.max(synced);
         let (log, engine) = open(&self.source, &self.settings, self.last_turn)?;
         self.log = log;
-        let missed = std::mem::take(self.engine.missed());
+        let missed = std::mem::take(self.engine.pending_retries());
         let before = std::mem::replace(&mut self.engine, engine);
-        self.engine.missed().merge(missed);
+        self.engine.pending_retries().merge(missed);
         // The log does not say when they began. One whose marker could not be written is open only to readers.
         let held = self.shared.published().oldest_open.map(|open| (open.producer.id, open.started_wall_ms));
         let open = before.open_transactions().map(|open| (open.producer.id, open.started_wall_ms));
-        open.chain(held).for_each(|(producer_id, wall_ms)| self.engine.began(producer_id, wall_ms));
+        open.chain(held).for_each(|(producer_id, wall_ms)| self.engine.set_txn_start(producer_id, wall_ms));
         // A move that waited for the turn's bytes is gone with them.
         self.moving = None;
         self.shared.set_reader(self.log.reader());
@@ -144,16 +144,16 @@ impl PartitionOwner {
             self.engine.seal(producer_id, number);
         }
         self.shared.set_producers(self.engine.producer_count());
-        self.memory = Memory::AsFiles;
+        self.memory = MemoryState::InSync;
         Ok(())
     }
 
-    /// The ledger says when a transaction began whose end is decided and not yet written here.
-    pub fn began(&mut self, producer_id: i64, wall_ms: i64) {
-        self.engine.began(producer_id, wall_ms);
+    /// The coordinator says when a transaction began whose end is decided and not yet written here.
+    pub fn set_txn_start(&mut self, producer_id: i64, wall_ms: i64) {
+        self.engine.set_txn_start(producer_id, wall_ms);
     }
 
-    /// Transactions that the log holds open, for the comparison with the ledger at a start.
+    /// Transactions that the log holds open, for the comparison with the coordinator at a start.
     #[must_use]
     pub fn open_transactions(&self) -> Vec<Producer> {
         self.engine.open_transactions().map(|open| open.producer).collect()
@@ -164,16 +164,16 @@ impl PartitionOwner {
 /// and so is a transaction that is open there. Of one that was served nothing is shown that was not on disk before, by
 /// what this process knows: `synced`.
 pub(super) fn salvage(
-    source: &Source,
-    settings: &Settings,
+    source: &PartitionSource,
+    settings: &PartitionSettings,
     synced: Option<Offset>,
     now: Now,
 ) -> (Published, Option<LogReader>) {
-    let nothing = (Published::not(Availability::Damaged), None);
-    let ours = match (belongs_to(&*source.disk, &source.dir), source.row.point) {
-        (Ok(Belongs::To(topic)), _) => topic == source.topic.id,
-        (Ok(Belongs::Nameless), point) => point.is_some(),
-        (Ok(Belongs::Absent) | Err(_), _) => false,
+    let nothing = (Published::unavailable(Availability::Damaged), None);
+    let ours = match (dir_owner(&*source.disk, &source.dir), source.row.point) {
+        (Ok(DirOwner::Topic(topic)), _) => topic == source.topic.id,
+        (Ok(DirOwner::Unknown), point) => point.is_some(),
+        (Ok(DirOwner::Absent) | Err(_), _) => false,
     };
     if !ours {
         return nothing;
@@ -181,13 +181,13 @@ pub(super) fn salvage(
     let start = source.row.log_start;
     let mut rebuild = Rebuild::of(start, now);
     let disk = Arc::clone(&source.disk);
-    match Log::open_damaged(disk, &source.dir, source.log, source.how(&settings.starts), &mut rebuild) {
+    match Log::open_damaged(disk, &source.dir, source.log, source.open_options(&settings.starts), &mut rebuild) {
         // Rows older than the log say nothing about what is decided in it.
         Ok(salvaged) if salvaged.leader_epoch.is_some_and(|epoch| !settings.starts.contains(epoch)) => nothing,
         Ok(salvaged) if salvaged.end > start => {
             let mut engine = rebuild.engine;
             engine.set_log_end(salvaged.end);
-            let synced = synced.or(source.unreplayed.as_ref().map(|_| source.witness));
+            let synced = synced.or(source.replay_error.as_ref().map(|_| source.durable_end));
             let end = synced.map_or(salvaged.end, |synced| synced.clamp(start, salvaged.end));
             let last_stable = engine.first_unstable().unwrap_or(end).min(end);
             let open = Published::open(start, end, last_stable, None);
@@ -208,42 +208,42 @@ impl Rebuild {
     }
 }
 
-impl Source {
+impl PartitionSource {
     /// Notes how the topic wants its log kept.
-    pub(super) fn keep(&mut self, keeping: Keeping) {
-        let Keeping { log, times, retention } = keeping;
+    pub(super) fn configure(&mut self, keeping: PartitionConfig) {
+        let PartitionConfig { log, timestamp_type: times, retention } = keeping;
         self.log = log;
-        self.times = times;
+        self.timestamp_type = times;
         self.retention = retention;
     }
 
     /// What the files hold, of a partition that is not open; nothing where they are not there, or are another topic's.
-    pub(in crate::runtime) fn locate(&self, starts: &Starts) -> Look {
-        let found = || match belongs_to(&*self.disk, &self.dir)? {
-            Belongs::To(topic) if topic == self.topic.id => {
-                span_of(Arc::clone(&self.disk), &self.dir, &self.how(starts))
+    pub(in crate::runtime) fn locate(&self, starts: &Incarnations) -> FilesLookup {
+        let found = || match dir_owner(&*self.disk, &self.dir)? {
+            DirOwner::Topic(topic) if topic == self.topic.id => {
+                span_of(Arc::clone(&self.disk), &self.dir, &self.open_options(starts))
             }
-            Belongs::Nameless if self.row.point.is_some() => {
-                span_of(Arc::clone(&self.disk), &self.dir, &self.how(starts))
+            DirOwner::Unknown if self.row.point.is_some() => {
+                span_of(Arc::clone(&self.disk), &self.dir, &self.open_options(starts))
             }
-            Belongs::Absent | Belongs::Nameless | Belongs::To(_) => Ok(None),
+            DirOwner::Absent | DirOwner::Unknown | DirOwner::Topic(_) => Ok(None),
         };
         match found() {
-            Ok(span) => Ok(span.map(|span| Located::new(self, span))),
+            Ok(span) => Ok(span.map(|span| BackupFiles::new(self, span))),
             Err(error) => Err(format!("the files of {} cannot be read: {error}", self.dir.display())),
         }
     }
 
-    fn how<'a>(&self, starts: &'a Starts) -> OpenHow<'a> {
-        let PartRow { point, log_start, .. } = self.row;
-        OpenHow { point, log_start, clean: self.clean, witness: self.witness, starts }
+    fn open_options<'a>(&self, starts: &'a Incarnations) -> LogFacts<'a> {
+        let PartitionRow { point, log_start, .. } = self.row;
+        LogFacts { point, log_start, clean: self.clean, proven_end: self.durable_end, starts }
     }
 }
 
 impl PartitionOwner {
     /// What is left of it when its topic is deleted.
     #[must_use]
-    pub fn into_source(self) -> Source {
+    pub fn into_source(self) -> PartitionSource {
         self.source
     }
 
@@ -253,22 +253,27 @@ impl PartitionOwner {
     }
 }
 
-fn open(source: &Source, settings: &Settings, now: Now) -> Result<(Log, Partition), StoreError> {
+fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
     let start = source.row.log_start;
-    if let Some(why) = &source.unreplayed {
+    if let Some(why) = &source.replay_error {
         return Err(StoreError::Damaged(why.clone()));
     }
-    if !is_made(source)? {
+    if !log_exists(source)? {
         let log =
             Log::create(Arc::clone(&source.disk), &source.dir, source.topic.id, settings.incarnation, source.log)?;
         return Ok((log, Partition::new(start, start)));
     }
     let mut rebuild = Rebuild::of(start, now);
-    let (log, opened) =
-        Log::open(Arc::clone(&source.disk), &source.dir, source.log, source.how(&settings.starts), &mut rebuild)?;
-    tell(source, &opened);
-    if let Some(Torn { path, position, .. }) = &opened.torn {
-        settings.backups.note_cut(Cut::of(source, path, *position));
+    let (log, opened) = Log::open(
+        Arc::clone(&source.disk),
+        &source.dir,
+        source.log,
+        source.open_options(&settings.starts),
+        &mut rebuild,
+    )?;
+    log_recovery(source, &opened);
+    if let Some(TruncatedTail { path, position, .. }) = &opened.torn {
+        settings.backups.record_cut(TailCut::of(source, path, *position));
     }
     settings.events.metrics().log_verified(opened.scanned_bytes);
     if let Some(epoch) = log.leader_epoch().filter(|epoch| !settings.starts.contains(*epoch)) {
@@ -284,10 +289,10 @@ fn open(source: &Source, settings: &Settings, now: Now) -> Result<(Log, Partitio
 }
 
 /// Says what a recovery did: an operator must be able to see what was cut.
-fn tell(source: &Source, opened: &Opened) {
+fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
     static CACHE_KEPT: Once = Once::new();
     let dir = source.dir.display();
-    if let Some(Torn { path, position, bytes, verdict, kept }) = &opened.torn {
+    if let Some(TruncatedTail { path, position, bytes, verdict, kept }) = &opened.torn {
         let (file, kept) = (path.display(), kept.as_ref().map(|kept| kept.display().to_string()));
         let end = opened.next_offset;
         if *verdict == Verdict::Hole {
@@ -301,7 +306,7 @@ fn tell(source: &Source, opened: &Opened) {
     if opened.rejected_snapshots > 0 {
         tracing::warn!(%dir, count = opened.rejected_snapshots, "producer snapshots that are not valid were passed over");
     }
-    if opened.aborted == AbortedLists::MadeAnew {
+    if opened.aborted == TxnIndexes::Rebuilt {
         tracing::warn!(%dir, "lists of aborted transactions had lost entries, and were made anew from the whole log");
     }
     if opened.cache_kept {
@@ -313,20 +318,22 @@ fn tell(source: &Source, opened: &Opened) {
 
 /// Whether the partition's log is there; what a deleted topic of the same name left in its place is removed. A log that
 /// has a recovery point was made and written by this partition; one that has none may be anybody's.
-fn is_made(source: &Source) -> Result<bool, StoreError> {
+fn log_exists(source: &PartitionSource) -> Result<bool, StoreError> {
     let (dir, ours) = (&source.dir, source.topic.id);
     let damaged = |why: String| Err(StoreError::Damaged(format!("{}: {why}", dir.display())));
-    let known_end = source.witness.max(source.row.log_start);
-    match (belongs_to(&*source.disk, dir)?, source.row.point) {
-        (Belongs::To(topic), _) if topic == ours => Ok(true),
-        (Belongs::Absent, Some(_)) => Ok(true),
-        (Belongs::Nameless, Some(_)) => name_again(Arc::clone(&source.disk), dir, ours).map(|()| true),
-        (Belongs::To(topic), Some(_)) => damaged(format!("holds a log of the topic with id {}", topic_id_text(topic))),
-        (Belongs::Absent | Belongs::Nameless | Belongs::To(_), None) if known_end > 0 => {
+    let known_end = source.durable_end.max(source.row.log_start);
+    match (dir_owner(&*source.disk, dir)?, source.row.point) {
+        (DirOwner::Topic(topic), _) if topic == ours => Ok(true),
+        (DirOwner::Absent, Some(_)) => Ok(true),
+        (DirOwner::Unknown, Some(_)) => write_topic_id(Arc::clone(&source.disk), dir, ours).map(|()| true),
+        (DirOwner::Topic(topic), Some(_)) => {
+            damaged(format!("holds a log of the topic with id {}", topic_id_text(topic)))
+        }
+        (DirOwner::Absent | DirOwner::Unknown | DirOwner::Topic(_), None) if known_end > 0 => {
             damaged(format!("the log had reached offset {known_end}, and is not there"))
         }
         // Nothing is written to a log whose creation was interrupted: making it refuses to go over batches.
-        (Belongs::Absent | Belongs::Nameless, None) => Ok(false),
-        (Belongs::To(topic), None) => delete_dir_of(&*source.disk, dir, topic).map(|_| false),
+        (DirOwner::Absent | DirOwner::Unknown, None) => Ok(false),
+        (DirOwner::Topic(topic), None) => delete_dir_of(&*source.disk, dir, topic).map(|_| false),
     }
 }

@@ -1,15 +1,15 @@
-//! A partition's owner: takes letters in order, admits batches and markers, writes once, answers when it is on disk.
+//! A partition's owner: takes messages in order, admits batches and markers, writes once, answers when it is on disk.
 //!
-//! A plain value that its thread drives; nothing in it waits. What a turn wrote is *published* (watermark, last stable
+//! A plain value that its thread drives; nothing in it waits. What a turn wrote is *published* (high watermark, last stable
 //! offset) only when synced, and only after that do answers leave: a reader who asks after an answer finds
 //! what it promised.
 
-mod debt;
+mod checkpoint;
+pub mod lifecycle;
 pub mod load;
-pub mod place;
 pub mod published;
 mod room;
-mod tally;
+mod traffic;
 mod trim;
 pub mod turn;
 
@@ -17,22 +17,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::config::Durability;
-use crate::engine::log::Starts;
+use crate::engine::log::Incarnations;
 use crate::engine::partition::{Grant, Partition};
-use crate::engine::{Now, Offset, PartId};
+use crate::engine::{Now, Offset, PartitionId};
 use crate::runtime::backup::Backups;
 use crate::runtime::events::Events;
 use crate::runtime::group_commit::GroupCommit;
-use crate::runtime::post::{Keeping, Post};
+use crate::runtime::messages::{Outgoing, PartitionConfig};
 use crate::store::StoreError;
 use crate::store::journal::SMALL_BYTES;
 use crate::store::log::{Log, SyncJob};
 use crate::store::space::Space;
-use debt::Debt;
-pub use debt::Debts;
-use published::{OldestOpen, Published, Shared};
-use room::Memory;
-use tally::Tally;
+use checkpoint::UnverifiedBytes;
+pub use checkpoint::UnverifiedTotal;
+use published::{OldestOpen, Published, SharedPartition};
+use room::MemoryState;
+use traffic::TrafficCounter;
 
 /// Bytes after a recovery point from which a partition makes another one, sooner where all together owe sixteen times that.
 pub const CHECKPOINT_BYTES: u64 = 64 << 20;
@@ -44,11 +44,11 @@ const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
 
 /// What every partition's owner is told once.
 #[derive(Clone)]
-pub struct Settings {
+pub struct PartitionSettings {
     /// The leader epoch of everything appended from now on.
     pub incarnation: i32,
     /// The leader epochs that the logs may hold.
-    pub starts: Starts,
+    pub starts: Incarnations,
     /// Whether answers wait for the disk.
     pub durability: Durability,
     /// Producers idle for this long, in milliseconds, are forgotten (T-611).
@@ -60,7 +60,7 @@ pub struct Settings {
     /// Bytes after a recovery point from which another one is made: [`CHECKPOINT_BYTES`].
     pub checkpoint_bytes: u64,
     /// What all partitions have written after their recovery points.
-    pub debts: Arc<Debts>,
+    pub unverified: Arc<UnverifiedTotal>,
     /// Brings appends to disk.
     pub commits: Arc<GroupCommit>,
     /// Where events go.
@@ -73,44 +73,44 @@ pub struct Settings {
 
 /// One partition's owner.
 pub struct PartitionOwner {
-    part: PartId,
+    part: PartitionId,
     engine: Partition,
     log: Log,
-    shared: Arc<Shared>,
-    settings: Settings,
-    source: load::Source,
+    shared: Arc<SharedPartition>,
+    settings: PartitionSettings,
+    source: load::PartitionSource,
     /// Permissions, to be given again to a partition that was reloaded after a failed write.
     grants: Vec<Grant>,
     /// Permissions that a decision under way has closed, by producer id and number.
     sealed: BTreeSet<(i64, u64)>,
     /// The log start that is on its way to be stored.
     moving: Option<Offset>,
-    memory: Memory,
+    memory: MemoryState,
     /// The offset after the last marker that this process has written.
     marker_end: Offset,
     /// A producer snapshot that becomes a recovery point when the log is on disk up to its offset.
     next_point: Option<(Offset, Vec<u8>)>,
-    debt: Debt,
-    tally: Tally,
+    unverified: UnverifiedBytes,
+    tally: TrafficCounter,
     last_turn: Now,
     next_expiry_mono_ms: i64,
 }
 
 /// What a turn sends, and what it wants done.
 #[derive(Default)]
-pub struct Turn {
+pub struct PartitionTurn {
     /// Leaves now.
-    pub at_once: Vec<Post>,
+    pub at_once: Vec<Outgoing>,
     /// Bytes to bring to disk, and what may be published then.
-    pub sync: Option<Syncing>,
+    pub sync: Option<PendingFlush>,
     /// The partition's files are not what they should be: this was its owner's last turn.
     pub damaged: Option<String>,
 }
 
 /// Appends on their way to the disk.
-pub struct Syncing {
+pub struct PendingFlush {
     /// Their partition.
-    pub part: PartId,
+    pub part: PartitionId,
     /// Flushes their file.
     pub job: SyncJob,
     /// A copy for the journal, if they are small and within one segment.
@@ -118,28 +118,28 @@ pub struct Syncing {
     /// Whether a marker or a transaction's batch is among them. Those rest on rows of `meta.db`.
     pub is_transactional: bool,
     /// What readers may see when they are on disk.
-    pub then: Published,
+    pub view: Published,
 }
 
-impl Syncing {
+impl PendingFlush {
     /// These appends and the next ones as one.
-    pub(super) fn and(self, later: Self) -> Self {
+    pub(super) fn merge(self, later: Self) -> Self {
         let both = self.batches.zip(later.batches).filter(|(first, second)| first.len() + second.len() <= SMALL_BYTES);
         Self {
             batches: both.map(|(mut first, second)| {
                 first.extend(second);
                 first
             }),
-            job: self.job.and(later.job),
+            job: self.job.merge(later.job),
             is_transactional: self.is_transactional || later.is_transactional,
             ..later
         }
     }
 }
 
-/// A post, and what must be true before it leaves.
-struct Held {
-    post: Post,
+/// A outgoing message, and what must be true before it leaves.
+struct DeferredSend {
+    outgoing: Outgoing,
     until: Until,
 }
 
@@ -149,17 +149,17 @@ enum Until {
     Written,
     /// On disk.
     Synced,
-    /// The post does not rest on them.
+    /// The outgoing message does not rest on them.
     Nothing,
 }
 
-impl Held {
-    fn until_synced(post: Post) -> Self {
-        Self { post, until: Until::Synced }
+impl DeferredSend {
+    fn until_synced(outgoing: Outgoing) -> Self {
+        Self { outgoing, until: Until::Synced }
     }
 }
 
-impl Settings {
+impl PartitionSettings {
     fn is_strict(&self) -> bool {
         self.durability == Durability::Strict
     }
@@ -175,16 +175,16 @@ impl PartitionOwner {
         Published::open(self.engine.log_start(), log_end, last_stable, oldest)
     }
 
-    /// Lets a post go when the log is on disk as far as it needs.
-    fn hold(&self, held: Held, turn: &mut Turn) {
+    /// Lets a outgoing message go when the log is on disk as far as it needs.
+    fn defer(&self, held: DeferredSend, turn: &mut PartitionTurn) {
         // Memory that is ahead of the file says nothing about where it ends.
-        let end = if self.waits_for_room() { self.log.next_offset() } else { self.engine.log_end() };
+        let end = if self.waits_for_space() { self.log.next_offset() } else { self.engine.log_end() };
         let end = match held.until {
             Until::Nothing => 0,
             Until::Written => self.marker_end,
             Until::Synced => end,
         };
-        turn.at_once.extend(self.shared.lane.wait(u64::try_from(end).unwrap_or(0), held.post));
+        turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), held.outgoing));
     }
 
     /// Brings to disk what was written and is in no sync's hands: where answers do not wait for the disk, all of it.
@@ -195,7 +195,7 @@ impl PartitionOwner {
         match self.log.take_unsynced() {
             Some(job) => {
                 job.run()?;
-                self.log.note_synced(job.end());
+                self.log.record_synced(job.end());
                 Ok(())
             }
             None => Ok(()),
@@ -203,14 +203,14 @@ impl PartitionOwner {
     }
 
     /// Keeps the log otherwise, from the next append on.
-    fn keep(&mut self, keeping: Keeping) {
-        self.source.keep(keeping);
+    fn configure(&mut self, keeping: PartitionConfig) {
+        self.source.configure(keeping);
         self.log.set_settings(keeping.log);
     }
 
     /// Which partition this is.
     #[must_use]
-    pub fn part(&self) -> PartId {
+    pub fn part(&self) -> PartitionId {
         self.part
     }
 

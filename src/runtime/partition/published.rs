@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::Syncing;
+use super::PendingFlush;
 use crate::engine::{Offset, Producer};
-use crate::runtime::post::Post;
-use crate::store::lane::Lane;
+use crate::runtime::messages::Outgoing;
+use crate::store::flush_queue::FlushQueue;
 use crate::store::log::LogReader;
 
 /// Whether a partition can be read.
@@ -18,7 +18,7 @@ pub enum Availability {
     Unloaded,
     /// Served.
     Open,
-    /// Its files are not what they should be. What lies below the watermark, which is where the damage begins, can be
+    /// Its files are not what they should be. What lies below the high watermark, which is where the damage begins, can be
     /// read; a negative one says that nothing can.
     Damaged,
     /// Its topic was deleted.
@@ -35,7 +35,7 @@ impl Availability {
     }
 }
 
-/// The view of one partition. Everything below `watermark` is on disk (under `durability = "strict"`).
+/// The view of one partition. Everything below `high watermark` is on disk (under `durability = "strict"`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Published {
     /// Whether it can be read.
@@ -43,8 +43,8 @@ pub struct Published {
     /// First offset.
     pub log_start: Offset,
     /// End of what readers may have.
-    pub watermark: Offset,
-    /// End of what read_committed readers may have; never above the watermark.
+    pub high_watermark: Offset,
+    /// End of what read_committed readers may have; never above the high watermark.
     pub last_stable: Offset,
     /// The transaction that holds the last stable offset back.
     pub oldest_open: Option<OldestOpen>,
@@ -63,21 +63,26 @@ pub struct OldestOpen {
 impl Published {
     /// A partition that is served.
     #[must_use]
-    pub fn open(log_start: Offset, watermark: Offset, last_stable: Offset, oldest_open: Option<OldestOpen>) -> Self {
-        Self { availability: Availability::Open, log_start, watermark, last_stable, oldest_open }
+    pub fn open(
+        log_start: Offset,
+        high_watermark: Offset,
+        last_stable: Offset,
+        oldest_open: Option<OldestOpen>,
+    ) -> Self {
+        Self { availability: Availability::Open, log_start, high_watermark, last_stable, oldest_open }
     }
 
     /// A partition of which nothing is known.
     #[must_use]
-    pub fn not(availability: Availability) -> Self {
-        Self { availability, log_start: -1, watermark: -1, last_stable: -1, oldest_open: None }
+    pub fn unavailable(availability: Availability) -> Self {
+        Self { availability, log_start: -1, high_watermark: -1, last_stable: -1, oldest_open: None }
     }
 }
 
 /// What owner, syncer and readers of a partition share.
-pub struct Shared {
+pub struct SharedPartition {
     /// How far the log is on disk, and who waits for more.
-    pub lane: Lane<Post>,
+    pub flush_queue: FlushQueue<Outgoing>,
     published: watch::Sender<Published>,
     reader: Mutex<Option<LogReader>>,
     pub(in crate::runtime) flushes: Mutex<Flushes>,
@@ -88,18 +93,18 @@ pub struct Shared {
 #[derive(Default)]
 pub(in crate::runtime) struct Flushes {
     pub(in crate::runtime) is_in_flight: bool,
-    pub(in crate::runtime) waiting: Option<Syncing>,
+    pub(in crate::runtime) waiting: Option<PendingFlush>,
     /// The last entry of the journal that the partition's appends depend on.
     pub(in crate::runtime) last_entry: u64,
 }
 
-impl Shared {
+impl SharedPartition {
     /// A partition not loaded yet.
     #[must_use]
     pub fn unloaded() -> Self {
         Self {
-            lane: Lane::new(0),
-            published: watch::Sender::new(Published::not(Availability::Unloaded)),
+            flush_queue: FlushQueue::new(0),
+            published: watch::Sender::new(Published::unavailable(Availability::Unloaded)),
             reader: Mutex::new(None),
             flushes: Mutex::default(),
             producers: AtomicUsize::new(0),
@@ -140,7 +145,7 @@ impl Shared {
 
     /// Publishes what is left of a damaged partition. The view goes before its reader, which knows no marker above the
     /// damage: nobody may have that reader with a view that reaches beyond. Where there is none yet nobody reads.
-    pub(super) fn show_salvaged(&self, view: Published, reader: Option<LogReader>) {
+    pub(super) fn publish_salvaged(&self, view: Published, reader: Option<LogReader>) {
         let Some(reader) = reader else { return self.publish(view) };
         self.reader.lock().get_or_insert_with(|| reader.clone());
         self.publish(view);
@@ -157,10 +162,10 @@ impl Shared {
             let serves = |view: &Published| view.availability == Availability::Open;
             let next = if serves(now) && serves(&view) {
                 // A view that a sync brings late knows no better than a later one who holds readers back.
-                let is_older = view.watermark < now.watermark;
+                let is_older = view.high_watermark < now.high_watermark;
                 Published {
                     log_start: now.log_start.max(view.log_start),
-                    watermark: now.watermark.max(view.watermark),
+                    high_watermark: now.high_watermark.max(view.high_watermark),
                     last_stable: now.last_stable.max(view.last_stable),
                     oldest_open: if is_older { now.oldest_open } else { view.oldest_open },
                     ..view
@@ -186,17 +191,17 @@ impl Shared {
         });
     }
 
-    /// The log is on disk up to the view's watermark: publishes the view, then returns the posts that may leave.
+    /// The log is on disk up to the view's high watermark: publishes the view, then returns the outgoing messages that may leave.
     #[must_use]
-    pub fn synced(&self, view: Published) -> Vec<Post> {
+    pub fn synced(&self, view: Published) -> Vec<Outgoing> {
         self.publish(view);
-        self.lane.reached(u64::try_from(view.watermark).unwrap_or(0))
+        self.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0))
     }
 
     /// The offset below which the log is as safe as `durability` asks.
     #[must_use]
     pub fn synced_end(&self) -> Offset {
-        Offset::try_from(self.lane.is_at()).unwrap_or(0)
+        Offset::try_from(self.flush_queue.position()).unwrap_or(0)
     }
 }
 

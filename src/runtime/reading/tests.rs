@@ -3,7 +3,7 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 
-use super::{LEAST_ROOM_BYTES, Reads, Reserved};
+use super::{MIN_RESERVED_BYTES, Reads, Reserved};
 
 fn now(future: impl Future<Output = Reserved>) -> Option<Reserved> {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
@@ -14,22 +14,22 @@ fn now(future: impl Future<Output = Reserved>) -> Option<Reserved> {
 
 #[test]
 fn a_reader_gets_what_is_there_and_waits_for_the_least() {
-    let reads = Reads::of(8 * LEAST_ROOM_BYTES);
-    let take = |wanted: usize| now(reads.reserve(wanted * LEAST_ROOM_BYTES));
+    let reads = Reads::of(8 * MIN_RESERVED_BYTES);
+    let take = |wanted: usize| now(reads.reserve(wanted * MIN_RESERVED_BYTES));
     let held: Vec<Reserved> = [3, 3, 3, 3].into_iter().map_while(take).collect();
-    let got: Vec<usize> = held.iter().map(|reserved| reserved.bytes() / LEAST_ROOM_BYTES).collect();
+    let got: Vec<usize> = held.iter().map(|reserved| reserved.bytes() / MIN_RESERVED_BYTES).collect();
     assert_eq!(got, [3, 2, 1, 1], "half of what is there, and the least");
     assert!(take(1).is_none(), "next to nothing is left");
     drop(held);
     assert_eq!(now(reads.reserve(10)).unwrap().bytes(), 10);
-    assert_eq!(now(reads.exactly(usize::MAX)).unwrap().bytes(), 8 * LEAST_ROOM_BYTES, "a monster is alone");
-    assert_eq!((reads.free_bytes(), reads.waiting()), (8 * LEAST_ROOM_BYTES, 0));
+    assert_eq!(now(reads.reserve_exact(usize::MAX)).unwrap().bytes(), 8 * MIN_RESERVED_BYTES, "a monster is alone");
+    assert_eq!((reads.free_bytes(), reads.waiting()), (8 * MIN_RESERVED_BYTES, 0));
 }
 
 #[test]
 fn memory_goes_with_the_bytes_and_comes_back_with_the_last_slice() {
     let reads = Reads::of(1000);
-    let mut reserved = now(reads.exactly(600)).unwrap();
+    let mut reserved = now(reads.reserve_exact(600)).unwrap();
     let bytes = reserved.bind(Bytes::from(vec![0; 100]));
     let slice = bytes.slice(10..20);
     drop(reserved);
@@ -43,7 +43,7 @@ fn memory_goes_with_the_bytes_and_comes_back_with_the_last_slice() {
 #[test]
 fn a_reservation_grows_if_there_is_room() {
     let reads = Reads::of(1000);
-    let mut reserved = now(reads.exactly(600)).unwrap();
+    let mut reserved = now(reads.reserve_exact(600)).unwrap();
     assert!(reserved.grow_to(1000));
     assert!(!reserved.grow_to(1001));
     assert!(reserved.grow_to(1));

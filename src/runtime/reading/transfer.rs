@@ -10,11 +10,11 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{Portion, Reserved, Span, portion};
+use super::{Portion, ReadRange, Reserved, portion};
 use crate::engine::{Offset, Refusal};
 use crate::runtime::broker::Broker;
 use crate::runtime::readable::Readable;
-use crate::store::log::{Extent, ReadHow, ReadOutcome, Selection};
+use crate::store::log::{Extent, ReadMode, ReadOutcome, Selection};
 
 /// Bytes that are copied at a time where the kernel cannot send them. Each transfer counts as this much memory.
 const CHUNK_BYTES: usize = 128 << 10;
@@ -31,11 +31,11 @@ pub enum Selected {
 /// Whole batches in an open file, and how far they are sent.
 pub struct Transfer {
     /// Absent only while the transfer is dropped.
-    source: Option<Arc<Source>>,
+    source: Option<Arc<TransferSource>>,
     sent: usize,
 }
 
-struct Source {
+struct TransferSource {
     extent: Extent,
     readable: Readable,
     from: Offset,
@@ -49,14 +49,21 @@ impl Broker {
     ///
     /// # Errors
     /// As [`read`](Self::read).
-    pub async fn select(&self, readable: &Readable, span: Span, reserved: &mut Reserved) -> Result<Selected, Refusal> {
+    pub async fn select(
+        &self,
+        readable: &Readable,
+        span: ReadRange,
+        reserved: &mut Reserved,
+    ) -> Result<Selected, Refusal> {
         let Ok(place) = Arc::clone(&self.reads.transfers).try_acquire_owned() else {
             return self.read(readable, span).await.map(Selected::Read);
         };
         let from = span.from;
-        let mut selection = self.settled(readable, from, readable.reader()?.select(&span.wish(ReadHow::NoWait)))?;
+        let mut selection =
+            self.check_read(readable, from, readable.reader()?.select(&span.request(ReadMode::NoWait)))?;
         if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
-            selection = self.blocking(readable, from, move |reader| reader.select(&span.wish(ReadHow::Block))).await?;
+            selection =
+                self.blocking(readable, from, move |reader| reader.select(&span.request(ReadMode::Block))).await?;
         }
         let extent = match selection {
             Selection::Read(outcome) => return portion(readable, from, outcome).map(Selected::Read),
@@ -65,7 +72,8 @@ impl Broker {
         };
         let (next_offset, threads) = (extent.next_offset, Arc::clone(&self.reads.sending));
         let memory = reserved.split(CHUNK_BYTES);
-        let source = Source { extent, readable: readable.clone(), from, threads, _place: place, _memory: memory };
+        let source =
+            TransferSource { extent, readable: readable.clone(), from, threads, _place: place, _memory: memory };
         Ok(Selected::File(Transfer { source: Some(Arc::new(source)), sent: 0 }, next_offset))
     }
 }
@@ -115,17 +123,17 @@ impl Transfer {
     pub async fn chunk(&mut self) -> io::Result<Bytes> {
         let sent = self.sent;
         let read = move |extent: &Extent, how| extent.read(sent, CHUNK_BYTES, how).map_err(io::Error::other);
-        let mut bytes = read(&self.source()?.extent, ReadHow::NoWait)?;
+        let mut bytes = read(&self.source()?.extent, ReadMode::NoWait)?;
         if bytes.is_empty() {
             drop(bytes);
-            bytes = self.blocking(move |extent| read(extent, ReadHow::Block)).await?;
+            bytes = self.blocking(move |extent| read(extent, ReadMode::Block)).await?;
         }
         self.sent = sent.saturating_add(bytes.len());
         Ok(Bytes::from(bytes))
     }
 
     /// The file of a partition that was reopened may have been cut and written again.
-    fn source(&self) -> io::Result<&Arc<Source>> {
+    fn source(&self) -> io::Result<&Arc<TransferSource>> {
         let source = self.source.as_ref().filter(|source| !source.readable.is_replaced());
         source.ok_or_else(|| io::Error::other("the partition was reopened"))
     }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Ops;
-use crate::engine::{Offset, PartId, TopicName};
+use crate::engine::{Offset, PartitionId, TopicName};
 use crate::metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
-use crate::runtime::figures::LedgerGauges;
+use crate::runtime::figures::CoordinatorGauges;
 use crate::runtime::partition::published::{Availability, Published};
 
 /// What Kafka grants a transaction beyond the longest timeout before it calls it late (KIP-664), in milliseconds.
@@ -39,7 +39,7 @@ impl Ops {
         }
         let damaged = broker.router().partitions.damaged();
         metrics.set_partitions_offline(i64::try_from(damaged).unwrap_or(i64::MAX));
-        let (sessions, evicted) = broker.fetch_session_figures();
+        let (sessions, evicted) = broker.fetch_session_counts();
         metrics.set_fetch_sessions(whole(sessions), evicted);
     }
 
@@ -51,7 +51,7 @@ impl Ops {
         for topic in catalog.iter() {
             looked.lags.insert(topic.name.clone(), StableLag::default());
         }
-        looked.sizes.debt_bytes = self.broker.router().partitions.debt_bytes();
+        looked.sizes.unverified_bytes = self.broker.router().partitions.unverified_bytes();
         for (part, slot) in self.broker.router().partitions.all() {
             let Some((topic, _)) = catalog.part(part) else { continue };
             let view = slot.shared.published();
@@ -79,23 +79,23 @@ impl Ops {
     pub(super) fn is_late(&self, view: &Published, wall_ms: i64) -> bool {
         let max_timeout_ms = self.config.transactions.max_timeout_ms;
         view.oldest_open
-            .is_some_and(|open| is_overdue((open.started_wall_ms, self.started_wall_ms), max_timeout_ms, wall_ms))
+            .is_some_and(|open| is_overdue(open.started_wall_ms, self.started_wall_ms, max_timeout_ms, wall_ms))
     }
 
     /// What no view may show, compared with the look before.
-    fn compare(&self, before: &mut BTreeMap<PartId, Offset>, ends: &BTreeMap<PartId, Published>) {
+    fn compare(&self, before: &mut BTreeMap<PartitionId, Offset>, ends: &BTreeMap<PartitionId, Published>) {
         for (part, view) in ends {
-            if view.last_stable > view.watermark {
+            if view.last_stable > view.high_watermark {
                 self.violated(Invariant::StableAboveWatermark, *part, view);
             }
-            if before.get(part).is_some_and(|watermark| *watermark > view.watermark) {
+            if before.get(part).is_some_and(|high_watermark| *high_watermark > view.high_watermark) {
                 self.violated(Invariant::WatermarkMovedBack, *part, view);
             }
         }
-        *before = ends.iter().map(|(part, view)| (*part, view.watermark)).collect();
+        *before = ends.iter().map(|(part, view)| (*part, view.high_watermark)).collect();
     }
 
-    fn violated(&self, invariant: Invariant, part: PartId, view: &Published) {
+    fn violated(&self, invariant: Invariant, part: PartitionId, view: &Published) {
         self.broker.metrics().invariant_violated(invariant);
         tracing::error!(
             ?invariant,
@@ -105,8 +105,8 @@ impl Ops {
         );
     }
 
-    /// Sets all gauges that the ledger shows.
-    pub(super) fn show_ledger(&self, gauges: &LedgerGauges) {
+    /// Sets all gauges that the coordinator shows.
+    pub(super) fn show_coordinator(&self, gauges: &CoordinatorGauges) {
         let metrics = self.broker.metrics();
         let states = [
             TransactionState::Empty,
@@ -140,14 +140,14 @@ impl Ops {
 /// well: its readers wait for the same transaction.
 pub(super) fn holds_back(view: &Published) -> bool {
     match view.availability {
-        Availability::Open => view.last_stable < view.watermark,
+        Availability::Open => view.last_stable < view.high_watermark,
         Availability::Unloaded => view.oldest_open.is_some(),
         Availability::Damaged | Availability::Gone => false,
     }
 }
 
-/// Whether a transaction has outlived the longest timeout and its grace. Timeouts count anew from each start of the broker.
-fn is_overdue((began_wall_ms, broker_started_wall_ms): (i64, i64), max_timeout_ms: i64, wall_ms: i64) -> bool {
+/// Whether a transaction has outlived the longest timeout and its grace. Timeouts count again from each start of the broker.
+fn is_overdue(began_wall_ms: i64, broker_started_wall_ms: i64, max_timeout_ms: i64, wall_ms: i64) -> bool {
     let timed_ms = wall_ms.saturating_sub(began_wall_ms.max(broker_started_wall_ms));
     timed_ms > max_timeout_ms.saturating_add(LATE_GRACE_MS)
 }
@@ -158,7 +158,7 @@ pub(super) fn held_ms(view: &Published, wall_ms: i64) -> i64 {
 }
 
 fn widen(lag: &mut StableLag, view: &Published, wall_ms: i64) {
-    let records = view.watermark.saturating_sub(view.last_stable);
+    let records = view.high_watermark.saturating_sub(view.last_stable);
     lag.records = lag.records.max(records);
     if holds_back(view) {
         let behind = Duration::from_millis(u64::try_from(held_ms(view, wall_ms)).unwrap_or(0));
@@ -184,7 +184,7 @@ mod tests {
             ("older than a broker that has just started", 0, day_ms, day_ms + 1, false),
             ("the broker started long ago, too", 0, day_ms, day_ms + limit_ms + 1, true),
         ] {
-            assert_eq!(is_overdue((began, broker_started), timeout_ms, now), late, "{what}");
+            assert_eq!(is_overdue(began, broker_started, timeout_ms, now), late, "{what}");
         }
     }
 }

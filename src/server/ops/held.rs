@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
 use crate::engine::access::Permissions;
-use crate::engine::{Offset, PartId};
-use crate::http::v1::Blocked;
+use crate::engine::{Offset, PartitionId};
+use crate::http::v1::BlockedPartition;
 
 /// How long readers may be held back before it is said, in milliseconds.
 const PATIENCE_MS: i64 = 30_000;
@@ -14,7 +14,7 @@ const PATIENCE_MS: i64 = 30_000;
 const LINES: usize = 10;
 
 /// A partition, and the offset at which its readers stand: each hold is told of once.
-type Hold = (PartId, Offset);
+type Hold = (PartitionId, Offset);
 
 impl Ops {
     /// Tells of partitions whose readers have come to be held back for long since the last look; gives how many those are.
@@ -35,8 +35,8 @@ impl Ops {
             return 0;
         };
         let catalog = self.broker.catalog();
-        let is_new = |blocked: &&Blocked| {
-            let part = catalog.part_id(&blocked.place.topic, blocked.place.partition);
+        let is_new = |blocked: &&BlockedPartition| {
+            let part = catalog.part_id(&blocked.location.topic, blocked.location.partition);
             part.is_some_and(|part| news.contains(&(part, blocked.last_stable_offset)))
         };
         blocked.items.iter().filter(is_new).take(LINES).for_each(tell);
@@ -48,8 +48,8 @@ impl Ops {
     }
 }
 
-fn tell(blocked: &Blocked) {
-    let Blocked { place, held_records, held_ms, last_stable_offset, holder, .. } = blocked;
+fn tell(blocked: &BlockedPartition) {
+    let BlockedPartition { location: place, held_records, held_ms, last_stable_offset, holder, .. } = blocked;
     let holder = holder.as_ref();
     let client = holder.and_then(|holder| holder.client.as_ref());
     tracing::warn!(

@@ -10,10 +10,10 @@ use tokio::task::JoinSet;
 
 use super::Ops;
 use crate::engine::catalog::Catalog;
-use crate::engine::ledger::groups::{Assigned, GroupReads};
-use crate::engine::{GroupId, Offset, PartId, TopicName};
-use crate::metrics::{GroupLag, GroupShown};
-use crate::runtime::ends::LogEnds;
+use crate::engine::coordinator::groups::{AssignmentMode, GroupTopics};
+use crate::engine::{GroupId, Offset, PartitionId, TopicName};
+use crate::metrics::{GroupGauges, GroupLag};
+use crate::runtime::log_ends::LogEnds;
 
 /// A group without members counts as active for so long after its last commit, in milliseconds.
 const ACTIVE_MS: i64 = 600_000;
@@ -28,16 +28,16 @@ struct Reading {
     /// Topics of which it reads every partition, for its members share them.
     topics: BTreeSet<TopicName>,
     /// Only those that it has committed.
-    offsets: Vec<(PartId, Offset)>,
+    offsets: Vec<(PartitionId, Offset)>,
     is_active: bool,
-    assigned: Assigned,
+    assigned: AssignmentMode,
 }
 
 /// Ends that are known past the owners, and partitions that have to be opened for theirs.
 pub(super) struct Ends {
     /// Of partitions that nobody has used since the start; they stay as they are until somebody does.
-    unused: Mutex<BTreeMap<PartId, LogEnds>>,
-    wanted: watch::Sender<BTreeSet<PartId>>,
+    unused: Mutex<BTreeMap<PartitionId, LogEnds>>,
+    wanted: watch::Sender<BTreeSet<PartitionId>>,
 }
 
 impl Default for Ends {
@@ -47,10 +47,10 @@ impl Default for Ends {
 }
 
 /// Opens the partitions whose ends only their logs know, a few at a time, until `stop` says true.
-pub(in crate::server) async fn open_wanted(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
+pub(in crate::server) async fn open_queued_partitions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
     let mut wanted = ops.ends_known.wanted.subscribe();
     loop {
-        let some: Vec<PartId> = tokio::select! {
+        let some: Vec<PartitionId> = tokio::select! {
             some = wanted.wait_for(|wanted| !wanted.is_empty()) => match some {
                 Ok(wanted) => wanted.iter().take(OPENED_AT_ONCE).copied().collect(),
                 Err(_) => return,
@@ -77,7 +77,7 @@ impl Ops {
         let topics: BTreeSet<&TopicName> = groups.values().flat_map(|reading| &reading.topics).collect();
         let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
         let committed = groups.values().flat_map(|reading| &reading.offsets).map(|(part, _)| part);
-        let parts: BTreeSet<PartId> = shared.chain(committed).copied().collect();
+        let parts: BTreeSet<PartitionId> = shared.chain(committed).copied().collect();
         let ends = self.ends_of(parts.into_iter().collect()).await;
         if let Err(error) = self.broker.metrics().set_group_lag(lags(&catalog, &ends, &groups)) {
             tracing::warn!(%error, "lag of groups not shown");
@@ -88,18 +88,18 @@ impl Ops {
     async fn readings(&self) -> Option<BTreeMap<GroupId, Reading>> {
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
         let mut groups: BTreeMap<GroupId, Reading> = BTreeMap::new();
-        for (id, reads) in self.broker.group_reads().await.ok()? {
-            let GroupReads { topics, has_members: is_active, assigned } = reads;
+        for (id, reads) in self.broker.group_topics().await.ok()? {
+            let GroupTopics { topics, has_members: is_active, assigned } = reads;
             let reading = Reading { topics, offsets: Vec::new(), is_active, assigned };
             groups.insert(id, reading);
         }
-        for ((id, part), seen) in self.broker.seen_offsets().await.ok()? {
+        for ((id, part), seen) in self.broker.visible_offsets().await.ok()? {
             let Some((topic, _)) = catalog.part(part) else { continue };
             let reading = groups.entry(id).or_default();
             reading.is_active |= now.wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS;
             if seen.offset >= 0 {
                 reading.offsets.push((part, seen.offset));
-                if reading.assigned == Assigned::ByGroup && !reading.topics.contains(&topic.name) {
+                if reading.assigned == AssignmentMode::ByGroup && !reading.topics.contains(&topic.name) {
                     reading.topics.insert(topic.name.clone());
                 }
             }
@@ -109,9 +109,9 @@ impl Ops {
     }
 
     /// Where partitions begin and end; those are left out of which that is not known yet, and are being opened for it.
-    pub(super) async fn ends_of(&self, parts: Vec<PartId>) -> BTreeMap<PartId, LogEnds> {
+    pub(super) async fn ends_of(&self, parts: Vec<PartitionId>) -> BTreeMap<PartitionId, LogEnds> {
         let mut ends = self.known_ends(&parts);
-        let unknown = |ends: &BTreeMap<PartId, LogEnds>| -> Vec<PartId> {
+        let unknown = |ends: &BTreeMap<PartitionId, LogEnds>| -> Vec<PartitionId> {
             parts.iter().filter(|part| !ends.contains_key(part)).copied().collect()
         };
         let unused = unknown(&ends);
@@ -132,14 +132,14 @@ impl Ops {
     }
 
     /// Has partitions opened in the background, a few at a time.
-    pub(super) fn open_soon(&self, parts: impl IntoIterator<Item = PartId>) {
+    pub(super) fn open_soon(&self, parts: impl IntoIterator<Item = PartitionId>) {
         self.ends_known.wanted.send_modify(|wanted| wanted.extend(parts));
     }
 
     /// What readers may know, else what the files said.
-    fn known_ends(&self, parts: &[PartId]) -> BTreeMap<PartId, LogEnds> {
+    fn known_ends(&self, parts: &[PartitionId]) -> BTreeMap<PartitionId, LogEnds> {
         let (partitions, mut unused) = (&self.broker.router().partitions, self.ends_known.unused.lock());
-        let known = |part: &PartId| {
+        let known = |part: &PartitionId| {
             let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared.published()));
             if served.is_some() {
                 unused.remove(part);
@@ -155,9 +155,9 @@ impl Ops {
 /// Nothing is said of a group one of whose ends is not known: a figure without it would be too small.
 fn lags(
     catalog: &Catalog,
-    ends: &BTreeMap<PartId, LogEnds>,
+    ends: &BTreeMap<PartitionId, LogEnds>,
     groups: &BTreeMap<GroupId, Reading>,
-) -> Vec<(GroupId, GroupShown)> {
+) -> Vec<(GroupId, GroupGauges)> {
     let mut topics: BTreeMap<&TopicName, Option<GroupLag>> = BTreeMap::new();
     for name in groups.values().flat_map(|reading| &reading.topics) {
         // Summed once: many groups may read many partitions.
@@ -167,8 +167,8 @@ fn lags(
         });
     }
     let lag = |reading: &Reading| {
-        if reading.assigned == Assigned::ByMember {
-            let left = |(part, offset): &(PartId, Offset)| Some(behind(ends.get(part)?, *offset));
+        if reading.assigned == AssignmentMode::ByMember {
+            let left = |(part, offset): &(PartitionId, Offset)| Some(behind(ends.get(part)?, *offset));
             return reading.offsets.iter().map(left).sum();
         }
         let whole: GroupLag =
@@ -180,14 +180,14 @@ fn lags(
         });
         Some(whole.without(read.sum()))
     };
-    let shown = |reading: &Reading| GroupShown { lag: lag(reading), is_active: reading.is_active };
+    let shown = |reading: &Reading| GroupGauges { lag: lag(reading), is_active: reading.is_active };
     groups.iter().map(|(id, reading)| (id.clone(), shown(reading))).collect()
 }
 
 pub(super) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
     let from = offset.max(ends.log_start);
     let to = |end: Offset| u64::try_from(end.saturating_sub(from)).unwrap_or(0);
-    GroupLag { to_stable: to(ends.last_stable), to_watermark: to(ends.watermark) }
+    GroupLag { to_stable: to(ends.last_stable), to_watermark: to(ends.high_watermark) }
 }
 
 #[cfg(test)]
@@ -200,7 +200,7 @@ mod tests {
         let topic = |n: u8, name: &str, parts: &[i64]| Topic {
             id: TopicId([n; 16]),
             name: TopicName::from(name),
-            parts: parts.iter().copied().map(PartId).collect(),
+            parts: parts.iter().copied().map(PartitionId).collect(),
             settings: TopicSettings::default(),
         };
         Catalog::of([topic(1, "a", &[1, 2]), topic(2, "b", &[3]), topic(3, "other", &[4])])
@@ -208,16 +208,16 @@ mod tests {
 
     /// Of consumers that share these topics; without any, of one that chose its partitions itself.
     fn reading(topics: &[&str], offsets: &[(i64, Offset)]) -> Reading {
-        let assigned = if topics.is_empty() { Assigned::ByMember } else { Assigned::ByGroup };
+        let assigned = if topics.is_empty() { AssignmentMode::ByMember } else { AssignmentMode::ByGroup };
         let topics = topics.iter().map(|name| TopicName::from(*name)).collect();
-        let offsets = offsets.iter().map(|(part, offset)| (PartId(*part), *offset)).collect();
+        let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), *offset)).collect();
         Reading { topics, offsets, is_active: true, assigned }
     }
 
     #[test]
     fn a_group_is_behind_in_all_partitions_that_it_reads() {
-        let ends = |log_start, last_stable, watermark| LogEnds { log_start, last_stable, watermark };
-        let known = BTreeMap::from([(PartId(1), ends(10, 90, 100)), (PartId(2), ends(0, 50, 50))]);
+        let ends = |log_start, last_stable, high_watermark| LogEnds { log_start, last_stable, high_watermark };
+        let known = BTreeMap::from([(PartitionId(1), ends(10, 90, 100)), (PartitionId(2), ends(0, 50, 50))]);
         let all = (80 + 50, 90 + 50);
         for (what, topics, offsets, want) in [
             ("has read all", ["a"].as_slice(), [(1, 100), (2, 50)].as_slice(), Some((0, 0))),

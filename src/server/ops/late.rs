@@ -9,13 +9,13 @@ use tokio::sync::watch;
 
 use super::Ops;
 use super::gauges::held_ms;
-use crate::engine::PartId;
+use crate::engine::PartitionId;
 
 /// How often it is looked for.
 const EVERY: Duration = Duration::from_secs(15);
 
 /// Looks until `stop` says true.
-pub(in crate::server) async fn watch_late(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
+pub(in crate::server) async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
     let (mut late, mut held) = (BTreeSet::new(), BTreeSet::new());
     loop {
         tokio::select! {
@@ -30,7 +30,7 @@ pub(in crate::server) async fn watch_late(ops: Arc<Ops>, mut stop: watch::Receiv
 
 impl Ops {
     /// Tells of partitions that have become late since they were told of; gives how many those are.
-    fn tell_late(&self, told: &mut BTreeSet<PartId>) -> usize {
+    fn tell_late(&self, told: &mut BTreeSet<PartitionId>) -> usize {
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
         let mut late = BTreeSet::new();
         let mut news = 0_usize;
@@ -64,13 +64,13 @@ mod tests {
     use crate::clock::Clock;
     use crate::config::{Config, HostPort, ListenerName};
     use crate::engine::batch::Header;
-    use crate::engine::batch::check::Times;
-    use crate::engine::batch::samples::{Entry, encode, header, seal};
-    use crate::engine::catalog::{CreateTopic, Maker};
+    use crate::engine::batch::check::TimestampType;
+    use crate::engine::batch::samples::{Entry, assemble, encode, header};
+    use crate::engine::catalog::{CreateTopic, Creator};
     use crate::engine::txn::Addition;
     use crate::engine::{Producer, TransactionalId};
     use crate::runtime::broker::{Batch, Broker};
-    use crate::server::{Parts, start};
+    use crate::server::{Dependencies, start};
 
     fn batch(producer: Producer, id: &TransactionalId) -> Batch {
         let written = Header {
@@ -80,9 +80,15 @@ mod tests {
             base_sequence: 0,
             ..header(1)
         };
-        let bytes = seal(&written, &encode(&[Entry::default()]));
+        let bytes = assemble(&written, &encode(&[Entry::default()]));
         let header = Header::read(&bytes).unwrap();
-        Batch { header, bytes: bytes.into(), id: Some(id.clone()), durable: true, times: Times::CreateTime }
+        Batch {
+            header,
+            bytes: bytes.into(),
+            id: Some(id.clone()),
+            durable: true,
+            timestamp_type: TimestampType::CreateTime,
+        }
     }
 
     async fn open(broker: &Broker) {
@@ -93,7 +99,7 @@ mod tests {
             assignments: Vec::new(),
             configs: Vec::new(),
             validate_only: false,
-            by: Maker::Client,
+            by: Creator::Client,
         };
         broker.create_topics(vec![topic]).await.unwrap();
         let part = broker.catalog().part_id("t", 0).unwrap();
@@ -111,7 +117,7 @@ mod tests {
         config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 0);
         config.admin.bind = HostPort::new("127.0.0.1", 0);
         config.storage.reserve_bytes = 0;
-        let mut parts = Parts::real(&config);
+        let mut parts = Dependencies::real(&config);
         let clock = Clock::manual(1_700_000_000_000);
         parts.clock = clock.clone();
         let running = start(config.clone(), parts).await.unwrap();

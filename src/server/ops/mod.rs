@@ -16,17 +16,19 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 pub(super) use console::{Console, history};
-pub(super) use lags::open_wanted;
-pub(super) use late::watch_late;
-pub(super) use watcher::Watcher;
+pub(super) use lags::open_queued_partitions;
+pub(super) use late::watch_open_transactions;
+pub(super) use watcher::ConnectionObserver;
 
 use lags::Ends;
 
 use crate::config::{Config, ListenerName};
-use crate::engine::{Offset, PartId};
-use crate::http::backup::{BackupStep, BackupTold};
-use crate::http::faults::{Done, FaultShown, Wanted};
-use crate::http::v1::{Acted, Action, Blocked, Filter, ListenerShown, NotActed, Page, Transaction, Who};
+use crate::engine::{Offset, PartitionId};
+use crate::http::backup::{BackupResponse, BackupStep};
+use crate::http::faults::{FaultRequest, FaultResponse, FaultView};
+use crate::http::v1::{
+    Action, ActionReport, BlockedPartition, Filter, ListenerView, OpsError, Page, Requester, Transaction,
+};
 use crate::http::{Admin, Caller, Pending, Readiness};
 use crate::metrics::Metrics;
 use crate::runtime::broker::Broker;
@@ -43,7 +45,7 @@ pub(super) struct Ops {
     /// When the broker started, wall clock.
     started_wall_ms: i64,
     /// Watermarks at the last look.
-    ends: Mutex<BTreeMap<PartId, Offset>>,
+    ends: Mutex<BTreeMap<PartitionId, Offset>>,
     ends_known: Ends,
     history: Option<Arc<History>>,
 }
@@ -78,13 +80,14 @@ impl Admin for Ops {
     fn readiness(&self) -> Readiness {
         let router = self.broker.router();
         let mut reasons = router.partitions.damages();
-        reasons.extend(router.why_broken().map(str::to_owned));
-        reasons
-            .extend(router.why_refusing().map(|why| format!("the ledger cannot store: {why}; make room on the disk")));
+        reasons.extend(router.failure().map(str::to_owned));
+        reasons.extend(
+            router.disk_full_reason().map(|why| format!("the ledger cannot store: {why}; make room on the disk")),
+        );
         // Too little room for records is no reason to take a broker away that serves all else: it is told as a warning.
         let ready = reasons.is_empty();
         reasons.extend(router.partitions.space().alarms());
-        if self.broker.pretends_full_disk() {
+        if self.broker.simulates_full_disk() {
             reasons.push("a full disk is pretended: a fault was asked for (/v1/faults)".to_owned());
         }
         Readiness { ready, reasons }
@@ -98,7 +101,7 @@ impl Admin for Ops {
             }
             self.show_partitions();
             let Ok(gauges) = self.broker.gauges().await else { return };
-            self.show_ledger(&gauges);
+            self.show_coordinator(&gauges);
             if self.show_lags().await {
                 self.broker.metrics().show_state();
             }
@@ -109,22 +112,22 @@ impl Admin for Ops {
         self.broker.metrics()
     }
 
-    fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, NotActed>> {
+    fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, OpsError>> {
         Box::pin(async move { self.list(filter, &caller).await.ok_or_else(|| self.silent(&caller)) })
     }
 
-    fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, NotActed>> {
+    fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, OpsError>> {
         Box::pin(self.show(id))
     }
 
-    fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<Blocked>, NotActed>> {
+    fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<BlockedPartition>, OpsError>> {
         Box::pin(async move { self.held_back(&caller.permissions).await.ok_or_else(|| self.silent(&caller)) })
     }
 
-    fn listeners(&self) -> Vec<ListenerShown> {
+    fn listeners(&self) -> Vec<ListenerView> {
         let shown = |(name, port): &(ListenerName, u16)| {
             let listener = self.config.listener(name)?;
-            Some(ListenerShown {
+            Some(ListenerView {
                 name: name.as_str().to_owned(),
                 bind: format!("{}:{port}", listener.bind.host),
                 advertised: listener.advertised.at(*port).to_string(),
@@ -133,19 +136,25 @@ impl Admin for Ops {
         self.bound.iter().filter_map(shown).collect()
     }
 
-    fn act(&self, action: Action, id: String, who: Who, caller: Caller) -> Pending<'_, Result<Acted, NotActed>> {
+    fn act(
+        &self,
+        action: Action,
+        id: String,
+        who: Requester,
+        caller: Caller,
+    ) -> Pending<'_, Result<ActionReport, OpsError>> {
         Box::pin(async move { self.carry_out(action, id, who, &caller).await })
     }
 
-    fn backup(&self, step: BackupStep, who: Who) -> Pending<'_, Result<BackupTold, NotActed>> {
+    fn backup(&self, step: BackupStep, who: Requester) -> Pending<'_, Result<BackupResponse, OpsError>> {
         Box::pin(self.carry_out_backup(step, who))
     }
 
-    fn faults(&self) -> Option<Page<FaultShown>> {
+    fn faults(&self) -> Option<Page<FaultView>> {
         self.faults_shown()
     }
 
-    fn fault(&self, wanted: Wanted, who: Who) -> Pending<'_, Result<Done, NotActed>> {
+    fn fault(&self, wanted: FaultRequest, who: Requester) -> Pending<'_, Result<FaultResponse, OpsError>> {
         Box::pin(self.carry_out_fault(wanted, who))
     }
 }

@@ -8,12 +8,13 @@ use super::console::rights;
 use super::gauges::{held_ms, holds_back};
 use crate::engine::access::{Operation, Permissions, ResourceType};
 use crate::engine::catalog::Catalog;
-use crate::engine::ledger::clients::LastClient;
-use crate::engine::ledger::show::{Described, Find};
-use crate::engine::{Now, PartId, Producer, Refusal, TransactionalId};
+use crate::engine::coordinator::clients::LastClient;
+use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
+use crate::engine::{Now, PartitionId, Producer, Refusal, TransactionalId};
 use crate::http::Caller;
 use crate::http::v1::{
-    Acted, Action, Blocked, Client, Filter, Holder, NotActed, Page, STOPS, TakenOver, TopicPartition, Transaction, Who,
+    Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, Requester, SHUTTING_DOWN,
+    TakenOver, TopicPartition, Transaction,
 };
 use crate::metrics::{FencingReason, OperatorAction};
 use crate::runtime::history::PastFencing;
@@ -25,7 +26,8 @@ const BLOCKED_SHOWN: usize = 1_000;
 impl Ops {
     pub(super) async fn list(&self, filter: Filter, caller: &Caller) -> Option<Page<Transaction>> {
         let Filter { states, prefix, open_longer_than_ms, limit } = filter;
-        let find = Find { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
+        let find =
+            TxnFilter { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
         let (total, found) = self.broker.find_txns(find).await.ok()?;
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
         let mut items: Vec<_> = found.iter().map(|described| self.transaction_of(described, &catalog, now)).collect();
@@ -33,20 +35,20 @@ impl Ops {
         Some(Page { total, items })
     }
 
-    /// Why the ledger gives no answer. A storage failure names files, so it needs the same right as the reasons of readiness.
-    pub(super) fn silent(&self, caller: &Caller) -> NotActed {
-        let why = self.broker.router().why_broken().filter(|_| caller.may_on_cluster(Operation::Describe));
-        NotActed::Unavailable(why.unwrap_or(STOPS).to_owned())
+    /// Why the coordinator gives no answer. A storage failure names files, so it needs the same right as the reasons of readiness.
+    pub(super) fn silent(&self, caller: &Caller) -> OpsError {
+        let why = self.broker.router().failure().filter(|_| caller.may_on_cluster(Operation::Describe));
+        OpsError::Unavailable(why.unwrap_or(SHUTTING_DOWN).to_owned())
     }
 
-    pub(super) async fn show(&self, id: String) -> Result<Transaction, NotActed> {
+    pub(super) async fn show(&self, id: String) -> Result<Transaction, OpsError> {
         let ids = vec![TransactionalId::from(id.as_str())];
         let described = self.broker.describe_txns(ids).await.map_err(unavailable)?.into_iter().next();
-        let described = described.and_then(Result::ok).ok_or(NotActed::Unknown)?;
+        let described = described.and_then(Result::ok).ok_or(OpsError::Unknown)?;
         Ok(self.transaction_of(&described, &self.broker.catalog(), self.broker.clock().now()))
     }
 
-    fn transaction_of(&self, described: &Described, catalog: &Catalog, now: Now) -> Transaction {
+    fn transaction_of(&self, described: &TxnDescription, catalog: &Catalog, now: Now) -> Transaction {
         let open = described.deadline_mono_ms;
         let started = Some(described.started_wall_ms).filter(|started| *started >= 0);
         Transaction {
@@ -67,9 +69,9 @@ impl Ops {
 
     /// Every partition whose readers are held back, and by whom: the producer of its earliest open transaction, by the view
     /// that readers go by. `None` while it cannot be said whose producers those are.
-    pub(super) async fn held_back(&self, permissions: &Permissions) -> Option<Page<Blocked>> {
+    pub(super) async fn held_back(&self, permissions: &Permissions) -> Option<Page<BlockedPartition>> {
         let catalog = self.broker.catalog();
-        let mut held: Vec<(PartId, Published)> = (self.broker.router().partitions.all().into_iter())
+        let mut held: Vec<(PartitionId, Published)> = (self.broker.router().partitions.all().into_iter())
             .map(|(part, slot)| (part, slot.shared.published()))
             .filter(|(part, view)| holds_back(view) && is_visible(permissions, &catalog, *part))
             .collect();
@@ -80,7 +82,7 @@ impl Ops {
         let producers: BTreeSet<i64> =
             held.iter().filter_map(|(_, view)| view.oldest_open.map(|open| open.producer.id)).collect();
         let owners = self.broker.describe_owners(producers.into_iter().collect()).await.ok()?;
-        let owners: BTreeMap<i64, Described> =
+        let owners: BTreeMap<i64, TxnDescription> =
             owners.into_iter().map(|described| (described.producer.id, described)).collect();
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
         let items = held.into_iter().filter_map(|(part, view)| {
@@ -90,12 +92,12 @@ impl Ops {
                 let described = owners.get(&open.producer.id).filter(|described| described.parts.contains(&part));
                 Self::holder(open, described, now).redacted(permissions, &place.topic)
             });
-            Some(Blocked {
-                place,
+            Some(BlockedPartition {
+                location: place,
                 last_stable_offset: view.last_stable,
-                watermark: view.watermark,
-                high_watermark: view.watermark,
-                held_records: view.watermark.saturating_sub(view.last_stable),
+                watermark: view.high_watermark,
+                high_watermark: view.high_watermark,
+                held_records: view.high_watermark.saturating_sub(view.last_stable),
                 held_ms: held_ms(&view, now.wall_ms),
                 holder,
             })
@@ -103,7 +105,7 @@ impl Ops {
         Some(Page { total, items: items.collect() })
     }
 
-    fn holder(open: OldestOpen, described: Option<&Described>, now: Now) -> Holder {
+    fn holder(open: OldestOpen, described: Option<&TxnDescription>, now: Now) -> Holder {
         let began = described.map(|described| described.started_wall_ms).filter(|began| *began >= 0);
         let started = began.unwrap_or(open.started_wall_ms);
         let deadline = described.and_then(|described| described.deadline_mono_ms);
@@ -126,17 +128,17 @@ impl Ops {
         &self,
         action: Action,
         id: String,
-        who: Who,
+        who: Requester,
         caller: &Caller,
-    ) -> Result<Acted, NotActed> {
-        let (name, Who { operator, address }) = (action.name(), who);
+    ) -> Result<ActionReport, OpsError> {
+        let (name, Requester { operator, address }) = (action.name(), who);
         tracing::warn!(
             target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address,
             "asked for by an operator"
         );
         let result = self.act_on(action, &id, &operator, caller).await;
         match &result {
-            Ok(Acted { fenced, done, transaction, .. }) => {
+            Ok(ActionReport { fenced, done, transaction, .. }) => {
                 let (producer_id, epoch) = (transaction.producer_id, transaction.producer_epoch);
                 tracing::warn!(
                     target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address, producer_id,
@@ -151,17 +153,23 @@ impl Ops {
         result
     }
 
-    async fn act_on(&self, action: Action, id: &str, operator: &str, caller: &Caller) -> Result<Acted, NotActed> {
-        rights::to_act(caller, action, id).map_err(|why| NotActed::Forbidden(why.sentence))?;
+    async fn act_on(
+        &self,
+        action: Action,
+        id: &str,
+        operator: &str,
+        caller: &Caller,
+    ) -> Result<ActionReport, OpsError> {
+        rights::to_act(caller, action, id).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let before = self.show(id.to_owned()).await?;
-        rights::to_end(caller, &before).map_err(|why| NotActed::Forbidden(why.sentence))?;
+        rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
         let (mut acted, counted) = match action {
             Action::Abort => {
                 (self.done_to(id, action.name(), self.broker.abort_txn(key)).await?, OperatorAction::Abort)
             }
             Action::Fence => {
-                let fencing = self.broker.fence_owner(key, self.max_timeout_ms());
+                let fencing = self.broker.fence_producer(key, self.max_timeout_ms());
                 (self.done_to(id, action.name(), fencing).await?, OperatorAction::Fence)
             }
         };
@@ -187,7 +195,7 @@ impl Ops {
         id: &str,
         action: &'static str,
         doing: impl Future<Output = Result<(), Refusal>>,
-    ) -> Result<Acted, NotActed> {
+    ) -> Result<ActionReport, OpsError> {
         let before = self.show(id.to_owned()).await?;
         let result = doing.await;
         let after = self.show(id.to_owned()).await?;
@@ -196,13 +204,13 @@ impl Ops {
             Ok(()) => {}
             // What is decided is done, sooner or later, though its markers take longer than anybody waits.
             Err(Refusal::ConcurrentTransactions | Refusal::KafkaStorageError) if fenced => {}
-            Err(Refusal::NotCoordinator) if self.broker.finds_no_room() => {
+            Err(Refusal::NotCoordinator) if self.broker.is_disk_full() => {
                 let why = format!("the disk is full: there is no room to store the {action}");
-                return Err(NotActed::Unavailable(why));
+                return Err(OpsError::Unavailable(why));
             }
             Err(refusal) => return Err(not_acted(action, refusal)),
         }
-        Ok(Acted { action: action.to_owned(), fenced, done: result.is_ok(), transaction: after })
+        Ok(ActionReport { action: action.to_owned(), fenced, done: result.is_ok(), transaction: after })
     }
 }
 
@@ -213,34 +221,34 @@ fn client_of(last: &LastClient) -> Client {
 }
 
 fn taken_over(last: &LastClient) -> Option<TakenOver> {
-    let taken = last.taken.as_ref()?;
+    let taken = last.takeover.as_ref()?;
     let (from_client_id, from_address) = (taken.from.client_id.clone(), taken.from.address.clone());
     Some(TakenOver { from_client_id, from_address, at_unix_ms: taken.at_wall_ms })
 }
 
-pub(super) fn unavailable(refusal: Refusal) -> NotActed {
-    NotActed::Unavailable(format!("the ledger does not answer: {refusal}"))
+pub(super) fn unavailable(refusal: Refusal) -> OpsError {
+    OpsError::Unavailable(format!("the ledger does not answer: {refusal}"))
 }
 
-fn not_acted(action: &str, refusal: Refusal) -> NotActed {
+fn not_acted(action: &str, refusal: Refusal) -> OpsError {
     if refusal == Refusal::TransactionalIdNotFound {
-        NotActed::Unknown
+        OpsError::Unknown
     } else if refusal == Refusal::InvalidTxnState {
-        NotActed::Conflict(format!("no transaction is open: there is nothing to {action}"))
+        OpsError::Conflict(format!("no transaction is open: there is nothing to {action}"))
     } else if refusal == Refusal::ConcurrentTransactions {
-        NotActed::Conflict("it is being ended already, and takes long".to_owned())
+        OpsError::Conflict("it is being ended already, and takes long".to_owned())
     } else {
-        NotActed::Unavailable(format!("the ledger refused: {refusal}"))
+        OpsError::Unavailable(format!("the ledger refused: {refusal}"))
     }
 }
 
-pub(super) fn named(catalog: &Catalog, part: PartId) -> Option<TopicPartition> {
+pub(super) fn named(catalog: &Catalog, part: PartitionId) -> Option<TopicPartition> {
     let (topic, partition) = catalog.part(part)?;
     Some(TopicPartition { topic: Arc::clone(topic).name.to_string(), partition })
 }
 
 /// Whether the partition's topic may be described. A deleted topic has no name left for an ACL to match.
-pub(super) fn is_visible(permissions: &Permissions, catalog: &Catalog, part: PartId) -> bool {
+pub(super) fn is_visible(permissions: &Permissions, catalog: &Catalog, part: PartitionId) -> bool {
     let describes = |name: &str| permissions.allows(Operation::Describe, ResourceType::Topic, name);
     permissions.is_unrestricted() || catalog.part(part).is_some_and(|(topic, _)| describes(topic.name.as_str()))
 }

@@ -5,33 +5,33 @@ use std::time::Duration;
 
 use crate::api::service::Peer;
 use crate::metrics::{AuthenticationResult, Credential};
-use crate::net::{End, Observer};
+use crate::net::{CloseReason, Observer};
 use crate::runtime::broker::Broker;
-use crate::server::wrong_door::WrongDoor;
+use crate::server::wrong_listener::WrongListener;
 use crate::wire::Api;
 
 /// Told by the edge.
-pub(in crate::server) struct Watcher {
+pub(in crate::server) struct ConnectionObserver {
     broker: Arc<Broker>,
-    wrong_door: WrongDoor,
+    wrong_listener: WrongListener,
 }
 
-impl Watcher {
-    pub(in crate::server) fn new(broker: Arc<Broker>, wrong_door: WrongDoor) -> Self {
-        Self { broker, wrong_door }
+impl ConnectionObserver {
+    pub(in crate::server) fn new(broker: Arc<Broker>, wrong_listener: WrongListener) -> Self {
+        Self { broker, wrong_listener }
     }
 }
 
-impl Observer for Watcher {
+impl Observer for ConnectionObserver {
     fn opened(&self, peer: &Peer) {
         let metrics = self.broker.metrics();
         metrics.connection_opened(&peer.listener);
         self.broker.connected().opened(peer.address);
-        self.wrong_door.judge(&peer.listener, peer.address.ip(), metrics);
+        self.wrong_listener.check(&peer.listener, peer.address.ip(), metrics);
     }
 
-    fn closed(&self, peer: &Peer, end: &End) {
-        if let End::Denied(denial) = end {
+    fn closed(&self, peer: &Peer, end: &CloseReason) {
+        if let CloseReason::Denied(denial) = end {
             self.broker.metrics().connection_refused(denial.labels().1);
         }
         self.broker.metrics().connection_closed(&peer.listener);
@@ -46,7 +46,7 @@ impl Observer for Watcher {
         self.broker.metrics().request_queued(waited);
     }
 
-    fn answered(&self, api: Api, elapsed: Duration, _bytes: usize) {
+    fn responded(&self, api: Api, elapsed: Duration, _bytes: usize) {
         self.broker.metrics().request_answered(api.key(), elapsed);
     }
 }

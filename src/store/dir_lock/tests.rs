@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_holder_of_another_container_is_known_by_its_note() {
-    let elsewhere = |pid, host: &str| Some(Holder::Elsewhere { pid, host: host.to_owned() });
+    let elsewhere = |pid, host: &str| Some(LockHolder::Elsewhere { pid, host: host.to_owned() });
     for (text, expected) in [
         ("1 orders-oncelog-0\n", elsewhere(1, "orders-oncelog-0")),
         ("1 a\u{1b}b\n", elsewhere(1, "ab")),
@@ -15,7 +15,7 @@ fn a_holder_of_another_container_is_known_by_its_note() {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(text.as_bytes()).unwrap();
         io::Seek::rewind(&mut file).unwrap();
-        assert_eq!(noted(&file), expected, "{text:?}");
+        assert_eq!(read_holder(&file), expected, "{text:?}");
     }
 }
 

@@ -2,8 +2,8 @@
 
 use bytes::{Buf, BufMut};
 
-use crate::engine::PartId;
-use crate::store::log::Mark;
+use crate::engine::PartitionId;
+use crate::store::log::LogPosition;
 
 /// Groups are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
 pub const BLOCK_BYTES: usize = if cfg!(simulator) { 512 } else { 4096 };
@@ -24,16 +24,16 @@ pub enum Entry<B> {
     /// A log is safe up to `end`.
     Log {
         /// The log's partition.
-        part: PartId,
+        part: PartitionId,
         /// The place after its last batch.
-        end: Mark,
+        end: LogPosition,
         /// The bytes right before `end`, unless their own file was flushed.
         batches: B,
     },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Header {
+pub(super) struct GroupHeader {
     /// Drawn at each start and known only to `meta.db`. Neither a group of an earlier start, nor a record that a client
     /// has shaped like a group, can have it.
     pub(super) id: u64,
@@ -76,8 +76,8 @@ pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<Entry<&'a [u8]>
     match kind {
         ROWS => Some(Entry::Rows(body)),
         LOG => {
-            let (part, base) = (PartId(body.try_get_i64().ok()?), body.try_get_i64().ok()?);
-            let end = Mark { base, pos: body.try_get_u64().ok()?, offset: body.try_get_i64().ok()? };
+            let (part, base) = (PartitionId(body.try_get_i64().ok()?), body.try_get_i64().ok()?);
+            let end = LogPosition { base, pos: body.try_get_u64().ok()?, offset: body.try_get_i64().ok()? };
             (body.len() as u64 <= end.pos).then_some(Entry::Log { part, end, batches: body })
         }
         _ => None,
@@ -94,7 +94,11 @@ pub(super) fn group_bytes(content_bytes: usize) -> usize {
 }
 
 /// Encodes a group at an address in `buffer` that suits direct I/O.
-pub(super) fn encode<'a, B: AsRef<[u8]>>(header: Header, entries: &[Entry<B>], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+pub(super) fn encode<'a, B: AsRef<[u8]>>(
+    header: GroupHeader,
+    entries: &[Entry<B>],
+    buffer: &'a mut Vec<u8>,
+) -> &'a [u8] {
     let content_bytes = content_bytes(entries);
     let start = align(buffer, group_bytes(content_bytes));
     buffer.put_slice(MAGIC);
@@ -117,13 +121,13 @@ pub(super) fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
 }
 
 /// The header at the front of `bytes` and the length of its content, neither of them verified yet.
-pub(super) fn decode_header(bytes: &[u8]) -> Option<(Header, usize)> {
+pub(super) fn decode_header(bytes: &[u8]) -> Option<(GroupHeader, usize)> {
     let mut fields = bytes.get(..HEADER_BYTES)?.strip_prefix(MAGIC)?.get(4..)?;
     let [id, number, first, settled] = std::array::from_fn(|_| fields.get_u64());
-    Some((Header { id, number, first, settled }, fields.get_u32() as usize))
+    Some((GroupHeader { id, number, first, settled }, fields.get_u32() as usize))
 }
 
 /// Whether a header and exactly its content match their checksum.
-pub(super) fn is_sound(group: &[u8]) -> bool {
+pub(super) fn checksum_matches(group: &[u8]) -> bool {
     group.split_at_checked(8).is_some_and(|(front, summed)| front.ends_with(&crc32c::crc32c(summed).to_be_bytes()))
 }

@@ -8,11 +8,11 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::format::{self, BLOCK_BYTES, END_BYTES, Entry, HEADER_BYTES, Header};
-use crate::engine::PartId;
+use super::format::{self, BLOCK_BYTES, END_BYTES, Entry, GroupHeader, HEADER_BYTES};
+use crate::engine::PartitionId;
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
-use crate::store::log::Mark;
+use crate::store::log::LogPosition;
 
 /// The names of the journal's files in the data directory.
 pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
@@ -42,7 +42,7 @@ pub(super) struct Halves {
     settled_on_disk: u64,
     pub(super) unsettled_bytes: u64,
     /// The log ends that each half repeats at its beginning.
-    pub(super) ends: BTreeMap<PartId, Mark>,
+    pub(super) ends: BTreeMap<PartitionId, LogPosition>,
     limit_bytes: usize,
     /// The size that the other half is to reach.
     target_bytes: usize,
@@ -56,7 +56,7 @@ pub(super) struct Halves {
 pub(super) struct Slot {
     half: Half,
     position: usize,
-    header: Header,
+    header: GroupHeader,
     /// Bytes left for queued entries.
     pub(super) room: usize,
     /// The group is written for its header alone.
@@ -162,7 +162,7 @@ impl Halves {
 
     fn slot(&self, room: usize) -> Slot {
         let header =
-            Header { id: self.id, number: self.last_group + 1, first: self.first_group, settled: self.settled };
+            GroupHeader { id: self.id, number: self.last_group + 1, first: self.first_group, settled: self.settled };
         Slot { half: self.active.clone(), position: self.position, header, room, frees_other_half: false }
     }
 

@@ -17,14 +17,14 @@ use std::collections::{BTreeMap, VecDeque};
 
 pub use format::{BLOCK_BYTES, Entry};
 pub use halves::{Extension, FILES, remove_files};
-pub use recorded::Recorded;
-pub use replay::{Replayed, apply_all, is_kept_file};
-pub use start::{JournaledRows, Started, start};
+pub use recorded::StoredJournal;
+pub use replay::{ReplayedLog, apply_all, is_kept_file};
+pub use start::{JournaledRows, OpenedJournal, start};
 
-use crate::engine::PartId;
+use crate::engine::PartitionId;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::log::{Mark, SyncJob};
+use crate::store::log::{LogPosition, SyncJob};
 use halves::{Halves, Slot};
 
 /// The most bytes of one entry. Writing more twice costs more than a flush of their own file.
@@ -50,7 +50,7 @@ pub struct Journal {
     queued_bytes: usize,
     last_entry: u64,
     /// The files with bytes that are safe only in the journal.
-    unsettled_logs: BTreeMap<PartId, SyncJob>,
+    unsettled_logs: BTreeMap<PartitionId, SyncJob>,
     unsettled_rows: bool,
 }
 
@@ -59,7 +59,7 @@ enum Queued {
     /// Stands for commits that are not copied into the journal.
     FlushRows,
     /// The partition was deleted, so its end is no longer carried from half to half.
-    Forget(PartId),
+    Forget(PartitionId),
 }
 
 /// Entries that reach the disk together.
@@ -70,7 +70,7 @@ pub struct Group {
     pub last_entry: u64,
     slot: Option<Slot>,
     entries: Vec<Entry<Vec<u8>>>,
-    forgotten: Vec<PartId>,
+    forgotten: Vec<PartitionId>,
 }
 
 /// The flushes after which the groups written so far are no longer needed.
@@ -110,32 +110,32 @@ impl Group {
 impl Journal {
     /// Whether an entry with this many bytes is taken now.
     #[must_use]
-    pub fn takes(&self, bytes: usize) -> bool {
+    pub fn accepts(&self, bytes: usize) -> bool {
         self.halves.is_some() && bytes <= SMALL_BYTES && self.queued_bytes < QUEUE_BYTES
     }
 
     /// Queues commits that SQLite has written, and returns the entry's number. Without `redo` their own log is flushed.
     pub fn add_rows(&mut self, redo: Option<Vec<u8>>) -> u64 {
-        let redo = redo.filter(|redo| self.takes(redo.len()));
+        let redo = redo.filter(|redo| self.accepts(redo.len()));
         self.unsettled_rows |= redo.is_some();
         self.push(redo.map_or(Queued::FlushRows, |redo| Queued::Entry(Entry::Rows(redo))))
     }
 
     /// Queues the batches that end where `job` does. Everything before them must be flushed or queued already.
-    pub fn add_batches(&mut self, part: PartId, job: SyncJob, batches: Vec<u8>) -> u64 {
-        let end = job.mark();
+    pub fn add_batches(&mut self, part: PartitionId, job: SyncJob, batches: Vec<u8>) -> u64 {
+        let end = job.position();
         // The job that this replaces is for the same file, or for one that a roll or a reload has flushed.
         self.unsettled_logs.insert(part, job);
         self.push(Queued::Entry(Entry::Log { part, end, batches }))
     }
 
     /// Queues the fact that a log's own file is flushed up to `end`.
-    pub fn add_end(&mut self, part: PartId, end: Mark) -> u64 {
+    pub fn add_end(&mut self, part: PartitionId, end: LogPosition) -> u64 {
         self.push(Queued::Entry(Entry::Log { part, end, batches: Vec::new() }))
     }
 
     /// Lets go of a partition whose deletion is on disk. The caller drops its file, which can take a while.
-    pub fn forget(&mut self, part: PartId) -> Option<SyncJob> {
+    pub fn forget(&mut self, part: PartitionId) -> Option<SyncJob> {
         self.push(Queued::Forget(part));
         self.unsettled_logs.remove(&part)
     }
@@ -161,7 +161,7 @@ impl Journal {
 
     /// Whether a start would find the end of this log in the journal, and so would remove markers beyond it.
     #[must_use]
-    pub fn knows(&self, part: PartId) -> bool {
+    pub fn tracks_end(&self, part: PartitionId) -> bool {
         self.halves.as_ref().is_some_and(|halves| halves.ends.contains_key(&part))
     }
 

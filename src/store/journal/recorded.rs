@@ -5,11 +5,11 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::format::{self, BLOCK_BYTES, Entry, HEADER_BYTES, Header};
+use super::format::{self, BLOCK_BYTES, Entry, GroupHeader, HEADER_BYTES};
 use super::halves::{FILES, FIRST_BYTES};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::cache::{Source, drop_cache};
+use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::{Disk, File};
 
 /// Bytes that are read at a time while groups are searched.
@@ -17,28 +17,28 @@ const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
 
 /// The verified groups that a start needs. Their content is read again on demand, so memory stays small.
 #[derive(Default)]
-pub struct Recorded {
-    groups: Vec<Located>,
+pub struct StoredJournal {
+    groups: Vec<StoredGroup>,
     settled: u64,
 }
 
-struct Located {
-    source: Arc<Input>,
+struct StoredGroup {
+    source: Arc<JournalFile>,
     position: u64,
-    header: Header,
+    header: GroupHeader,
     content_bytes: usize,
 }
 
-struct Input {
+struct JournalFile {
     name: String,
     file: Arc<dyn File>,
     bytes: u64,
 }
 
-/// What [`Recorded::each`] calls.
+/// What [`StoredJournal::each`] calls.
 type Visitor<'a> = dyn FnMut(Entry<&[u8]>) -> Result<(), StoreError> + 'a;
 
-impl Recorded {
+impl StoredJournal {
     /// Reads the journal with this id from the device, and changes nothing.
     ///
     /// # Errors
@@ -48,13 +48,15 @@ impl Recorded {
         let mut halves = Vec::new();
         for name in FILES {
             if !disk.size(Path::new(name)).is_ok_and(|bytes| bytes >= FIRST_BYTES as u64) {
-                return Err(lost(&format!("{name} is missing or cut short, and the last stop was not clean")));
+                return Err(journal_damaged(&format!(
+                    "{name} is missing or cut short, and the last stop was not clean"
+                )));
             }
-            let input = Input::open(disk, name)?;
+            let input = JournalFile::open(disk, name)?;
             halves.push((input.groups(id, 1)?.first().map(|group| group.header.number), input));
         }
         halves.sort_by_key(|(first, _)| std::cmp::Reverse(*first));
-        let mut found: BTreeMap<u64, Located> = BTreeMap::new();
+        let mut found: BTreeMap<u64, StoredGroup> = BTreeMap::new();
         for (first, input) in halves {
             let is_complete = found.values().next_back().is_some_and(|last| last.header.settled >= last.header.first);
             if first.is_none() || !is_complete {
@@ -63,12 +65,12 @@ impl Recorded {
         }
         let Some(newest) = found.values().next_back().map(|group| group.header) else { return Ok(Self::default()) };
         let oldest = newest.first.min(newest.settled.saturating_add(1));
-        let groups: Vec<Located> = found.split_off(&oldest).into_values().collect();
+        let groups: Vec<StoredGroup> = found.split_off(&oldest).into_values().collect();
         if let Some((next, missing)) =
             groups.iter().zip(oldest..=u64::MAX).find(|(group, number)| group.header.number != *number)
         {
             let (name, position) = (&next.source.name, next.position);
-            return Err(lost(&format!(
+            return Err(journal_damaged(&format!(
                 "{name} at byte {position}: group {missing}, which was flushed before this one, is damaged"
             )));
         }
@@ -77,7 +79,7 @@ impl Recorded {
 
     /// Reads a file that holds nothing but groups with this id.
     pub(super) fn read_file(disk: &dyn Disk, name: &str, id: u64) -> Result<Self, StoreError> {
-        let input = Input::open(disk, name)?;
+        let input = JournalFile::open(disk, name)?;
         let groups = input.groups(id, input.bytes)?;
         if groups.iter().map(|group| format::group_bytes(group.content_bytes) as u64).sum::<u64>() != input.bytes {
             return Err(StoreError::Damaged(format!("{name}: a checksum does not match")));
@@ -111,12 +113,17 @@ impl Recorded {
     fn each_from(&self, first: u64, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
         for group in self.groups.iter().filter(|group| group.header.number >= first) {
-            let Located { source, position, header, content_bytes } = group;
+            let StoredGroup { source, position, header, content_bytes } = group;
             source.read(&mut buffer, position + HEADER_BYTES as u64, *content_bytes)?;
             let mut content = buffer.as_slice();
             while !content.is_empty() {
                 match format::decode_entry(&mut content) {
-                    None => return Err(lost(&format!("{} at byte {position}: an entry cannot be read", source.name))),
+                    None => {
+                        return Err(journal_damaged(&format!(
+                            "{} at byte {position}: an entry cannot be read",
+                            source.name
+                        )));
+                    }
                     Some(entry) if header.number > self.settled => visit(entry)?,
                     Some(Entry::Log { part, end, .. }) => visit(Entry::Log { part, end, batches: &[] })?,
                     Some(Entry::Rows(_)) => {}
@@ -127,15 +134,15 @@ impl Recorded {
     }
 }
 
-impl Input {
+impl JournalFile {
     /// After a failed flush the page cache may hold a group that the device does not, so the cache is not used.
     fn open(disk: &dyn Disk, name: &str) -> Result<Arc<Self>, StoreError> {
         let failed = |error: io::Error| StoreError::from_read(name, &error);
         let file = disk.open(Path::new(name)).map_err(failed)?;
         file.sync_data().map_err(|error| StoreError::from_sync(name, &error))?;
         let file = match drop_cache(&file).map_err(failed)? {
-            Source::Past(past) => past,
-            Source::Dropped | Source::Cached => file,
+            Eviction::Bypassed(past) => past,
+            Eviction::Dropped | Eviction::Cached => file,
         };
         Ok(Arc::new(Self { name: name.to_owned(), bytes: file.size().map_err(failed)?, file }))
     }
@@ -149,21 +156,21 @@ impl Input {
     }
 
     /// All sound groups that begin before byte `end`.
-    fn groups(self: &Arc<Self>, id: u64, end: u64) -> Result<Vec<Located>, StoreError> {
+    fn groups(self: &Arc<Self>, id: u64, end: u64) -> Result<Vec<StoredGroup>, StoreError> {
         let (mut found, mut chunk, mut long) = (Vec::new(), Vec::new(), Vec::new());
         for start in (0..end).step_by(CHUNK_BYTES) {
             let wanted = usize::try_from(end - start).unwrap_or(CHUNK_BYTES).clamp(BLOCK_BYTES, CHUNK_BYTES);
             self.read(&mut chunk, start, wanted)?;
             for at in (0..chunk.len()).step_by(BLOCK_BYTES) {
                 let (rest, position) = (chunk.split_at(at).1, start + at as u64);
-                let ours = |(header, _): &(Header, usize)| header.id == id || is_in(Bug::OldGenerationRead);
+                let ours = |(header, _): &(GroupHeader, usize)| header.id == id || is_in(Bug::OldGenerationRead);
                 let Some((header, content_bytes)) = format::decode_header(rest).filter(ours) else { continue };
                 let bytes = HEADER_BYTES + content_bytes;
                 if bytes > rest.len() {
                     self.read(&mut long, position, bytes)?;
                 }
-                if rest.get(..bytes).or(long.get(..bytes)).is_some_and(format::is_sound) {
-                    found.push(Located { source: Arc::clone(self), position, header, content_bytes });
+                if rest.get(..bytes).or(long.get(..bytes)).is_some_and(format::checksum_matches) {
+                    found.push(StoredGroup { source: Arc::clone(self), position, header, content_bytes });
                 }
             }
         }
@@ -171,7 +178,7 @@ impl Input {
     }
 }
 
-fn lost(what: &str) -> StoreError {
+fn journal_damaged(what: &str) -> StoreError {
     StoreError::Damaged(format!(
         "{what}. The journal may hold acknowledged records and commits that are in no other file: put it back, or restore \
          a backup. To start without it, move journal-0 and journal-1 away and run `oncelog verify --accept-copy` on the \

@@ -8,17 +8,17 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::format::{self, Entry, Header};
-use super::recorded::Recorded;
-use crate::engine::ledger::recover::Loaded;
-use crate::engine::{Offset, PartId};
+use super::format::{self, Entry, GroupHeader};
+use super::recorded::StoredJournal;
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::{Offset, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::store::log::Redo;
 
 /// What the journal says of one log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Replayed {
+pub struct ReplayedLog {
     /// The log was on disk up to this offset.
     pub end: Offset,
     /// Why its entries could not be applied, if that is so.
@@ -31,15 +31,16 @@ pub struct Replayed {
 /// As any write. A damaged log is no error.
 pub fn apply_all(
     disk: &Arc<dyn Disk>,
-    recorded: &Recorded,
-    rows: &Loaded,
-) -> Result<BTreeMap<PartId, Replayed>, StoreError> {
+    recorded: &StoredJournal,
+    rows: &LoadedRows,
+) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
     let mut logs = apply(disk, recorded, rows)?;
     let names = names(&**disk)?;
-    for (part, (name, id)) in names.iter().filter_map(|name| kept_for(name).map(|(part, id)| (part, (name, id)))) {
-        let result = match Recorded::read_file(&**disk, name, id).and_then(|kept| apply(disk, &kept, rows)) {
+    for (part, (name, id)) in names.iter().filter_map(|name| parse_kept_name(name).map(|(part, id)| (part, (name, id))))
+    {
+        let result = match StoredJournal::read_file(&**disk, name, id).and_then(|kept| apply(disk, &kept, rows)) {
             Ok(mut kept) => kept.remove(&part).unwrap_or_default(),
-            Err(StoreError::Damaged(why)) => Replayed { end: 0, damage: Some(why) },
+            Err(StoreError::Damaged(why)) => ReplayedLog { end: 0, damage: Some(why) },
             Err(error) => return Err(error),
         };
         if result.damage.is_none() {
@@ -54,42 +55,47 @@ pub fn apply_all(
 
 pub(super) fn replay(
     disk: &Arc<dyn Disk>,
-    recorded: &Recorded,
-    rows: &Loaded,
-) -> Result<BTreeMap<PartId, Replayed>, StoreError> {
+    recorded: &StoredJournal,
+    rows: &LoadedRows,
+) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
     let (logs, names) = (apply_all(disk, recorded, rows)?, names(&**disk)?);
     for (part, _) in logs.iter().filter(|(_, log)| log.damage.is_some()) {
-        if !names.iter().filter_map(|name| kept_for(name)).any(|(kept, _)| kept == *part) {
+        if !names.iter().filter_map(|name| parse_kept_name(name)).any(|(kept, _)| kept == *part) {
             keep(&**disk, recorded, *part)?;
         }
     }
     Ok(logs)
 }
 
-fn apply(disk: &Arc<dyn Disk>, recorded: &Recorded, rows: &Loaded) -> Result<BTreeMap<PartId, Replayed>, StoreError> {
+fn apply(
+    disk: &Arc<dyn Disk>,
+    recorded: &StoredJournal,
+    rows: &LoadedRows,
+) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
     let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
     let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
-    let mut logs: BTreeMap<PartId, (Redo, Replayed)> = BTreeMap::new();
+    let mut logs: BTreeMap<PartitionId, (Redo, ReplayedLog)> = BTreeMap::new();
     recorded.each(&mut |entry| {
         let Entry::Log { part, end, batches } = entry else { return Ok(()) };
         // A partition's id is never used again, so one without a row has been deleted.
         let Some((row, topic)) = parts.get(&part).and_then(|row| Some((**row, topics.get(&row.topic)?))) else {
             return Ok(());
         };
-        let new =
-            || (Redo::new(Arc::clone(disk), PathBuf::from(format!("{topic}-{}", row.index)), row), Replayed::default());
+        let new = || {
+            (Redo::new(Arc::clone(disk), PathBuf::from(format!("{topic}-{}", row.index)), row), ReplayedLog::default())
+        };
         let (redo, replayed) = logs.entry(part).or_insert_with(new);
         replayed.end = end.offset;
         replayed.attempt(|| redo.write(end, batches))
     })?;
-    let finish = |(part, (redo, mut replayed)): (PartId, (Redo, Replayed))| {
+    let finish = |(part, (redo, mut replayed)): (PartitionId, (Redo, ReplayedLog))| {
         replayed.attempt(|| redo.finish())?;
         Ok((part, replayed))
     };
     crate::store::parallel::map(logs.into_iter().collect(), finish).into_iter().collect()
 }
 
-impl Replayed {
+impl ReplayedLog {
     /// Damage stops this log's replay only.
     fn attempt(&mut self, step: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
         if self.damage.is_none() {
@@ -103,13 +109,13 @@ impl Replayed {
 }
 
 /// Copies one partition's entries to a file of their own.
-fn keep(disk: &dyn Disk, recorded: &Recorded, kept: PartId) -> Result<(), StoreError> {
+fn keep(disk: &dyn Disk, recorded: &StoredJournal, kept: PartitionId) -> Result<(), StoreError> {
     let id = recorded.id();
     let name = format!("journal-{}-{id:x}.kept", kept.0);
     let temporary = PathBuf::from(format!("{name}{TEMPORARY_SUFFIX}"));
     let failed = |error: io::Error| StoreError::from_write(&name, &error);
     let file = disk.create(&temporary).map_err(failed)?;
-    let (mut header, mut position, mut buffer) = (Header { id, number: 0, first: 1, settled: 0 }, 0, Vec::new());
+    let (mut header, mut position, mut buffer) = (GroupHeader { id, number: 0, first: 1, settled: 0 }, 0, Vec::new());
     let mut write = |entries: Vec<Entry<Vec<u8>>>| {
         header.number += 1;
         let group = format::encode(header, &entries, &mut buffer);
@@ -137,13 +143,13 @@ const KEPT_GROUP_ENTRIES: usize = 32;
 /// Whether a name in the data directory is that of a file with the entries of a damaged partition.
 #[must_use]
 pub fn is_kept_file(name: &str) -> bool {
-    kept_for(name).is_some()
+    parse_kept_name(name).is_some()
 }
 
 /// The partition and the journal's id that such a name holds.
-fn kept_for(name: &str) -> Option<(PartId, u64)> {
+fn parse_kept_name(name: &str) -> Option<(PartitionId, u64)> {
     let (part, id) = name.strip_prefix("journal-")?.strip_suffix(".kept")?.split_once('-')?;
-    Some((PartId(part.parse().ok()?), u64::from_str_radix(id, 16).ok()?))
+    Some((PartitionId(part.parse().ok()?), u64::from_str_radix(id, 16).ok()?))
 }
 
 fn names(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use super::format::{END_BYTES, HEADER_BYTES, Header};
+use super::format::{END_BYTES, GroupHeader, HEADER_BYTES};
 use super::halves::FIRST_BYTES;
 use super::*;
 use crate::store::disk::Disk;
-use crate::store::mem_disk::{Cut, MemDisk, SECTOR_BYTES};
+use crate::store::mem_disk::{MemDisk, PowerCut, SECTOR_BYTES};
 
 const ID: u64 = 7;
-const END: Mark = Mark { base: 1, pos: 2, offset: 3 };
+const END: LogPosition = LogPosition { base: 1, pos: 2, offset: 3 };
 
 struct Fixture {
     disk: MemDisk,
@@ -49,16 +49,16 @@ impl Fixture {
     }
 
     fn damaged(&self, name: &str, change: impl FnOnce(&mut Vec<u8>)) -> MemDisk {
-        let disk = self.disk.crash(Cut::LoseAll);
+        let disk = self.disk.crash(PowerCut::LoseAll);
         disk.damage(Path::new(name), change).unwrap();
         disk
     }
 
     fn recovered(&self) -> Vec<Vec<u8>> {
-        commits(&self.disk.crash(Cut::LoseAll))
+        commits(&self.disk.crash(PowerCut::LoseAll))
     }
 
-    fn recovered_ends(&self) -> BTreeMap<PartId, Mark> {
+    fn recovered_ends(&self) -> BTreeMap<PartitionId, LogPosition> {
         let mut ends = BTreeMap::new();
         let mut note = |entry: Entry<&[u8]>| {
             if let Entry::Log { part, end, .. } = entry {
@@ -66,7 +66,7 @@ impl Fixture {
             }
             Ok(())
         };
-        Recorded::read(&self.disk.crash(Cut::LoseAll), ID).unwrap().each(&mut note).unwrap();
+        StoredJournal::read(&self.disk.crash(PowerCut::LoseAll), ID).unwrap().each(&mut note).unwrap();
         ends
     }
 }
@@ -77,12 +77,12 @@ fn commits(disk: &MemDisk) -> Vec<Vec<u8>> {
         found.push(redo.to_vec());
         Ok(())
     };
-    Recorded::read(disk, ID).unwrap().each_redo(note).unwrap();
+    StoredJournal::read(disk, ID).unwrap().each_redo(note).unwrap();
     found
 }
 
 fn refusal(disk: &MemDisk) -> String {
-    let Err(StoreError::Damaged(why)) = Recorded::read(disk, ID) else { panic!("the damage was not reported") };
+    let Err(StoreError::Damaged(why)) = StoredJournal::read(disk, ID) else { panic!("the damage was not reported") };
     why
 }
 
@@ -137,7 +137,7 @@ fn a_missing_or_shortened_file_is_refused() {
 fn a_record_shaped_like_a_group_counts_only_with_the_secret_id() {
     for (id, believed) in [(ID + 1, 0), (ID, 1)] {
         let mut record = vec![1; BLOCK_BYTES - HEADER_BYTES - Entry::Rows(b"").size()];
-        let header = Header { id, number: 1, first: 1, settled: 0 };
+        let header = GroupHeader { id, number: 1, first: 1, settled: 0 };
         record.extend(format::encode(header, &[Entry::Rows(b"forged")], &mut Vec::new()));
         let mut fixture = Fixture::new(1);
         fixture.commit(&record);
@@ -196,21 +196,21 @@ fn a_half_is_not_used_while_it_grows() {
 #[test]
 fn with_too_many_partitions_it_knows_exactly_the_ends_that_a_start_finds() {
     let mut fixture = Fixture::new(1);
-    let parts: Vec<PartId> = (0..).map(PartId).take(FIRST_BYTES / END_BYTES).collect();
+    let parts: Vec<PartitionId> = (0..).map(PartitionId).take(FIRST_BYTES / END_BYTES).collect();
     for part in &parts {
         fixture.journal.add_end(*part, END);
     }
-    assert!(!fixture.journal.knows(parts[0]), "its end is only queued");
+    assert!(!fixture.journal.tracks_end(parts[0]), "its end is only queued");
     assert!(fixture.drain());
     assert_eq!(fixture.recovered_ends().len(), parts.len());
-    let later = Mark { offset: 4, ..END };
+    let later = LogPosition { offset: 4, ..END };
     fixture.journal.add_end(parts[0], later);
     fixture.journal.forget(parts[1]);
     for _ in 0..4 {
         fixture.settle();
         assert!(fixture.commit(&vec![1; SMALL_BYTES]), "the largest entry fits behind the ends");
     }
-    let (ends, known) = (fixture.recovered_ends(), parts.iter().filter(|part| fixture.journal.knows(**part)));
+    let (ends, known) = (fixture.recovered_ends(), parts.iter().filter(|part| fixture.journal.tracks_end(**part)));
     assert!(ends.keys().eq(known));
     assert_eq!((ends.len(), ends[&parts[0]], ends.get(&parts[1])), (parts.len() / 4 - 1, later, None));
 }
@@ -218,11 +218,11 @@ fn with_too_many_partitions_it_knows_exactly_the_ends_that_a_start_finds() {
 #[test]
 fn the_queue_is_bounded_and_what_it_declines_is_flushed_in_its_own_file() {
     let mut fixture = Fixture::new(1);
-    assert!(fixture.journal.takes(SMALL_BYTES) && !fixture.journal.takes(SMALL_BYTES + 1));
+    assert!(fixture.journal.accepts(SMALL_BYTES) && !fixture.journal.accepts(SMALL_BYTES + 1));
     for _ in 0..100 {
         fixture.journal.add_rows(Some(vec![1; SMALL_BYTES]));
     }
-    assert!(fixture.journal.queued_bytes < QUEUE_BYTES + SMALL_BYTES && !fixture.journal.takes(1));
+    assert!(fixture.journal.queued_bytes < QUEUE_BYTES + SMALL_BYTES && !fixture.journal.accepts(1));
     let mut flushes = Vec::new();
     while let Some(group) = fixture.journal.next_group() {
         flushes.extend(group.flushes_rows.then_some(group.last_entry));
@@ -230,7 +230,7 @@ fn the_queue_is_bounded_and_what_it_declines_is_flushed_in_its_own_file() {
         fixture.settle();
     }
     assert_eq!(flushes, [100]);
-    assert!(fixture.journal.takes(SMALL_BYTES));
+    assert!(fixture.journal.accepts(SMALL_BYTES));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Whether the lists of aborted transactions are whole. Unlike the other two indexes a shorter or an empty one looks like a
 //! right one, and what it lacks is shown to readers as if it had been committed. So a small file says how many entries each
-//! segment's list has; where it has less, or others, all lists are made anew from the log.
+//! segment's list has; where it has less, or others, all lists are made again from the log.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,12 +12,12 @@ use crate::engine::partition::{Aborted, Partition};
 use crate::engine::{Now, Offset};
 use crate::store::StoreError;
 use crate::store::log::checkpoint::replace;
-use crate::store::log::entries::EntryFile;
-use crate::store::log::open::Found;
+use crate::store::log::entries::IndexFile;
+use crate::store::log::open::LogFiles;
 use crate::store::log::replay::{Replay, visit};
-use crate::store::log::segment::{Place, Segment, shown};
+use crate::store::log::segment::{LogDir, Segment, path_text};
 use crate::store::log::window::{Walked, as_u64};
-use crate::store::log::{Log, Names, ReadHow};
+use crate::store::log::{FileState, Log, ReadMode};
 
 /// File of the counts, in the shape of Kafka's own checkpoint files: version, number of lines, a line a segment.
 pub const COUNTS_FILE: &str = "txnindex-checkpoint";
@@ -28,17 +28,17 @@ const WALK_BYTES: usize = 16 * 1024;
 impl Log {
     /// Writes how many entries each list has in its file. Before the snapshot that relies on them.
     pub(super) fn write_counts(&mut self) -> Result<(), StoreError> {
-        if self.aborted_counts == Names::Durable {
+        if self.aborted_counts == FileState::Durable {
             return Ok(());
         }
         let segments = self.shared.segments();
         let mut counts = Vec::with_capacity(segments.len());
         for segment in segments.iter() {
-            counts.push((segment.base, in_file(segment)?));
+            counts.push((segment.base, stored_count(segment)?));
         }
         replace(&self.shared.place, COUNTS_FILE, counts_text(counts).as_bytes())?;
         if !segments.iter().any(|segment| segment.aborted.is_pending()) {
-            self.aborted_counts = Names::Durable;
+            self.aborted_counts = FileState::Durable;
         }
         Ok(())
     }
@@ -52,22 +52,22 @@ pub(super) fn counts_text(counts: impl IntoIterator<Item = (Offset, u64)>) -> St
 }
 
 /// Entries in a segment's file.
-fn in_file(segment: &Segment) -> Result<u64, StoreError> {
+fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
     let path = segment.place.path(segment.base, FileKind::TransactionIndex);
     match segment.disk().size(&path) {
         Ok(size) => Ok(size / as_u64(Aborted::BYTES)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
-        Err(error) => Err(StoreError::from_read(&shown(&path), &error)),
+        Err(error) => Err(StoreError::from_read(&path_text(&path), &error)),
     }
 }
 
 /// Whether every list holds what it did when it was counted, and nothing below `end` that no marker stands for. Entries
 /// that were counted are looked at by the last of them only.
-pub(super) fn are_whole(place: &Place, segments: &[Arc<Segment>], end: Offset) -> Result<bool, StoreError> {
+pub(super) fn are_complete(place: &LogDir, segments: &[Arc<Segment>], end: Offset) -> Result<bool, StoreError> {
     let counts = read_counts(place)?;
     for segment in segments {
         let counted = counts.get(&segment.base).copied().unwrap_or(0);
-        let there = in_file(segment)?;
+        let there = stored_count(segment)?;
         if there < counted {
             return Ok(false);
         }
@@ -93,8 +93,8 @@ fn close_again(segment: &Segment, was_open: bool, segments: &[Arc<Segment>]) {
 fn is_plausible(segment: &Arc<Segment>, counted: u64, end: Offset) -> Result<bool, StoreError> {
     let mut at = 0_u64;
     let mut suspects = Vec::new();
-    let file = EntryFile::<Aborted>::unread(segment.place.path(segment.base, FileKind::TransactionIndex));
-    let read = file.each_after(segment.disk(), &|_| false, ReadHow::Block, &mut |entry: Aborted| {
+    let file = IndexFile::<Aborted>::unread(segment.place.path(segment.base, FileKind::TransactionIndex));
+    let read = file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
         at = at.saturating_add(1);
         if at >= counted && entry.last_offset < end {
             suspects.push(entry);
@@ -132,11 +132,11 @@ fn has_marker(segment: &Segment, entry: &Aborted) -> Result<bool, StoreError> {
     }
 }
 
-/// Makes all lists anew from the log's batches; in memory until the next checkpoint, and nothing of the files changes
+/// Makes all lists again from the log's batches; in memory until the next checkpoint, and nothing of the files changes
 /// before.
-pub(super) fn rebuild(found: &Found) -> Result<(), StoreError> {
+pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
     let first = found.segments.first().map_or(0, |segment| segment.base);
-    let mut collect = Collect { engine: Partition::new(first, first), aborted: Vec::new() };
+    let mut collect = AbortCollector { engine: Partition::new(first, first), aborted: Vec::new() };
     for segment in &found.segments {
         let was_open = segment.is_open();
         visit(segment, first, &mut crate::engine::log::LeaderEpochs::default(), &mut collect)?;
@@ -147,12 +147,12 @@ pub(super) fn rebuild(found: &Found) -> Result<(), StoreError> {
 }
 
 /// Follows transactions through the log, for what of them was aborted.
-struct Collect {
+struct AbortCollector {
     engine: Partition,
     aborted: Vec<Aborted>,
 }
 
-impl Replay for Collect {
+impl Replay for AbortCollector {
     fn snapshot(&mut self, _: &[u8]) -> bool {
         false
     }
@@ -165,7 +165,7 @@ impl Replay for Collect {
 }
 
 /// What was counted, by first offset of the segment; nothing where the file is missing or not to be read.
-fn read_counts(place: &Place) -> Result<BTreeMap<Offset, u64>, StoreError> {
+fn read_counts(place: &LogDir) -> Result<BTreeMap<Offset, u64>, StoreError> {
     let path = place.dir.join(COUNTS_FILE);
     let read = || {
         let file = place.disk.open(&path)?;
@@ -177,7 +177,7 @@ fn read_counts(place: &Place) -> Result<BTreeMap<Offset, u64>, StoreError> {
     let bytes = match read() {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
-        Err(error) => return Err(StoreError::from_read(&shown(&path), &error)),
+        Err(error) => return Err(StoreError::from_read(&path_text(&path), &error)),
     };
     let text = String::from_utf8(bytes).unwrap_or_default();
     let line = |line: &str| {

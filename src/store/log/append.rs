@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use crate::engine::batch::{Header, Pieces};
 use crate::engine::log::scan::{Expected, check_header};
-use crate::engine::log::{Growth, LogSettings, OffsetEntry, TimeEntry};
+use crate::engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
 use crate::engine::{Offset, batch};
 use crate::store::StoreError;
-use crate::store::log::segment::{Segment, shown};
+use crate::store::log::segment::{Segment, path_text};
 use crate::store::log::window::as_u64;
-use crate::store::log::{Log, Names};
+use crate::store::log::{FileState, Log};
 
 /// What an append did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,18 +25,18 @@ pub struct Appended {
 }
 
 /// Batches that go into one segment with one write.
-struct Run {
+struct SegmentWrite {
     /// Base of the segment they start, unless they go on in the one before.
     starts: Option<Offset>,
     batches: Range<usize>,
     position: u64,
-    growth: Growth,
+    growth: SegmentStats,
     offsets: Vec<OffsetEntry>,
     times: Vec<TimeEntry>,
 }
 
-struct Plan {
-    runs: Vec<Run>,
+struct AppendPlan {
+    runs: Vec<SegmentWrite>,
     headers: Vec<Header>,
 }
 
@@ -63,7 +63,7 @@ impl Log {
 
     /// Whether `bytes` that end with this batch can be appended without reading, creating or flushing a file.
     #[must_use]
-    pub fn appends_at_once(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
+    pub fn can_append_inline(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
         self.growth.is_some_and(|growth| match last {
             Some(last) => {
                 !growth.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
@@ -72,25 +72,25 @@ impl Log {
         })
     }
 
-    fn plan<B: Pieces>(&self, growth: Growth, batches: &[B], now_ms: i64) -> Result<Plan, StoreError> {
+    fn plan<B: Pieces>(&self, growth: SegmentStats, batches: &[B], now_ms: i64) -> Result<AppendPlan, StoreError> {
         let epoch = self.leader_epoch().unwrap_or(0);
         let mut expected = Expected { next_offset: self.next_offset, leader_epoch: epoch };
-        let mut plan = Plan { runs: Vec::new(), headers: Vec::with_capacity(batches.len()) };
-        let mut run = Run::at(growth, None, 0);
+        let mut plan = AppendPlan { runs: Vec::new(), headers: Vec::with_capacity(batches.len()) };
+        let mut run = SegmentWrite::at(growth, None, 0);
         for (at, batch) in batches.iter().enumerate() {
             let [head, rest] = batch.pieces();
             let length = head.len().saturating_add(rest.len());
-            let header = Header::read(head).ok_or_else(|| self.misfit("not a batch"))?;
+            let header = Header::read(head).ok_or_else(|| self.invalid_append("not a batch"))?;
             let size = check_header(&header, as_u64(length), expected)
-                .map_err(|flaw| self.misfit(&format!("batch for {}: {flaw:?}", expected.next_offset)))?;
+                .map_err(|flaw| self.invalid_append(&format!("batch for {}: {flaw:?}", expected.next_offset)))?;
             if size != length {
-                return Err(self.misfit("more than one batch in a piece"));
+                return Err(self.invalid_append("more than one batch in a piece"));
             }
             if run.growth.must_roll(&header, as_u64(size), &self.settings, now_ms) {
                 plan.runs.push(run);
-                run = Run::at(Growth::empty(header.base_offset, now_ms), Some(header.base_offset), at);
+                run = SegmentWrite::at(SegmentStats::empty(header.base_offset, now_ms), Some(header.base_offset), at);
             }
-            run.take(&header, size, &self.settings);
+            run.add(&header, size, &self.settings);
             expected = Expected::after(&header);
             plan.headers.push(header);
         }
@@ -98,7 +98,12 @@ impl Log {
         Ok(plan)
     }
 
-    fn write_run<B: Pieces>(&self, run: &Run, batches: &[B], fresh: &mut Vec<Arc<Segment>>) -> Result<(), StoreError> {
+    fn write_run<B: Pieces>(
+        &self,
+        run: &SegmentWrite,
+        batches: &[B],
+        fresh: &mut Vec<Arc<Segment>>,
+    ) -> Result<(), StoreError> {
         if let Some(base) = run.starts {
             fresh.last().unwrap_or(&self.active).sync()?;
             // Its name too: a successor whose predecessor's name was lost would look like damage.
@@ -111,7 +116,7 @@ impl Log {
         segment
             .file()?
             .write_at(&slices, run.position)
-            .map_err(|error| StoreError::from_write(&shown(&segment.path()), &error))
+            .map_err(|error| StoreError::from_write(&path_text(&segment.path()), &error))
     }
 
     /// Takes back what a failed append left: new segments first, and durably, since one that came back after the older
@@ -123,7 +128,7 @@ impl Log {
         if !fresh.is_empty() {
             self.shared.place.sync_dir()?;
         }
-        let path = shown(&self.active.path());
+        let path = path_text(&self.active.path());
         self.active
             .file()?
             .truncate(bytes)
@@ -131,12 +136,12 @@ impl Log {
     }
 
     /// From here on nothing can fail: memory follows what is written.
-    fn commit(&mut self, plan: Plan, fresh: Vec<Arc<Segment>>) -> Appended {
+    fn commit(&mut self, plan: AppendPlan, fresh: Vec<Arc<Segment>>) -> Appended {
         let before = self.shared.segments();
         let rolled = !fresh.is_empty();
         if rolled {
             let list: Vec<_> = before.iter().cloned().chain(fresh.iter().cloned()).collect();
-            self.dir = Names::Changed;
+            self.dir = FileState::Changed;
             *self.shared.segments.write() = Arc::new(list);
         }
         let mut fresh = fresh.into_iter();
@@ -152,17 +157,17 @@ impl Log {
         {
             let mut epochs = self.shared.epochs.write();
             for header in &plan.headers {
-                if epochs.note(header.leader_epoch, header.base_offset) {
-                    self.epochs_file = Names::Changed;
+                if epochs.record(header.leader_epoch, header.base_offset) {
+                    self.epochs_file = FileState::Changed;
                 }
             }
         }
         self.next_offset = plan.headers.last().map_or(self.next_offset, Header::next_offset);
-        self.debt = self.debt.saturating_add(written);
+        self.unverified_bytes = self.unverified_bytes.saturating_add(written);
         Appended { next_offset: self.next_offset, bytes: written, rolled }
     }
 
-    fn grow(&mut self, run: Run) {
+    fn grow(&mut self, run: SegmentWrite) {
         run.offsets.into_iter().for_each(|entry| self.active.offsets.push(entry));
         run.times.into_iter().for_each(|entry| self.active.times.push(entry));
         self.active.set_largest(run.growth.largest);
@@ -183,12 +188,12 @@ impl Log {
 
     /// The active segment's growth. After a clean stop it is read off the file and its indexes, whose last entries were
     /// written then.
-    fn growth(&mut self, now_ms: i64) -> Result<Growth, StoreError> {
+    fn growth(&mut self, now_ms: i64) -> Result<SegmentStats, StoreError> {
         if let Some(growth) = self.growth {
             return Ok(growth);
         }
         let segment = &self.active;
-        let mut growth = Growth::empty(segment.base, now_ms);
+        let mut growth = SegmentStats::empty(segment.base, now_ms);
         growth.bytes = segment.bytes();
         if growth.bytes > 0 {
             let mut window = segment.window(growth.bytes, batch::HEADER_BYTES)?;
@@ -205,17 +210,17 @@ impl Log {
         Ok(growth)
     }
 
-    fn misfit(&self, why: &str) -> StoreError {
-        StoreError::Damaged(format!("{}: cannot append: {why}", shown(&self.active.path())))
+    fn invalid_append(&self, why: &str) -> StoreError {
+        StoreError::Damaged(format!("{}: cannot append: {why}", path_text(&self.active.path())))
     }
 }
 
-impl Run {
-    fn at(growth: Growth, starts: Option<Offset>, first: usize) -> Self {
+impl SegmentWrite {
+    fn at(growth: SegmentStats, starts: Option<Offset>, first: usize) -> Self {
         Self { starts, batches: first..first, position: growth.bytes, growth, offsets: Vec::new(), times: Vec::new() }
     }
 
-    fn take(&mut self, header: &Header, size: usize, settings: &LogSettings) {
+    fn add(&mut self, header: &Header, size: usize, settings: &SegmentSettings) {
         let (growth, offset, time) = self.growth.with(header, as_u64(size), settings.index_interval_bytes);
         self.growth = growth;
         self.offsets.extend(offset);

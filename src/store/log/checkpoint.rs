@@ -5,10 +5,10 @@ use crate::engine::log::OffsetEntry;
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::disk::{Replacing, replace_file};
+use crate::store::disk::{ReplaceError, replace_file};
 use crate::store::log::open::EPOCHS_FILE;
-use crate::store::log::segment::{Place, Segment, remove_if_there, shown};
-use crate::store::log::{Keeps, Log, Names, RecoveryPoint};
+use crate::store::log::segment::{LogDir, Segment, path_text, remove_if_there};
+use crate::store::log::{FileState, KeepSnapshots, Log, RecoveryPoint};
 
 /// Snapshots that are kept: the newest, and one more should that be unreadable.
 const KEPT_SNAPSHOTS: usize = 2;
@@ -16,7 +16,7 @@ const KEPT_SNAPSHOTS: usize = 2;
 impl Log {
     /// Writes the producers' state as it was at offset `at`, and all index entries over synced bytes. `None` when `at`
     /// is not synced yet: a snapshot must not speak of what a power cut can take; ask again after
-    /// [`note_synced`](Self::note_synced) reached it. Blocks for a few syncs of small files.
+    /// [`record_synced`](Self::record_synced) reached it. Blocks for a few syncs of small files.
     ///
     /// The point is true from the moment it is returned, and until it is stored the earlier one still is.
     ///
@@ -28,16 +28,16 @@ impl Log {
         }
         self.flush_indexes(at)?;
         self.write_counts()?;
-        if self.epochs_file == Names::Changed {
+        if self.epochs_file == FileState::Changed {
             write_epochs(&self.shared.place, &self.shared.epochs.read().to_text())?;
-            self.epochs_file = Names::Durable;
+            self.epochs_file = FileState::Durable;
         }
         let place = &self.shared.place;
         replace(place, &crate::engine::log::segments::file_name(at, FileKind::Snapshot), snapshot)?;
-        if self.snapshots == Keeps::Newest {
+        if self.snapshots == KeepSnapshots::Newest {
             remove_old_snapshots(place)?;
         }
-        self.debt = self.debt_after_synced();
+        self.unverified_bytes = self.unsynced_bytes();
         Ok(Some(RecoveryPoint {
             active_base: self.synced.base,
             synced_pos: self.synced.pos,
@@ -55,10 +55,10 @@ impl Log {
         if let Some(job) = self.take_unsynced() {
             job.run()?;
         }
-        self.note_synced(self.next_offset);
+        self.record_synced(self.next_offset);
         self.seal();
         let end = self.next_offset;
-        let path = shown(&self.active.path());
+        let path = path_text(&self.active.path());
         self.checkpoint(snapshot, end)?
             .ok_or_else(|| StoreError::Broken(format!("{path}: closed at {end}, but not synced up to there")))
     }
@@ -76,7 +76,7 @@ impl Log {
             new_names |= segment.offsets.flush(disk, &|entry: &OffsetEntry| covered(entry.relative_offset))?;
             if segment.times.flush(disk, &|entry| covered(entry.relative_offset))? {
                 // Kafka's tools open the one index by way of the other.
-                segment.offsets.make_file(disk)?;
+                segment.offsets.ensure_file(disk)?;
                 new_names = true;
             }
             // Unlike the other two this index cannot be told from a wrong one, and a missing entry shows aborted
@@ -88,28 +88,28 @@ impl Log {
         if new_names { self.shared.place.sync_dir() } else { Ok(()) }
     }
 
-    fn debt_after_synced(&self) -> u64 {
+    fn unsynced_bytes(&self) -> u64 {
         let later = |segment: &&std::sync::Arc<Segment>| segment.base >= self.synced.base;
         let bytes: u64 = self.shared.segments().iter().filter(later).map(|segment| segment.bytes()).sum();
         bytes.saturating_sub(self.synced.pos)
     }
 }
 
-pub(super) fn write_epochs(place: &Place, text: &str) -> Result<(), StoreError> {
+pub(super) fn write_epochs(place: &LogDir, text: &str) -> Result<(), StoreError> {
     replace(place, EPOCHS_FILE, text.as_bytes())
 }
 
-pub(super) fn replace(place: &Place, name: &str, content: &[u8]) -> Result<(), StoreError> {
+pub(super) fn replace(place: &LogDir, name: &str, content: &[u8]) -> Result<(), StoreError> {
     let path = place.dir.join(name);
     replace_file(&*place.disk, &path, content).map_err(|error| match error {
-        Replacing::Write(error) => StoreError::from_write(&shown(&path), &error),
-        Replacing::Sync(error) => StoreError::from_sync(&shown(&path), &error),
+        ReplaceError::Write(error) => StoreError::from_write(&path_text(&path), &error),
+        ReplaceError::Sync(error) => StoreError::from_sync(&path_text(&path), &error),
     })
 }
 
 /// Offsets of the snapshots that are there, newest first.
-pub(super) fn snapshots(place: &Place) -> Result<Vec<Offset>, StoreError> {
-    let names = place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&shown(&place.dir), &error))?;
+pub(super) fn snapshots(place: &LogDir) -> Result<Vec<Offset>, StoreError> {
+    let names = place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&path_text(&place.dir), &error))?;
     let mut offsets: Vec<Offset> = names
         .iter()
         .filter_map(|name| parse_file_name(name))
@@ -120,7 +120,7 @@ pub(super) fn snapshots(place: &Place) -> Result<Vec<Offset>, StoreError> {
     Ok(offsets)
 }
 
-fn remove_old_snapshots(place: &Place) -> Result<(), StoreError> {
+fn remove_old_snapshots(place: &LogDir) -> Result<(), StoreError> {
     for offset in snapshots(place)?.into_iter().skip(KEPT_SNAPSHOTS) {
         remove_if_there(&*place.disk, &place.path(offset, FileKind::Snapshot))?;
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::engine::Offset;
 use crate::store::StoreError;
-use crate::store::log::open::OpenHow;
+use crate::store::log::open::LogFacts;
 use crate::store::log::recover::{ends_at, starting_point};
 use crate::store::log::segment::Segment;
 use crate::store::log::window::{Walked, Window, as_u64};
@@ -18,10 +18,10 @@ const UNINDEXED_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Checks that each segment below the one where a scan begins ends where the next begins; after a clean stop, which no
 /// scan follows, all of them, the last one too. Reads the last entry of each index and the few batches after it; an
-/// index that does not fit its segment is made anew.
+/// index that does not fit its segment is made again.
 pub(super) fn check_sealed(
     segments: &[Arc<Segment>],
-    how: &OpenHow<'_>,
+    how: &LogFacts<'_>,
     trusted: Option<Offset>,
 ) -> Result<(), StoreError> {
     let unscanned = match trusted {
@@ -47,11 +47,11 @@ pub(super) fn check_end(segment: &Segment, end: Offset) -> Result<(), StoreError
         return Ok(());
     }
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
-    let from = match believable(segment, &mut window)? {
+    let from = match last_indexed_position(segment, &mut window)? {
         Some(from) => from,
         None => {
             segment.rebuild_indexes()?;
-            believable(segment, &mut window)?.unwrap_or(0)
+            last_indexed_position(segment, &mut window)?.unwrap_or(0)
         }
     };
     let (mut pos, mut reached) = (from, segment.base);
@@ -74,11 +74,11 @@ pub(super) fn check_end(segment: &Segment, end: Offset) -> Result<(), StoreError
 }
 
 /// The position that the last entry of the offset index names, if both indexes fit the segment.
-fn believable(segment: &Segment, window: &mut Window) -> Result<Option<u64>, StoreError> {
+fn last_indexed_position(segment: &Segment, window: &mut Window) -> Result<Option<u64>, StoreError> {
     let offsets = segment.offsets.last(segment.disk());
     let times = segment.times.last(segment.disk());
     let (Ok((_, last)), Ok((_, latest))) = (offsets, times) else {
-        // What cannot be read of an index is made anew like anything else that is wrong with it.
+        // What cannot be read of an index is made again like anything else that is wrong with it.
         return Ok(None);
     };
     let at = |relative: i32| segment.base.saturating_add(i64::from(relative));

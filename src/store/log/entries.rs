@@ -11,15 +11,15 @@ use parking_lot::{Mutex, RwLock};
 use crate::engine::log::Entry;
 use crate::engine::log::index::partition_point;
 use crate::store::StoreError;
-use crate::store::disk::{Disk, File, Replacing, replace_file};
-use crate::store::log::ReadHow;
+use crate::store::disk::{Disk, File, ReplaceError, replace_file};
+use crate::store::log::ReadMode;
 use crate::store::log::window::as_u64;
 
 /// Entries read from a file at a time.
 const CHUNK_ENTRIES: u64 = 256;
 
 /// A sorted list of entries, the older ones in a file. The owner of the log adds and flushes; anyone reads.
-pub(super) struct EntryFile<E> {
+pub(super) struct IndexFile<E> {
     path: PathBuf,
     state: RwLock<State<E>>,
     // Held while the file changes, so that two of those never meet.
@@ -28,16 +28,16 @@ pub(super) struct EntryFile<E> {
 
 struct State<E> {
     written: Written<E>,
-    file: OnDisk,
+    file: FileTail,
     tail: Vec<E>,
 }
 
 /// What the file holds beside the entries that count as written.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum OnDisk {
-    Nothing,
+enum FileTail {
+    Clean,
     /// Bytes behind them that are none of the list: the next flush replaces the file.
-    More,
+    Stale,
 }
 
 #[derive(Clone, Copy)]
@@ -61,9 +61,9 @@ pub(super) enum Lookup<T> {
 pub(super) type Around<E> = (Option<E>, Option<E>);
 
 /// Judges an entry, given the one before it.
-pub(super) type Keeps<'a, E> = dyn FnMut(Option<&E>, &E) -> Result<bool, StoreError> + 'a;
+pub(super) type EntryCheck<'a, E> = dyn FnMut(Option<&E>, &E) -> Result<bool, StoreError> + 'a;
 
-impl<E: Entry> EntryFile<E> {
+impl<E: Entry> IndexFile<E> {
     /// A list whose file does not exist.
     pub(super) fn empty(path: PathBuf) -> Self {
         Self::with(path, Written::Known { count: 0, last: None })
@@ -77,7 +77,7 @@ impl<E: Entry> EntryFile<E> {
     fn with(path: PathBuf, written: Written<E>) -> Self {
         Self {
             path,
-            state: RwLock::new(State { written, file: OnDisk::Nothing, tail: Vec::new() }),
+            state: RwLock::new(State { written, file: FileTail::Clean, tail: Vec::new() }),
             writing: Mutex::new(()),
         }
     }
@@ -98,7 +98,7 @@ impl<E: Entry> EntryFile<E> {
         &self,
         disk: &dyn Disk,
         holds: &dyn Fn(&E) -> bool,
-        how: ReadHow,
+        how: ReadMode,
     ) -> Result<Lookup<Around<E>>, StoreError> {
         let (written, next) = {
             let state = self.state.read();
@@ -114,7 +114,7 @@ impl<E: Entry> EntryFile<E> {
             Written::Known { last: Some(last), .. } if holds(&last) => return Ok(Lookup::Found((Some(last), next))),
             Written::Known { .. } | Written::Unknown => {}
         }
-        if how == ReadHow::NoWait {
+        if how == ReadMode::NoWait {
             return Ok(Lookup::WouldBlock);
         }
         let (count, _) = self.written(disk)?;
@@ -133,7 +133,7 @@ impl<E: Entry> EntryFile<E> {
         &self,
         disk: &dyn Disk,
         skips: &dyn Fn(&E) -> bool,
-        how: ReadHow,
+        how: ReadMode,
         take: &mut dyn FnMut(E) -> bool,
     ) -> Result<Lookup<()>, StoreError> {
         let (written, tail) = {
@@ -146,7 +146,7 @@ impl<E: Entry> EntryFile<E> {
             Written::Unknown => true,
         };
         if in_file {
-            if how == ReadHow::NoWait {
+            if how == ReadMode::NoWait {
                 return Ok(Lookup::WouldBlock);
             }
             if !self.each_written(disk, skips, take)? {
@@ -195,7 +195,7 @@ impl<E: Entry> EntryFile<E> {
             let state = self.state.read();
             (state.file, state.tail.iter().copied().take_while(ready).collect::<Vec<E>>())
         };
-        if file == OnDisk::More {
+        if file == FileTail::Stale {
             return self.rewrite(disk, &moving).map(|()| false);
         }
         let Some(last) = moving.last().copied() else {
@@ -228,19 +228,19 @@ impl<E: Entry> EntryFile<E> {
         }
         moving.iter().for_each(|entry| entry.encode(&mut bytes));
         replace_file(disk, &self.path, &bytes).map_err(|error| match error {
-            Replacing::Write(error) => self.write_error(&error),
-            Replacing::Sync(error) => StoreError::from_sync(&self.path.display().to_string(), &error),
+            ReplaceError::Write(error) => self.write_error(&error),
+            ReplaceError::Sync(error) => StoreError::from_sync(&self.path.display().to_string(), &error),
         })?;
         let mut state = self.state.write();
         state.tail.drain(..moving.len());
         let count = count.saturating_add(as_u64(moving.len()));
         state.written = Written::Known { count, last: moving.last().copied().or(last) };
-        state.file = OnDisk::Nothing;
+        state.file = FileTail::Clean;
         Ok(())
     }
 
     /// Makes the file even if it has no entries yet.
-    pub(super) fn make_file(&self, disk: &dyn Disk) -> Result<(), StoreError> {
+    pub(super) fn ensure_file(&self, disk: &dyn Disk) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         if !disk.exists(&self.path).map_err(|error| self.read_error(&error))? {
             self.create(disk)?;
@@ -251,7 +251,7 @@ impl<E: Entry> EntryFile<E> {
     /// Keeps everything up to the last entry that `keeps` says yes to, seen with the one before it; for a log that is
     /// being opened. Looks from the end backwards: what a crash left half written is there, and nowhere else. The file
     /// stays as it is until the next flush.
-    pub(super) fn cut(&self, disk: &dyn Disk, keeps: &mut Keeps<'_, E>) -> Result<(), StoreError> {
+    pub(super) fn cut(&self, disk: &dyn Disk, keeps: &mut EntryCheck<'_, E>) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         let size = self.size(disk)?;
         let (mut kept, mut last) = (size / as_u64(E::BYTES), None);
@@ -272,7 +272,7 @@ impl<E: Entry> EntryFile<E> {
                 }
             }
         }
-        let file = if Self::position(kept) == size { OnDisk::Nothing } else { OnDisk::More };
+        let file = if Self::position(kept) == size { FileTail::Clean } else { FileTail::Stale };
         *self.state.write() = State { written: Written::Known { count: kept, last }, file, tail: Vec::new() };
         Ok(())
     }
@@ -285,13 +285,13 @@ impl<E: Entry> EntryFile<E> {
     /// Whether the file is not what the list is.
     pub(super) fn is_pending(&self) -> bool {
         let state = self.state.read();
-        !state.tail.is_empty() || state.file == OnDisk::More
+        !state.tail.is_empty() || state.file == FileTail::Stale
     }
 
     /// Takes `entries` in place of all that was there, in memory until the next flush.
     pub(super) fn replace(&self, disk: &dyn Disk, entries: Vec<E>) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
-        let file = if self.size(disk)? == 0 { OnDisk::Nothing } else { OnDisk::More };
+        let file = if self.size(disk)? == 0 { FileTail::Clean } else { FileTail::Stale };
         *self.state.write() = State { written: Written::Known { count: 0, last: None }, file, tail: entries };
         Ok(())
     }

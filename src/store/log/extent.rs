@@ -7,12 +7,12 @@ use std::sync::Arc;
 use crate::engine::Offset;
 use crate::store::StoreError;
 use crate::store::disk::File;
-use crate::store::log::segment::{Handle, Segment, shown};
+use crate::store::log::segment::{Handle, Segment, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
-use crate::store::log::{LogReader, ReadHow, ReadOutcome, ReadWish};
+use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome};
 
 /// Fewer bytes than this are copied, which is cheaper than handing them to another thread.
-const LEAST_BYTES: usize = 256 << 10;
+const MIN_EXTENT_BYTES: usize = 256 << 10;
 
 /// From this size on, a system call for the next header costs less than reading through the batch.
 const SKIPPED_BYTES: usize = 4 << 10;
@@ -57,9 +57,9 @@ impl LogReader {
     ///
     /// # Errors
     /// As [`read`](Self::read).
-    pub fn select(&self, wish: &ReadWish) -> Result<Selection, StoreError> {
+    pub fn select(&self, wish: &LogRead) -> Result<Selection, StoreError> {
         self.at_first_batch(wish, |segment, pos| {
-            match self.extent(segment, pos, wish).inspect_err(|error| self.note_failure(error))? {
+            match self.extent(segment, pos, wish).inspect_err(|error| self.record_failure(error))? {
                 Some(selection) => Ok(selection),
                 None => self.read_from(segment, pos, wish).map(Selection::Read),
             }
@@ -67,18 +67,20 @@ impl LogReader {
     }
 
     /// `None` leaves the batches to an ordinary read, which is also the one that reports damage.
-    fn extent(&self, segment: &Arc<Segment>, pos: u64, wish: &ReadWish) -> Result<Option<Selection>, StoreError> {
-        let least_end = pos.saturating_add(as_u64(LEAST_BYTES));
-        if wish.max_bytes < LEAST_BYTES || segment.bytes() < least_end || self.end_of_limit(segment, wish)? < least_end
+    fn extent(&self, segment: &Arc<Segment>, pos: u64, wish: &LogRead) -> Result<Option<Selection>, StoreError> {
+        let least_end = pos.saturating_add(as_u64(MIN_EXTENT_BYTES));
+        if wish.max_bytes < MIN_EXTENT_BYTES
+            || segment.bytes() < least_end
+            || self.end_of_limit(segment, wish)? < least_end
         {
             return Ok(None);
         }
         if self.shared.hints.lock().must_copy(segment.base, pos) {
             return Ok(None);
         }
-        let Handle::File(file) = segment.handle(wish.how)? else { return Ok(None) };
+        let Handle::File(file) = segment.handle(wish.mode)? else { return Ok(None) };
         let mut window =
-            Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).how(ReadHow::NoWait);
+            Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).how(ReadMode::NoWait);
         let cold = || {
             self.shared.hints.lock().cold = (segment.base, pos..pos.saturating_add(COLD_BYTES).min(segment.bytes()));
             Ok(None)
@@ -86,7 +88,7 @@ impl LogReader {
         let Some((bytes, next_offset)) = whole_batches(&mut window, pos, wish)? else {
             return cold();
         };
-        if bytes < LEAST_BYTES {
+        if bytes < MIN_EXTENT_BYTES {
             return Ok(None);
         }
         let end = pos.saturating_add(as_u64(bytes));
@@ -95,12 +97,12 @@ impl LogReader {
             View::Short => return Ok(None),
             View::WouldBlock => return cold(),
         }
-        self.shared.hints.lock().note(segment.base, next_offset, end);
+        self.shared.hints.lock().record(segment.base, next_offset, end);
         let (reader, segment) = (self.clone(), Arc::clone(segment));
         Ok(Some(Selection::Extent(Extent { reader, segment, file, pos, bytes, next_offset })))
     }
 
-    fn note_failure(&self, error: &StoreError) {
+    fn record_failure(&self, error: &StoreError) {
         if matches!(error, StoreError::Damaged(_)) {
             self.shared.hints.lock().has_failed = true;
         }
@@ -109,7 +111,7 @@ impl LogReader {
 
 /// The length of the batches from `start` on that the wish allows, and the offset after them. They end before a flaw.
 /// `None` when a header is not in memory.
-fn whole_batches(window: &mut Window, start: u64, wish: &ReadWish) -> Result<Option<(usize, Offset)>, StoreError> {
+fn whole_batches(window: &mut Window, start: u64, wish: &LogRead) -> Result<Option<(usize, Offset)>, StoreError> {
     let (mut bytes, mut next_offset, mut small_bytes) = (0_usize, wish.from, 0_usize);
     loop {
         let pos = start.saturating_add(as_u64(bytes));
@@ -142,22 +144,22 @@ impl Extent {
     ///
     /// # Errors
     /// `Damaged`: the file cannot be read, or has become shorter.
-    pub fn read(&self, skip: usize, most: usize, how: ReadHow) -> Result<Vec<u8>, StoreError> {
+    pub fn read(&self, skip: usize, most: usize, how: ReadMode) -> Result<Vec<u8>, StoreError> {
         let pos = self.pos.saturating_add(as_u64(skip));
         let mut bytes = vec![0; self.bytes.saturating_sub(skip).min(most)];
         let read = match how {
-            ReadHow::Block => self.file.read_at(&mut bytes, pos),
-            ReadHow::NoWait => self.file.read_at_nowait(&mut bytes, pos).map(Option::unwrap_or_default),
+            ReadMode::Block => self.file.read_at(&mut bytes, pos),
+            ReadMode::NoWait => self.file.read_at_nowait(&mut bytes, pos).map(Option::unwrap_or_default),
         };
         let error = match read {
-            Ok(0) if how == ReadHow::Block => self.segment.damaged(pos, "the file ends within a batch"),
+            Ok(0) if how == ReadMode::Block => self.segment.damaged(pos, "the file ends within a batch"),
             Ok(read) => {
                 bytes.truncate(read);
                 return Ok(bytes);
             }
-            Err(error) => StoreError::from_read(&format!("{} at byte {pos}", shown(&self.segment.path())), &error),
+            Err(error) => StoreError::from_read(&format!("{} at byte {pos}", path_text(&self.segment.path())), &error),
         };
-        self.reader.note_failure(&error);
+        self.reader.record_failure(&error);
         Err(error)
     }
 }

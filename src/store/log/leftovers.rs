@@ -8,26 +8,26 @@ use parking_lot::Mutex;
 
 use crate::engine::TopicId;
 use crate::engine::log::epochs::{partition_metadata, read_partition_metadata};
-use crate::engine::log::segments::{FileKind, is_condemned, parse_file_name};
-use crate::engine::log::{LeaderEpochs, Starts};
+use crate::engine::log::segments::{FileKind, is_deleted_dir, parse_file_name};
+use crate::engine::log::{Incarnations, LeaderEpochs};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::checkpoint::replace;
 use crate::store::log::open::{EPOCHS_FILE, METADATA_FILE, condemn_dir, remove_condemned};
-use crate::store::log::segment::{Place, shown};
+use crate::store::log::segment::{LogDir, path_text};
 
 /// Between the look at whose a directory is and its new name nobody else may take it away and make another.
 static DELETING: Mutex<()> = Mutex::new(());
 
 /// Whose a partition's directory is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Belongs {
+pub enum DirOwner {
     /// There is no such directory.
     Absent,
     /// It does not say: its creation was interrupted, or the file is lost.
-    Nameless,
+    Unknown,
     /// A topic's.
-    To(TopicId),
+    Topic(TopicId),
 }
 
 /// What a start did with directories that no partition has.
@@ -43,20 +43,20 @@ pub struct Leftovers {
 ///
 /// # Errors
 /// `Damaged` when the file cannot be read.
-pub fn belongs_to(disk: &dyn Disk, dir: &Path) -> Result<Belongs, StoreError> {
-    if !disk.exists(dir).map_err(|error| StoreError::from_read(&shown(dir), &error))? {
-        return Ok(Belongs::Absent);
+pub fn dir_owner(disk: &dyn Disk, dir: &Path) -> Result<DirOwner, StoreError> {
+    if !disk.exists(dir).map_err(|error| StoreError::from_read(&path_text(dir), &error))? {
+        return Ok(DirOwner::Absent);
     }
-    let text = text_of(disk, &dir.join(METADATA_FILE))?;
-    Ok(read_partition_metadata(&text).map_or(Belongs::Nameless, Belongs::To))
+    let text = read_text(disk, &dir.join(METADATA_FILE))?;
+    Ok(read_partition_metadata(&text).map_or(DirOwner::Unknown, DirOwner::Topic))
 }
 
-/// Writes anew which topic a directory is of. Durable when it returns.
+/// Writes again which topic a directory is of. Durable when it returns.
 ///
 /// # Errors
 /// As any write.
-pub fn name_again(disk: std::sync::Arc<dyn Disk>, dir: &Path, topic: TopicId) -> Result<(), StoreError> {
-    let place = Place { disk, dir: dir.to_path_buf() };
+pub fn write_topic_id(disk: std::sync::Arc<dyn Disk>, dir: &Path, topic: TopicId) -> Result<(), StoreError> {
+    let place = LogDir { disk, dir: dir.to_path_buf() };
     replace(&place, METADATA_FILE, partition_metadata(topic).as_bytes())?;
     place.sync_dir()
 }
@@ -79,7 +79,7 @@ pub fn delete_dir_of(disk: &dyn Disk, dir: &Path, topic: TopicId) -> Result<bool
 /// As any write.
 pub fn condemn_dir_of(disk: &dyn Disk, dir: &Path, topic: TopicId) -> Result<Option<PathBuf>, StoreError> {
     let _one_at_a_time = DELETING.lock();
-    if belongs_to(disk, dir)? != Belongs::To(topic) {
+    if dir_owner(disk, dir)? != DirOwner::Topic(topic) {
         return Ok(None);
     }
     condemn_dir(disk, dir, u128::from_be_bytes(topic.0))
@@ -96,13 +96,13 @@ pub fn condemn_dir_of(disk: &dyn Disk, dir: &Path, topic: TopicId) -> Result<Opt
 /// When a directory cannot be renamed.
 pub fn remove_leftovers(
     disk: &dyn Disk,
-    starts: &Starts,
+    starts: &Incarnations,
     known: &BTreeMap<String, TopicId>,
 ) -> Result<Leftovers, StoreError> {
     let root = Path::new("");
     let names = disk.list(root).map_err(|error| StoreError::from_read("data directory", &error))?;
     let mut leftovers = Leftovers::default();
-    for name in names.iter().filter(|name| is_condemned(name)) {
+    for name in names.iter().filter(|name| is_deleted_dir(name)) {
         // Should that fail, the next start tries again: the name stands in nobody's way.
         match remove_condemned(disk, Path::new(name)) {
             Ok(()) => leftovers.removed.push(name.clone()),
@@ -112,13 +112,13 @@ pub fn remove_leftovers(
     let topics: BTreeSet<TopicId> = known.values().copied().collect();
     let mut unknown = Vec::new();
     for name in names.iter().filter(|name| is_partition(name) && !known.contains_key(*name)) {
-        if let Ok(Belongs::To(topic)) = belongs_to(disk, Path::new(name))
+        if let Ok(DirOwner::Topic(topic)) = dir_owner(disk, Path::new(name))
             && !topics.contains(&topic)
         {
             unknown.push((name, topic));
         }
     }
-    let foreign = |(name, _): &(&String, TopicId)| is_younger(disk, Path::new(name), starts);
+    let foreign = |(name, _): &(&String, TopicId)| is_from_unknown_start(disk, Path::new(name), starts);
     if known.is_empty() || unknown.iter().any(foreign) {
         leftovers.kept.extend(unknown.into_iter().map(|(name, _)| name.clone()));
         return Ok(leftovers);
@@ -132,8 +132,8 @@ pub fn remove_leftovers(
 
 /// Whether a directory was written by a start that `starts` does not know: the rows that name them are older than the log.
 #[must_use]
-pub fn is_younger(disk: &dyn Disk, dir: &Path, starts: &Starts) -> bool {
-    latest_epoch(disk, dir).is_none_or(|epoch| !starts.was(epoch))
+pub fn is_from_unknown_start(disk: &dyn Disk, dir: &Path, starts: &Incarnations) -> bool {
+    latest_epoch(disk, dir).is_none_or(|epoch| !starts.is_earlier(epoch))
 }
 
 /// Partition directories that hold records, by name.
@@ -141,7 +141,7 @@ pub fn is_younger(disk: &dyn Disk, dir: &Path, starts: &Starts) -> bool {
 /// # Errors
 /// `Damaged` when a directory cannot be read.
 pub fn dirs_with_records(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
-    let list = |dir: &Path| disk.list(dir).map_err(|error| StoreError::from_read(&shown(dir), &error));
+    let list = |dir: &Path| disk.list(dir).map_err(|error| StoreError::from_read(&path_text(dir), &error));
     let mut found = Vec::new();
     for dir in list(Path::new(""))?.into_iter().filter(|name| is_partition(name)) {
         let is_log = |name: &String| matches!(parse_file_name(name), Some((_, FileKind::Log)));
@@ -162,12 +162,12 @@ pub fn is_partition(name: &str) -> bool {
 }
 
 fn latest_epoch(disk: &dyn Disk, dir: &Path) -> Option<i32> {
-    let text = text_of(disk, &dir.join(EPOCHS_FILE));
+    let text = read_text(disk, &dir.join(EPOCHS_FILE));
     text.map_or(None, |text| LeaderEpochs::from_text(&text)?.latest())
 }
 
 /// A small file's text; empty when there is no such file, or when it is no text.
-pub(super) fn text_of(disk: &dyn Disk, path: &Path) -> Result<String, StoreError> {
+pub(super) fn read_text(disk: &dyn Disk, path: &Path) -> Result<String, StoreError> {
     let read = || {
         let file = disk.open(path)?;
         let mut bytes = vec![0; usize::try_from(file.size()?.min(1 << 20)).unwrap_or(0)];
@@ -178,6 +178,6 @@ pub(super) fn text_of(disk: &dyn Disk, path: &Path) -> Result<String, StoreError
     match read() {
         Ok(bytes) => Ok(String::from_utf8(bytes).unwrap_or_default()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-        Err(error) => Err(StoreError::from_read(&shown(path), &error)),
+        Err(error) => Err(StoreError::from_read(&path_text(path), &error)),
     }
 }

@@ -3,7 +3,7 @@
 //! [`Log`] is the owner's end: it appends, says what has to be synced, takes checkpoints. [`LogReader`] is everyone
 //! else's: it sees what is written and is bounded by the offsets it is given, never by what is durable; that is for the
 //! caller to know. A *recovery point* says how far the log, its indexes and a producer snapshot are on disk; it is kept
-//! by the ledger, and only what lies after it is looked at when the process did not stop in order.
+//! by the coordinator, and only what lies after it is looked at when the process did not stop in order.
 
 mod aborts;
 mod append;
@@ -33,34 +33,36 @@ use std::sync::Arc;
 use parking_lot::{Mutex, RwLock};
 
 use crate::engine::Offset;
-use crate::engine::log::{Growth, LeaderEpochs, LogSettings};
+use crate::engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 use crate::engine::partition::Aborted;
 
-pub use crate::engine::ledger::rows::RecoveryPoint;
+pub use crate::engine::coordinator::rows::RecoveryPoint;
 pub use aborts::COUNTS_FILE;
 pub use append::Appended;
 pub use extent::{Extent, Selection};
 pub use leftovers::{
-    Belongs, Leftovers, belongs_to, condemn_dir_of, delete_dir_of, dirs_with_records, is_partition, is_younger,
-    name_again, remove_leftovers,
+    DirOwner, Leftovers, condemn_dir_of, delete_dir_of, dir_owner, dirs_with_records, is_from_unknown_start,
+    is_partition, remove_leftovers, write_topic_id,
 };
-pub use open::{AbortedLists, EPOCHS_FILE, METADATA_FILE, OpenHow, Opened, Torn, delete_dir, remove_condemned};
-pub use reader::{LogReader, ReadOutcome, ReadWish};
+pub use open::{
+    EPOCHS_FILE, LogFacts, METADATA_FILE, OpenReport, TruncatedTail, TxnIndexes, delete_dir, remove_condemned,
+};
+pub use reader::{LogRead, LogReader, ReadOutcome};
 pub use redo::Redo;
 pub use replay::Replay;
-pub use retain::{Dropped, Left, bytes_of, end_of, may_expire};
+pub use retain::{DroppedSegments, FilesLeft, bytes_of, end_of, may_expire};
 pub use salvage::Salvaged;
-pub use span::{AbortedCopies, Span, span_of};
+pub use span::{LogSpan, TxnIndexCopies, span_of};
 pub use sync::SyncJob;
-pub use times::{Sought, TimestampOffset};
-pub use verify::{Finding, Verified, Weight, verify};
+pub use times::{TimestampOffset, TimestampSearch};
+pub use verify::{Finding, FindingKind, VerifiedLog, verify};
 
 use reader::Hints;
-use segment::{Place, Segment};
+use segment::{LogDir, Segment};
 
 /// Whether a read may wait for the device.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReadHow {
+pub enum ReadMode {
     /// Only what is in memory; the answer may be that nothing is.
     NoWait,
     /// Waits.
@@ -69,7 +71,7 @@ pub enum ReadHow {
 
 /// A place between two batches of a log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Mark {
+pub struct LogPosition {
     /// The first offset of the segment.
     pub base: Offset,
     /// The position in the segment's file.
@@ -79,15 +81,15 @@ pub struct Mark {
 }
 
 /// What owner and readers share.
-struct Shared {
-    place: Place,
+struct SharedLog {
+    place: LogDir,
     /// Never empty; the last one is active.
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     epochs: RwLock<LeaderEpochs>,
     hints: Mutex<Hints>,
 }
 
-impl Shared {
+impl SharedLog {
     fn segments(&self) -> Arc<Vec<Arc<Segment>>> {
         Arc::clone(&self.segments.read())
     }
@@ -95,31 +97,31 @@ impl Shared {
 
 /// One partition's log, in the hands of its owner.
 pub struct Log {
-    settings: LogSettings,
-    shared: Arc<Shared>,
+    settings: SegmentSettings,
+    shared: Arc<SharedLog>,
     active: Arc<Segment>,
     /// The active segment's; read from disk at the first append.
-    growth: Option<Growth>,
+    growth: Option<SegmentStats>,
     next_offset: Offset,
     /// Up to here everything is on disk.
-    synced: Mark,
+    synced: LogPosition,
     /// Ends of the jobs that are not reported done, oldest first.
-    syncing: VecDeque<Mark>,
+    syncing: VecDeque<LogPosition>,
     /// A segment was created since the last job.
-    dir: Names,
-    epochs_file: Names,
+    dir: FileState,
+    epochs_file: FileState,
     /// The file that counts aborted transactions.
-    aborted_counts: Names,
+    aborted_counts: FileState,
     /// Bytes appended since the last checkpoint.
-    debt: u64,
+    unverified_bytes: u64,
     /// Segments that have left the log and whose files are still there, oldest first.
-    leaving: VecDeque<Arc<Segment>>,
-    snapshots: Keeps,
+    dropped: VecDeque<Arc<Segment>>,
+    snapshots: KeepSnapshots,
 }
 
 /// Which snapshots of producers a checkpoint leaves.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub enum Keeps {
+pub enum KeepSnapshots {
     /// The newest, and one more should that be unreadable.
     #[default]
     Newest,
@@ -129,7 +131,7 @@ pub enum Keeps {
 
 /// Whether something small beside the batches differs from what is on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Names {
+enum FileState {
     Durable,
     Changed,
 }
@@ -155,8 +157,8 @@ impl Log {
 
     /// Bytes appended since the last checkpoint: what a recovery would have to read.
     #[must_use]
-    pub fn debt(&self) -> u64 {
-        self.debt
+    pub fn unverified_bytes(&self) -> u64 {
+        self.unverified_bytes
     }
 
     /// A reader of this log; it sees what is appended later, too.
@@ -166,7 +168,7 @@ impl Log {
     }
 
     /// Changes roll and index settings, from the next append on.
-    pub fn set_settings(&mut self, settings: LogSettings) {
+    pub fn set_settings(&mut self, settings: SegmentSettings) {
         self.settings = settings;
     }
 
@@ -178,12 +180,12 @@ impl Log {
 
     /// Notes an aborted transaction that left data here, in the segment that holds its marker (T-505). Readers see it at
     /// once: to be called before a last stable offset beyond the marker is published. In order of markers.
-    pub fn note_aborted(&mut self, aborted: Aborted) {
+    pub fn record_aborted(&mut self, aborted: Aborted) {
         let segments = self.shared.segments();
         let holder = segments.iter().rev().find(|segment| segment.base <= aborted.last_offset);
         if let Some(segment) = holder.or(segments.first()) {
             segment.aborted.push(aborted);
-            self.aborted_counts = Names::Changed;
+            self.aborted_counts = FileState::Changed;
         }
     }
 }

@@ -10,20 +10,20 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::engine::log::epochs::partition_metadata;
 use crate::engine::log::scan::Verdict;
-use crate::engine::log::segments::{FileKind, condemned_dir, parse_file_name};
-use crate::engine::log::{Growth, LeaderEpochs, LogSettings, Starts};
+use crate::engine::log::segments::{FileKind, deleted_dir, parse_file_name};
+use crate::engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
 use crate::engine::{Offset, TopicId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-use crate::store::log::aborts::{are_whole, rebuild};
+use crate::store::log::aborts::{are_complete, rebuild};
 use crate::store::log::checkpoint::{replace, write_epochs};
 use crate::store::log::ends::check_sealed;
 use crate::store::log::reader::Hints;
-use crate::store::log::recover::{Recovered, recover};
+use crate::store::log::recover::{ScanOutcome, recover};
 use crate::store::log::replay::{Replay, replay};
-use crate::store::log::segment::{Indexes, Place, Segment, WALK_BYTES, remove_if_there, shown};
+use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::store::log::window::{Walked, as_u64};
-use crate::store::log::{Keeps, Log, Mark, Names, RecoveryPoint, Shared, witness};
+use crate::store::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog, witness};
 
 /// File of the leader epochs.
 pub const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
@@ -33,7 +33,7 @@ pub const METADATA_FILE: &str = "partition.metadata";
 
 /// What is known about a log before it is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OpenHow<'a> {
+pub struct LogFacts<'a> {
     /// The last recovery point that was stored, if there ever was one.
     pub point: Option<RecoveryPoint>,
     /// The log start as stored; segments wholly below it are removed.
@@ -41,14 +41,14 @@ pub struct OpenHow<'a> {
     /// Whether the process stopped in order, so that sizes can be trusted and nothing need be scanned.
     pub clean: bool,
     /// An offset that the log is durably known to have reached; 0 when nothing is known.
-    pub witness: Offset,
+    pub proven_end: Offset,
     /// The leader epochs there can be.
-    pub starts: &'a Starts,
+    pub starts: &'a Incarnations,
 }
 
 /// What a recovery cut off.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Torn {
+pub struct TruncatedTail {
     /// The segment's file.
     pub path: PathBuf,
     /// Where it was cut.
@@ -63,16 +63,16 @@ pub struct Torn {
 
 /// The lists of aborted transactions, as they were found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AbortedLists {
+pub enum TxnIndexes {
     /// As they were left.
-    Whole,
-    /// They had lost something, or were others: made anew from the whole log.
-    MadeAnew,
+    Intact,
+    /// They had lost something, or were others: made again from the whole log.
+    Rebuilt,
 }
 
 /// How opening went: for the log line and the metrics.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Opened {
+pub struct OpenReport {
     /// The log's end.
     pub next_offset: Offset,
     /// Offset of the snapshot that was loaded.
@@ -84,14 +84,14 @@ pub struct Opened {
     /// Whether the page cache could not be dropped, so that the scan may have read from it.
     pub cache_kept: bool,
     /// How the lists of aborted transactions were found.
-    pub aborted: AbortedLists,
+    pub aborted: TxnIndexes,
     /// What was cut, if anything.
-    pub torn: Option<Torn>,
+    pub torn: Option<TruncatedTail>,
 }
 
 /// A log's files as they are found, sorted out.
-pub(super) struct Found {
-    pub(super) place: Place,
+pub(super) struct LogFiles {
+    pub(super) place: LogDir,
     pub(super) segments: Vec<Arc<Segment>>,
     pub(super) next_offset: Offset,
 }
@@ -106,23 +106,23 @@ impl Log {
         dir: &Path,
         topic: TopicId,
         leader_epoch: i32,
-        settings: LogSettings,
+        settings: SegmentSettings,
     ) -> Result<Self, StoreError> {
-        let place = Place { disk, dir: dir.to_path_buf() };
+        let place = LogDir { disk, dir: dir.to_path_buf() };
         match place.disk.create_dir(dir) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => refuse_batches(&place)?,
-            Err(error) => return Err(StoreError::from_write(&shown(dir), &error)),
+            Err(error) => return Err(StoreError::from_write(&path_text(dir), &error)),
         }
         let segment = Arc::new(Segment::create(&place, 0)?);
         replace(&place, METADATA_FILE, partition_metadata(topic).as_bytes())?;
         let mut epochs = LeaderEpochs::default();
-        epochs.note(leader_epoch, 0);
+        epochs.record(leader_epoch, 0);
         write_epochs(&place, &epochs.to_text())?;
         place.sync_dir()?;
         sync_parent(&*place.disk, dir)?;
-        let found = Found { place, segments: vec![segment], next_offset: 0 };
-        Ok(Self::assemble(found, epochs, Some(Growth::empty(0, 0)), settings))
+        let found = LogFiles { place, segments: vec![segment], next_offset: 0 };
+        Ok(Self::assemble(found, epochs, Some(SegmentStats::empty(0, 0)), settings))
     }
 
     /// Opens a log and rebuilds, through `visitor`, what is remembered of its producers.
@@ -137,16 +137,16 @@ impl Log {
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
-        settings: LogSettings,
-        how: OpenHow<'_>,
+        settings: SegmentSettings,
+        how: LogFacts<'_>,
         visitor: &mut dyn Replay,
-    ) -> Result<(Self, Opened), StoreError> {
-        let place = Place { disk, dir: dir.to_path_buf() };
-        let listing = Listing::of(&place, &how)?;
-        let how = OpenHow { witness: how.witness.max(listing.witness), ..how };
+    ) -> Result<(Self, OpenReport), StoreError> {
+        let place = LogDir { disk, dir: dir.to_path_buf() };
+        let listing = DirListing::of(&place, &how)?;
+        let how = LogFacts { proven_end: how.proven_end.max(listing.witness), ..how };
         let refused = |error| witness::keep(&place, &how, error);
         let segments = find_segments(&place, &listing, &how).map_err(refused)?;
-        let mut found = Found { place: place.clone(), segments, next_offset: 0 };
+        let mut found = LogFiles { place: place.clone(), segments, next_offset: 0 };
         let trusted = trusted_end(&found, &how)?.filter(|end| *end >= listing.witness);
         if trusted.is_none() || how.point.is_none() {
             // Its creation may have been interrupted, by a crash or for want of room, before its names were durable.
@@ -155,24 +155,24 @@ impl Log {
         }
         check_sealed(&found.segments, &how, trusted).map_err(refused)?;
         let recovered = match trusted {
-            Some(next_offset) => Recovered::untouched(next_offset),
+            Some(next_offset) => ScanOutcome::untouched(next_offset),
             None => recover(&found.segments, &how, &settings).map_err(refused)?,
         };
-        listing.tidy(&found.place)?;
+        listing.remove_obsolete(&found.place)?;
         found.next_offset = recovered.next_offset;
         let stored = load_epochs(&found)?;
         let mut epochs = stored.clone();
         epochs.cut(found.next_offset.max(1));
-        let aborted = match are_whole(&found.place, &found.segments, Offset::MAX)? {
-            true => AbortedLists::Whole,
-            false => AbortedLists::MadeAnew,
+        let aborted = match are_complete(&found.place, &found.segments, Offset::MAX)? {
+            true => TxnIndexes::Intact,
+            false => TxnIndexes::Rebuilt,
         };
         let (snapshot_at, rejected_snapshots) = replay(&found, &mut epochs, visitor)?;
-        if aborted == AbortedLists::MadeAnew {
+        if aborted == TxnIndexes::Rebuilt {
             rebuild(&found)?;
         }
         let changed = epochs != stored;
-        let opened = Opened {
+        let opened = OpenReport {
             next_offset: found.next_offset,
             snapshot_at,
             rejected_snapshots,
@@ -183,27 +183,32 @@ impl Log {
         };
         let mut log = Self::assemble(found, epochs, recovered.growth, settings);
         // Until another point is made the next start has it all to do again.
-        log.debt = opened.scanned_bytes;
+        log.unverified_bytes = opened.scanned_bytes;
         if changed {
-            log.epochs_file = Names::Changed;
+            log.epochs_file = FileState::Changed;
         }
-        if opened.aborted == AbortedLists::MadeAnew {
+        if opened.aborted == TxnIndexes::Rebuilt {
             // Even where no list is left to be written: what was counted is not there.
-            log.aborted_counts = Names::Changed;
+            log.aborted_counts = FileState::Changed;
         }
         Ok((log, opened))
     }
 
-    fn assemble(found: Found, epochs: LeaderEpochs, growth: Option<Growth>, settings: LogSettings) -> Self {
+    fn assemble(
+        found: LogFiles,
+        epochs: LeaderEpochs,
+        growth: Option<SegmentStats>,
+        settings: SegmentSettings,
+    ) -> Self {
         // The list is never empty: finding and creating both see to it.
         let active = match found.segments.last() {
             Some(segment) => Arc::clone(segment),
             None => Arc::new(Segment::new(&found.place, 0, 0, &Indexes::New)),
         };
         let aborts_pending = found.segments.iter().any(|segment| segment.aborted.is_pending());
-        let aborted_counts = if aborts_pending { Names::Changed } else { Names::Durable };
-        let synced = Mark { base: active.base, pos: active.bytes(), offset: found.next_offset };
-        let shared = Shared {
+        let aborted_counts = if aborts_pending { FileState::Changed } else { FileState::Durable };
+        let synced = LogPosition { base: active.base, pos: active.bytes(), offset: found.next_offset };
+        let shared = SharedLog {
             place: found.place,
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
@@ -217,12 +222,12 @@ impl Log {
             next_offset: found.next_offset,
             synced,
             syncing: VecDeque::new(),
-            dir: Names::Durable,
-            epochs_file: Names::Durable,
+            dir: FileState::Durable,
+            epochs_file: FileState::Durable,
             aborted_counts,
-            debt: 0,
-            leaving: VecDeque::new(),
-            snapshots: Keeps::default(),
+            unverified_bytes: 0,
+            dropped: VecDeque::new(),
+            snapshots: KeepSnapshots::default(),
         }
     }
 }
@@ -239,11 +244,11 @@ pub fn delete_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<(), Store
 /// `unique` tells it from an earlier one of the same name. `None` if there is no such directory.
 pub(super) fn condemn_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<Option<PathBuf>, StoreError> {
     let name = dir.file_name().unwrap_or_default().to_string_lossy();
-    let condemned = dir.with_file_name(condemned_dir(&name, unique));
+    let condemned = dir.with_file_name(deleted_dir(&name, unique));
     match disk.rename(dir, &condemned) {
         Ok(()) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(StoreError::from_write(&shown(dir), &error)),
+        Err(error) => return Err(StoreError::from_write(&path_text(dir), &error)),
     }
     sync_parent(disk, dir)?;
     Ok(Some(condemned))
@@ -254,7 +259,7 @@ pub(super) fn condemn_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<O
 /// # Errors
 /// As any write.
 pub fn remove_condemned(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
-    let failed = |error: io::Error| StoreError::from_write(&shown(dir), &error);
+    let failed = |error: io::Error| StoreError::from_write(&path_text(dir), &error);
     for name in disk.list(dir).map_err(failed)? {
         remove_if_there(disk, &dir.join(name))?;
     }
@@ -263,19 +268,19 @@ pub fn remove_condemned(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
 
 fn sync_parent(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
     let parent = dir.parent().unwrap_or(Path::new(""));
-    disk.sync_dir(parent).map_err(|error| StoreError::from_sync(&shown(parent), &error))
+    disk.sync_dir(parent).map_err(|error| StoreError::from_sync(&path_text(parent), &error))
 }
 
-pub(super) fn list(place: &Place) -> Result<Vec<String>, StoreError> {
-    place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&shown(&place.dir), &error))
+pub(super) fn list(place: &LogDir) -> Result<Vec<String>, StoreError> {
+    place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&path_text(&place.dir), &error))
 }
 
-fn refuse_batches(place: &Place) -> Result<(), StoreError> {
+fn refuse_batches(place: &LogDir) -> Result<(), StoreError> {
     for (base, kind) in list(place)?.iter().filter_map(|name| parse_file_name(name)) {
         let path = place.path(base, kind);
-        let size = place.disk.size(&path).map_err(|error| StoreError::from_read(&shown(&path), &error))?;
+        let size = place.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))?;
         if kind == FileKind::Log && (size > 0 || base > 0) {
-            return Err(StoreError::Damaged(format!("{}: there is a log already", shown(&place.dir))));
+            return Err(StoreError::Damaged(format!("{}: there is a log already", path_text(&place.dir))));
         }
     }
     Ok(())
@@ -283,7 +288,7 @@ fn refuse_batches(place: &Place) -> Result<(), StoreError> {
 
 /// The names in a log's directory, sorted out.
 #[derive(Default)]
-pub(super) struct Listing {
+pub(super) struct DirListing {
     /// First offsets of the segments that belong to the log.
     pub(super) bases: BTreeSet<Offset>,
     /// Index files, of whatever segments.
@@ -295,10 +300,10 @@ pub(super) struct Listing {
     witness: Offset,
 }
 
-impl Listing {
+impl DirListing {
     /// Looks, and changes nothing. A segment below the log start belongs to the log as long as no snapshot that is known
     /// to be on disk stands for its producers (C-64).
-    pub(super) fn of(place: &Place, how: &OpenHow<'_>) -> Result<Self, StoreError> {
+    pub(super) fn of(place: &LogDir, how: &LogFacts<'_>) -> Result<Self, StoreError> {
         let mut found = Self::default();
         for name in list(place)? {
             match parse_file_name(&name) {
@@ -326,7 +331,7 @@ impl Listing {
     }
 
     /// Refuses a log whose beginning is not there.
-    pub(super) fn must_begin(&self, place: &Place, log_start: Offset) -> Result<(), StoreError> {
+    pub(super) fn check_start(&self, place: &LogDir, log_start: Offset) -> Result<(), StoreError> {
         let gap = self.bases.first().is_some_and(|first| *first > log_start);
         if gap { Err(missing(place, log_start)) } else { Ok(()) }
     }
@@ -337,7 +342,7 @@ impl Listing {
 
     /// Removes what does not belong to the log. Only when the log is found to be whole: of a damaged one nothing goes
     /// away, for what is missing may be put back.
-    fn tidy(&self, place: &Place) -> Result<(), StoreError> {
+    fn remove_obsolete(&self, place: &LogDir) -> Result<(), StoreError> {
         for name in &self.temporaries {
             remove_if_there(&*place.disk, &place.dir.join(name))?;
         }
@@ -352,11 +357,11 @@ impl Listing {
 }
 
 /// The segments that belong to the log.
-fn find_segments(place: &Place, listing: &Listing, how: &OpenHow<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
+fn find_segments(place: &LogDir, listing: &DirListing, how: &LogFacts<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
     if listing.bases.is_empty() {
-        return begin_anew(place, how);
+        return create_first_segment(place, how);
     }
-    listing.must_begin(place, how.log_start)?;
+    listing.check_start(place, how.log_start)?;
     let segment = |base: &Offset| {
         let size = size_of_segment(place, *base)?;
         let aborted = listing.has(*base, FileKind::TransactionIndex);
@@ -365,14 +370,14 @@ fn find_segments(place: &Place, listing: &Listing, how: &OpenHow<'_>) -> Result<
     listing.bases.iter().map(segment).collect()
 }
 
-pub(super) fn size_of_segment(place: &Place, base: Offset) -> Result<u64, StoreError> {
+pub(super) fn size_of_segment(place: &LogDir, base: Offset) -> Result<u64, StoreError> {
     let path = place.path(base, FileKind::Log);
-    place.disk.size(&path).map_err(|error| StoreError::from_read(&shown(&path), &error))
+    place.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))
 }
 
 /// A directory without segments is a log whose creation was interrupted, unless anything speaks against it.
-fn begin_anew(place: &Place, how: &OpenHow<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
-    let known_end = how.point.map_or(0, |point| point.synced_offset).max(how.witness).max(how.log_start);
+fn create_first_segment(place: &LogDir, how: &LogFacts<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
+    let known_end = how.point.map_or(0, |point| point.synced_offset).max(how.proven_end).max(how.log_start);
     if known_end > 0 {
         return Err(missing(place, how.log_start));
     }
@@ -381,12 +386,12 @@ fn begin_anew(place: &Place, how: &OpenHow<'_>) -> Result<Vec<Arc<Segment>>, Sto
     Ok(vec![Arc::new(segment)])
 }
 
-fn missing(place: &Place, offset: Offset) -> StoreError {
-    StoreError::Damaged(format!("{} at byte 0: the segment with offset {offset} is missing", shown(&place.dir)))
+fn missing(place: &LogDir, offset: Offset) -> StoreError {
+    StoreError::Damaged(format!("{} at byte 0: the segment with offset {offset} is missing", path_text(&place.dir)))
 }
 
 /// The log's end after a clean stop, when the files say the same; `None` when they have to be looked into.
-fn trusted_end(found: &Found, how: &OpenHow<'_>) -> Result<Option<Offset>, StoreError> {
+fn trusted_end(found: &LogFiles, how: &LogFacts<'_>) -> Result<Option<Offset>, StoreError> {
     let Some(active) = found.segments.last().filter(|_| how.clean) else {
         return Ok(None);
     };
@@ -410,7 +415,7 @@ fn trusted_end(found: &Found, how: &OpenHow<'_>) -> Result<Option<Offset>, Store
 }
 
 /// The stored leader epochs; read off all headers where the file is not whole.
-pub(super) fn load_epochs(found: &Found) -> Result<LeaderEpochs, StoreError> {
+pub(super) fn load_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
     let path = found.place.dir.join(EPOCHS_FILE);
     let read = || {
         let file = found.place.disk.open(&path)?;
@@ -422,7 +427,7 @@ pub(super) fn load_epochs(found: &Found) -> Result<LeaderEpochs, StoreError> {
     let bytes = match read() {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-        Err(error) => return Err(StoreError::from_read(&shown(&path), &error)),
+        Err(error) => return Err(StoreError::from_read(&path_text(&path), &error)),
     };
     let text = String::from_utf8(bytes).unwrap_or_default();
     match LeaderEpochs::from_text(&text) {
@@ -431,13 +436,13 @@ pub(super) fn load_epochs(found: &Found) -> Result<LeaderEpochs, StoreError> {
     }
 }
 
-fn collect_epochs(found: &Found) -> Result<LeaderEpochs, StoreError> {
+fn collect_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
     let mut epochs = LeaderEpochs::default();
     for segment in &found.segments {
         let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
         let mut pos = 0_u64;
         while let Walked::Batch(header, size) = window.walk(pos)? {
-            epochs.note(header.leader_epoch, header.base_offset);
+            epochs.record(header.leader_epoch, header.base_offset);
             pos = pos.saturating_add(as_u64(size));
         }
     }

@@ -13,9 +13,9 @@ use crate::engine::log::scan::check_shape;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
 use crate::store::log::entries::Lookup;
-use crate::store::log::segment::{Handle, Segment, shown};
+use crate::store::log::segment::{Handle, Segment, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
-use crate::store::log::{ReadHow, Shared};
+use crate::store::log::{ReadMode, SharedLog};
 
 /// Bytes of the buffer that looks for the first batch of a read.
 const LOCATE_BYTES: usize = 8 * 1024;
@@ -31,7 +31,7 @@ const HINTS: usize = 16;
 
 /// What to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReadWish {
+pub struct LogRead {
     /// The first offset wanted; the batch that holds it comes whole.
     pub from: Offset,
     /// Nothing at or above this offset.
@@ -41,9 +41,9 @@ pub struct ReadWish {
     /// Whether the first batch comes even if it alone is larger.
     pub at_least_one: bool,
     /// Memory that may be taken for that.
-    pub room: usize,
+    pub memory_bytes: usize,
     /// Whether to wait for the device.
-    pub how: ReadHow,
+    pub mode: ReadMode,
 }
 
 /// What was read.
@@ -57,7 +57,7 @@ pub enum ReadOutcome {
         next_offset: Offset,
     },
     /// The first batch is wanted and larger than the room for it; only its header was read.
-    Larger(Header),
+    TooLarge(Header),
     /// The bytes are not in memory; nothing was read.
     WouldBlock,
     /// The offset lies below the oldest segment, or its segment was removed just now.
@@ -67,7 +67,7 @@ pub enum ReadOutcome {
 /// Reads a partition's log. Clones read the same log.
 #[derive(Clone)]
 pub struct LogReader {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SharedLog>,
 }
 
 enum Located {
@@ -76,11 +76,11 @@ enum Located {
     Beyond,
     WouldBlock,
     /// Something led to a place that is not one.
-    Misled(u64),
+    BadPosition(u64),
 }
 
 impl LogReader {
-    pub(super) fn new(shared: Arc<Shared>) -> Self {
+    pub(super) fn new(shared: Arc<SharedLog>) -> Self {
         Self { shared }
     }
 
@@ -106,18 +106,18 @@ impl LogReader {
     ///
     /// # Errors
     /// `Damaged`: this place cannot be read.
-    pub fn read(&self, wish: &ReadWish) -> Result<ReadOutcome, StoreError> {
+    pub fn read(&self, wish: &LogRead) -> Result<ReadOutcome, StoreError> {
         self.at_first_batch(wish, |segment, pos| self.read_from(segment, pos, wish))
     }
 
     /// Calls `take` with the place of the first batch that is wished for, if there is one.
     pub(super) fn at_first_batch<T: From<ReadOutcome>>(
         &self,
-        wish: &ReadWish,
+        wish: &LogRead,
         take: impl FnOnce(&Arc<Segment>, u64) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         if wish.from >= wish.limit {
-            return Ok(nothing(wish.from).into());
+            return Ok(empty_read(wish.from).into());
         }
         let segments = self.shared.segments();
         let Some(first) = segments.partition_point(|segment| segment.base <= wish.from).checked_sub(1) else {
@@ -132,12 +132,12 @@ impl LogReader {
                 Located::At(pos) => pos,
                 Located::Beyond => continue,
                 Located::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
-                Located::Misled(pos) => return Err(segment.damaged(pos, "not a batch")),
+                Located::BadPosition(pos) => return Err(segment.damaged(pos, "not a batch")),
             };
             return take(segment, pos);
         }
         let gone = segments.get(first).is_some_and(|segment| self.is_removed(segment));
-        Ok(T::from(if gone { ReadOutcome::Gone } else { nothing(wish.from) }))
+        Ok(T::from(if gone { ReadOutcome::Gone } else { empty_read(wish.from) }))
     }
 
     /// Aborted transactions that a reader who was given `from..upper` must know of: producer id and first offset, in
@@ -145,7 +145,12 @@ impl LogReader {
     ///
     /// # Errors
     /// `Damaged`: an index cannot be read, so that no answer is right.
-    pub fn aborted(&self, from: Offset, upper: Offset, how: ReadHow) -> Result<Option<Vec<(i64, Offset)>>, StoreError> {
+    pub fn aborted(
+        &self,
+        from: Offset,
+        upper: Offset,
+        how: ReadMode,
+    ) -> Result<Option<Vec<(i64, Offset)>>, StoreError> {
         let Some(entries) = self.aborted_entries(from, upper, how)? else { return Ok(None) };
         let mut found: Vec<_> = entries.iter().map(|entry| (entry.producer_id, entry.first_offset)).collect();
         found.sort_unstable_by_key(|(producer_id, first_offset)| (*first_offset, *producer_id));
@@ -161,7 +166,7 @@ impl LogReader {
         &self,
         from: Offset,
         upper: Offset,
-        how: ReadHow,
+        how: ReadMode,
     ) -> Result<Option<Vec<Aborted>>, StoreError> {
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
@@ -192,7 +197,7 @@ impl LogReader {
     /// `Damaged`: a place on the way cannot be read.
     pub fn heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
         let (from, limit) = (range.start, range.end);
-        let wish = ReadWish { from, limit, max_bytes: 0, at_least_one: false, room: 0, how: ReadHow::Block };
+        let wish = LogRead { from, limit, max_bytes: 0, at_least_one: false, memory_bytes: 0, mode: ReadMode::Block };
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let (mut heads, mut next) = (Vec::new(), from);
@@ -203,9 +208,9 @@ impl LogReader {
             let mut pos = match self.locate(segment, &wish, at.saturating_add(1) < segments.len())? {
                 Located::At(pos) => pos,
                 Located::Beyond | Located::WouldBlock => continue,
-                Located::Misled(pos) => return Err(segment.damaged(pos, "not a batch")),
+                Located::BadPosition(pos) => return Err(segment.damaged(pos, "not a batch")),
             };
-            let Handle::File(file) = segment.handle(ReadHow::Block)? else { continue };
+            let Handle::File(file) = segment.handle(ReadMode::Block)? else { continue };
             let mut window = Window::new(file, segment.path(), segment.bytes(), HEADS_BYTES);
             while heads.len() < most && next < limit {
                 let (header, size) = match window.walk(pos)? {
@@ -229,7 +234,7 @@ impl LogReader {
     }
 
     /// The position of the batch that holds `from`, or of the first one after it.
-    fn locate(&self, segment: &Arc<Segment>, wish: &ReadWish, sealed: bool) -> Result<Located, StoreError> {
+    fn locate(&self, segment: &Arc<Segment>, wish: &LogRead, sealed: bool) -> Result<Located, StoreError> {
         if let Some(pos) = self.shared.hints.lock().find(segment.base, wish.from) {
             return Ok(if pos < segment.bytes() { Located::At(pos) } else { Located::Beyond });
         }
@@ -240,9 +245,9 @@ impl LogReader {
         };
         match located {
             Located::At(_) | Located::Beyond | Located::WouldBlock => Ok(located),
-            Located::Misled(_) if wish.how == ReadHow::NoWait => Ok(Located::WouldBlock),
+            Located::BadPosition(_) if wish.mode == ReadMode::NoWait => Ok(Located::WouldBlock),
             // The index is a hint. Of the active segment's only what is in memory is used until it is sealed.
-            Located::Misled(_) => {
+            Located::BadPosition(_) => {
                 if sealed {
                     segment.rebuild_indexes()?;
                 }
@@ -251,12 +256,12 @@ impl LogReader {
         }
     }
 
-    fn indexed_start(&self, segment: &Arc<Segment>, wish: &ReadWish) -> Result<Lookup<u64>, StoreError> {
+    fn indexed_start(&self, segment: &Arc<Segment>, wish: &LogRead) -> Result<Lookup<u64>, StoreError> {
         if wish.from <= segment.base {
             return Ok(Lookup::Found(0));
         }
         let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) <= wish.from;
-        match segment.offsets.around(segment.disk(), &holds, wish.how) {
+        match segment.offsets.around(segment.disk(), &holds, wish.mode) {
             Ok(Lookup::Found((Some(entry), _))) => Ok(Lookup::Found(u64::try_from(entry.position).unwrap_or(0))),
             Ok(Lookup::Found((None, _))) => Ok(Lookup::Found(0)),
             Ok(Lookup::WouldBlock) => Ok(Lookup::WouldBlock),
@@ -266,34 +271,28 @@ impl LogReader {
         }
     }
 
-    fn walk_to(
-        &self,
-        segment: &Arc<Segment>,
-        start: u64,
-        wish: &ReadWish,
-        sealed: bool,
-    ) -> Result<Located, StoreError> {
-        let file = match segment.handle(wish.how)? {
+    fn walk_to(&self, segment: &Arc<Segment>, start: u64, wish: &LogRead, sealed: bool) -> Result<Located, StoreError> {
+        let file = match segment.handle(wish.mode)? {
             Handle::File(file) => file,
             Handle::WouldBlock => return Ok(Located::WouldBlock),
             Handle::Gone => return Ok(Located::Beyond),
         };
-        let mut window = Window::new(file, segment.path(), segment.bytes(), LOCATE_BYTES).how(wish.how);
+        let mut window = Window::new(file, segment.path(), segment.bytes(), LOCATE_BYTES).how(wish.mode);
         let mut pos = start;
         loop {
             let (header, size) = match window.walk(pos)? {
                 Walked::Batch(header, size) => (header, size),
                 // An index entry that points past the end must not make the reader skip the rest of the segment.
-                Walked::End if pos == start && start > 0 => return Ok(Located::Misled(pos)),
+                Walked::End if pos == start && start > 0 => return Ok(Located::BadPosition(pos)),
                 Walked::End => return Ok(Located::Beyond),
                 Walked::WouldBlock => return Ok(Located::WouldBlock),
-                Walked::Flawed(_) => return Ok(Located::Misled(pos)),
+                Walked::Flawed(_) => return Ok(Located::BadPosition(pos)),
             };
             if pos == start && start > 0 && header.base_offset > wish.from {
-                return Ok(Located::Misled(pos));
+                return Ok(Located::BadPosition(pos));
             }
             if header.last_offset() >= wish.from {
-                if sealed && wish.how == ReadHow::Block && pos.saturating_sub(start) > SUSPICIOUS_WALK_BYTES {
+                if sealed && wish.mode == ReadMode::Block && pos.saturating_sub(start) > SUSPICIOUS_WALK_BYTES {
                     segment.rebuild_indexes()?;
                 }
                 return Ok(Located::At(pos));
@@ -306,9 +305,9 @@ impl LogReader {
         &self,
         segment: &Arc<Segment>,
         pos: u64,
-        wish: &ReadWish,
+        wish: &LogRead,
     ) -> Result<ReadOutcome, StoreError> {
-        let file = match segment.handle(wish.how)? {
+        let file = match segment.handle(wish.mode)? {
             Handle::File(file) => file,
             Handle::WouldBlock => return Ok(ReadOutcome::WouldBlock),
             Handle::Gone => return Ok(ReadOutcome::Gone),
@@ -317,21 +316,21 @@ impl LogReader {
         let below_limit = self.end_of_limit(segment, wish)?.min(end);
         let room = usize::try_from(below_limit.max(pos).saturating_sub(pos)).unwrap_or(usize::MAX);
         let in_file = usize::try_from(end.saturating_sub(pos)).unwrap_or(usize::MAX);
-        let wanted = wish.max_bytes.min(wish.room).min(room).max(HEADER_BYTES).min(in_file);
-        let mut piece = Piece { file: &*file, segment, pos, how: wish.how, bytes: vec![0; wanted] };
+        let wanted = wish.max_bytes.min(wish.memory_bytes).min(room).max(HEADER_BYTES).min(in_file);
+        let mut piece = ReadBuffer { file: &*file, segment, pos, how: wish.mode, bytes: vec![0; wanted] };
         if !piece.fill(0)? {
             return Ok(ReadOutcome::WouldBlock);
         }
         let mut cut = whole_batches(&piece.bytes, wish.limit, wish.max_bytes);
-        if let Cut::Incomplete { size } = cut {
+        if let BatchPrefix::Incomplete { size } = cut {
             let within = as_u64(size) <= end.saturating_sub(pos);
             if !within || (!wish.at_least_one && size > wish.max_bytes) {
-                return if within { Ok(nothing(wish.from)) } else { Err(segment.damaged(pos, "not a batch")) };
+                return if within { Ok(empty_read(wish.from)) } else { Err(segment.damaged(pos, "not a batch")) };
             }
-            if size > wish.room
+            if size > wish.memory_bytes
                 && let Some(header) = Header::read(&piece.bytes)
             {
-                return Ok(ReadOutcome::Larger(header));
+                return Ok(ReadOutcome::TooLarge(header));
             }
             if !piece.grow(size)? {
                 return Ok(ReadOutcome::WouldBlock);
@@ -339,27 +338,27 @@ impl LogReader {
             cut = whole_batches(&piece.bytes, wish.limit, size);
         }
         match cut {
-            Cut::Whole { bytes: 0, .. } => Ok(nothing(wish.from)),
-            Cut::Whole { bytes, next_offset } => {
-                self.shared.hints.lock().note(segment.base, next_offset, pos.saturating_add(as_u64(bytes)));
+            BatchPrefix::Whole { bytes: 0, .. } => Ok(empty_read(wish.from)),
+            BatchPrefix::Whole { bytes, next_offset } => {
+                self.shared.hints.lock().record(segment.base, next_offset, pos.saturating_add(as_u64(bytes)));
                 // What was read in vain is given back at once: an answer may wait long for its client.
                 piece.bytes.truncate(bytes);
                 piece.bytes.shrink_to_fit();
                 Ok(ReadOutcome::Bytes { bytes: Bytes::from(piece.bytes), next_offset })
             }
-            Cut::Incomplete { .. } if wish.how == ReadHow::NoWait => Ok(ReadOutcome::WouldBlock),
-            Cut::Incomplete { .. } | Cut::Flawed => Err(segment.damaged(pos, "not a batch")),
+            BatchPrefix::Incomplete { .. } if wish.mode == ReadMode::NoWait => Ok(ReadOutcome::WouldBlock),
+            BatchPrefix::Incomplete { .. } | BatchPrefix::Flawed => Err(segment.damaged(pos, "not a batch")),
         }
     }
 
     /// A position that no batch below the limit reaches beyond, as near as the index in memory tells; the file's index
     /// is not asked, since this only saves reading what is then thrown away.
-    pub(super) fn end_of_limit(&self, segment: &Arc<Segment>, wish: &ReadWish) -> Result<u64, StoreError> {
+    pub(super) fn end_of_limit(&self, segment: &Arc<Segment>, wish: &LogRead) -> Result<u64, StoreError> {
         if let Some(pos) = self.shared.hints.lock().find(segment.base, wish.limit) {
             return Ok(pos);
         }
         let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) < wish.limit;
-        match segment.offsets.around(segment.disk(), &holds, ReadHow::NoWait)? {
+        match segment.offsets.around(segment.disk(), &holds, ReadMode::NoWait)? {
             Lookup::Found((_, Some(entry))) => Ok(u64::try_from(entry.position).unwrap_or(u64::MAX)),
             Lookup::Found((_, None)) | Lookup::WouldBlock => Ok(u64::MAX),
         }
@@ -367,25 +366,26 @@ impl LogReader {
 }
 
 /// Bytes being read from a position on.
-struct Piece<'a> {
+struct ReadBuffer<'a> {
     file: &'a dyn crate::store::disk::File,
     segment: &'a Segment,
     pos: u64,
-    how: ReadHow,
+    how: ReadMode,
     bytes: Vec<u8>,
 }
 
-impl Piece<'_> {
+impl ReadBuffer<'_> {
     /// Reads what follows the first `have` bytes; false when there is nothing to be had without waiting.
     fn fill(&mut self, have: usize) -> Result<bool, StoreError> {
         let at = self.pos.saturating_add(as_u64(have));
         let rest = self.bytes.get_mut(have..).unwrap_or_default();
         let read = match self.how {
-            ReadHow::Block => self.file.read_at(rest, at).map(Some),
-            ReadHow::NoWait => self.file.read_at_nowait(rest, at),
+            ReadMode::Block => self.file.read_at(rest, at).map(Some),
+            ReadMode::NoWait => self.file.read_at_nowait(rest, at),
         };
-        let read = read
-            .map_err(|error| StoreError::from_read(&format!("{} at byte {at}", shown(&self.segment.path())), &error))?;
+        let read = read.map_err(|error| {
+            StoreError::from_read(&format!("{} at byte {at}", path_text(&self.segment.path())), &error)
+        })?;
         self.bytes.truncate(have.saturating_add(read.unwrap_or(0)));
         Ok(read.is_some())
     }
@@ -397,7 +397,7 @@ impl Piece<'_> {
     }
 }
 
-enum Cut {
+enum BatchPrefix {
     /// So many bytes are whole batches below the limit.
     Whole { bytes: usize, next_offset: Offset },
     /// The first batch is longer than what was read.
@@ -406,26 +406,34 @@ enum Cut {
     Flawed,
 }
 
-fn whole_batches(bytes: &[u8], limit: Offset, max_bytes: usize) -> Cut {
+fn whole_batches(bytes: &[u8], limit: Offset, max_bytes: usize) -> BatchPrefix {
     let (mut end, mut next_offset) = (0_usize, 0);
     while let Some(header) = bytes.get(end..).and_then(Header::read) {
         let Ok(size) = check_shape(&header, u64::MAX) else {
-            return if end == 0 { Cut::Flawed } else { Cut::Whole { bytes: end, next_offset } };
+            return if end == 0 { BatchPrefix::Flawed } else { BatchPrefix::Whole { bytes: end, next_offset } };
         };
         let after = end.saturating_add(size);
         if header.last_offset() >= limit {
-            return Cut::Whole { bytes: end, next_offset };
+            return BatchPrefix::Whole { bytes: end, next_offset };
         }
         if after > bytes.len() || after > max_bytes {
-            return if end == 0 { Cut::Incomplete { size } } else { Cut::Whole { bytes: end, next_offset } };
+            return if end == 0 {
+                BatchPrefix::Incomplete { size }
+            } else {
+                BatchPrefix::Whole { bytes: end, next_offset }
+            };
         }
         end = after;
         next_offset = header.next_offset();
     }
-    if end == 0 { Cut::Incomplete { size: HEADER_BYTES } } else { Cut::Whole { bytes: end, next_offset } }
+    if end == 0 {
+        BatchPrefix::Incomplete { size: HEADER_BYTES }
+    } else {
+        BatchPrefix::Whole { bytes: end, next_offset }
+    }
 }
 
-fn nothing(from: Offset) -> ReadOutcome {
+fn empty_read(from: Offset) -> ReadOutcome {
     ReadOutcome::Bytes { bytes: Bytes::new(), next_offset: from }
 }
 
@@ -450,7 +458,7 @@ impl Hints {
         self.places.iter().flatten().find(known).map(|(_, _, pos)| *pos)
     }
 
-    pub(super) fn note(&mut self, base: Offset, offset: Offset, pos: u64) {
+    pub(super) fn record(&mut self, base: Offset, offset: Offset, pos: u64) {
         if self.find(base, offset).is_some() {
             return;
         }

@@ -10,28 +10,28 @@ use crate::engine::log::scan::{
     Expected, Flaw, MAX_CANDIDATES, Verdict, check_header, check_sum, find_candidate, verdict,
 };
 use crate::engine::log::segments::torn_name;
-use crate::engine::log::{Growth, LogSettings, OffsetEntry, Starts, TimeEntry};
+use crate::engine::log::{Incarnations, OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
 use crate::store::StoreError;
-use crate::store::cache::{Source, drop_cache};
+use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::File;
-use crate::store::log::open::{OpenHow, Torn};
-use crate::store::log::segment::{Segment, WALK_BYTES, shown};
+use crate::store::log::open::{LogFacts, TruncatedTail};
+use crate::store::log::segment::{Segment, WALK_BYTES, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
 
 /// So much of a torn tail is kept for a look.
 const MAX_KEPT_BYTES: u64 = 16 * 1024 * 1024;
 
 /// What a recovery came to.
-pub(super) struct Recovered {
+pub(super) struct ScanOutcome {
     pub(super) next_offset: Offset,
     /// The active segment's, when it was looked at.
-    pub(super) growth: Option<Growth>,
-    pub(super) torn: Option<Torn>,
+    pub(super) growth: Option<SegmentStats>,
+    pub(super) torn: Option<TruncatedTail>,
     pub(super) scanned_bytes: u64,
     pub(super) cache_kept: bool,
 }
 
-impl Recovered {
+impl ScanOutcome {
     /// Nothing was done.
     pub(super) fn untouched(next_offset: Offset) -> Self {
         Self { next_offset, growth: None, torn: None, scanned_bytes: 0, cache_kept: false }
@@ -39,35 +39,35 @@ impl Recovered {
 }
 
 /// How far a scan has come.
-pub(super) struct Progress {
+pub(super) struct ScanCursor {
     pub(super) pos: u64,
     pub(super) expected: Expected,
-    pub(super) growth: Growth,
+    pub(super) growth: SegmentStats,
 }
 
 /// Verifies everything above the recovery point. A segment that has a successor was synced before that was created, so
 /// only the last one can have a torn tail.
 pub(super) fn recover(
     segments: &[Arc<Segment>],
-    how: &OpenHow<'_>,
-    settings: &LogSettings,
-) -> Result<Recovered, StoreError> {
+    how: &LogFacts<'_>,
+    settings: &SegmentSettings,
+) -> Result<ScanOutcome, StoreError> {
     let (first, pos, offset) = starting_point(segments, how)?;
-    let mut recovered = Recovered::untouched(offset);
+    let mut recovered = ScanOutcome::untouched(offset);
     let mut expected = Expected { next_offset: offset, leader_epoch: 0 };
     let mut pos = pos;
     for (at, segment) in segments.iter().enumerate().skip(first) {
-        let (size, source) = distrust(segment, pos, &mut recovered)?;
+        let (size, source) = open_uncached(segment, pos, &mut recovered)?;
         let start = restore_indexes(segment, pos, expected, settings)?;
         let mut window = Window::new(source, segment.path(), size, WALK_BYTES);
         let is_last = at.saturating_add(1) == segments.len();
         let starts = Some(how.starts).filter(|_| is_last);
-        let (end, flaw) = scan(segment, &mut window, start, (settings, starts))?;
+        let (end, flaw) = scan(segment, &mut window, start, settings, starts)?;
         recovered.scanned_bytes = recovered.scanned_bytes.saturating_add(end.pos.saturating_sub(pos));
         if let Some(next) = segments.get(at.saturating_add(1)) {
-            must_adjoin(segment, &end, flaw, next.base)?;
+            check_contiguous(segment, &end, flaw, next.base)?;
         } else {
-            recovered.torn = judge_end(segment, &mut window, &end, flaw, how.witness)?;
+            recovered.torn = resolve_tail(segment, &mut window, &end, flaw, how.proven_end)?;
         }
         segment.set_largest(end.growth.largest);
         recovered.next_offset = end.expected.next_offset;
@@ -79,7 +79,10 @@ pub(super) fn recover(
 }
 
 /// The segment, byte and offset where verification begins.
-pub(super) fn starting_point(segments: &[Arc<Segment>], how: &OpenHow<'_>) -> Result<(usize, u64, Offset), StoreError> {
+pub(super) fn starting_point(
+    segments: &[Arc<Segment>],
+    how: &LogFacts<'_>,
+) -> Result<(usize, u64, Offset), StoreError> {
     let first = segments.first().map_or(0, |segment| segment.base);
     match how.point {
         Some(point) if point.active_base >= first => {
@@ -97,15 +100,19 @@ pub(super) fn starting_point(segments: &[Arc<Segment>], how: &OpenHow<'_>) -> Re
 }
 
 /// Makes sure that what is verified next is what the device has; gives the file's size, and what to read it through.
-fn distrust(segment: &Segment, synced_pos: u64, recovered: &mut Recovered) -> Result<(u64, Arc<dyn File>), StoreError> {
+fn open_uncached(
+    segment: &Segment,
+    synced_pos: u64,
+    recovered: &mut ScanOutcome,
+) -> Result<(u64, Arc<dyn File>), StoreError> {
     segment.sync()?;
     let file = segment.file()?;
-    let failed = |error: io::Error| StoreError::from_read(&shown(&segment.path()), &error);
+    let failed = |error: io::Error| StoreError::from_read(&path_text(&segment.path()), &error);
     let size = file.size().map_err(failed)?;
     let source = match drop_cache(&file).map_err(failed)? {
-        Source::Dropped => file,
-        Source::Past(past) => past,
-        Source::Cached => {
+        Eviction::Dropped => file,
+        Eviction::Bypassed(past) => past,
+        Eviction::Cached => {
             recovered.cache_kept = true;
             file
         }
@@ -116,7 +123,7 @@ fn distrust(segment: &Segment, synced_pos: u64, recovered: &mut Recovered) -> Re
     Ok((size, source))
 }
 
-fn must_adjoin(segment: &Segment, end: &Progress, flaw: Option<Flaw>, next: Offset) -> Result<(), StoreError> {
+fn check_contiguous(segment: &Segment, end: &ScanCursor, flaw: Option<Flaw>, next: Offset) -> Result<(), StoreError> {
     match flaw {
         Some(flaw) => Err(segment.damaged(end.pos, &format!("{flaw:?} in a sealed segment"))),
         None if end.expected.next_offset != next => {
@@ -133,23 +140,24 @@ fn must_adjoin(segment: &Segment, end: &Progress, flaw: Option<Flaw>, next: Offs
 fn scan(
     segment: &Segment,
     window: &mut Window,
-    start: Progress,
-    (settings, starts): (&LogSettings, Option<&Starts>),
-) -> Result<(Progress, Option<Flaw>), StoreError> {
+    start: ScanCursor,
+    settings: &SegmentSettings,
+    starts: Option<&Incarnations>,
+) -> Result<(ScanCursor, Option<Flaw>), StoreError> {
     let mut at = start;
     // 0 is also what is expected where nothing came before.
     let can_be = |epoch: i32| epoch == 0 || starts.is_none_or(|starts| starts.contains(epoch));
     while at.pos < window.end() {
-        let mut found = sound_batch(window, at.pos, Some(at.expected))?;
+        let mut found = verify_batch(window, at.pos, Some(at.expected))?;
         if let Ok((header, size)) = found
             && !can_be(header.leader_epoch)
             && can_be(at.expected.leader_epoch)
-            && sound_batch(window, at.pos.saturating_add(as_u64(size)), Some(Expected::after(&header)))?.is_err()
+            && verify_batch(window, at.pos.saturating_add(as_u64(size)), Some(Expected::after(&header)))?.is_err()
         {
             found = Err(Flaw::LoneEpoch);
         }
         match found {
-            Ok((header, size)) => take(segment, &mut at, &header, size, settings),
+            Ok((header, size)) => index_batch(segment, &mut at, &header, size, settings),
             Err(flaw) => {
                 segment.set_bytes(at.pos);
                 return Ok((at, Some(flaw)));
@@ -160,7 +168,13 @@ fn scan(
     Ok((at, None))
 }
 
-pub(super) fn take(segment: &Segment, at: &mut Progress, header: &Header, size: usize, settings: &LogSettings) {
+pub(super) fn index_batch(
+    segment: &Segment,
+    at: &mut ScanCursor,
+    header: &Header,
+    size: usize,
+    settings: &SegmentSettings,
+) {
     let (growth, offset, time) = at.growth.with(header, as_u64(size), settings.index_interval_bytes);
     at.growth = growth;
     if let Some(entry) = offset {
@@ -174,7 +188,7 @@ pub(super) fn take(segment: &Segment, at: &mut Progress, header: &Header, size: 
 }
 
 /// The whole batch at `pos`, verified; continuity too if it must continue something.
-pub(super) fn sound_batch(
+pub(super) fn verify_batch(
     window: &mut Window,
     pos: u64,
     expected: Option<Expected>,
@@ -199,15 +213,15 @@ pub(super) fn sound_batch(
 }
 
 /// Judges the log's end, and cuts it where that is right.
-fn judge_end(
+fn resolve_tail(
     segment: &Segment,
     window: &mut Window,
-    end: &Progress,
+    end: &ScanCursor,
     flaw: Option<Flaw>,
     witness: Offset,
-) -> Result<Option<Torn>, StoreError> {
+) -> Result<Option<TruncatedTail>, StoreError> {
     let next = end.expected.next_offset;
-    let more = flaw.is_some() && next >= witness && next_sound_batch(window, end.pos, next)?.is_some();
+    let more = flaw.is_some() && next >= witness && next_valid_batch(window, end.pos, next)?.is_some();
     let verdict = verdict(flaw, next, witness, more);
     match verdict {
         Verdict::Sound => Ok(None),
@@ -220,21 +234,21 @@ fn judge_end(
             let bytes = window.end().saturating_sub(end.pos);
             let path = segment.path();
             let file = segment.file()?;
-            file.truncate(end.pos).map_err(|error| StoreError::from_write(&shown(&path), &error))?;
+            file.truncate(end.pos).map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
             segment.sync()?;
-            Ok(Some(Torn { path, position: end.pos, bytes, verdict, kept }))
+            Ok(Some(TruncatedTail { path, position: end.pos, bytes, verdict, kept }))
         }
     }
 }
 
 /// Where the next whole batch lies behind a flaw, if there is one.
-pub(super) fn next_sound_batch(window: &mut Window, flawed: u64, from: Offset) -> Result<Option<u64>, StoreError> {
+pub(super) fn next_valid_batch(window: &mut Window, flawed: u64, from: Offset) -> Result<Option<u64>, StoreError> {
     let mut pos = flawed.saturating_add(1);
     for _ in 0..MAX_CANDIDATES {
         let Some(found) = next_candidate(window, pos, from)? else {
             return Ok(None);
         };
-        if sound_batch(window, found, None)?.is_ok() {
+        if verify_batch(window, found, None)?.is_ok() {
             return Ok(Some(found));
         }
         pos = found.saturating_add(1);
@@ -267,7 +281,7 @@ fn keep_torn(segment: &Segment, window: &mut Window, pos: u64) -> Result<Option<
     let end = window.end().min(pos.saturating_add(MAX_KEPT_BYTES));
     let file = match segment.disk().create(&path) {
         Ok(file) => file,
-        Err(error) => return no_room(&StoreError::from_write(&shown(&path), &error)),
+        Err(error) => return ignore_disk_full(&StoreError::from_write(&path_text(&path), &error)),
     };
     let mut from = pos;
     while from < end {
@@ -276,14 +290,14 @@ fn keep_torn(segment: &Segment, window: &mut Window, pos: u64) -> Result<Option<
             return Ok(None);
         };
         if let Err(error) = file.write_at(&[IoSlice::new(bytes)], from - pos) {
-            return no_room(&StoreError::from_write(&shown(&path), &error));
+            return ignore_disk_full(&StoreError::from_write(&path_text(&path), &error));
         }
         from = from.saturating_add(as_u64(len));
     }
     Ok(Some(path))
 }
 
-fn no_room(error: &StoreError) -> Result<Option<PathBuf>, StoreError> {
+fn ignore_disk_full(error: &StoreError) -> Result<Option<PathBuf>, StoreError> {
     match error {
         StoreError::Full(_) | StoreError::Busy(_) => Ok(None),
         StoreError::Damaged(text) => Err(StoreError::Damaged(text.clone())),
@@ -297,8 +311,8 @@ fn restore_indexes(
     segment: &Segment,
     pos: u64,
     expected: Expected,
-    settings: &LogSettings,
-) -> Result<Progress, StoreError> {
+    settings: &SegmentSettings,
+) -> Result<ScanCursor, StoreError> {
     let mut window = segment.window(pos, WALK_BYTES)?;
     let base = segment.base;
     let disk = segment.disk();
@@ -321,10 +335,10 @@ fn restore_indexes(
     }
     let growth = growth_at_last_entry(segment, &mut window)?;
     // Nothing was walked yet: the first batch met need not continue anything.
-    let mut at = Progress { pos: growth.bytes, expected, growth };
+    let mut at = ScanCursor { pos: growth.bytes, expected, growth };
     while at.pos < pos {
         match window.walk(at.pos)? {
-            Walked::Batch(header, size) => take(segment, &mut at, &header, size, settings),
+            Walked::Batch(header, size) => index_batch(segment, &mut at, &header, size, settings),
             Walked::Flawed(flaw) => return Err(segment.damaged(at.pos, &format!("{flaw:?} in synced bytes"))),
             Walked::End | Walked::WouldBlock => return Err(segment.damaged(at.pos, "cannot be read")),
         }
@@ -343,8 +357,8 @@ pub(super) fn ends_at(window: &mut Window, pos: u64, last_offset: Offset) -> Res
     })
 }
 
-fn growth_at_last_entry(segment: &Segment, window: &mut Window) -> Result<Growth, StoreError> {
-    let mut growth = Growth::empty(segment.base, 0);
+fn growth_at_last_entry(segment: &Segment, window: &mut Window) -> Result<SegmentStats, StoreError> {
+    let mut growth = SegmentStats::empty(segment.base, 0);
     let (time_entries, last_time) = segment.times.last(segment.disk())?;
     growth.time_entries = time_entries;
     growth.last_time = last_time.map(|entry| entry.timestamp);

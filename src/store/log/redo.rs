@@ -9,16 +9,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::open::{list, size_of_segment};
-use super::recover::sound_batch;
-use super::segment::{Indexes, Place, Segment, shown};
+use super::recover::verify_batch;
+use super::segment::{Indexes, LogDir, Segment, path_text};
 use super::window::{Walked, as_u64};
-use super::{Belongs, Mark, belongs_to};
+use super::{DirOwner, LogPosition, dir_owner};
 use crate::engine::Offset;
-use crate::engine::ledger::rows::PartRow;
+use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::cache::{Source, drop_cache};
+use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::Disk;
 
 /// Bytes that are read at a time in the search for a marker.
@@ -26,10 +26,10 @@ const WALK_BYTES: usize = 16 << 10;
 
 /// One log during a replay.
 pub struct Redo {
-    place: Place,
-    row: PartRow,
+    place: LogDir,
+    row: PartitionRow,
     /// Every marker below it has its decision on disk. A recovery point proves that too, being stored after them.
-    proven: Mark,
+    proven: LogPosition,
     /// The segment that has been written to and is not flushed yet.
     written: Option<Segment>,
 }
@@ -37,16 +37,17 @@ pub struct Redo {
 impl Redo {
     /// Begins the replay of the log in `dir`.
     #[must_use]
-    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, row: PartRow) -> Self {
-        let point = row.point.map(|at| Mark { base: at.active_base, pos: at.synced_pos, offset: at.synced_offset });
-        Self { place: Place { disk, dir }, row, proven: point.unwrap_or_default(), written: None }
+    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, row: PartitionRow) -> Self {
+        let point =
+            row.point.map(|at| LogPosition { base: at.active_base, pos: at.synced_pos, offset: at.synced_offset });
+        Self { place: LogDir { disk, dir }, row, proven: point.unwrap_or_default(), written: None }
     }
 
     /// Puts `batches` right before `end`, unless the recovery point covers them.
     ///
     /// # Errors
     /// `Damaged` if the bytes before them are missing; otherwise as any write.
-    pub fn write(&mut self, end: Mark, batches: &[u8]) -> Result<(), StoreError> {
+    pub fn write(&mut self, end: LogPosition, batches: &[u8]) -> Result<(), StoreError> {
         if end.offset <= self.proven.offset {
             return Ok(());
         }
@@ -65,7 +66,7 @@ impl Redo {
             );
         }
         let written = segment.file()?.write_at(&[IoSlice::new(batches)], position);
-        match written.map_err(|error| StoreError::from_write(&shown(&segment.path()), &error)) {
+        match written.map_err(|error| StoreError::from_write(&path_text(&segment.path()), &error)) {
             // A copy-on-write file system needs room even to overwrite.
             Err(StoreError::Full(_)) if is_on_disk(&segment, batches, position)? => {}
             written => written?,
@@ -109,7 +110,7 @@ impl Redo {
             self.segment(base)?.remove()?;
             self.place.sync_dir()?;
         }
-        let file = shown(&segment.path());
+        let file = path_text(&segment.path());
         tracing::info!(
             file,
             position,
@@ -122,13 +123,13 @@ impl Redo {
     /// A page whose flush failed stays in the cache, and writing to it again does not reach the disk on every file system.
     fn uncached(&self, base: Offset) -> Result<Segment, StoreError> {
         let segment = self.segment(base)?;
-        segment.file()?.drop_cache().map_err(|error| StoreError::from_read(&shown(&segment.path()), &error))?;
+        segment.file()?.drop_cache().map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
         Ok(segment)
     }
 
     fn segment(&self, base: Offset) -> Result<Segment, StoreError> {
-        if matches!(belongs_to(&*self.place.disk, &self.place.dir)?, Belongs::To(topic) if topic != self.row.topic) {
-            return Err(StoreError::Damaged(format!("{}: holds a log of another topic", shown(&self.place.dir))));
+        if matches!(dir_owner(&*self.place.disk, &self.place.dir)?, DirOwner::Topic(topic) if topic != self.row.topic) {
+            return Err(StoreError::Damaged(format!("{}: holds a log of another topic", path_text(&self.place.dir))));
         }
         Ok(Segment::new(&self.place, base, size_of_segment(&self.place, base)?, &Indexes::New))
     }
@@ -141,7 +142,7 @@ fn first_marker(segment: &Segment, mut position: u64) -> Result<Option<u64>, Sto
         && let Walked::Batch(header, size) = window.walk(position)?
     {
         if header.is_control() {
-            return Ok(sound_batch(&mut window, position, None)?.is_ok().then_some(position));
+            return Ok(verify_batch(&mut window, position, None)?.is_ok().then_some(position));
         }
         position = position.saturating_add(as_u64(size));
     }
@@ -150,11 +151,11 @@ fn first_marker(segment: &Segment, mut position: u64) -> Result<Option<u64>, Sto
 
 fn is_on_disk(segment: &Segment, batches: &[u8], position: u64) -> Result<bool, StoreError> {
     segment.sync()?;
-    let failed = |error: io::Error| StoreError::from_read(&shown(&segment.path()), &error);
+    let failed = |error: io::Error| StoreError::from_read(&path_text(&segment.path()), &error);
     let (file, mut found) = (segment.file()?, vec![0; batches.len()]);
     let file = match drop_cache(&file).map_err(failed)? {
-        Source::Past(past) => past,
-        Source::Dropped | Source::Cached => file,
+        Eviction::Bypassed(past) => past,
+        Eviction::Dropped | Eviction::Cached => file,
     };
     Ok(file.read_at(&mut found, position).map_err(failed)? == found.len() && found == batches)
 }

@@ -9,8 +9,8 @@ use crate::engine::log::segments::FileKind;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
 use crate::store::log::checkpoint::snapshots;
-use crate::store::log::open::Found;
-use crate::store::log::segment::{Place, Segment, WALK_BYTES, remove_if_there, shown};
+use crate::store::log::open::LogFiles;
+use crate::store::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::store::log::window::{View, Walked, as_u64};
 
 /// Who rebuilds a partition's state from its log.
@@ -26,7 +26,7 @@ pub trait Replay {
 /// Loads the newest snapshot that `visitor` accepts and shows it every batch after that. Gives the snapshots' offset, if
 /// there was one, and how many were rejected.
 pub(super) fn replay(
-    found: &Found,
+    found: &LogFiles,
     epochs: &mut LeaderEpochs,
     visitor: &mut dyn Replay,
 ) -> Result<(Option<Offset>, u32), StoreError> {
@@ -47,7 +47,7 @@ pub(super) fn replay(
     Ok((snapshot, rejected))
 }
 
-fn load_snapshot(found: &Found, visitor: &mut dyn Replay) -> Result<(Option<Offset>, u32), StoreError> {
+fn load_snapshot(found: &LogFiles, visitor: &mut dyn Replay) -> Result<(Option<Offset>, u32), StoreError> {
     let place = &found.place;
     let mut rejected = 0_u32;
     for offset in snapshots(place)? {
@@ -56,7 +56,7 @@ fn load_snapshot(found: &Found, visitor: &mut dyn Replay) -> Result<(Option<Offs
             remove_if_there(&*place.disk, &place.path(offset, FileKind::Snapshot))?;
             continue;
         }
-        if visitor.snapshot(&read_whole(place, offset)?) {
+        if visitor.snapshot(&read_snapshot(place, offset)?) {
             return Ok((Some(offset), rejected));
         }
         rejected = rejected.saturating_add(1);
@@ -65,7 +65,7 @@ fn load_snapshot(found: &Found, visitor: &mut dyn Replay) -> Result<(Option<Offs
     Ok((None, rejected))
 }
 
-pub(super) fn read_whole(place: &Place, offset: Offset) -> Result<Vec<u8>, StoreError> {
+pub(super) fn read_snapshot(place: &LogDir, offset: Offset) -> Result<Vec<u8>, StoreError> {
     let path = place.path(offset, FileKind::Snapshot);
     let read = || {
         let file = place.disk.open(&path)?;
@@ -74,7 +74,7 @@ pub(super) fn read_whole(place: &Place, offset: Offset) -> Result<Vec<u8>, Store
         bytes.truncate(count);
         Ok(bytes)
     };
-    read().map_err(|error| StoreError::from_read(&shown(&path), &error))
+    read().map_err(|error| StoreError::from_read(&path_text(&path), &error))
 }
 
 /// Shows one segment's batches from offset `from` on.
@@ -93,7 +93,7 @@ pub(super) fn visit(
             Walked::WouldBlock => return Err(segment.damaged(pos, "cannot be read")),
             Walked::Flawed(flaw) => return Err(segment.damaged(pos, &format!("{flaw:?}"))),
         };
-        epochs.note(header.leader_epoch, header.base_offset);
+        epochs.record(header.leader_epoch, header.base_offset);
         if header.last_offset() >= from {
             let control = match header.is_control() {
                 true => match window.view(pos, size)? {

@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use crate::engine::Offset;
 use crate::engine::log::segments::{FileKind, file_name, parse_file_name};
-use crate::engine::log::{Entry, Extent, Growth, Retention, TimeEntry};
+use crate::engine::log::{Entry, Retention, SegmentSpan, SegmentStats, TimeEntry};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-use crate::store::log::segment::{Segment, shown};
+use crate::store::log::segment::{Segment, path_text};
 use crate::store::log::window::as_u64;
-use crate::store::log::{Log, LogReader, Names, RecoveryPoint, Shared};
+use crate::store::log::{FileState, Log, LogReader, RecoveryPoint, SharedLog};
 
 /// Segments that left the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Dropped {
+pub struct DroppedSegments {
     /// How many.
     pub segments: u64,
     /// Their bytes of batches.
@@ -24,19 +24,19 @@ pub struct Dropped {
 
 /// Whether files of segments that left the log are still there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Left {
+pub enum FilesLeft {
     /// No.
     Nothing,
     /// There are more.
     More,
 }
 
-impl Shared {
-    fn extents(&self, end: Offset) -> Vec<Extent> {
+impl SharedLog {
+    fn extents(&self, end: Offset) -> Vec<SegmentSpan> {
         let segments = self.segments();
         let ends = segments.iter().skip(1).map(|next| next.base).chain([end]);
         let extent =
-            |(segment, end): (&Arc<Segment>, Offset)| Extent { base: segment.base, end, bytes: segment.bytes() };
+            |(segment, end): (&Arc<Segment>, Offset)| SegmentSpan { base: segment.base, end, bytes: segment.bytes() };
         segments.iter().zip(ends).map(extent).collect()
     }
 
@@ -98,7 +98,7 @@ impl LogReader {
 impl Log {
     /// All segments, oldest first.
     #[must_use]
-    pub fn extents(&self) -> Vec<Extent> {
+    pub fn extents(&self) -> Vec<SegmentSpan> {
         self.shared.extents(self.next_offset)
     }
 
@@ -143,29 +143,29 @@ impl Log {
         let list: Vec<_> = segments.iter().cloned().chain([Arc::clone(&next)]).collect();
         *self.shared.segments.write() = Arc::new(list);
         self.active = next;
-        self.growth = Some(Growth::empty(self.next_offset, now_ms));
-        self.dir = Names::Durable;
+        self.growth = Some(SegmentStats::empty(self.next_offset, now_ms));
+        self.dir = FileState::Durable;
         self.syncing.clear();
-        self.synced = self.end_mark();
+        self.synced = self.end_position();
         Ok(())
     }
 
     /// Takes segments that lie wholly below `log_start` out of the log, never the active one. The log start must be
     /// stored durably, and published, and a snapshot of the producers at or above it be on disk. Readers that hold
     /// such a segment go on; its files stay until [`unlink`](Self::unlink).
-    pub fn drop_below(&mut self, log_start: Offset) -> Dropped {
+    pub fn drop_below(&mut self, log_start: Offset) -> DroppedSegments {
         let segments = self.shared.segments();
         let below = segments.iter().skip(1).take_while(|next| next.base <= log_start).count();
         let (gone, kept) = segments.split_at(below);
         if gone.is_empty() {
-            return Dropped::default();
+            return DroppedSegments::default();
         }
         *self.shared.segments.write() = Arc::new(kept.to_vec());
         for segment in gone {
-            self.leaving.push_back(Arc::clone(segment));
+            self.dropped.push_back(Arc::clone(segment));
         }
         let bytes = gone.iter().fold(0_u64, |sum, segment| sum.saturating_add(segment.bytes()));
-        Dropped { segments: as_u64(gone.len()), bytes }
+        DroppedSegments { segments: as_u64(gone.len()), bytes }
     }
 
     /// Removes the files of up to `most` segments that left the log. The names go from the disk with the next sync of
@@ -173,24 +173,24 @@ impl Log {
     ///
     /// # Errors
     /// When a file cannot be removed: it is left to the next opening.
-    pub fn unlink(&mut self, most: usize) -> Result<Left, StoreError> {
+    pub fn unlink(&mut self, most: usize) -> Result<FilesLeft, StoreError> {
         for _ in 0..most {
-            let Some(segment) = self.leaving.pop_front() else { break };
+            let Some(segment) = self.dropped.pop_front() else { break };
             segment.remove()?;
         }
-        Ok(if self.leaving.is_empty() { Left::Nothing } else { Left::More })
+        Ok(if self.dropped.is_empty() { FilesLeft::Nothing } else { FilesLeft::More })
     }
 }
 
 /// Whether it looks from outside as if segments of a log that is not open have expired: a few names, sizes and index
-/// entries are looked at. The log's owner judges anew when it is opened.
+/// entries are looked at. The log's owner judges again when it is opened.
 ///
 /// # Errors
 /// `Damaged`: a name or a file cannot be read.
 pub fn may_expire(disk: &dyn Disk, dir: &Path, retention: &Retention, now_ms: i64) -> Result<bool, StoreError> {
-    let extents = glimpse(disk, dir)?;
+    let extents = list_segments(disk, dir)?;
     let mut time_of = |at: usize| match extents.get(at) {
-        Some(extent) => glimpse_ms(disk, dir, extent.base, now_ms),
+        Some(extent) => estimate_newest_ms(disk, dir, extent.base, now_ms),
         None => Ok(i64::MAX),
     };
     retention.expired(&extents, Offset::MAX, now_ms, &mut time_of).map(|count| count > 0)
@@ -201,7 +201,7 @@ pub fn may_expire(disk: &dyn Disk, dir: &Path, retention: &Retention, now_ms: i6
 /// # Errors
 /// `Damaged`: a name or a file cannot be read.
 pub fn bytes_of(disk: &dyn Disk, dir: &Path) -> Result<u64, StoreError> {
-    Ok(glimpse(disk, dir)?.iter().map(|extent| extent.bytes).sum())
+    Ok(list_segments(disk, dir)?.iter().map(|extent| extent.bytes).sum())
 }
 
 /// The end of a log that is not open, if nothing was written behind its recovery point, by names and sizes of its files.
@@ -210,7 +210,7 @@ pub fn bytes_of(disk: &dyn Disk, dir: &Path) -> Result<u64, StoreError> {
 /// # Errors
 /// `Damaged`: a name or a file cannot be read.
 pub fn end_of(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Result<Option<Offset>, StoreError> {
-    let segments = glimpse(disk, dir)?;
+    let segments = list_segments(disk, dir)?;
     let end = match (segments.last(), point) {
         (None, None) => Some(0),
         (Some(active), None) if segments.len() == 1 && active.bytes == 0 => Some(active.base),
@@ -223,11 +223,11 @@ pub fn end_of(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Resu
 }
 
 /// The segments of a log that is not open, by the names and sizes of their files.
-fn glimpse(disk: &dyn Disk, dir: &Path) -> Result<Vec<Extent>, StoreError> {
+fn list_segments(disk: &dyn Disk, dir: &Path) -> Result<Vec<SegmentSpan>, StoreError> {
     let names = match disk.list(dir) {
         Ok(names) => names,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(StoreError::from_read(&shown(dir), &error)),
+        Err(error) => return Err(StoreError::from_read(&path_text(dir), &error)),
     };
     let mut bases: Vec<Offset> = (names.iter().filter_map(|name| parse_file_name(name)))
         .filter(|(_, kind)| *kind == FileKind::Log)
@@ -237,14 +237,14 @@ fn glimpse(disk: &dyn Disk, dir: &Path) -> Result<Vec<Extent>, StoreError> {
     let ends = bases.iter().skip(1).copied().chain([Offset::MAX]);
     let extent = |(base, end): (&Offset, Offset)| {
         let path = dir.join(file_name(*base, FileKind::Log));
-        let bytes = disk.size(&path).map_err(|error| StoreError::from_read(&shown(&path), &error))?;
-        Ok(Extent { base: *base, end, bytes })
+        let bytes = disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))?;
+        Ok(SegmentSpan { base: *base, end, bytes })
     };
     bases.iter().zip(ends).map(extent).collect()
 }
 
 /// When a segment's youngest record seems to be from: the last entry of its time index, else its file.
-fn glimpse_ms(disk: &dyn Disk, dir: &Path, base: Offset, now_ms: i64) -> Result<i64, StoreError> {
+fn estimate_newest_ms(disk: &dyn Disk, dir: &Path, base: Offset, now_ms: i64) -> Result<i64, StoreError> {
     let index = dir.join(file_name(base, FileKind::TimeIndex));
     let last = || {
         let file = disk.open(&index)?;
@@ -260,10 +260,10 @@ fn glimpse_ms(disk: &dyn Disk, dir: &Path, base: Offset, now_ms: i64) -> Result<
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             modified_ms(disk, &dir.join(file_name(base, FileKind::Log)))
         }
-        Err(error) => Err(StoreError::from_read(&shown(&index), &error)),
+        Err(error) => Err(StoreError::from_read(&path_text(&index), &error)),
     }
 }
 
 fn modified_ms(disk: &dyn Disk, path: &Path) -> Result<i64, StoreError> {
-    disk.modified_ms(path).map_err(|error| StoreError::from_read(&shown(path), &error))
+    disk.modified_ms(path).map_err(|error| StoreError::from_read(&path_text(path), &error))
 }

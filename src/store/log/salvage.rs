@@ -8,22 +8,22 @@ use parking_lot::{Mutex, RwLock};
 use crate::engine::Offset;
 use crate::engine::log::scan::Expected;
 use crate::engine::log::segments::FileKind;
-use crate::engine::log::{Growth, LogSettings};
+use crate::engine::log::{SegmentSettings, SegmentStats};
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
-use crate::store::cache::{Source, drop_cache};
+use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::Disk;
-use crate::store::log::aborts::are_whole;
+use crate::store::log::aborts::are_complete;
 use crate::store::log::checkpoint::snapshots;
 use crate::store::log::ends::check_end;
-use crate::store::log::entries::EntryFile;
-use crate::store::log::open::{Found, Listing, OpenHow, load_epochs, size_of_segment};
+use crate::store::log::entries::IndexFile;
+use crate::store::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
 use crate::store::log::reader::Hints;
-use crate::store::log::recover::{Progress, sound_batch, take};
-use crate::store::log::replay::{Replay, read_whole, visit};
-use crate::store::log::segment::{Indexes, Place, Segment, WALK_BYTES};
+use crate::store::log::recover::{ScanCursor, index_batch, verify_batch};
+use crate::store::log::replay::{Replay, read_snapshot, visit};
+use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES};
 use crate::store::log::window::Window;
-use crate::store::log::{Log, LogReader, ReadHow, Shared};
+use crate::store::log::{Log, LogReader, ReadMode, SharedLog};
 
 /// What can be had of a damaged log: everything up to the damage.
 pub struct Salvaged {
@@ -45,25 +45,25 @@ impl Log {
     pub fn open_damaged(
         disk: Arc<dyn Disk>,
         dir: &Path,
-        settings: LogSettings,
-        how: OpenHow<'_>,
+        settings: SegmentSettings,
+        how: LogFacts<'_>,
         visitor: &mut dyn Replay,
     ) -> Result<Salvaged, StoreError> {
-        let place = Place { disk, dir: dir.to_path_buf() };
-        let listing = Listing::of(&place, &how)?;
-        listing.must_begin(&place, how.log_start)?;
+        let place = LogDir { disk, dir: dir.to_path_buf() };
+        let listing = DirListing::of(&place, &how)?;
+        listing.check_start(&place, how.log_start)?;
         let kept = snapshots(&place)?;
-        let (segments, next_offset) = readable_front(&place, &listing, &settings, doubtful_from(&how, &kept))?;
-        let found = Found { place, segments, next_offset };
+        let (segments, next_offset) = readable_prefix(&place, &listing, &settings, verify_from(&how, &kept))?;
+        let found = LogFiles { place, segments, next_offset };
         // As an opening does: what is shown must not be gone after a power cut.
         found.place.sync_dir()?;
         let mut epochs = load_epochs(&found).unwrap_or_default();
         epochs.cut(next_offset.max(1));
         let first = found.segments.first().map_or(next_offset, |segment| segment.base);
         let mut from = None;
-        if are_whole(&found.place, &found.segments, next_offset)? {
+        if are_complete(&found.place, &found.segments, next_offset)? {
             for at in kept.into_iter().filter(|at| *at <= next_offset) {
-                if visitor.snapshot(&read_whole(&found.place, at)?) {
+                if visitor.snapshot(&read_snapshot(&found.place, at)?) {
                     from = Some(at.max(first));
                     break;
                 }
@@ -74,7 +74,7 @@ impl Log {
             match from {
                 // No list is believed, or nothing says what one leaves open: all of it comes again, from the markers.
                 None => segment.aborted.replace(segment.disk(), Vec::new())?,
-                Some(from) if segment.aborted.is_new() => recall_aborted(segment, from)?,
+                Some(from) if segment.aborted.is_new() => load_aborted(segment, from)?,
                 Some(_) => {}
             }
             let from = from.unwrap_or(first);
@@ -83,7 +83,7 @@ impl Log {
             }
         }
         let leader_epoch = epochs.latest();
-        let shared = Shared {
+        let shared = SharedLog {
             place: found.place,
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
@@ -94,16 +94,16 @@ impl Log {
 }
 
 /// The offset from which on nothing is believed unseen.
-fn doubtful_from(how: &OpenHow<'_>, snapshots: &[Offset]) -> Offset {
+fn verify_from(how: &LogFacts<'_>, snapshots: &[Offset]) -> Offset {
     let oldest = snapshots.last().copied().unwrap_or(0);
     how.point.map_or(0, |point| point.active_base.min(oldest))
 }
 
 /// The segments up to the damage, the last one up to the byte before it, and the offset there.
-fn readable_front(
-    place: &Place,
-    listing: &Listing,
-    settings: &LogSettings,
+fn readable_prefix(
+    place: &LogDir,
+    listing: &DirListing,
+    settings: &SegmentSettings,
     doubtful_from: Offset,
 ) -> Result<(Vec<Arc<Segment>>, Offset), StoreError> {
     let mut front = Vec::new();
@@ -135,22 +135,22 @@ fn readable_front(
 }
 
 /// Walks a segment from its front to the first flaw, or to the first byte that cannot be read.
-fn verify(segment: &Segment, size: u64, settings: &LogSettings) -> Result<Progress, StoreError> {
+fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<ScanCursor, StoreError> {
     let expected = Expected { next_offset: segment.base, leader_epoch: 0 };
-    let mut at = Progress { pos: 0, expected, growth: Growth::empty(segment.base, 0) };
+    let mut at = ScanCursor { pos: 0, expected, growth: SegmentStats::empty(segment.base, 0) };
     segment.sync()?;
     let file = segment.file()?;
     // A first byte that cannot be read is met again below, and then it is where the damage begins.
     let source = match drop_cache(&file) {
-        Ok(Source::Past(past)) => past,
-        Ok(Source::Dropped | Source::Cached) | Err(_) => Arc::clone(&file),
+        Ok(Eviction::Bypassed(past)) => past,
+        Ok(Eviction::Dropped | Eviction::Cached) | Err(_) => Arc::clone(&file),
     };
     let mut window = Window::new(Arc::clone(&source), segment.path(), size, WALK_BYTES);
     while at.pos < size {
-        let batch = match sound_batch(&mut window, at.pos, Some(at.expected)) {
+        let batch = match verify_batch(&mut window, at.pos, Some(at.expected)) {
             Ok(batch) => batch,
             // The buffer reaches beyond the batch, maybe over the place that cannot be read.
-            Err(_) => match sound_batch(
+            Err(_) => match verify_batch(
                 &mut Window::new(Arc::clone(&source), segment.path(), size, 1),
                 at.pos,
                 Some(at.expected),
@@ -160,7 +160,7 @@ fn verify(segment: &Segment, size: u64, settings: &LogSettings) -> Result<Progre
             },
         };
         match batch {
-            Ok((header, size)) => take(segment, &mut at, &header, size, settings),
+            Ok((header, size)) => index_batch(segment, &mut at, &header, size, settings),
             Err(_) => break,
         }
     }
@@ -170,10 +170,10 @@ fn verify(segment: &Segment, size: u64, settings: &LogSettings) -> Result<Progre
 }
 
 /// Takes over, from the segment's own file, the aborted transactions whose markers lie below `from`.
-fn recall_aborted(segment: &Segment, from: Offset) -> Result<(), StoreError> {
-    let file = EntryFile::<Aborted>::unread(segment.place.path(segment.base, FileKind::TransactionIndex));
+fn load_aborted(segment: &Segment, from: Offset) -> Result<(), StoreError> {
+    let file = IndexFile::<Aborted>::unread(segment.place.path(segment.base, FileKind::TransactionIndex));
     let mut entries = Vec::new();
-    file.each_after(segment.disk(), &|_| false, ReadHow::Block, &mut |entry: Aborted| {
+    file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
         entries.push(entry);
         true
     })?;

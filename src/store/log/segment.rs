@@ -10,13 +10,13 @@ use parking_lot::Mutex;
 use crate::engine::Offset;
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::log::segments::{FileKind, file_name};
-use crate::engine::log::{Growth, OffsetEntry, TimeEntry};
+use crate::engine::log::{OffsetEntry, SegmentStats, TimeEntry};
 use crate::engine::partition::Aborted;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
-use crate::store::log::ReadHow;
-use crate::store::log::entries::{EntryFile, Lookup};
+use crate::store::log::ReadMode;
+use crate::store::log::entries::{IndexFile, Lookup};
 use crate::store::log::window::{Walked, Window, as_u64};
 
 /// Bytes of the buffer that headers are walked with where whole files are read.
@@ -24,12 +24,12 @@ pub(super) const WALK_BYTES: usize = 256 * 1024;
 
 /// Where a log lives.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct LogDir {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: PathBuf,
 }
 
-impl Place {
+impl LogDir {
     pub(super) fn path(&self, offset: Offset, kind: FileKind) -> PathBuf {
         self.dir.join(file_name(offset, kind))
     }
@@ -41,7 +41,7 @@ impl Place {
 
 /// A segment. Readers may hold it after it has left the log.
 pub(super) struct Segment {
-    pub(super) place: Place,
+    pub(super) place: LogDir,
     pub(super) base: Offset,
     /// Bytes that readers may look at: whole batches, index entries included.
     bytes: AtomicU64,
@@ -49,11 +49,11 @@ pub(super) struct Segment {
     file: Mutex<Option<Arc<dyn File>>>,
     synced: Mutex<SyncState>,
     largest: Mutex<Largest>,
-    /// The indexes were made anew once; whatever is wrong with them now is not to be cured by that.
+    /// The indexes were made again once; whatever is wrong with them now is not to be cured by that.
     rebuilt: AtomicBool,
-    pub(super) offsets: EntryFile<OffsetEntry>,
-    pub(super) times: EntryFile<TimeEntry>,
-    pub(super) aborted: EntryFile<Aborted>,
+    pub(super) offsets: IndexFile<OffsetEntry>,
+    pub(super) times: IndexFile<TimeEntry>,
+    pub(super) aborted: IndexFile<Aborted>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -86,20 +86,20 @@ pub(super) enum Indexes {
 }
 
 impl Segment {
-    pub(super) fn new(place: &Place, base: Offset, bytes: u64, indexes: &Indexes) -> Self {
+    pub(super) fn new(place: &LogDir, base: Offset, bytes: u64, indexes: &Indexes) -> Self {
         let path = |kind| place.path(base, kind);
         let (offsets, times, aborted) = match indexes {
             Indexes::New => (
-                EntryFile::empty(path(FileKind::OffsetIndex)),
-                EntryFile::empty(path(FileKind::TimeIndex)),
-                EntryFile::empty(path(FileKind::TransactionIndex)),
+                IndexFile::empty(path(FileKind::OffsetIndex)),
+                IndexFile::empty(path(FileKind::TimeIndex)),
+                IndexFile::empty(path(FileKind::TransactionIndex)),
             ),
             Indexes::Found { aborted } => (
-                EntryFile::unread(path(FileKind::OffsetIndex)),
-                EntryFile::unread(path(FileKind::TimeIndex)),
+                IndexFile::unread(path(FileKind::OffsetIndex)),
+                IndexFile::unread(path(FileKind::TimeIndex)),
                 match aborted {
-                    true => EntryFile::unread(path(FileKind::TransactionIndex)),
-                    false => EntryFile::empty(path(FileKind::TransactionIndex)),
+                    true => IndexFile::unread(path(FileKind::TransactionIndex)),
+                    false => IndexFile::empty(path(FileKind::TransactionIndex)),
                 },
             ),
         };
@@ -118,13 +118,13 @@ impl Segment {
     }
 
     /// Creates the file of an empty segment. Its name is not durable yet.
-    pub(super) fn create(place: &Place, base: Offset) -> Result<Self, StoreError> {
+    pub(super) fn create(place: &LogDir, base: Offset) -> Result<Self, StoreError> {
         let segment = Self::new(place, base, 0, &Indexes::New);
         for kind in [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
             remove_if_there(&*place.disk, &place.path(base, kind))?;
         }
         let path = segment.path();
-        let file = place.disk.create(&path).map_err(|error| StoreError::from_write(&shown(&path), &error))?;
+        let file = place.disk.create(&path).map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
         *segment.file.lock() = Some(file);
         segment.set_largest(None);
         Ok(segment)
@@ -151,12 +151,12 @@ impl Segment {
         *self.largest.lock() = Largest::Known(largest);
     }
 
-    pub(super) fn handle(&self, how: ReadHow) -> Result<Handle, StoreError> {
+    pub(super) fn handle(&self, how: ReadMode) -> Result<Handle, StoreError> {
         let mut slot = self.file.lock();
         if let Some(file) = &*slot {
             return Ok(Handle::File(Arc::clone(file)));
         }
-        if how == ReadHow::NoWait {
+        if how == ReadMode::NoWait {
             return Ok(Handle::WouldBlock);
         }
         match self.place.disk.open(&self.path()) {
@@ -165,13 +165,13 @@ impl Segment {
                 Ok(Handle::File(file))
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Handle::Gone),
-            Err(error) => Err(StoreError::from_read(&shown(&self.path()), &error)),
+            Err(error) => Err(StoreError::from_read(&path_text(&self.path()), &error)),
         }
     }
 
     /// The file, for the log's owner: it must be there.
     pub(super) fn file(&self) -> Result<Arc<dyn File>, StoreError> {
-        match self.handle(ReadHow::Block)? {
+        match self.handle(ReadMode::Block)? {
             Handle::File(file) => Ok(file),
             Handle::WouldBlock | Handle::Gone => Err(self.damaged(0, "the file is missing")),
         }
@@ -197,7 +197,7 @@ impl Segment {
         let file = self.file()?;
         let mut state = self.synced.lock();
         if *state == SyncState::Failed {
-            return Err(StoreError::Broken(format!("{}: an earlier sync failed", shown(&self.path()))));
+            return Err(StoreError::Broken(format!("{}: an earlier sync failed", path_text(&self.path()))));
         }
         let mut synced = file.sync_data();
         if synced.is_err() && is_in(Bug::FsyncRetried) {
@@ -205,7 +205,7 @@ impl Segment {
         }
         synced.map_err(|error| {
             *state = SyncState::Failed;
-            StoreError::from_sync(&shown(&self.path()), &error)
+            StoreError::from_sync(&path_text(&self.path()), &error)
         })
     }
 
@@ -218,7 +218,7 @@ impl Segment {
         let (count, last) = self.times.last(self.disk())?;
         let largest = match last {
             Some(entry) => Some((entry.timestamp, self.base.saturating_add(i64::from(entry.relative_offset)))),
-            None if count == 0 && self.bytes() > 0 => self.measure()?.0.largest,
+            None if count == 0 && self.bytes() > 0 => self.scan_headers()?.0.largest,
             None => None,
         };
         // The owner may have appended meanwhile, and what it says holds.
@@ -232,13 +232,13 @@ impl Segment {
         }
     }
 
-    /// Makes the indexes of a sealed segment anew from all its headers; once only. In memory, for any reader may find out
+    /// Makes the indexes of a sealed segment again from all its headers; once only. In memory, for any reader may find out
     /// that they are wrong, and only the owner writes: at its next checkpoint.
     pub(super) fn rebuild_indexes(&self) -> Result<(), StoreError> {
         if self.rebuilt.swap(true, Ordering::Relaxed) {
             return Ok(());
         }
-        let (growth, offsets, mut times) = self.measure()?;
+        let (growth, offsets, mut times) = self.scan_headers()?;
         times.extend(growth.closing_entry());
         self.offsets.replace(self.disk(), offsets)?;
         self.times.replace(self.disk(), times)?;
@@ -249,7 +249,7 @@ impl Segment {
     /// Where to begin looking for the batch with offset `from`: at or before it. Waits.
     pub(super) fn start_for(&self, from: Offset) -> Result<u64, StoreError> {
         let holds = |entry: &OffsetEntry| self.base.saturating_add(i64::from(entry.relative_offset)) <= from;
-        let Lookup::Found((Some(entry), _)) = self.offsets.around(self.disk(), &holds, ReadHow::Block)? else {
+        let Lookup::Found((Some(entry), _)) = self.offsets.around(self.disk(), &holds, ReadMode::Block)? else {
             return Ok(0);
         };
         let pos = u64::try_from(entry.position).unwrap_or(0);
@@ -288,9 +288,9 @@ impl Segment {
         self.offsets.is_pending() || self.times.is_pending() || self.aborted.is_pending()
     }
 
-    fn measure(&self) -> Result<(Growth, Vec<OffsetEntry>, Vec<TimeEntry>), StoreError> {
+    fn scan_headers(&self) -> Result<(SegmentStats, Vec<OffsetEntry>, Vec<TimeEntry>), StoreError> {
         let mut window = self.window(self.bytes(), WALK_BYTES)?;
-        let mut growth = Growth::empty(self.base, 0);
+        let mut growth = SegmentStats::empty(self.base, 0);
         let (mut offsets, mut times) = (Vec::new(), Vec::new());
         loop {
             match window.walk(growth.bytes)? {
@@ -308,7 +308,7 @@ impl Segment {
     }
 
     pub(super) fn damaged(&self, pos: u64, why: &str) -> StoreError {
-        StoreError::Damaged(format!("{} at byte {pos}: {why}", shown(&self.path())))
+        StoreError::Damaged(format!("{} at byte {pos}: {why}", path_text(&self.path())))
     }
 
     /// Removes the segment's files. Readers that have them open go on.
@@ -327,10 +327,10 @@ pub(super) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), StoreE
     match disk.remove(path) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(StoreError::from_write(&shown(path), &error)),
+        Err(error) => Err(StoreError::from_write(&path_text(path), &error)),
     }
 }
 
-pub(super) fn shown(path: &Path) -> String {
+pub(super) fn path_text(path: &Path) -> String {
     path.display().to_string()
 }

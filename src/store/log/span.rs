@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::aborts::counts_text;
-use super::open::{Listing, OpenHow, size_of_segment};
-use super::segment::Place;
-use super::{Keeps, Log};
+use super::open::{DirListing, LogFacts, size_of_segment};
+use super::segment::LogDir;
+use super::{KeepSnapshots, Log};
 use crate::engine::Offset;
 use crate::engine::log::Entry;
 use crate::engine::partition::Aborted;
@@ -16,7 +16,7 @@ use crate::store::disk::Disk;
 
 /// A log at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Span {
+pub struct LogSpan {
     /// First offset of its oldest segment.
     pub first: Offset,
     /// First offset of the segment that is written to. Those before it never change.
@@ -30,13 +30,13 @@ pub struct Span {
 impl Log {
     /// The log as it stands.
     #[must_use]
-    pub fn span(&self) -> Span {
+    pub fn span(&self) -> LogSpan {
         let (active, bytes) = (self.active.base, self.active.bytes());
-        Span { first: self.first_base(), active, bytes, end: Some(self.next_offset) }
+        LogSpan { first: self.first_base(), active, bytes, end: Some(self.next_offset) }
     }
 
     /// Says whether older snapshots stay where they are when a new one is written.
-    pub fn keep_snapshots(&mut self, keeps: Keeps) {
+    pub fn keep_snapshots(&mut self, keeps: KeepSnapshots) {
         self.snapshots = keeps;
     }
 }
@@ -45,22 +45,22 @@ impl Log {
 ///
 /// # Errors
 /// `Damaged`: a name or a file cannot be read.
-pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, how: &OpenHow<'_>) -> Result<Option<Span>, StoreError> {
-    let place = Place { disk, dir: dir.to_path_buf() };
-    let bases = Listing::of(&place, how)?.bases;
+pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, how: &LogFacts<'_>) -> Result<Option<LogSpan>, StoreError> {
+    let place = LogDir { disk, dir: dir.to_path_buf() };
+    let bases = DirListing::of(&place, how)?.bases;
     let (Some(first), Some(active)) = (bases.first().copied(), bases.last().copied()) else { return Ok(None) };
-    Ok(Some(Span { first, active, bytes: size_of_segment(&place, active)?, end: None }))
+    Ok(Some(LogSpan { first, active, bytes: size_of_segment(&place, active)?, end: None }))
 }
 
 /// Lists of aborted transactions as they belong beside a copy, which has no markers at or above `end`; and the file that
 /// counts them.
 #[derive(Default)]
-pub struct AbortedCopies(Vec<(Offset, u64)>);
+pub struct TxnIndexCopies(Vec<(Offset, u64)>);
 
-impl AbortedCopies {
+impl TxnIndexCopies {
     /// What of the file of the segment at `base` is true of the copy.
     #[must_use]
-    pub fn take(&mut self, base: Offset, file: &[u8], end: Option<Offset>) -> Vec<u8> {
+    pub fn trim(&mut self, base: Offset, file: &[u8], end: Option<Offset>) -> Vec<u8> {
         let end = end.unwrap_or(Offset::MAX);
         let entries = file.chunks_exact(Aborted::BYTES).map_while(Aborted::decode);
         let mut kept = Vec::with_capacity(file.len());

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use crate::engine::Offset;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::log::segment::{Place, Segment};
-use crate::store::log::{Log, Mark, Names};
+use crate::store::log::segment::{LogDir, Segment};
+use crate::store::log::{FileState, Log, LogPosition};
 
 /// What was written since the last job. Once it is done, everything below [`end`](Self::end) is on disk.
 pub struct SyncJob {
     segment: Arc<Segment>,
-    dir: Option<Place>,
-    end: Mark,
+    dir: Option<LogDir>,
+    end: LogPosition,
 }
 
 impl SyncJob {
@@ -25,7 +25,7 @@ impl SyncJob {
         if self.segment.is_open() {
             self.segment.sync()?;
         }
-        self.dir.as_ref().filter(|_| !is_in(Bug::HalfReusedBeforeNames)).map_or(Ok(()), Place::sync_dir)
+        self.dir.as_ref().filter(|_| !is_in(Bug::HalfReusedBeforeNames)).map_or(Ok(()), LogDir::sync_dir)
     }
 
     /// The offset below which all is on disk when this job is done.
@@ -36,7 +36,7 @@ impl SyncJob {
 
     /// The same end with its place in the files.
     #[must_use]
-    pub fn mark(&self) -> Mark {
+    pub fn position(&self) -> LogPosition {
         self.end
     }
 
@@ -49,7 +49,7 @@ impl SyncJob {
     /// One job for this one and the next of the same log. If they differ in their segment, the older one was flushed
     /// when it was replaced.
     #[must_use]
-    pub fn and(self, later: Self) -> Self {
+    pub fn merge(self, later: Self) -> Self {
         Self { dir: later.dir.or(self.dir), ..later }
     }
 }
@@ -59,16 +59,16 @@ impl Log {
     /// it: a roll syncs them.
     pub fn take_unsynced(&mut self) -> Option<SyncJob> {
         let taken = self.syncing.back().map_or(self.synced.offset, |mark| mark.offset);
-        if taken == self.next_offset && self.dir == Names::Durable {
+        if taken == self.next_offset && self.dir == FileState::Durable {
             return None;
         }
-        self.syncing.push_back(self.end_mark());
+        self.syncing.push_back(self.end_position());
         let dir = match self.dir {
-            Names::Changed => Some(self.shared.place.clone()),
-            Names::Durable => None,
+            FileState::Changed => Some(self.shared.place.clone()),
+            FileState::Durable => None,
         };
-        self.dir = Names::Durable;
-        Some(SyncJob { segment: Arc::clone(&self.active), dir, end: self.end_mark() })
+        self.dir = FileState::Durable;
+        Some(SyncJob { segment: Arc::clone(&self.active), dir, end: self.end_position() })
     }
 
     /// Flushes the active segment, parts of which may be safe only in the journal.
@@ -80,13 +80,13 @@ impl Log {
     }
 
     /// Notes that the bytes of the job with this end, and of every earlier one, are on disk: in their file or in the journal.
-    pub fn note_synced(&mut self, end: Offset) {
+    pub fn record_synced(&mut self, end: Offset) {
         while let Some(mark) = self.syncing.pop_front_if(|mark| mark.offset <= end) {
             self.synced = mark;
         }
     }
 
-    pub(super) fn end_mark(&self) -> Mark {
-        Mark { base: self.active.base, pos: self.active.bytes(), offset: self.next_offset }
+    pub(super) fn end_position(&self) -> LogPosition {
+        LogPosition { base: self.active.base, pos: self.active.bytes(), offset: self.next_offset }
     }
 }

@@ -17,24 +17,28 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use super::*;
-use crate::engine::batch::Reach;
-use crate::engine::batch::samples::{Entry, encode, header, seal};
+use crate::engine::batch::CodecBudget;
+use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::batch::{Header, marker};
-use crate::engine::log::Starts;
+use crate::engine::log::Incarnations;
 use crate::engine::partition::Partition;
 use crate::engine::{Now, Outcome, Producer, TopicId};
 use crate::store::StoreError;
 use crate::store::mem_disk::MemDisk;
 
 /// Any leader epoch can be.
-static ANY: LazyLock<Starts> = LazyLock::new(|| Starts::up_to(i32::MAX));
+static ANY: LazyLock<Incarnations> = LazyLock::new(|| Incarnations::up_to(i32::MAX));
 
 const DIR: &str = "t-0";
 const TOPIC: TopicId = TopicId([7; 16]);
 
 /// Small enough that every test rolls and every read meets index entries.
-const SETTINGS: LogSettings =
-    LogSettings { segment_bytes: 4000, segment_index_bytes: 10 << 20, index_interval_bytes: 200, segment_ms: i64::MAX };
+const SETTINGS: SegmentSettings = SegmentSettings {
+    segment_bytes: 4000,
+    segment_index_bytes: 10 << 20,
+    index_interval_bytes: 200,
+    segment_ms: i64::MAX,
+};
 
 /// A partition's state as it is rebuilt, wrapped so that it is a [`Replay`].
 struct State(Partition);
@@ -101,7 +105,7 @@ impl Rig {
             front.attributes = 1 << 4;
             *sequence += records;
         }
-        seal(&front, &payload)
+        assemble(&front, &payload)
     }
 
     fn end(&self, producer: i64, outcome: Outcome) -> Vec<u8> {
@@ -118,7 +122,7 @@ impl Rig {
 
     fn took(&mut self, bytes: Vec<u8>) {
         if let Some(aborted) = self.state.batch(&Header::read(&bytes).unwrap(), Some(&bytes)) {
-            self.log.note_aborted(aborted);
+            self.log.record_aborted(aborted);
             self.aborted.push(aborted);
         }
         self.batches.push(bytes);
@@ -132,7 +136,7 @@ impl Rig {
     fn sync(&mut self) {
         if let Some(job) = self.log.take_unsynced() {
             job.run().unwrap();
-            self.log.note_synced(job.end());
+            self.log.record_synced(job.end());
         }
     }
 
@@ -144,8 +148,8 @@ impl Rig {
     }
 
     /// What is there after the process is gone, opened as after a crash; the disk is as it is now.
-    fn reopened(&self, disk: &MemDisk, witness: Offset) -> Result<(Log, Opened, State), StoreError> {
-        open(disk, OpenHow { point: self.point, log_start: 0, clean: false, witness, starts: &ANY })
+    fn reopened(&self, disk: &MemDisk, witness: Offset) -> Result<(Log, OpenReport, State), StoreError> {
+        open(disk, LogFacts { point: self.point, log_start: 0, clean: false, proven_end: witness, starts: &ANY })
     }
 
     fn close(self) -> (MemDisk, Vec<Vec<u8>>, Vec<Aborted>, RecoveryPoint) {
@@ -155,14 +159,14 @@ impl Rig {
     }
 }
 
-fn open(disk: &MemDisk, how: OpenHow<'_>) -> Result<(Log, Opened, State), StoreError> {
+fn open(disk: &MemDisk, how: LogFacts<'_>) -> Result<(Log, OpenReport, State), StoreError> {
     let mut state = State::new();
     let (log, opened) = Log::open(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state)?;
     Ok((log, opened, state))
 }
 
-fn wish(from: Offset, limit: Offset) -> ReadWish {
-    ReadWish { from, limit, max_bytes: usize::MAX, at_least_one: true, room: usize::MAX, how: ReadHow::Block }
+fn wish(from: Offset, limit: Offset) -> LogRead {
+    LogRead { from, limit, max_bytes: usize::MAX, at_least_one: true, memory_bytes: usize::MAX, mode: ReadMode::Block }
 }
 
 /// All bytes of the log, read from the front.

@@ -4,16 +4,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::engine::Offset;
-use crate::engine::batch::{Broken, Header, Reach};
+use crate::engine::batch::{CodecBudget, Header, RecordsError};
 use crate::engine::log::TimeEntry;
-use crate::engine::log::times::first_at_or_after;
+use crate::engine::log::timestamps::first_at_or_after;
 use crate::store::StoreError;
 use crate::store::log::LogReader;
 use crate::store::log::entries::Lookup;
-use crate::store::log::reader::ReadWish;
+use crate::store::log::reader::LogRead;
 use crate::store::log::segment::{Handle, Segment};
 use crate::store::log::window::{View, Walked, Window, as_u64};
-use crate::store::log::{ReadHow, ReadOutcome};
+use crate::store::log::{ReadMode, ReadOutcome};
 
 /// Bytes of the buffer that headers are walked with.
 const WALK_BYTES: usize = 32 * 1024;
@@ -31,7 +31,7 @@ pub struct TimestampOffset {
 
 /// What came of looking for a record by its timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sought {
+pub enum TimestampSearch {
     /// There it is.
     Found(TimestampOffset),
     /// There is none.
@@ -40,7 +40,7 @@ pub enum Sought {
     BeyondReach,
 }
 
-impl Sought {
+impl TimestampSearch {
     /// The record, if it was found.
     #[must_use]
     pub fn found(self) -> Option<TimestampOffset> {
@@ -58,7 +58,12 @@ impl LogReader {
     ///
     /// # Errors
     /// `Damaged`: a place on the way cannot be read.
-    pub fn offset_for_timestamp(&self, wanted: i64, within: Range<Offset>, reach: Reach) -> Result<Sought, StoreError> {
+    pub fn offset_for_timestamp(
+        &self,
+        wanted: i64,
+        within: Range<Offset>,
+        reach: CodecBudget,
+    ) -> Result<TimestampSearch, StoreError> {
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
             if is_below(&segments, at, within.start)
@@ -70,12 +75,12 @@ impl LogReader {
                 break;
             }
             match search(segment, wanted, &within, reach)? {
-                Sought::Found(found) if found.offset >= within.end => return Ok(Sought::Nothing),
-                Sought::Nothing => {}
-                sought @ (Sought::Found(_) | Sought::BeyondReach) => return Ok(sought),
+                TimestampSearch::Found(found) if found.offset >= within.end => return Ok(TimestampSearch::Nothing),
+                TimestampSearch::Nothing => {}
+                sought @ (TimestampSearch::Found(_) | TimestampSearch::BeyondReach) => return Ok(sought),
             }
         }
-        Ok(Sought::Nothing)
+        Ok(TimestampSearch::Nothing)
     }
 
     /// The earliest record that holds the log's largest timestamp (T-522); `None` when it lies outside of `within`, or
@@ -83,7 +88,7 @@ impl LogReader {
     ///
     /// # Errors
     /// `Damaged`: a place on the way cannot be read.
-    pub fn max_timestamp(&self, within: Range<Offset>, reach: Reach) -> Result<Sought, StoreError> {
+    pub fn max_timestamp(&self, within: Range<Offset>, reach: CodecBudget) -> Result<TimestampSearch, StoreError> {
         let mut largest: Option<i64> = None;
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
@@ -95,7 +100,7 @@ impl LogReader {
         }
         match largest {
             Some(timestamp) => self.offset_for_timestamp(timestamp, within, reach),
-            None => Ok(Sought::Nothing),
+            None => Ok(TimestampSearch::Nothing),
         }
     }
 
@@ -104,10 +109,10 @@ impl LogReader {
     /// # Errors
     /// `Damaged`: the place cannot be read.
     pub fn epoch_at(&self, offset: Offset) -> Result<Option<i32>, StoreError> {
-        let (limit, how) = (Offset::MAX, ReadHow::Block);
-        let wish = ReadWish { from: offset, limit, max_bytes: 0, at_least_one: true, room: 0, how };
+        let (limit, how) = (Offset::MAX, ReadMode::Block);
+        let wish = LogRead { from: offset, limit, max_bytes: 0, at_least_one: true, memory_bytes: 0, mode: how };
         Ok(match self.read(&wish)? {
-            ReadOutcome::Larger(header) => Some(header.leader_epoch),
+            ReadOutcome::TooLarge(header) => Some(header.leader_epoch),
             ReadOutcome::Bytes { bytes, .. } => Header::read(&bytes).map(|header| header.leader_epoch),
             ReadOutcome::WouldBlock | ReadOutcome::Gone => None,
         })
@@ -119,21 +124,26 @@ fn is_below(segments: &[Arc<Segment>], at: usize, offset: Offset) -> bool {
     segments.get(at.saturating_add(1)).is_some_and(|next| next.base <= offset)
 }
 
-fn search(segment: &Arc<Segment>, wanted: i64, within: &Range<Offset>, reach: Reach) -> Result<Sought, StoreError> {
-    let Handle::File(file) = segment.handle(ReadHow::Block)? else {
-        return Ok(Sought::Nothing);
+fn search(
+    segment: &Arc<Segment>,
+    wanted: i64,
+    within: &Range<Offset>,
+    reach: CodecBudget,
+) -> Result<TimestampSearch, StoreError> {
+    let Handle::File(file) = segment.handle(ReadMode::Block)? else {
+        return Ok(TimestampSearch::Nothing);
     };
     let mut window = Window::new(file, segment.path(), segment.bytes(), WALK_BYTES);
     let mut pos = start_of_search(segment, wanted)?;
     loop {
         let (header, size) = match window.walk(pos)? {
             Walked::Batch(header, size) => (header, size),
-            Walked::End => return Ok(Sought::Nothing),
+            Walked::End => return Ok(TimestampSearch::Nothing),
             Walked::WouldBlock => return Err(segment.damaged(pos, "cannot be read")),
             Walked::Flawed(flaw) => return Err(segment.damaged(pos, &format!("{flaw:?}"))),
         };
         if header.base_offset >= within.end {
-            return Ok(Sought::Nothing);
+            return Ok(TimestampSearch::Nothing);
         }
         if header.max_timestamp >= wanted && header.last_offset() >= within.start {
             let View::Bytes(batch) = window.view(pos, size)? else {
@@ -142,10 +152,10 @@ fn search(segment: &Arc<Segment>, wanted: i64, within: &Range<Offset>, reach: Re
             let leader_epoch = header.leader_epoch;
             match first_at_or_after(batch, wanted, within.start, reach) {
                 Ok(Some((timestamp, offset))) => {
-                    return Ok(Sought::Found(TimestampOffset { timestamp, offset, leader_epoch }));
+                    return Ok(TimestampSearch::Found(TimestampOffset { timestamp, offset, leader_epoch }));
                 }
                 Ok(None) => {}
-                Err(Broken::BeyondReach) => return Ok(Sought::BeyondReach),
+                Err(RecordsError::OverBudget) => return Ok(TimestampSearch::BeyondReach),
                 Err(broken) => return Err(segment.damaged(pos, &format!("{broken:?}"))),
             }
         }
@@ -156,7 +166,7 @@ fn search(segment: &Arc<Segment>, wanted: i64, within: &Range<Offset>, reach: Re
 /// A position before which nothing in the segment is as young as `wanted`.
 fn start_of_search(segment: &Segment, wanted: i64) -> Result<u64, StoreError> {
     let holds = |entry: &TimeEntry| entry.timestamp <= wanted;
-    match segment.times.around(segment.disk(), &holds, ReadHow::Block)? {
+    match segment.times.around(segment.disk(), &holds, ReadMode::Block)? {
         Lookup::Found((Some(entry), _)) => {
             segment.start_for(segment.base.saturating_add(i64::from(entry.relative_offset)))
         }

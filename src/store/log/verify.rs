@@ -12,24 +12,24 @@ use crate::engine::partition::{OpenTransaction, Partition};
 use crate::engine::{Now, Offset};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-use crate::store::log::OpenHow;
-use crate::store::log::leftovers::text_of;
+use crate::store::log::LogFacts;
+use crate::store::log::leftovers::read_text;
 use crate::store::log::open::EPOCHS_FILE;
-use crate::store::log::recover::{next_sound_batch, sound_batch};
-use crate::store::log::replay::read_whole;
-use crate::store::log::segment::{Place, WALK_BYTES};
+use crate::store::log::recover::{next_valid_batch, verify_batch};
+use crate::store::log::replay::read_snapshot;
+use crate::store::log::segment::{LogDir, WALK_BYTES};
 use crate::store::log::window::{View, Window, as_u64};
 
 mod entries;
 
-use entries::{Beside, Entries};
+use entries::{IndexCursor, IndexCursors};
 
 /// Batches after which producers without an open transaction are forgotten: there may be any number of them.
 const FORGET_EVERY: u64 = 4096;
 
 /// Whether something is wrong, or will be put right by the next start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Weight {
+pub enum FindingKind {
     /// Data are missing or wrong.
     Damage,
     /// What a crash leaves, and the next start puts right.
@@ -42,7 +42,7 @@ pub enum Weight {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     /// How bad it is.
-    pub weight: Weight,
+    pub kind: FindingKind,
     /// The file or directory, below the data directory.
     pub path: PathBuf,
     /// The byte in that file.
@@ -55,19 +55,19 @@ impl Finding {
     /// Damage at a place.
     #[must_use]
     pub fn damage(path: PathBuf, byte: Option<u64>, what: impl Into<String>) -> Self {
-        Self { weight: Weight::Damage, path, byte, what: what.into() }
+        Self { kind: FindingKind::Damage, path, byte, what: what.into() }
     }
 
     /// What a crash leaves.
     #[must_use]
     pub fn unfinished(path: PathBuf, byte: Option<u64>, what: impl Into<String>) -> Self {
-        Self { weight: Weight::Unfinished, ..Self::damage(path, byte, what) }
+        Self { kind: FindingKind::Unfinished, ..Self::damage(path, byte, what) }
     }
 }
 
 /// A log that was read to its end.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Verified {
+pub struct VerifiedLog {
     /// Records, markers not counted.
     pub records: u64,
     /// Bytes of all segments.
@@ -87,26 +87,26 @@ pub struct Verified {
 pub fn verify(
     disk: &Arc<dyn Disk>,
     dir: &Path,
-    how: &OpenHow<'_>,
+    how: &LogFacts<'_>,
     told: &mut dyn FnMut(u64),
-) -> Result<Verified, StoreError> {
-    let place = Place { disk: Arc::clone(disk), dir: dir.to_path_buf() };
+) -> Result<VerifiedLog, StoreError> {
+    let place = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
     let names = disk.list(dir).map_err(|error| StoreError::from_read(&dir.display().to_string(), &error))?;
     let stored = names.iter().filter_map(|name| super::witness::parse(name));
-    let how = &OpenHow { witness: stored.fold(how.witness, Offset::max), ..*how };
+    let how = &LogFacts { proven_end: stored.fold(how.proven_end, Offset::max), ..*how };
     let files: Vec<(Offset, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
     let of = |kind| files.iter().filter(move |(_, found)| *found == kind).map(|(base, _)| *base);
     let bases: Vec<Offset> = of(FileKind::Log).collect();
     let first = bases.first().copied().unwrap_or(0);
-    let mut walk = Walk {
+    let mut walk = LogVerifier {
         place,
         how,
         engine: Partition::new(first, first),
         expected: Expected { next_offset: first, leader_epoch: 0 },
         epochs: LeaderEpochs::default(),
-        found: Verified { end: first, ..Verified::default() },
+        found: VerifiedLog { end: first, ..VerifiedLog::default() },
         knows_epochs: true,
-        ending: Ending::Open,
+        ending: TailState::Open,
     };
     walk.check_start(&bases)?;
     for (at, base) in bases.iter().enumerate() {
@@ -114,7 +114,7 @@ pub fn verify(
     }
     walk.check_end(first)?;
     for offset in of(FileKind::Snapshot) {
-        let bytes = read_whole(&walk.place, offset)?;
+        let bytes = read_snapshot(&walk.place, offset)?;
         if let Err(invalid) = Partition::new(0, 0).restore(&bytes, Now::default()) {
             let path = walk.place.path(offset, FileKind::Snapshot);
             walk.found.findings.push(Finding::damage(path, None, invalid.to_string()));
@@ -124,29 +124,29 @@ pub fn verify(
     Ok(walk.found)
 }
 
-struct Walk<'a> {
-    place: Place,
-    how: &'a OpenHow<'a>,
+struct LogVerifier<'a> {
+    place: LogDir,
+    how: &'a LogFacts<'a>,
     engine: Partition,
     expected: Expected,
     epochs: LeaderEpochs,
-    found: Verified,
+    found: VerifiedLog,
     /// Whether all leader epochs so far are those of known starts; said once.
     knows_epochs: bool,
-    ending: Ending,
+    ending: TailState,
 }
 
 /// How the log was left. A clean stop alone does not say so: what was not used since an earlier crash is looked into when it is
 /// first used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Ending {
+enum TailState {
     /// Closed in order after its last batch.
     Closed,
     /// There may be what a recovery will put right.
     Open,
 }
 
-impl Walk<'_> {
+impl LogVerifier<'_> {
     fn damage(&mut self, path: PathBuf, byte: Option<u64>, what: impl Into<String>) {
         self.found.findings.push(Finding::damage(path, byte, what));
     }
@@ -158,7 +158,7 @@ impl Walk<'_> {
             let size = self.place.disk.size(&path);
             let size = size.map_err(|error| StoreError::from_read(&path.display().to_string(), &error))?;
             if how.clean && (*active, size) == (point.active_base, point.synced_pos) {
-                self.ending = Ending::Closed;
+                self.ending = TailState::Closed;
             }
         }
         match (bases.first(), how.point) {
@@ -177,7 +177,7 @@ impl Walk<'_> {
     fn check_end(&mut self, first: Offset) -> Result<(), StoreError> {
         let (end, dir) = (self.found.end, self.place.dir.clone());
         let synced = self.how.point.map_or(0, |point| point.synced_offset);
-        let reached = self.how.witness.max(synced).max(self.how.log_start);
+        let reached = self.how.proven_end.max(synced).max(self.how.log_start);
         if end < reached {
             self.damage(
                 dir,
@@ -185,13 +185,13 @@ impl Walk<'_> {
                 format!("the log ends at offset {end}, but meta.db knows that it had reached {reached}"),
             );
         }
-        if self.ending == Ending::Closed && self.found.findings.is_empty() {
+        if self.ending == TailState::Closed && self.found.findings.is_empty() {
             let path = self.place.dir.join(EPOCHS_FILE);
             let within = |epochs: &LeaderEpochs| {
                 let entries = epochs.entries().iter().copied();
                 entries.filter(|(_, start)| *start > first && *start < end).collect::<Vec<_>>()
             };
-            let stored = LeaderEpochs::from_text(&text_of(&*self.place.disk, &path)?);
+            let stored = LeaderEpochs::from_text(&read_text(&*self.place.disk, &path)?);
             if stored.is_none_or(|stored| within(&stored) != within(&self.epochs)) {
                 self.damage(path, None, "does not say which leader epochs the batches have");
             }
@@ -214,25 +214,25 @@ impl Walk<'_> {
             self.expected.next_offset = base;
         }
         let mut window = Window::new(file, path.clone(), size, WALK_BYTES);
-        let mut beside = Beside {
-            offsets: Entries::open(&self.place, base, FileKind::OffsetIndex)?,
-            times: Entries::open(&self.place, base, FileKind::TimeIndex)?,
-            aborted: Entries::open(&self.place, base, FileKind::TransactionIndex)?,
+        let mut beside = IndexCursors {
+            offsets: IndexCursor::open(&self.place, base, FileKind::OffsetIndex)?,
+            times: IndexCursor::open(&self.place, base, FileKind::TimeIndex)?,
+            aborted: IndexCursor::open(&self.place, base, FileKind::TransactionIndex)?,
         };
         // Lists that were not closed in order may hold what a recovery will take off them.
-        let is_fixed = !is_last || self.ending == Ending::Closed;
+        let is_fixed = !is_last || self.ending == TailState::Closed;
         let (mut pos, mut batches) = (0_u64, 0_u64);
         while pos < size {
-            let (header, length) = match sound_batch(&mut window, pos, Some(self.expected))? {
+            let (header, length) = match verify_batch(&mut window, pos, Some(self.expected))? {
                 Ok(found) => found,
                 Err(flaw) => {
                     beside.give_up();
-                    let Some(next) = self.flaw(&mut window, (base, pos), flaw, is_last)? else { break };
+                    let Some(next) = self.flaw(&mut window, base, pos, flaw, is_last)? else { break };
                     pos = next;
                     continue;
                 }
             };
-            self.batch(&mut window, (pos, length), &header, is_fixed.then_some(&mut beside))?;
+            self.batch(&mut window, pos, length, &header, is_fixed.then_some(&mut beside))?;
             pos = pos.saturating_add(as_u64(length));
             told(as_u64(length));
             batches = batches.saturating_add(1);
@@ -250,9 +250,10 @@ impl Walk<'_> {
     fn batch(
         &mut self,
         window: &mut Window,
-        (pos, length): (u64, usize),
+        pos: u64,
+        length: usize,
         header: &Header,
-        beside: Option<&mut Beside>,
+        beside: Option<&mut IndexCursors>,
     ) -> Result<(), StoreError> {
         let control = match header.is_control().then(|| window.view(pos, length)).transpose()? {
             Some(View::Bytes(bytes)) => Some(bytes),
@@ -264,7 +265,7 @@ impl Walk<'_> {
             // Later ones are in memory only while a broker runs.
             let is_listed = self.how.point.is_some_and(|point| header.base_offset < point.snapshot_at);
             if let Some(aborted) = aborted.filter(|_| is_listed) {
-                beside.must_have(&aborted, &mut self.found.findings);
+                beside.require_aborted(&aborted, &mut self.found.findings);
             }
         }
         if self.knows_epochs && header.leader_epoch != 0 && !self.how.starts.contains(header.leader_epoch) {
@@ -272,7 +273,7 @@ impl Walk<'_> {
             let what = "was written by a later start than meta.db knows of: meta.db is an older copy";
             self.damage(window.path().to_path_buf(), Some(pos), what);
         }
-        self.epochs.note(header.leader_epoch, header.base_offset);
+        self.epochs.record(header.leader_epoch, header.base_offset);
         self.expected = Expected::after(header);
         self.found.end = self.expected.next_offset;
         if !header.is_control() {
@@ -285,19 +286,20 @@ impl Walk<'_> {
     fn flaw(
         &mut self,
         window: &mut Window,
-        (base, pos): (Offset, u64),
+        base: Offset,
+        pos: u64,
         flaw: Flaw,
         is_last: bool,
     ) -> Result<Option<u64>, StoreError> {
-        let next = next_sound_batch(window, pos, self.expected.next_offset)?;
+        let next = next_valid_batch(window, pos, self.expected.next_offset)?;
         let synced = self.how.point.filter(|point| point.active_base == base).map_or(0, |point| point.synced_pos);
         let path = window.path().to_path_buf();
         let left = window.end().saturating_sub(pos);
         if is_last
-            && self.ending == Ending::Open
+            && self.ending == TailState::Open
             && next.is_none()
             && pos >= synced
-            && self.found.end >= self.how.witness
+            && self.found.end >= self.how.proven_end
         {
             let what = format!(
                 "the last {left} bytes are no whole batch, as an unfinished write leaves them; the next start removes them"
@@ -306,9 +308,9 @@ impl Walk<'_> {
             return Ok(None);
         }
         let to = next.unwrap_or(window.end()).saturating_sub(pos);
-        self.damage(path, Some(pos), format!("{}; {to} bytes are lost", words(flaw)));
+        self.damage(path, Some(pos), format!("{}; {to} bytes are lost", describe_flaw(flaw)));
         if let Some(next) = next
-            && let Ok((header, _)) = sound_batch(window, next, None)?
+            && let Ok((header, _)) = verify_batch(window, next, None)?
         {
             self.expected = Expected { next_offset: header.base_offset, leader_epoch: header.leader_epoch };
         }
@@ -316,7 +318,7 @@ impl Walk<'_> {
     }
 }
 
-fn words(flaw: Flaw) -> &'static str {
+fn describe_flaw(flaw: Flaw) -> &'static str {
     match flaw {
         Flaw::ShortHeader | Flaw::ShortBatch => "the file ends within a batch",
         Flaw::BadLength | Flaw::BadMagic | Flaw::BadCount => "no batch begins here",

@@ -7,13 +7,13 @@ use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::log::scan::{Flaw, check_shape};
 use crate::store::StoreError;
 use crate::store::disk::File;
-use crate::store::log::ReadHow;
+use crate::store::log::ReadMode;
 
 /// A buffer over the bytes `..end` of a file. Grows beyond its capacity only for one batch, and shrinks again.
 pub(super) struct Window {
     file: Arc<dyn File>,
     path: PathBuf,
-    how: ReadHow,
+    how: ReadMode,
     capacity: usize,
     end: u64,
     start: u64,
@@ -44,10 +44,10 @@ pub(super) enum Walked {
 
 impl Window {
     pub(super) fn new(file: Arc<dyn File>, path: PathBuf, end: u64, capacity: usize) -> Self {
-        Self { file, path, how: ReadHow::Block, capacity, end, start: 0, bytes: Vec::new() }
+        Self { file, path, how: ReadMode::Block, capacity, end, start: 0, bytes: Vec::new() }
     }
 
-    pub(super) fn how(mut self, how: ReadHow) -> Self {
+    pub(super) fn how(mut self, how: ReadMode) -> Self {
         self.how = how;
         self
     }
@@ -111,15 +111,15 @@ impl Window {
         self.bytes.resize(want, 0);
         self.start = pos;
         let read = match self.how {
-            ReadHow::Block => self.file.read_at(&mut self.bytes, pos).map(Some),
-            ReadHow::NoWait => self.file.read_at_nowait(&mut self.bytes, pos),
+            ReadMode::Block => self.file.read_at(&mut self.bytes, pos).map(Some),
+            ReadMode::NoWait => self.file.read_at_nowait(&mut self.bytes, pos),
         };
         let read = read.map_err(|error| {
             self.bytes.clear();
             StoreError::from_read(&format!("{} at byte {pos}", self.path.display()), &error)
         })?;
         self.bytes.truncate(read.unwrap_or(0));
-        Ok(self.bytes.len() >= len || self.how == ReadHow::Block)
+        Ok(self.bytes.len() >= len || self.how == ReadMode::Block)
     }
 }
 

@@ -1,27 +1,27 @@
 //! What a power cut takes of a simulated disk.
 
-use super::Cut;
+use super::PowerCut;
 
 /// Chooses what a cut takes.
 pub(super) struct Choice {
-    cut: Cut,
+    cut: PowerCut,
     state: u64,
 }
 
 impl Choice {
-    pub(super) fn new(cut: Cut) -> Self {
+    pub(super) fn new(cut: PowerCut) -> Self {
         let state = match cut {
-            Cut::Seed(seed) | Cut::SeedAndFlips(seed) => seed,
-            Cut::LoseAll | Cut::LoseNothing => 0,
+            PowerCut::Seed(seed) | PowerCut::SeedAndFlips(seed) => seed,
+            PowerCut::LoseAll | PowerCut::LoseNothing => 0,
         };
         Self { cut, state }
     }
 
     pub(super) fn loses(&mut self) -> bool {
         match self.cut {
-            Cut::LoseAll => true,
-            Cut::LoseNothing => false,
-            Cut::Seed(_) | Cut::SeedAndFlips(_) => self.draw().is_multiple_of(2),
+            PowerCut::LoseAll => true,
+            PowerCut::LoseNothing => false,
+            PowerCut::Seed(_) | PowerCut::SeedAndFlips(_) => self.draw().is_multiple_of(2),
         }
     }
 
@@ -29,17 +29,17 @@ impl Choice {
     pub(super) fn flips(&mut self) -> Option<u64> {
         let cut = self.cut;
         match cut {
-            Cut::SeedAndFlips(_) if self.draw().is_multiple_of(16) => Some(self.draw() % 4096),
-            Cut::SeedAndFlips(_) | Cut::Seed(_) | Cut::LoseAll | Cut::LoseNothing => None,
+            PowerCut::SeedAndFlips(_) if self.draw().is_multiple_of(16) => Some(self.draw() % 4096),
+            PowerCut::SeedAndFlips(_) | PowerCut::Seed(_) | PowerCut::LoseAll | PowerCut::LoseNothing => None,
         }
     }
 
     /// A size of a file that had one durably and got another.
     pub(super) fn between(&mut self, durable: usize, live: usize) -> usize {
         match self.cut {
-            Cut::LoseAll => durable,
-            Cut::LoseNothing => live,
-            Cut::Seed(_) | Cut::SeedAndFlips(_) => {
+            PowerCut::LoseAll => durable,
+            PowerCut::LoseNothing => live,
+            PowerCut::Seed(_) | PowerCut::SeedAndFlips(_) => {
                 let (low, high) = (durable.min(live), durable.max(live));
                 let span = u64::try_from(high - low).unwrap_or(0).saturating_add(1);
                 match self.draw() % 3 {

@@ -7,10 +7,10 @@ use parking_lot::Mutex;
 
 /// Counts the changes a disk is asked for, and goes off after one of them. Clones are the same current.
 #[derive(Debug, Clone, Default)]
-pub struct Power(Arc<Mutex<Current>>);
+pub struct Power(Arc<Mutex<PowerState>>);
 
 #[derive(Debug, Default)]
-struct Current {
+struct PowerState {
     spent: u64,
     off_at: Option<u64>,
 }
@@ -41,7 +41,7 @@ impl Power {
     }
 
     /// Whether it went off with the last change: that one may have reached the disk, or a part of it.
-    pub(super) fn is_going(&self) -> bool {
+    pub(super) fn just_went_off(&self) -> bool {
         let current = self.0.lock();
         current.off_at == Some(current.spent)
     }

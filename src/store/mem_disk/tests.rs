@@ -25,7 +25,7 @@ fn what_was_synced_survives_and_the_rest_may_not() {
         let file = made(&disk);
         write(&file, &[2; 1024], 512);
         disk.create(path("b")).unwrap();
-        let after = disk.crash(Cut::Seed(seed));
+        let after = disk.crash(PowerCut::Seed(seed));
         let content = after.content(path("a")).unwrap();
         assert_eq!(content[..512], [1; 512], "seed {seed}");
         assert!(content[512..1024] == [1; 512] || content[512..1024] == [2; 512], "seed {seed}: a sector is whole");
@@ -36,10 +36,10 @@ fn what_was_synced_survives_and_the_rest_may_not() {
     let file = made(&disk);
     write(&file, &[2; 10], 0);
     disk.create(path("b")).unwrap();
-    assert_eq!(disk.crash(Cut::LoseAll).content(path("a")).unwrap(), [1; 1024]);
-    assert!(!disk.crash(Cut::LoseAll).exists(path("b")).unwrap());
-    assert_eq!(disk.crash(Cut::LoseNothing).content(path("a")).unwrap()[..10], [2; 10]);
-    assert!(disk.crash(Cut::LoseNothing).exists(path("b")).unwrap());
+    assert_eq!(disk.crash(PowerCut::LoseAll).content(path("a")).unwrap(), [1; 1024]);
+    assert!(!disk.crash(PowerCut::LoseAll).exists(path("b")).unwrap());
+    assert_eq!(disk.crash(PowerCut::LoseNothing).content(path("a")).unwrap()[..10], [2; 10]);
+    assert!(disk.crash(PowerCut::LoseNothing).exists(path("b")).unwrap());
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_failed_sync_makes_the_cache_lie() {
     assert!(file.sync_data().is_err());
     file.sync_data().unwrap();
     assert_eq!(disk.content(path("a")).unwrap()[0], 2, "reads back as written");
-    assert_eq!(disk.crash(Cut::LoseNothing).content(path("a")).unwrap()[0], 1, "and is gone after the cut");
+    assert_eq!(disk.crash(PowerCut::LoseNothing).content(path("a")).unwrap()[0], 1, "and is gone after the cut");
     file.drop_cache().unwrap();
     assert_eq!(disk.content(path("a")).unwrap()[0], 1, "or when it is read from the device");
     assert_eq!(file.read_at_nowait(&mut [0], 0).unwrap(), None);
@@ -64,7 +64,7 @@ fn a_replaced_file_is_old_or_new() {
         replace_file(&disk, path("a"), b"old").unwrap();
         disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Sync, "", Fault::Io) });
         replace_file(&disk, path("a"), b"newer").unwrap_err();
-        let content = disk.crash(Cut::Seed(seed)).content(path("a")).unwrap();
+        let content = disk.crash(PowerCut::Seed(seed)).content(path("a")).unwrap();
         assert!(content == b"old" || content == b"newer", "seed {seed}");
     }
 }

@@ -11,8 +11,8 @@ use super::{Meta, sql_error};
 use crate::engine::access::{
     Acl, Operation, PatternType, Permission, ResourceType, SaltSecret, ScramCredential, ScramMechanism,
 };
-use crate::engine::ledger::recover::Loaded;
-use crate::engine::ledger::rows::{RowKey, RowValue, Rows};
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
@@ -93,10 +93,10 @@ fn upsert_credential(
 
 impl Meta {
     /// Reads ACLs and credentials. A row that cannot be read fails the start, because it may be a Deny.
-    pub(super) fn load_access(&self) -> Result<Loaded, StoreError> {
+    pub(super) fn load_access(&self) -> Result<LoadedRows, StoreError> {
         let exists = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name IN ('acl', 'credential', 'salt_secret'))";
         if !self.db.query_row(exists, [], |row| row.get::<_, bool>(0)).map_err(|error| sql_error("acl", &error))? {
-            return Ok(Loaded::default());
+            return Ok(LoadedRows::default());
         }
         let secret = |row: &Row<'_>| Ok(row.get(0).ok().map(SaltSecret));
         let salt_secret = self.rows("salt_secret", "SELECT secret FROM salt_secret", secret)?.pop();
@@ -104,11 +104,11 @@ impl Meta {
             // The files may be copies that were made with a wider mode.
             make_private(&*self.disk);
         }
-        Ok(Loaded {
+        Ok(LoadedRows {
             acls: self.rows("acl", "SELECT * FROM acl", |row| Ok(acl(row)))?,
             credentials: self.rows("credential", "SELECT * FROM credential", |row| Ok(credential(row)))?,
             salt_secret,
-            ..Loaded::default()
+            ..LoadedRows::default()
         })
     }
 }

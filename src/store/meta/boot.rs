@@ -6,9 +6,9 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
 use super::failure::write_error;
-use super::{Boot, CacheTrust, Found, copied, sql_error};
-use crate::engine::log::Starts;
-use crate::engine::log::starts::Range;
+use super::{Boot, CacheTrust, DirContents, copied, sql_error};
+use crate::engine::log::Incarnations;
+use crate::engine::log::incarnations::Range;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::dirs_with_records;
@@ -23,8 +23,8 @@ const CLIENTS: &str = "CREATE TABLE IF NOT EXISTS client (txn TEXT PRIMARY KEY, 
 ///
 /// # Errors
 /// As [`sql_error`].
-pub fn cluster_in(root: &Path) -> Result<Option<String>, StoreError> {
-    let Some(db) = open_as_it_is(root)? else { return Ok(None) };
+pub fn read_cluster_id(root: &Path) -> Result<Option<String>, StoreError> {
+    let Some(db) = open_existing(root)? else { return Ok(None) };
     let found = db.query_row("SELECT cluster FROM boot", [], |row| row.get(0)).optional();
     found.map_err(|error| sql_error("cluster id", &error))
 }
@@ -33,7 +33,7 @@ pub fn cluster_in(root: &Path) -> Result<Option<String>, StoreError> {
 ///
 /// # Errors
 /// As [`sql_error`].
-pub(super) fn open_as_it_is(root: &Path) -> Result<Option<Connection>, StoreError> {
+pub(super) fn open_existing(root: &Path) -> Result<Option<Connection>, StoreError> {
     let path = root.join("meta.db");
     if !std::fs::exists(&path).map_err(|error| StoreError::from_read("meta.db", &error))? {
         return Ok(None);
@@ -71,12 +71,12 @@ pub(super) fn begin(
     };
     step.execute_batch(STARTS).map_err(failed)?;
     step.execute_batch(CLIENTS).map_err(failed)?;
-    let starts = Starts::begin(ranges(&step).map_err(failed)?, before, wall_ms);
+    let starts = Incarnations::begin(ranges(&step).map_err(failed)?, before, wall_ms);
     store(&step, &starts, &cluster_id).map_err(failed)?;
-    copied::note(&step, starts.this(), disk).map_err(failed)?;
+    copied::record_birth(&step, starts.current(), disk).map_err(failed)?;
     step.commit().map_err(failed)?;
-    let found = if before.is_none() { Found::Nothing } else { Found::Data };
-    Ok(Boot { starts, clean, found, cluster_id, cache: CacheTrust::Proved })
+    let found = if before.is_none() { DirContents::Empty } else { DirContents::Data };
+    Ok(Boot { starts, clean, found, cluster_id, cache: CacheTrust::Verified })
 }
 
 fn ranges(db: &Connection) -> Result<Vec<Range>, rusqlite::Error> {
@@ -85,7 +85,7 @@ fn ranges(db: &Connection) -> Result<Vec<Range>, rusqlite::Error> {
     ranges.collect()
 }
 
-fn store(db: &Connection, starts: &Starts, cluster_id: &str) -> Result<(), rusqlite::Error> {
+fn store(db: &Connection, starts: &Incarnations, cluster_id: &str) -> Result<(), rusqlite::Error> {
     db.execute("DELETE FROM start", [])?;
     let mut insert = db.prepare("INSERT INTO start VALUES (?1, ?2)")?;
     for Range { first, last } in starts.ranges() {
@@ -93,7 +93,7 @@ fn store(db: &Connection, starts: &Starts, cluster_id: &str) -> Result<(), rusql
     }
     db.execute(
         "INSERT INTO boot VALUES (1, ?1, 0, ?2) ON CONFLICT (one) DO UPDATE SET incarnation = ?1, clean = 0",
-        params![starts.this(), cluster_id],
+        params![starts.current(), cluster_id],
     )?;
     Ok(())
 }

@@ -1,9 +1,9 @@
 //! Row bodies as bytes: big-endian, lengths before texts, one version byte in front of every body.
 
 /// Builds a body.
-pub(super) struct Out(Vec<u8>);
+pub(super) struct BodyWriter(Vec<u8>);
 
-impl Out {
+impl BodyWriter {
     pub(super) fn new(version: u8) -> Self {
         let mut bytes = Vec::with_capacity(128);
         bytes.push(version);
@@ -49,15 +49,15 @@ impl Out {
         self
     }
 
-    pub(super) fn done(&mut self) -> Vec<u8> {
+    pub(super) fn finish(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.0)
     }
 }
 
 /// Takes a body apart; `None` as soon as it is shorter than it should be.
-pub(super) struct In<'a>(&'a [u8]);
+pub(super) struct BodyReader<'a>(&'a [u8]);
 
-impl<'a> In<'a> {
+impl<'a> BodyReader<'a> {
     /// The body behind its version byte, if that version is one of ours.
     pub(super) fn new(body: &'a [u8], version: u8) -> Option<Self> {
         let (first, rest) = body.split_first()?;
@@ -65,7 +65,7 @@ impl<'a> In<'a> {
     }
 
     /// Whether nothing is left: an earlier release ended its bodies here.
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 

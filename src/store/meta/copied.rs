@@ -13,7 +13,7 @@ use std::path::Path;
 
 use rusqlite::{Connection, OptionalExtension, params};
 
-use super::boot::open_as_it_is;
+use super::boot::open_existing;
 use super::failure::write_error;
 use super::{checkpoint, journal, sql_error};
 use crate::store::StoreError;
@@ -32,7 +32,7 @@ pub const STOPPED: &str = "stopped";
 
 /// What the directory shows of itself before `meta.db` is opened.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Seen {
+pub(super) struct DirEvidence {
     /// When `meta.db` was made.
     born_ns: Option<i64>,
     /// Whether a write-ahead log lies beside it, as never after a clean stop.
@@ -41,10 +41,10 @@ pub(super) struct Seen {
     stopped: Option<i32>,
 }
 
-impl Seen {
+impl DirEvidence {
     pub(super) fn of(disk: &dyn Disk) -> Self {
         Self {
-            born_ns: disk.born_ns(Path::new(META)).ok().flatten(),
+            born_ns: disk.created_ns(Path::new(META)).ok().flatten(),
             has_log: disk.size(Path::new("meta.db-wal")).is_ok_and(|size| size > 0),
             stopped: stopped(disk),
         }
@@ -63,9 +63,9 @@ fn stopped(disk: &dyn Disk) -> Option<i32> {
 
 /// Notes that the start with this number has ended in order, when `meta.db` says so on disk. Without the note, as on a full disk,
 /// a copy that is put back over the files is not recognised, and all else is as with it.
-pub(super) fn note_stop(incarnation: i32, disk: &dyn Disk) {
+pub(super) fn write_stop_file(incarnation: i32, disk: &dyn Disk) {
     // Where the file system does not tell when a file was made, no copy is recognised.
-    if disk.born_ns(Path::new(META)).ok().flatten().is_some() {
+    if disk.created_ns(Path::new(META)).ok().flatten().is_some() {
         drop(replace_file(disk, Path::new(STOPPED), format!("{incarnation}\n").as_bytes()));
     }
 }
@@ -74,7 +74,7 @@ pub(super) fn note_stop(incarnation: i32, disk: &dyn Disk) {
 ///
 /// # Errors
 /// As any write.
-pub(super) fn forget_stop(disk: &dyn Disk) -> Result<(), StoreError> {
+pub(super) fn remove_stop_file(disk: &dyn Disk) -> Result<(), StoreError> {
     match disk.remove(Path::new(STOPPED)) {
         Ok(()) => disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("data directory", &error)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -86,7 +86,7 @@ pub(super) fn forget_stop(disk: &dyn Disk) -> Result<(), StoreError> {
 ///
 /// # Errors
 /// `Damaged`, with the way out.
-pub(super) fn refuse(db: &Connection, root: &Path, seen: Seen) -> Result<(), StoreError> {
+pub(super) fn refuse(db: &Connection, root: &Path, seen: DirEvidence) -> Result<(), StoreError> {
     let last = db.query_row("SELECT incarnation, clean FROM boot", [], |row| {
         Ok((row.get::<_, i32>(0)?, row.get::<_, bool>(1)?))
     });
@@ -119,9 +119,9 @@ pub(super) fn refuse(db: &Connection, root: &Path, seen: Seen) -> Result<(), Sto
 }
 
 /// Notes when the file was made, in the commit that begins a start.
-pub(super) fn note(step: &Connection, incarnation: i32, disk: &dyn Disk) -> Result<(), rusqlite::Error> {
+pub(super) fn record_birth(step: &Connection, incarnation: i32, disk: &dyn Disk) -> Result<(), rusqlite::Error> {
     step.execute_batch(BIRTH)?;
-    match disk.born_ns(Path::new(META)) {
+    match disk.created_ns(Path::new(META)) {
         Ok(Some(born_ns)) => {
             step.execute("INSERT OR REPLACE INTO birth VALUES (1, ?1, ?2)", params![incarnation, born_ns])
         }
@@ -135,12 +135,12 @@ pub(super) fn note(step: &Connection, incarnation: i32, disk: &dyn Disk) -> Resu
 ///
 /// # Errors
 /// As [`write_error`].
-pub(super) fn settle(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
+pub(super) fn checkpoint_birth(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
     checkpoint(db, disk, "PASSIVE")?;
     let failed = |error: rusqlite::Error| write_error(disk, "birth", &error);
     let noted = db.query_row("SELECT born_ns FROM birth", [], |row| row.get(0)).optional().map_err(failed)?;
     // The file has been written to since. A file system that calls that its birth would have every start after a kill refused.
-    if noted.is_some() && disk.born_ns(Path::new(META)).ok().flatten() != noted {
+    if noted.is_some() && disk.created_ns(Path::new(META)).ok().flatten() != noted {
         db.execute("DELETE FROM birth", []).map_err(failed)?;
     }
     Ok(())
@@ -148,7 +148,7 @@ pub(super) fn settle(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError>
 
 /// Whether a start has noted itself in this very file. In a backup whose log is damaged the note of the broker that was copied
 /// may show again.
-pub(super) fn is_noted(db: &Connection, seen: Seen) -> bool {
+pub(super) fn birth_matches(db: &Connection, seen: DirEvidence) -> bool {
     // Without the table none has.
     let noted = db.query_row("SELECT born_ns FROM birth", [], |row| row.get::<_, i64>(0));
     noted.is_ok_and(|noted| seen.born_ns == Some(noted))
@@ -162,8 +162,8 @@ pub(super) fn is_noted(db: &Connection, seen: Seen) -> bool {
 pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     let failed = |error: rusqlite::Error| sql_error("accept a copy", &error);
     let has_log = std::fs::metadata(root.join("meta.db-wal")).is_ok_and(|log| log.len() > 0);
-    let Some(db) = open_as_it_is(root)? else { return Ok(()) };
-    forget_stop(&OsDisk::existing(root).map_err(|error| StoreError::from_read("data directory", &error))?)?;
+    let Some(db) = open_existing(root)? else { return Ok(()) };
+    remove_stop_file(&OsDisk::existing(root).map_err(|error| StoreError::from_read("data directory", &error))?)?;
     // A backup has no journal and needs none: whatever is in the journal was written to its own file first.
     let has_journal = crate::store::journal::FILES.iter().any(|name| root.join(name).exists());
     if !has_journal && journal::id(&db).map_err(failed)?.is_some() {

@@ -6,23 +6,23 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::boot::open_as_it_is;
+use super::boot::open_existing;
 use super::{Boot, Meta, accept_copy, copied, sql_error};
-use crate::engine::ledger::recover::Loaded;
+use crate::engine::coordinator::recover::LoadedRows;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-use crate::store::journal::{FILES, JournaledRows, Recorded};
+use crate::store::journal::{FILES, JournaledRows, StoredJournal};
 use crate::store::os_disk::OsDisk;
 
 /// Lines of SQLite's own report that are read.
-const MOST_LINES: u32 = 20;
+const MAX_LINES: u32 = 20;
 
 /// What was found.
-pub struct Inspected {
+pub struct InspectedMeta {
     /// Every row, including those that are only in the journal.
-    pub rows: Loaded,
+    pub rows: LoadedRows,
     /// The journal that the next start replays, or why it cannot.
-    pub journal: Result<Recorded, String>,
+    pub journal: Result<StoredJournal, String>,
     /// What the next start will find of the last one.
     pub boot: Boot,
     /// Why the next start refuses the directory, if it was copied while it was in use.
@@ -38,26 +38,26 @@ pub struct Inspected {
 ///
 /// # Errors
 /// `Damaged` where the file cannot be read at all, or is not ours.
-pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) -> Result<Inspected, StoreError> {
-    let copy = Scratch::make(scratch, wall_ms)?;
+pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) -> Result<InspectedMeta, StoreError> {
+    let copy = Scratch::create(scratch, wall_ms)?;
     for name in ["meta.db", "meta.db-wal"] {
         match std::fs::File::open(root.join(name)) {
-            Ok(mut from) => copy.take(&mut from, name)?,
+            Ok(mut from) => copy.copy_in(&mut from, name)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound && name != "meta.db" => {}
             Err(error) => return Err(StoreError::from_read(name, &error)),
         }
     }
-    let original = OsDisk::to_read(root).map_err(|error| StoreError::from_read("data directory", &error))?;
-    let seen = copied::Seen::of(&original);
-    let (refused, is_noted) = match open_as_it_is(&copy.0)? {
+    let original = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
+    let seen = copied::DirEvidence::of(&original);
+    let (refused, is_noted) = match open_existing(&copy.0)? {
         Some(db) => match copied::refuse(&db, root, seen) {
-            Err(StoreError::Damaged(why)) => (Some(why), copied::is_noted(&db, seen)),
-            Ok(()) | Err(_) => (None, copied::is_noted(&db, seen)),
+            Err(StoreError::Damaged(why)) => (Some(why), copied::birth_matches(&db, seen)),
+            Ok(()) | Err(_) => (None, copied::birth_matches(&db, seen)),
         },
         None => (None, false),
     };
     // A copy without any of the journal's files would forget the journal when it is accepted.
-    copy.take(&mut io::empty(), FILES[0])?;
+    copy.copy_in(&mut io::empty(), FILES[0])?;
     accept_copy(&copy.0)?;
     let disk: Arc<dyn Disk> =
         Arc::new(OsDisk::existing(&copy.0).map_err(|error| StoreError::from_read("copy of meta.db", &error))?);
@@ -65,19 +65,19 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     let flaws = meta.flaws()?;
     // A backup is of a broker that runs.
     let started = is_noted || boot.clean;
-    let recorded = meta.journal_id()?.map_or_else(|| Ok(Recorded::default()), |id| Recorded::read(data, id));
+    let recorded = meta.journal_id()?.map_or_else(|| Ok(StoredJournal::default()), |id| StoredJournal::read(data, id));
     let (rows, journal) = match recorded.and_then(|recorded| Ok((meta.catch_up(&recorded)?, Ok(recorded)))) {
         Err(StoreError::Damaged(why)) => (meta.load()?, Err(why)),
         caught_up => caught_up?,
     };
-    Ok(Inspected { rows, journal, boot, refused, started, flaws })
+    Ok(InspectedMeta { rows, journal, boot, refused, started, flaws })
 }
 
 impl Meta {
     /// All that SQLite finds wrong, with a look at every page.
     fn flaws(&self) -> Result<Vec<String>, StoreError> {
         let failed = |error: rusqlite::Error| sql_error("integrity_check", &error);
-        let mut check = self.db.prepare(&format!("PRAGMA integrity_check({MOST_LINES})")).map_err(failed)?;
+        let mut check = self.db.prepare(&format!("PRAGMA integrity_check({MAX_LINES})")).map_err(failed)?;
         let lines = check.query_map([], |row| row.get::<_, String>(0)).map_err(failed)?;
         let lines: Vec<String> = lines.collect::<Result<_, _>>().map_err(failed)?;
         Ok(lines.into_iter().filter(|line| line != "ok").collect())
@@ -88,7 +88,7 @@ impl Meta {
 struct Scratch(PathBuf);
 
 impl Scratch {
-    fn make(parents: &[PathBuf], wall_ms: i64) -> Result<Self, StoreError> {
+    fn create(parents: &[PathBuf], wall_ms: i64) -> Result<Self, StoreError> {
         let mut said = String::new();
         for parent in parents {
             let path = parent.join(format!("oncelog-verify-{}-{wall_ms}", std::process::id()));
@@ -102,7 +102,7 @@ impl Scratch {
         Err(StoreError::Busy(why))
     }
 
-    fn take(&self, from: &mut impl io::Read, name: &str) -> Result<(), StoreError> {
+    fn copy_in(&self, from: &mut impl io::Read, name: &str) -> Result<(), StoreError> {
         let what = format!("{}: a copy of {name}, for which TMPDIR can name another place", self.0.display());
         let failed = |error| StoreError::from_write(&what, &error);
         let mut to = std::fs::File::create_new(self.0.join(name)).map_err(failed)?;

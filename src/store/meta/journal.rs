@@ -6,10 +6,10 @@ use rusqlite::{Connection, ErrorCode};
 
 use super::failure::write_error;
 use super::{Meta, redo, sql_error};
-use crate::engine::ledger::recover::Loaded;
+use crate::engine::coordinator::recover::LoadedRows;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::journal::{JournaledRows, Recorded};
+use crate::store::journal::{JournaledRows, StoredJournal};
 
 /// `user_version` while a journal is in use. A later migration must skip this number.
 pub(super) const VERSION: i64 = 2;
@@ -47,7 +47,7 @@ impl JournaledRows for Meta {
         id(&self.db).map_err(|error| sql_error("journal", &error))
     }
 
-    fn catch_up(&mut self, recorded: &Recorded) -> Result<Loaded, StoreError> {
+    fn catch_up(&mut self, recorded: &StoredJournal) -> Result<LoadedRows, StoreError> {
         if self.journal_id()?.is_none() {
             return self.load();
         }

@@ -4,10 +4,10 @@ use rusqlite::Row;
 
 use super::{Meta, body, sql_error};
 use crate::engine::catalog::Topic;
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint};
 use crate::engine::group::GroupRow;
-use crate::engine::ledger::recover::Loaded;
-use crate::engine::ledger::rows::{Marks, PartRow, RecoveryPoint};
-use crate::engine::{GroupId, PartId, TopicId, TransactionalId};
+use crate::engine::{GroupId, PartitionId, TopicId, TransactionalId};
 use crate::store::StoreError;
 
 impl Meta {
@@ -15,13 +15,13 @@ impl Meta {
     ///
     /// # Errors
     /// `Damaged` if a row cannot be read; it names the table.
-    pub fn load(&self) -> Result<Loaded, StoreError> {
+    pub fn load(&self) -> Result<LoadedRows, StoreError> {
         let marks = self.rows("mark", "SELECT producer_ids_end, next_part FROM mark", |row| {
             let (producer_ids_end, next_part) = (row.get(0)?, row.get(1)?);
-            Ok(Some(Marks { producer_ids_end, next_producer_id: producer_ids_end, next_part }))
+            Ok(Some(IdCounters { producer_ids_end, next_producer_id: producer_ids_end, next_part }))
         })?;
-        Ok(Loaded {
-            marks: marks.first().copied().unwrap_or_default(),
+        Ok(LoadedRows {
+            id_counters: marks.first().copied().unwrap_or_default(),
             topics: self
                 .rows("topic", "SELECT body FROM topic", |row| Ok(Topic::decode(row.get_ref(0)?.as_blob()?).ok()))?,
             parts: self.rows("part", "SELECT * FROM part", |row| Ok(Some(part(row)?)))?,
@@ -31,7 +31,7 @@ impl Meta {
                 Ok(group.map(|group| (id, group)))
             })?,
             offsets: self.rows("offset", "SELECT grp, part, body FROM offset", |row| {
-                let key = (GroupId::from(row.get_ref(0)?.as_str()?), PartId(row.get(1)?));
+                let key = (GroupId::from(row.get_ref(0)?.as_str()?), PartitionId(row.get(1)?));
                 Ok(body::committed(row.get_ref(2)?.as_blob()?).map(|committed| (key, committed)))
             })?,
             txns: self.rows("txn", "SELECT id, body FROM txn", |row| {
@@ -44,12 +44,12 @@ impl Meta {
             })?,
             pending: self.rows("pending", "SELECT txn, grp, part, body FROM pending", |row| {
                 let id = TransactionalId::from(row.get_ref(0)?.as_str()?);
-                let key = (GroupId::from(row.get_ref(1)?.as_str()?), PartId(row.get(2)?));
+                let key = (GroupId::from(row.get_ref(1)?.as_str()?), PartitionId(row.get(2)?));
                 Ok(body::staged(row.get_ref(3)?.as_blob()?).map(|staged| (id, key, staged)))
             })?,
-            owed: self.rows("owed", "SELECT seq, body FROM owed ORDER BY seq", |row| {
+            pending_markers: self.rows("owed", "SELECT seq, body FROM owed ORDER BY seq", |row| {
                 let seq: i64 = row.get(0)?;
-                Ok(body::owed(row.get_ref(1)?.as_blob()?).map(|owed| (seq.cast_unsigned(), owed)))
+                Ok(body::pending_markers(row.get_ref(1)?.as_blob()?).map(|owed| (seq.cast_unsigned(), owed)))
             })?,
             ..self.load_access()?
         })
@@ -75,7 +75,7 @@ impl Meta {
     }
 }
 
-fn part(row: &Row<'_>) -> Result<(PartId, PartRow), rusqlite::Error> {
+fn part(row: &Row<'_>) -> Result<(PartitionId, PartitionRow), rusqlite::Error> {
     let active_base: Option<i64> = row.get("active_base")?;
     let point = match active_base {
         None => None,
@@ -88,5 +88,5 @@ fn part(row: &Row<'_>) -> Result<(PartId, PartRow), rusqlite::Error> {
     };
     let (topic, index) = (TopicId(row.get("topic")?), row.get("number")?);
     let (log_start, transactional) = (row.get("log_start")?, row.get("transactional")?);
-    Ok((PartId(row.get("part")?), PartRow { topic, index, log_start, transactional, point }))
+    Ok((PartitionId(row.get("part")?), PartitionRow { topic, index, log_start, transactional, point }))
 }

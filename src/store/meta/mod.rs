@@ -16,11 +16,11 @@ mod load;
 mod redo;
 mod schema;
 
-pub use boot::cluster_in;
+pub use boot::read_cluster_id;
 pub use copied::{STOPPED, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
-pub use inspect::{Inspected, inspect};
+pub use inspect::{InspectedMeta, inspect};
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,10 +29,10 @@ use parking_lot::Mutex;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use super::cache::{Source, drop_cache, reads_same};
+use super::cache::{Eviction, drop_cache, reads_same};
 use super::disk::{Disk, File, write_and_sync};
-use crate::engine::ledger::rows::Rows;
-use crate::engine::log::Starts;
+use crate::engine::coordinator::rows::Rows;
+use crate::engine::log::Incarnations;
 use crate::store::StoreError;
 
 /// Commits in the write-ahead log from which a checkpoint is made when nothing else is to do; few in the simulator, whose
@@ -48,8 +48,8 @@ const MEASURE_COMMITS: u64 = 32;
 const WAL_HEADER: i64 = 32;
 const WAL_FRAME_HEADER: i64 = 24;
 
-/// What the ledger's owner needs of its store.
-pub trait LedgerStore: Send {
+/// What the coordinator's owner needs of its store.
+pub trait CoordinatorStore: Send {
     /// Writes one turn's rows, all or none. The number given rises by one with every commit; the rows survive a kill
     /// now, and a power cut once the write-ahead log is flushed.
     ///
@@ -61,14 +61,14 @@ pub trait LedgerStore: Send {
     ///
     /// # Errors
     /// `Broken`.
-    fn tidy(&mut self, idle: bool) -> Result<(), StoreError>;
+    fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError>;
 
     /// Moves the write-ahead log into the database after a commit that found the disk full, so that the next one is written
     /// over it and needs no new room. False if that gains nothing. A store without such a log has nothing to gain.
     ///
     /// # Errors
     /// `Broken`.
-    fn reuse_log(&mut self) -> Result<bool, StoreError> {
+    fn reuse_wal(&mut self) -> Result<bool, StoreError> {
         Ok(false)
     }
 
@@ -81,11 +81,11 @@ pub trait LedgerStore: Send {
     fn written(&self) -> u64;
 
     /// Bytes at the front of the write-ahead log that hold what is not in the database yet. Until the next
-    /// [`tidy`](Self::tidy) neither they nor the database change. A store without such a log has none.
+    /// [`checkpoint_if_due`](Self::checkpoint_if_due) neither they nor the database change. A store without such a log has none.
     ///
     /// # Errors
     /// `Broken`.
-    fn log_bytes(&self) -> Result<u64, StoreError> {
+    fn wal_bytes(&self) -> Result<u64, StoreError> {
         Ok(0)
     }
 
@@ -100,11 +100,11 @@ pub trait LedgerStore: Send {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Boot {
     /// The number of this start, which is the leader epoch of every batch and marker from now on, and the earlier ones.
-    pub starts: Starts,
+    pub starts: Incarnations,
     /// Whether the stop before was clean.
     pub clean: bool,
     /// What was in the directory.
-    pub found: Found,
+    pub found: DirContents,
     /// The cluster's id, made at the first start.
     pub cluster_id: String,
     /// What the file was read through.
@@ -113,9 +113,9 @@ pub struct Boot {
 
 /// What a start finds in its directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Found {
+pub enum DirContents {
     /// Nothing: it is the first start.
-    Nothing,
+    Empty,
     /// What earlier starts left.
     Data,
 }
@@ -124,9 +124,9 @@ pub enum Found {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CacheTrust {
     /// It is; or the stop before was clean, and nothing speaks against it.
-    Proved,
+    Verified,
     /// The file system neither dropped its cache nor gave a way past it: it was believed.
-    Believed,
+    Assumed,
 }
 
 /// The open database.
@@ -177,13 +177,13 @@ impl Meta {
         (fresh_cluster_id, wall_ms): (&str, i64),
     ) -> Result<(Self, Boot, WalFile), StoreError> {
         let (path, wal) = (PathBuf::from("meta.db"), PathBuf::from("meta.db-wal"));
-        // Before it is opened: where files lie in layers, the first to write to one makes it anew.
-        let seen = copied::Seen::of(&**disk);
+        // Before it is opened: where files lie in layers, the first to write to one makes it again.
+        let seen = copied::DirEvidence::of(&**disk);
         let left_running = seen.has_log;
-        let mut cache = CacheTrust::Proved;
+        let mut cache = CacheTrust::Verified;
         for file in [&path, &wal].into_iter().filter(|_| left_running) {
-            if distrust_cache(disk, file)? == CacheTrust::Believed {
-                cache = CacheTrust::Believed;
+            if verify_cache(disk, file)? == CacheTrust::Assumed {
+                cache = CacheTrust::Assumed;
             }
         }
         let mut db = Connection::open(root.join(&path)).map_err(|e| sql_error("open meta.db", &e))?;
@@ -198,7 +198,7 @@ impl Meta {
         db.set_prepared_statement_cache_capacity(64);
         copied::refuse(&db, root, seen)?;
         if left_running {
-            empty_log(&db, &**disk)?;
+            truncate_wal(&db, &**disk)?;
             let verdict: String = db
                 .query_row("PRAGMA quick_check(1)", [], |row| row.get(0))
                 .map_err(|e| sql_error("quick_check", &e))?;
@@ -210,11 +210,11 @@ impl Meta {
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
         schema::migrate(&mut db)?;
         if seen.was_stopped() {
-            copied::forget_stop(&**disk)?;
+            copied::remove_stop_file(&**disk)?;
         }
         let boot = Boot { cache, ..boot::begin(&mut db, (fresh_cluster_id, wall_ms), &**disk)? };
         db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
-        copied::settle(&db, &**disk)?;
+        copied::checkpoint_birth(&db, &**disk)?;
         let wal_file = disk.open(&wal).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
         disk.sync_dir(Path::new("")).map_err(|e| StoreError::from_sync("data directory", &e))?;
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
@@ -243,7 +243,7 @@ impl Meta {
     }
 }
 
-impl LedgerStore for Meta {
+impl CoordinatorStore for Meta {
     fn take_redo(&mut self) -> Option<Vec<u8>> {
         self.redo.take()
     }
@@ -260,11 +260,11 @@ impl LedgerStore for Meta {
         Ok(self.written)
     }
 
-    fn tidy(&mut self, idle: bool) -> Result<(), StoreError> {
+    fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
         let mut is_due = idle && self.written.saturating_sub(self.moved) >= CHECKPOINT_IDLE_COMMITS;
         if self.written.saturating_sub(self.measured) >= MEASURE_COMMITS {
             self.measured = self.written;
-            is_due |= self.log_bytes()? >= CHECKPOINT_FORCED_BYTES;
+            is_due |= self.wal_bytes()? >= CHECKPOINT_FORCED_BYTES;
         }
         if !is_due {
             return Ok(());
@@ -273,8 +273,8 @@ impl LedgerStore for Meta {
         checkpoint(&self.db, &*self.disk, "RESTART")
     }
 
-    fn reuse_log(&mut self) -> Result<bool, StoreError> {
-        if self.log_bytes()? == 0 {
+    fn reuse_wal(&mut self) -> Result<bool, StoreError> {
+        if self.wal_bytes()? == 0 {
             return Ok(false);
         }
         match checkpoint(&self.db, &*self.disk, "RESTART") {
@@ -292,7 +292,7 @@ impl LedgerStore for Meta {
         self.written
     }
 
-    fn log_bytes(&self) -> Result<u64, StoreError> {
+    fn wal_bytes(&self) -> Result<u64, StoreError> {
         let failed = |error| sql_error("length of the log", &error);
         let frames = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(1)?, row.get::<_, i64>(2)?));
         // Does nothing but count: frames in the log, and those of them that a checkpoint has moved.
@@ -314,25 +314,25 @@ impl LedgerStore for Meta {
         journal::retire(&db).and_then(|()| db.execute_batch("COMMIT")).map_err(failed)?;
         crate::store::journal::remove_files(&*disk)?;
         let incarnation = db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).map_err(failed)?;
-        empty_log(&db, &*disk)?;
+        truncate_wal(&db, &*disk)?;
         db.close().map_err(|(_, e)| sql_error("close", &e))?;
-        copied::note_stop(incarnation, &*disk);
+        copied::write_stop_file(incarnation, &*disk);
         Ok(())
     }
 }
 
 /// After a stop that was not clean the page cache may hold what the disk does not (storage rule 3.5): flush, drop,
 /// and let SQLite read from the device. A cache that stays must hold what the device has.
-fn distrust_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, StoreError> {
+fn verify_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, StoreError> {
     let name = path.display();
     let failed = |error: std::io::Error| StoreError::from_read(&name.to_string(), &error);
     let file = disk.open(path).map_err(failed)?;
     file.sync_data().map_err(|e| StoreError::from_sync(&name.to_string(), &e))?;
     match drop_cache(&file).map_err(failed)? {
-        Source::Dropped => Ok(CacheTrust::Proved),
-        Source::Cached => Ok(CacheTrust::Believed),
-        Source::Past(past) if reads_same(&*file, &*past).map_err(failed)? => Ok(CacheTrust::Proved),
-        Source::Past(_) => Err(StoreError::Damaged(format!(
+        Eviction::Dropped => Ok(CacheTrust::Verified),
+        Eviction::Cached => Ok(CacheTrust::Assumed),
+        Eviction::Bypassed(past) if reads_same(&*file, &*past).map_err(failed)? => Ok(CacheTrust::Verified),
+        Eviction::Bypassed(_) => Err(StoreError::Damaged(format!(
             "{name}: memory holds what never reached the disk, and the system does not let go of it; drop the page cache \
              (write 1 to /proc/sys/vm/drop_caches) or restart the machine, then start again"
         ))),
@@ -341,7 +341,7 @@ fn distrust_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, Store
 
 /// Moves the write-ahead log into the database and truncates it. SQLite does not flush the truncation, so a power cut could
 /// bring back the front of the log, whose old pages would then replace newer ones. Its header is therefore erased first.
-fn empty_log(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
+fn truncate_wal(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
     checkpoint(db, disk, "RESTART")?;
     let erased = disk.open(Path::new("meta.db-wal")).and_then(|log| write_and_sync(&*log, &[0; 32], 0));
     match erased.map_err(|error| StoreError::from_write("meta.db-wal", &error)) {

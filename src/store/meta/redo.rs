@@ -6,8 +6,8 @@ use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
 
 use super::body;
-use super::bytes::{In, Out};
-use crate::engine::ledger::rows::{PartRow, RowKey, RowValue, Rows};
+use super::bytes::{BodyReader, BodyWriter};
+use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 
 const VERSION: u8 = 1;
 
@@ -30,8 +30,8 @@ enum Statement {
     DropClient,
     PutPending,
     DropPending,
-    PutOwed,
-    DropOwed,
+    PutMarkers,
+    DropMarkers,
 }
 
 const SQL: [&str; 18] = [
@@ -57,7 +57,7 @@ const SQL: [&str; 18] = [
 
 /// Encodes all rows but ACLs and credentials, which never leave `meta.db`.
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
-    let mut out = Out::new(VERSION);
+    let mut out = BodyWriter::new(VERSION);
     out.ulong(number);
     rows.unstaged().for_each(|id| add(&mut out, Statement::Unstage, &[id.as_str().into()]));
     for (key, value) in rows.changes() {
@@ -66,17 +66,17 @@ pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
             None => remove(&mut out, key),
         }
     }
-    Ok(out.done())
+    Ok(out.finish())
 }
 
 /// The number of an encoded commit.
 pub(super) fn number(commit: &[u8]) -> Option<u64> {
-    In::new(commit, VERSION)?.ulong()
+    BodyReader::new(commit, VERSION)?.ulong()
 }
 
 /// Runs an encoded commit inside the caller's transaction.
 pub(super) fn execute(db: &Connection, commit: &[u8]) -> Result<(), Error> {
-    let mut from = In::new(commit, VERSION).ok_or(Error::InvalidQuery)?;
+    let mut from = BodyReader::new(commit, VERSION).ok_or(Error::InvalidQuery)?;
     from.ulong();
     while let Some(statement) = from.byte() {
         let mut statement = db.prepare_cached(SQL.get(usize::from(statement)).ok_or(Error::InvalidQuery)?)?;
@@ -88,7 +88,7 @@ pub(super) fn execute(db: &Connection, commit: &[u8]) -> Result<(), Error> {
     Ok(())
 }
 
-fn add(out: &mut Out, statement: Statement, values: &[ValueRef<'_>]) {
+fn add(out: &mut BodyWriter, statement: Statement, values: &[ValueRef<'_>]) {
     out.byte(statement as u8);
     for value in values {
         match *value {
@@ -101,7 +101,7 @@ fn add(out: &mut Out, statement: Statement, values: &[ValueRef<'_>]) {
     }
 }
 
-fn value<'a>(from: &mut In<'a>) -> Option<ValueRef<'a>> {
+fn value<'a>(from: &mut BodyReader<'a>) -> Option<ValueRef<'a>> {
     match from.byte()? {
         0 => Some(Null),
         1 => from.long().map(Integer),
@@ -111,9 +111,9 @@ fn value<'a>(from: &mut In<'a>) -> Option<ValueRef<'a>> {
     }
 }
 
-fn put(out: &mut Out, key: &RowKey, value: &RowValue) -> Result<(), Error> {
+fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error> {
     match (key, value) {
-        (RowKey::Marks, RowValue::Marks(marks)) => {
+        (RowKey::IdCounters, RowValue::IdCounters(marks)) => {
             add(out, Statement::Marks, &[Integer(marks.producer_ids_end), Integer(marks.next_part)])
         }
         (RowKey::Topic(id), RowValue::Topic(body)) => add(out, Statement::PutTopic, &[Blob(&id.0), Blob(body)]),
@@ -137,8 +137,8 @@ fn put(out: &mut Out, key: &RowKey, value: &RowValue) -> Result<(), Error> {
                 &[txn.as_str().into(), group.as_str().into(), Integer(part.0), Blob(&body)],
             );
         }
-        (RowKey::Owed(seq), RowValue::Owed(owed)) => {
-            add(out, Statement::PutOwed, &[Integer(seq.cast_signed()), Blob(&body::owed_bytes(owed))])
+        (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(owed)) => {
+            add(out, Statement::PutMarkers, &[Integer(seq.cast_signed()), Blob(&body::pending_markers_bytes(owed))])
         }
         (RowKey::Acl(_), RowValue::Acl)
         | (RowKey::Credential(..), RowValue::Credential(_))
@@ -148,7 +148,7 @@ fn put(out: &mut Out, key: &RowKey, value: &RowValue) -> Result<(), Error> {
     Ok(())
 }
 
-fn put_part(out: &mut Out, part: i64, row: &PartRow) {
+fn put_part(out: &mut BodyWriter, part: i64, row: &PartitionRow) {
     let own = [
         Integer(part),
         Blob(&row.topic.0),
@@ -162,7 +162,7 @@ fn put_part(out: &mut Out, part: i64, row: &PartRow) {
     add(out, Statement::PutPart, &[own.as_slice(), &point].concat());
 }
 
-fn remove(out: &mut Out, key: &RowKey) {
+fn remove(out: &mut BodyWriter, key: &RowKey) {
     match key {
         RowKey::Topic(id) => add(out, Statement::DropTopic, &[Blob(&id.0)]),
         RowKey::Part(part) => add(out, Statement::DropPart, &[Integer(part.0)]),
@@ -173,7 +173,7 @@ fn remove(out: &mut Out, key: &RowKey) {
         RowKey::Pending(txn, group, part) => {
             add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
         }
-        RowKey::Owed(seq) => add(out, Statement::DropOwed, &[Integer(seq.cast_signed())]),
-        RowKey::Marks | RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => {}
+        RowKey::PendingMarkers(seq) => add(out, Statement::DropMarkers, &[Integer(seq.cast_signed())]),
+        RowKey::IdCounters | RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => {}
     }
 }

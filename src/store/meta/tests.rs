@@ -7,17 +7,17 @@ use super::*;
 use crate::engine::access::tests::{acl, credential};
 use crate::engine::access::{SaltSecret, ScramMechanism};
 use crate::engine::catalog::{Topic, TopicSettings};
+use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
+use crate::engine::coordinator::offsets::StoredOffset;
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint, RowKey, RowValue};
 use crate::engine::group::{Group, GroupRow};
-use crate::engine::ledger::clients::{Client, Kept, LastClient, Taken};
-use crate::engine::ledger::offsets::Committed;
-use crate::engine::ledger::recover::Loaded;
-use crate::engine::ledger::rows::{Marks, PartRow, RecoveryPoint, RowKey, RowValue};
-use crate::engine::txn::work::{Owed, OwedPart, Stage};
-use crate::engine::txn::{Ongoing, Position, Staged, State, Txn};
-use crate::engine::{GroupId, Now, Outcome, PartId, Producer, TopicId, TransactionalId};
-use crate::store::journal::{FILES, Journal, Started};
+use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
+use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, TopicId, TransactionalId};
+use crate::store::journal::{FILES, Journal, OpenedJournal};
 use crate::store::os_disk::OsDisk;
-use crate::store::space::{Limits, Space};
+use crate::store::space::{Space, SpaceLimits};
 
 /// The beginning of 2026, and the number of a start in its first second.
 const WALL_MS: i64 = 1_767_225_600_000;
@@ -32,11 +32,11 @@ fn open(root: &Path) -> Result<(Meta, Boot, WalFile), StoreError> {
     open_at(root, "first-id", WALL_MS)
 }
 
-fn position(offset: i64, metadata: &str) -> Position {
-    Position { offset, leader_epoch: -1, metadata: metadata.to_owned() }
+fn position(offset: i64, metadata: &str) -> ConsumerOffset {
+    ConsumerOffset { offset, leader_epoch: -1, metadata: metadata.to_owned() }
 }
 
-fn txn(state: State) -> Txn {
+fn txn(state: TxnState) -> Txn {
     Txn {
         producer: Producer { id: i64::MAX, epoch: i16::MAX },
         last_epoch: -1,
@@ -47,10 +47,10 @@ fn txn(state: State) -> Txn {
     }
 }
 
-fn open_txn() -> State {
-    State::Ongoing(Ongoing {
+fn open_txn() -> TxnState {
+    TxnState::Ongoing(Ongoing {
         number: u64::MAX,
-        parts: Arc::new(BTreeSet::from([PartId(i64::MIN), PartId(0), PartId(i64::MAX)])),
+        parts: Arc::new(BTreeSet::from([PartitionId(i64::MIN), PartitionId(0), PartitionId(i64::MAX)])),
         groups: Arc::new(BTreeSet::from([GroupId::from(""), GroupId::from("a\0b"), GroupId::from("ü")])),
         staged: Arc::default(),
         started_wall_ms: -1,
@@ -58,11 +58,12 @@ fn open_txn() -> State {
     })
 }
 
-fn owed(parts: &[(i64, i64)], outcome: Outcome) -> Owed {
-    let due = Stage::Due { at_mono_ms: 0, tries: 0 };
-    let parts =
-        parts.iter().map(|(part, sealed_end)| (PartId(*part), OwedPart { sealed_end: *sealed_end, stage: due }));
-    Owed {
+fn owed(parts: &[(i64, i64)], outcome: Outcome) -> PendingMarkers {
+    let due = MarkerState::Due { at_mono_ms: 0, tries: 0 };
+    let parts = parts
+        .iter()
+        .map(|(part, sealed_end)| (PartitionId(*part), PendingMarker { sealed_end: *sealed_end, state: due }));
+    PendingMarkers {
         id: "t\0x".into(),
         number: u64::MAX - 1,
         marker: Producer { id: -9, epoch: -3 },
@@ -75,58 +76,72 @@ fn owed(parts: &[(i64, i64)], outcome: Outcome) -> Owed {
 }
 
 fn client(name: Option<&str>, before: Option<&str>) -> LastClient {
-    let client = |name: Option<&str>| Client::new(name, "[::1]:65535".to_owned());
-    let taken = before.map(|before| Arc::new(Taken { from: client(Some(before)), at_wall_ms: i64::MIN }));
+    let client = |name: Option<&str>| TxnClient::new(name, "[::1]:65535".to_owned());
+    let taken = before.map(|before| Arc::new(IdTakeover { from: client(Some(before)), at_wall_ms: i64::MIN }));
     let holds = taken.is_some();
-    LastClient { client: Arc::new(client(name)), seen_wall_ms: i64::MAX, holds, taken, kept: Kept::Stored }
+    LastClient {
+        client: Arc::new(client(name)),
+        seen_wall_ms: i64::MAX,
+        owns_id: holds,
+        takeover: taken,
+        row_state: ClientRowState::Stored,
+    }
 }
 
 /// One row of every kind and shape, with the most unlikely values.
 fn every_row() -> BTreeMap<RowKey, RowValue> {
-    let part =
-        |point| PartRow { topic: TopicId([255; 16]), index: i32::MAX, log_start: i64::MIN, transactional: true, point };
+    let part = |point| PartitionRow {
+        topic: TopicId([255; 16]),
+        index: i32::MAX,
+        log_start: i64::MIN,
+        transactional: true,
+        point,
+    };
     let point = RecoveryPoint { active_base: i64::MAX, synced_pos: u64::MAX, synced_offset: i64::MIN, snapshot_at: -1 };
     let group = Group::from_row(GroupRow::decode(&group_row()).unwrap(), &settings(), Now::default());
     let committed = |order, offset, expires_wall_ms| {
-        RowValue::Offset(Committed {
-            order, position: position(offset, "m\0ü"), at_wall_ms: i64::MIN, expires_wall_ms
+        RowValue::Offset(StoredOffset {
+            order,
+            position: position(offset, "m\0ü"),
+            at_wall_ms: i64::MIN,
+            expires_wall_ms,
         })
     };
-    let ended = |outcome| State::Ended { outcome, started_wall_ms: i64::MIN };
+    let ended = |outcome| TxnState::Ended { outcome, started_wall_ms: i64::MIN };
     let long = "x".repeat(40_000);
     let rows = [
         (
-            RowKey::Marks,
-            RowValue::Marks(Marks { producer_ids_end: i64::MAX, next_producer_id: i64::MAX, next_part: 3 }),
+            RowKey::IdCounters,
+            RowValue::IdCounters(IdCounters { producer_ids_end: i64::MAX, next_producer_id: i64::MAX, next_part: 3 }),
         ),
-        (RowKey::Part(PartId(i64::MIN)), RowValue::Part(part(None))),
-        (RowKey::Part(PartId(i64::MAX)), RowValue::Part(part(Some(point)))),
+        (RowKey::Part(PartitionId(i64::MIN)), RowValue::Part(part(None))),
+        (RowKey::Part(PartitionId(i64::MAX)), RowValue::Part(part(Some(point)))),
         (
-            RowKey::Part(PartId(0)),
-            RowValue::Part(PartRow { transactional: false, ..part(Some(RecoveryPoint::default())) }),
+            RowKey::Part(PartitionId(0)),
+            RowValue::Part(PartitionRow { transactional: false, ..part(Some(RecoveryPoint::default())) }),
         ),
         (RowKey::Group(GroupId::from("g")), RowValue::Group(group.row().encode())),
-        (RowKey::Offset("g".into(), PartId(-1)), committed(0, i64::MIN, None)),
-        (RowKey::Offset("".into(), PartId(i64::MAX)), committed(u64::MAX, i64::MAX, Some(i64::MAX))),
-        (RowKey::Offset("a\0b".into(), PartId(1)), committed(7, -1, Some(0))),
-        (RowKey::Txn("empty".into()), RowValue::Txn(txn(State::Empty))),
+        (RowKey::Offset("g".into(), PartitionId(-1)), committed(0, i64::MIN, None)),
+        (RowKey::Offset("".into(), PartitionId(i64::MAX)), committed(u64::MAX, i64::MAX, Some(i64::MAX))),
+        (RowKey::Offset("a\0b".into(), PartitionId(1)), committed(7, -1, Some(0))),
+        (RowKey::Txn("empty".into()), RowValue::Txn(txn(TxnState::Empty))),
         (RowKey::Txn("open".into()), RowValue::Txn(txn(open_txn()))),
         (RowKey::Txn("committed".into()), RowValue::Txn(txn(ended(Outcome::Commit)))),
         (RowKey::Txn(long.as_str().into()), RowValue::Txn(txn(ended(Outcome::Abort)))),
         (RowKey::Client("open".into()), RowValue::Client(client(Some("a\0ü"), None))),
         (RowKey::Client("committed".into()), RowValue::Client(client(None, Some("")))),
         (
-            RowKey::Pending("open".into(), "g".into(), PartId(i64::MIN)),
-            RowValue::Pending(Staged { order: u64::MAX, position: position(i64::MAX, &long) }),
+            RowKey::Pending("open".into(), "g".into(), PartitionId(i64::MIN)),
+            RowValue::Pending(StagedOffset { order: u64::MAX, position: position(i64::MAX, &long) }),
         ),
-        (RowKey::Owed(0), RowValue::Owed(owed(&[], Outcome::Abort))),
-        (RowKey::Owed(5), RowValue::Owed(owed(&[(i64::MIN, i64::MAX), (4, -1)], Outcome::Commit))),
+        (RowKey::PendingMarkers(0), RowValue::PendingMarkers(owed(&[], Outcome::Abort))),
+        (RowKey::PendingMarkers(5), RowValue::PendingMarkers(owed(&[(i64::MIN, i64::MAX), (4, -1)], Outcome::Commit))),
     ];
     rows.into_iter().chain(access_rows()).collect()
 }
 
-fn settings() -> crate::engine::group::Settings {
-    crate::engine::group::Settings {
+fn settings() -> crate::engine::group::GroupConfig {
+    crate::engine::group::GroupConfig {
         min_session_timeout_ms: 1,
         max_session_timeout_ms: 2,
         initial_rebalance_delay_ms: 0,
@@ -135,7 +150,7 @@ fn settings() -> crate::engine::group::Settings {
 }
 
 fn group_row() -> Vec<u8> {
-    let claim = crate::engine::Claim { generation: -1, member: "".into(), instance: None };
+    let claim = crate::engine::MemberClaim { generation: -1, member: "".into(), instance: None };
     let group = crate::engine::group::commit_to_unknown(&claim, false, Now { mono_ms: 0, wall_ms: 5 });
     group.unwrap().row().encode()
 }
@@ -147,9 +162,9 @@ fn put(rows: impl IntoIterator<Item = (RowKey, RowValue)>) -> Rows {
 }
 
 /// What was loaded, as rows again.
-fn rows_of(loaded: Loaded) -> BTreeMap<RowKey, RowValue> {
+fn rows_of(loaded: LoadedRows) -> BTreeMap<RowKey, RowValue> {
     let mut rows = BTreeMap::new();
-    rows.insert(RowKey::Marks, RowValue::Marks(loaded.marks));
+    rows.insert(RowKey::IdCounters, RowValue::IdCounters(loaded.id_counters));
     rows.extend(loaded.parts.into_iter().map(|(part, row)| (RowKey::Part(part), RowValue::Part(row))));
     rows.extend(loaded.groups.into_iter().map(|(id, row)| (RowKey::Group(id), RowValue::Group(row.encode()))));
     let offsets = loaded.offsets.into_iter();
@@ -158,7 +173,12 @@ fn rows_of(loaded: Loaded) -> BTreeMap<RowKey, RowValue> {
     let pending = loaded.pending.into_iter();
     rows.extend(pending.map(|(id, (group, part), row)| (RowKey::Pending(id, group, part), RowValue::Pending(row))));
     rows.extend(loaded.clients.into_iter().map(|(id, row)| (RowKey::Client(id), RowValue::Client(row))));
-    rows.extend(loaded.owed.into_iter().map(|(seq, row)| (RowKey::Owed(seq), RowValue::Owed(row))));
+    rows.extend(
+        loaded
+            .pending_markers
+            .into_iter()
+            .map(|(seq, row)| (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(row))),
+    );
     rows.extend(loaded.acls.into_iter().map(|acl| (RowKey::Acl(Arc::new(acl)), RowValue::Acl)));
     let credentials = loaded.credentials.into_iter();
     rows.extend(
@@ -183,7 +203,7 @@ fn every_kind_of_row_comes_back_as_it_was_and_goes_when_it_is_removed() {
     }
     assert_eq!(rows_of(meta.load().unwrap()), every_row());
     let mut removed = Rows::default();
-    every_row().into_keys().filter(|key| *key != RowKey::Marks).for_each(|key| removed.put(key, None));
+    every_row().into_keys().filter(|key| *key != RowKey::IdCounters).for_each(|key| removed.put(key, None));
     meta.commit(&removed).unwrap();
     assert_eq!(rows_of(meta.load().unwrap()).len(), 1, "the marks alone are left");
 }
@@ -192,9 +212,10 @@ fn every_kind_of_row_comes_back_as_it_was_and_goes_when_it_is_removed() {
 fn owed_rows_come_in_the_order_of_their_decisions() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
-    let rows = [9, 2, 300].map(|seq| (RowKey::Owed(seq), RowValue::Owed(owed(&[(1, 1)], Outcome::Abort))));
+    let rows =
+        [9, 2, 300].map(|seq| (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(owed(&[(1, 1)], Outcome::Abort))));
     meta.commit(&put(rows)).unwrap();
-    let order: Vec<u64> = meta.load().unwrap().owed.into_iter().map(|(seq, _)| seq).collect();
+    let order: Vec<u64> = meta.load().unwrap().pending_markers.into_iter().map(|(seq, _)| seq).collect();
     assert_eq!(order, [2, 9, 300]);
 }
 
@@ -203,8 +224,8 @@ fn unstaging_comes_before_what_the_same_commit_stages() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let staged = |id: &str, part, order| {
-        let key = RowKey::Pending(id.into(), "g".into(), PartId(part));
-        (key, RowValue::Pending(Staged { order, position: position(1, "") }))
+        let key = RowKey::Pending(id.into(), "g".into(), PartitionId(part));
+        (key, RowValue::Pending(StagedOffset { order, position: position(1, "") }))
     };
     meta.commit(&put([staged("a", 1, 1), staged("a", 2, 2), staged("b", 1, 3)])).unwrap();
     let mut rows = put([staged("a", 5, 4)]);
@@ -231,7 +252,7 @@ fn starts_have_numbers_that_rise_and_only_a_closed_directory_is_clean() {
         ("first-id", -9_000, NUMBER + 61, true),
     ] {
         let (meta, boot, _) = open_at(root.path(), cluster, WALL_MS + after_ms).unwrap();
-        assert_eq!((boot.starts.this(), boot.clean, boot.cluster_id.as_str()), (number, closed, "first-id"));
+        assert_eq!((boot.starts.current(), boot.clean, boot.cluster_id.as_str()), (number, closed, "first-id"));
         closed = closes;
         if closes {
             Box::new(meta).close().unwrap();
@@ -251,11 +272,11 @@ fn starts_that_were_counted_are_known() {
     drop(meta);
     let (meta, boot, _) = open_at(root.path(), "", WALL_MS).unwrap();
     let known = |boot: &Boot| [0, 7, 8, NUMBER, NUMBER + 1, NUMBER + 2].map(|at| boot.starts.contains(at));
-    assert_eq!((boot.starts.this(), known(&boot)), (NUMBER, [true, true, false, true, false, false]));
+    assert_eq!((boot.starts.current(), known(&boot)), (NUMBER, [true, true, false, true, false, false]));
     meta.db.execute_batch("UPDATE boot SET incarnation = incarnation + 1").unwrap();
     drop(meta);
     let (_, boot, _) = open_at(root.path(), "", WALL_MS + 9_000).unwrap();
-    assert_eq!((boot.starts.this(), known(&boot)), (NUMBER + 9, [true, true, false, true, true, false]));
+    assert_eq!((boot.starts.current(), known(&boot)), (NUMBER + 9, [true, true, false, true, true, false]));
 }
 
 #[test]
@@ -263,19 +284,19 @@ fn commits_survive_a_kill_and_a_tidied_log() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, wal) = open(root.path()).unwrap();
     for n in 0..50 {
-        let key = RowKey::Offset("g".into(), PartId(n));
-        let committed = Committed { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        let key = RowKey::Offset("g".into(), PartitionId(n));
+        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
         meta.commit(&put([(key, RowValue::Offset(committed))])).unwrap();
         if n == 20 {
             checkpoint(&meta.db, &*meta.disk, "RESTART").unwrap();
         }
         wal.sync().unwrap();
     }
-    meta.tidy(true).unwrap();
+    meta.checkpoint_if_due(true).unwrap();
     assert_eq!(meta.written(), 50);
     drop(meta);
     let (meta, boot, _) = open(root.path()).unwrap();
-    assert_eq!(boot.found, Found::Data);
+    assert_eq!(boot.found, DirContents::Data);
     assert_eq!(meta.load().unwrap().offsets.len(), 50);
 }
 
@@ -285,8 +306,8 @@ fn the_front_of_the_log_holds_what_was_committed_by_then() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n: i64| {
-        let committed = Committed { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
-        put([(RowKey::Offset("g".into(), PartId(n)), RowValue::Offset(committed))])
+        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        put([(RowKey::Offset("g".into(), PartitionId(n)), RowValue::Offset(committed))])
     };
     // A longer log is written over from the front after a checkpoint: what is behind is of no worth, and looks like more.
     for (commits, moved) in [(40, false), (0, true), (3, false), (0, false), (1, true), (9, true)] {
@@ -296,7 +317,7 @@ fn the_front_of_the_log_holds_what_was_committed_by_then() {
         for _ in 0..commits {
             meta.commit(&row(i64::try_from(meta.written()).unwrap())).unwrap();
         }
-        let (bytes, written) = (meta.log_bytes().unwrap(), meta.written());
+        let (bytes, written) = (meta.wal_bytes().unwrap(), meta.written());
         assert_eq!(bytes == 0, moved && commits == 0, "{commits}");
         for _ in 0..5 {
             meta.commit(&row(i64::try_from(meta.written()).unwrap())).unwrap();
@@ -321,8 +342,8 @@ fn a_torn_write_ahead_log_loses_its_end_and_nothing_else() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n| {
-        let committed = Committed { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
-        (RowKey::Offset("g".into(), PartId(n)), RowValue::Offset(committed))
+        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        (RowKey::Offset("g".into(), PartitionId(n)), RowValue::Offset(committed))
     };
     checkpoint(&meta.db, &*meta.disk, "TRUNCATE").unwrap();
     meta.commit(&put([row(1)])).unwrap();
@@ -343,8 +364,8 @@ fn no_room_changes_nothing_and_goes_over() {
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n, bytes: usize| {
         let position = position(n, &"x".repeat(bytes));
-        let committed = Committed { order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
-        (RowKey::Offset("g".into(), PartId(n)), RowValue::Offset(committed))
+        let committed = StoredOffset { order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
+        (RowKey::Offset("g".into(), PartitionId(n)), RowValue::Offset(committed))
     };
     meta.commit(&put([row(1, 10)])).unwrap();
     let pages: i64 = meta.db.query_row("PRAGMA page_count", [], |row| row.get(0)).unwrap();
@@ -370,8 +391,8 @@ fn a_log_that_is_used_again_takes_commits_without_growing() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n| {
-        let committed = Committed { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
-        put([(RowKey::Offset("g".into(), PartId(1)), RowValue::Offset(committed))])
+        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        put([(RowKey::Offset("g".into(), PartitionId(1)), RowValue::Offset(committed))])
     };
     for n in 0..20 {
         meta.commit(&row(n)).unwrap();
@@ -380,8 +401,8 @@ fn a_log_that_is_used_again_takes_commits_without_growing() {
     let before = size();
     for n in 20..100 {
         if n % 20 == 0 {
-            assert!(meta.reuse_log().unwrap(), "{n}");
-            assert!(!meta.reuse_log().unwrap(), "{n}: nothing is left to gain");
+            assert!(meta.reuse_wal().unwrap(), "{n}");
+            assert!(!meta.reuse_wal().unwrap(), "{n}: nothing is left to gain");
         }
         meta.commit(&row(n)).unwrap();
         assert_eq!(size(), before, "{n}");
@@ -445,12 +466,13 @@ fn a_row_that_cannot_be_read_names_its_table() {
 
 #[test]
 fn bodies_cut_short_anywhere_are_refused() {
-    let (txn, owed) = (body::txn_bytes(&txn(open_txn())), body::owed_bytes(&owed(&[(1, 2), (3, 4)], Outcome::Commit)));
-    assert!(body::txn(&txn).is_some() && body::owed(&owed).is_some());
+    let (txn, owed) =
+        (body::txn_bytes(&txn(open_txn())), body::pending_markers_bytes(&owed(&[(1, 2), (3, 4)], Outcome::Commit)));
+    assert!(body::txn(&txn).is_some() && body::pending_markers(&owed).is_some());
     assert!((0..txn.len()).all(|cut| body::txn(&txn[..cut]).is_none()));
     let undated = owed.len() - 8;
-    assert!((0..owed.len()).filter(|cut| *cut != undated).all(|cut| body::owed(&owed[..cut]).is_none()));
-    let earlier = body::owed(&owed[..undated]).map(|owed| (owed.parts.len(), owed.decided_wall_ms));
+    assert!((0..owed.len()).filter(|cut| *cut != undated).all(|cut| body::pending_markers(&owed[..cut]).is_none()));
+    let earlier = body::pending_markers(&owed[..undated]).map(|owed| (owed.parts.len(), owed.decided_wall_ms));
     assert_eq!(earlier, Some((2, -1)), "as a release wrote it that did not store when it was decided");
     let client = body::client_bytes(&client(None, Some("b")));
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
@@ -520,11 +542,11 @@ fn an_unreadable_acl_or_credential_is_never_skipped() {
 }
 
 /// A store with a journal of `bytes`, after the replay of the one before.
-fn start(root: &Path, bytes: u64) -> Result<(Meta, Started), StoreError> {
+fn start(root: &Path, bytes: u64) -> Result<(Meta, OpenedJournal), StoreError> {
     let (mut meta, boot, _) = open(root)?;
-    let (disk, id) = (Arc::clone(&meta.disk), u64::try_from(boot.starts.this()).unwrap());
+    let (disk, id) = (Arc::clone(&meta.disk), u64::try_from(boot.starts.current()).unwrap());
     let started =
-        crate::store::journal::start(&disk, &Space::new(Arc::clone(&disk), Limits::OFF), &mut meta, id, bytes)?;
+        crate::store::journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, bytes)?;
     Ok((meta, started))
 }
 
@@ -546,8 +568,12 @@ fn lose_tail(meta: Meta, kept_bytes: u64) {
 
 #[test]
 fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
-    let topic =
-        Topic { id: TopicId([1; 16]), name: "t".into(), parts: vec![PartId(0)], settings: TopicSettings::default() };
+    let topic = Topic {
+        id: TopicId([1; 16]),
+        name: "t".into(),
+        parts: vec![PartitionId(0)],
+        settings: TopicSettings::default(),
+    };
     let mut rows = every_row();
     rows.retain(|key, _| access_rows().iter().all(|(access, _)| access != key));
     rows.insert(RowKey::Topic(topic.id), RowValue::Topic(topic.encode()));
@@ -559,10 +585,10 @@ fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
         let (mut meta, mut started) = start(root.path(), 1 << 20).unwrap();
         let mut lengths = Vec::new();
         for commit in rows.clone().into_iter().map(|row| put([row])).chain([last]) {
-            lengths.push(meta.log_bytes().unwrap());
+            lengths.push(meta.wal_bytes().unwrap());
             assert!(!commit_through(&mut started.journal, &mut meta, &commit));
         }
-        let shown = |rows: Loaded| (rows.topics.len(), rows_of(rows));
+        let shown = |rows: LoadedRows| (rows.topics.len(), rows_of(rows));
         let expected = shown(meta.load().unwrap());
         lose_tail(meta, lengths[kept]);
         assert!(shown(open(root.path()).unwrap().0.load().unwrap()) != expected, "{kept}: nothing was lost");
@@ -571,7 +597,7 @@ fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
 }
 
 fn debt(outcome: Outcome) -> Rows {
-    put([(RowKey::Owed(1), RowValue::Owed(owed(&[], outcome)))])
+    put([(RowKey::PendingMarkers(1), RowValue::PendingMarkers(owed(&[], outcome)))])
 }
 
 #[test]
@@ -581,14 +607,14 @@ fn the_journal_puts_no_older_row_over_a_newer_one() {
     commit_through(&mut started.journal, &mut meta, &debt(Outcome::Abort));
     meta.commit(&debt(Outcome::Commit)).unwrap();
     drop(meta);
-    assert_eq!(start(root.path(), 1 << 20).unwrap().1.rows.owed[0].1.outcome, Outcome::Commit);
+    assert_eq!(start(root.path(), 1 << 20).unwrap().1.rows.pending_markers[0].1.outcome, Outcome::Commit);
 }
 
 #[test]
 fn credentials_stay_out_of_the_journal_and_their_loss_is_noticed() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, mut started) = start(root.path(), 1 << 20).unwrap();
-    let before = meta.log_bytes().unwrap();
+    let before = meta.wal_bytes().unwrap();
     for (key, value) in access_rows() {
         for value in [Some(value), None] {
             let mut rows = debt(Outcome::Abort);
@@ -643,12 +669,12 @@ fn the_front_of_a_log_that_was_being_emptied_takes_nothing_back() {
     let open = || Meta::open(&disk, root.path(), ("cluster", 1_700_000_000_000)).unwrap().0;
     let mut meta = open();
     meta.commit(&debt(Outcome::Abort)).unwrap();
-    let front = meta.log_bytes().unwrap();
+    let front = meta.wal_bytes().unwrap();
     meta.commit(&debt(Outcome::Commit)).unwrap();
     faults.add(Rule::once(Operation::Sync, "meta.db-wal", Fault::Io));
     assert!(Box::new(meta).close().is_err(), "the stop ends just before the truncation");
     disk.open(Path::new("meta.db-wal")).unwrap().truncate(front).unwrap();
-    assert_eq!(open().load().unwrap().owed[0].1.outcome, Outcome::Commit);
+    assert_eq!(open().load().unwrap().pending_markers[0].1.outcome, Outcome::Commit);
 }
 
 #[test]
@@ -659,7 +685,7 @@ fn large_commits_do_not_make_the_write_ahead_log_long() {
         let mut rows = Rows::default();
         rows.put(RowKey::Group("g".into()), Some(RowValue::Group(vec![number; 128 << 10])));
         meta.commit(&rows).unwrap();
-        meta.tidy(false).unwrap();
+        meta.checkpoint_if_due(false).unwrap();
     }
     let bytes = std::fs::metadata(dir.path().join("meta.db-wal")).unwrap().len();
     assert!(bytes < 18 << 20, "{bytes} bytes after 32 MiB of commits");

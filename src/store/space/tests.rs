@@ -1,5 +1,5 @@
 use super::*;
-use crate::engine::ledger::rows::RowValue;
+use crate::engine::coordinator::rows::RowValue;
 use crate::store::disk::File;
 use crate::store::mem_disk::MemDisk;
 
@@ -19,9 +19,9 @@ fn full(disk: &MemDisk, name: &str, bytes: u64) {
 
 #[test]
 fn marks_go_by_the_disk_unless_they_are_set() {
-    let by_disk = Limits { reserve_bytes: 64 * MIB, ..Limits::default() };
-    let set = Limits { reserve_bytes: 0, low_bytes: Some(5), high_bytes: None };
-    let crossed = Limits { reserve_bytes: 1, low_bytes: Some(9), high_bytes: Some(3) };
+    let by_disk = SpaceLimits { reserve_bytes: 64 * MIB, ..SpaceLimits::default() };
+    let set = SpaceLimits { reserve_bytes: 0, low_bytes: Some(5), high_bytes: None };
+    let crossed = SpaceLimits { reserve_bytes: 1, low_bytes: Some(9), high_bytes: Some(3) };
     // Limits, size of the disk; low and high mark, reserve.
     let table = [
         (by_disk, 1000 * GIB, (256 * MIB, 512 * MIB, 64 * MIB)),
@@ -30,10 +30,14 @@ fn marks_go_by_the_disk_unless_they_are_set() {
         (by_disk, 1000 * MIB, (50 * MIB, 100 * MIB, 10 * MIB)),
         (set, GIB, (5, 10, 0)),
         (crossed, GIB, (9, 9, 1)),
-        (Limits::OFF, GIB, (0, 0, 0)),
+        (SpaceLimits::OFF, GIB, (0, 0, 0)),
     ];
     for (limits, capacity, (low, high, reserve)) in table {
-        assert_eq!(limits.marks(capacity), Marks { low, high, reserve }, "8.2: {limits:?} on {capacity}");
+        assert_eq!(
+            limits.thresholds(capacity),
+            SpaceThresholds { low, high, reserve },
+            "8.2: {limits:?} on {capacity}"
+        );
     }
 }
 
@@ -41,16 +45,16 @@ fn marks_go_by_the_disk_unless_they_are_set() {
 fn records_are_refused_below_the_low_mark_until_there_is_as_much_as_the_high_one_asks_for() {
     let disk = MemDisk::default();
     disk.set_capacity(1000);
-    let limits = Limits { reserve_bytes: 0, low_bytes: Some(100), high_bytes: Some(300) };
+    let limits = SpaceLimits { reserve_bytes: 0, low_bytes: Some(100), high_bytes: Some(300) };
     let space = Space::new(Arc::new(disk.clone()), limits);
-    assert_eq!(space.room(), Room::Ample, "before the first look");
-    use Room::{Ample, Low};
+    assert_eq!(space.level(), SpaceLevel::Ample, "before the first look");
+    use SpaceLevel::{Ample, Low};
     let steps = [(0, Ample), (900, Ample), (901, Low), (900, Low), (701, Low), (700, Ample), (900, Ample), (1000, Low)];
     for (used, room) in steps {
         write(&disk, "a", used).unwrap();
         disk.open(Path::new("a")).unwrap().truncate(used).unwrap();
         let measured = space.measure().unwrap();
-        assert_eq!((measured.free, measured.room, space.room()), (1000 - used, room, room), "8.2: {used} used");
+        assert_eq!((measured.free, measured.level, space.level()), (1000 - used, room, room), "8.2: {used} used");
         let alarms = space.alarms();
         assert_eq!(alarms.len(), usize::from(room == Low));
         for word in ["below 100 (storage.low_free_bytes)", "300 (storage.high_free_bytes)"] {
@@ -59,15 +63,15 @@ fn records_are_refused_below_the_low_mark_until_there_is_as_much_as_the_high_one
     }
     let disk = MemDisk::default();
     disk.set_capacity(0);
-    let space = Space::new(Arc::new(disk), Limits::OFF);
-    assert_eq!(space.measure().unwrap().room, Ample, "never, if it is turned off");
+    let space = Space::new(Arc::new(disk), SpaceLimits::OFF);
+    assert_eq!(space.measure().unwrap().level, Ample, "never, if it is turned off");
 }
 
 #[test]
 fn what_is_set_aside_is_written_in_full_given_up_once_and_made_again_when_there_is_plenty() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
-    let limits = Limits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
+    let limits = SpaceLimits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
     let space = Space::new(Arc::new(disk.clone()), limits);
     assert!(!space.spend_reserve().unwrap(), "there is none yet");
     assert!(!renewed(&space), "nothing was measured yet");
@@ -80,7 +84,7 @@ fn what_is_set_aside_is_written_in_full_given_up_once_and_made_again_when_there_
     full(&disk, "b", 1);
     assert!(space.spend_reserve().unwrap() && !space.spend_reserve().unwrap());
     write(&disk, "b", KIB).unwrap();
-    assert_eq!((space.times_spent(), space.room(), space.alarms().len()), (1, Room::Low, 2), "not for records");
+    assert_eq!((space.times_spent(), space.level(), space.alarms().len()), (1, SpaceLevel::Low, 2), "not for records");
     space.measure().unwrap();
     assert!(!renewed(&space), "3 KiB are no plenty");
     disk.remove(Path::new("a")).unwrap();
@@ -96,7 +100,7 @@ fn what_is_set_aside_is_written_in_full_given_up_once_and_made_again_when_there_
 fn a_start_without_what_should_be_set_aside_says_so_until_it_is_there() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
-    let limits = Limits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
+    let limits = SpaceLimits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
     let space = Space::new(Arc::new(disk.clone()), limits);
     space.measure().unwrap();
     assert!(space.alarms().is_empty(), "with plenty it is about to be made");
@@ -105,8 +109,8 @@ fn a_start_without_what_should_be_set_aside_says_so_until_it_is_there() {
     let next = Space::new(Arc::new(disk.clone()), limits);
     next.measure().unwrap();
     let alarms = next.alarms();
-    assert!(next.room() == Room::Ample && alarms.len() == 1 && alarms[0].contains(RESERVE), "{alarms:?}");
-    let without = Space::new(Arc::new(disk.clone()), Limits { reserve_bytes: 0, ..limits });
+    assert!(next.level() == SpaceLevel::Ample && alarms.len() == 1 && alarms[0].contains(RESERVE), "{alarms:?}");
+    let without = Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 0, ..limits });
     without.measure().unwrap();
     assert!(without.alarms().is_empty(), "none is wanted");
     disk.remove(Path::new("a")).unwrap();
@@ -116,9 +120,9 @@ fn a_start_without_what_should_be_set_aside_says_so_until_it_is_there() {
 
 fn renewed(space: &Space) -> bool {
     match space.renew_reserve().unwrap() {
-        Renewed::Made => true,
-        Renewed::NotDue => false,
-        Renewed::Failed(error) => panic!("{error}"),
+        ReserveRenewal::Created => true,
+        ReserveRenewal::NotDue => false,
+        ReserveRenewal::Failed(error) => panic!("{error}"),
     }
 }
 
@@ -127,11 +131,11 @@ fn what_could_not_be_set_aside_in_full_is_taken_back() {
     use crate::store::faults::{Fault, Operation, Rule};
     for (operation, after) in [(Operation::Write, 1), (Operation::Sync, 0), (Operation::Rename, 0)] {
         let disk = MemDisk::default();
-        let limits = Limits { reserve_bytes: 4 * MIB, ..Limits::OFF };
+        let limits = SpaceLimits { reserve_bytes: 4 * MIB, ..SpaceLimits::OFF };
         let space = Space::new(Arc::new(disk.clone()), limits);
         space.measure().unwrap();
         disk.faults().add(Rule { after, ..Rule::once(operation, "", Fault::NoSpace) });
-        assert!(matches!(space.renew_reserve(), Ok(Renewed::Failed(_))));
+        assert!(matches!(space.renew_reserve(), Ok(ReserveRenewal::Failed(_))));
         assert_eq!(disk.used_bytes(), 0, "{operation:?}");
         assert!(renewed(&space));
         // A directory is everybody's: that one ends the process.
@@ -142,11 +146,11 @@ fn what_could_not_be_set_aside_in_full_is_taken_back() {
 }
 
 #[test]
-fn what_an_earlier_process_left_half_made_or_too_small_is_made_anew() {
+fn what_an_earlier_process_left_half_made_or_too_small_is_made_again() {
     let disk = MemDisk::default();
     write(&disk, "reserve.bin.tmp", KIB).unwrap();
     write(&disk, RESERVE, KIB).unwrap();
-    let space = Space::new(Arc::new(disk.clone()), Limits { reserve_bytes: 4 * KIB, ..Limits::OFF });
+    let space = Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 4 * KIB, ..SpaceLimits::OFF });
     assert_eq!(disk.used_bytes(), KIB);
     space.measure().unwrap();
     assert!(renewed(&space) && !renewed(&space));
@@ -156,14 +160,14 @@ fn what_an_earlier_process_left_half_made_or_too_small_is_made_anew() {
 /// A store that writes so many bytes to a disk for each commit.
 struct Writing(MemDisk, u64, u64);
 
-impl LedgerStore for Writing {
+impl CoordinatorStore for Writing {
     fn commit(&mut self, _: &Rows) -> Result<u64, StoreError> {
         write(&self.0, &format!("commit-{}", self.1), self.2).map_err(|e| StoreError::from_write("commit", &e))?;
         self.1 += 1;
         Ok(self.1)
     }
 
-    fn tidy(&mut self, _: bool) -> Result<(), StoreError> {
+    fn checkpoint_if_due(&mut self, _: bool) -> Result<(), StoreError> {
         Ok(())
     }
 
@@ -180,14 +184,16 @@ impl LedgerStore for Writing {
 fn a_commit_that_finds_no_room_is_tried_once_more_with_what_was_set_aside() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
-    let space = Arc::new(Space::new(Arc::new(disk.clone()), Limits { reserve_bytes: 2 * KIB, ..Limits::OFF }));
+    let space =
+        Arc::new(Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 2 * KIB, ..SpaceLimits::OFF }));
     space.measure().unwrap();
     assert!(renewed(&space));
-    let mut store = Spared::new(Box::new(Writing(disk.clone(), 0, KIB)), Arc::clone(&space), Box::new(|| false));
+    let mut store =
+        StoreWithReserve::new(Box::new(Writing(disk.clone(), 0, KIB)), Arc::clone(&space), Box::new(|| false));
     write(&disk, "a", 998 * KIB).unwrap();
     let (mut decision, mut mark) = (Rows::default(), Rows::default());
-    decision.put(RowKey::Owed(1), None);
-    mark.put(RowKey::Marks, Some(RowValue::Marks(crate::engine::ledger::rows::Marks::default())));
+    decision.put(RowKey::PendingMarkers(1), None);
+    mark.put(RowKey::IdCounters, Some(RowValue::IdCounters(crate::engine::coordinator::rows::IdCounters::default())));
     assert!(matches!(store.commit(&mark), Err(StoreError::Full(_))), "8.2: not for every row");
     assert_eq!(store.commit(&decision).unwrap(), 1);
     disk.remove(Path::new("commit-0")).unwrap();
@@ -206,11 +212,12 @@ fn access_can_be_revoked_on_a_full_disk() {
     ] {
         let disk = MemDisk::default();
         disk.set_capacity(1000 * KIB);
-        let space = Arc::new(Space::new(Arc::new(disk.clone()), Limits { reserve_bytes: 2 * KIB, ..Limits::OFF }));
+        let space =
+            Arc::new(Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 2 * KIB, ..SpaceLimits::OFF }));
         space.measure().unwrap();
         assert!(renewed(&space));
         write(&disk, "a", 998 * KIB).unwrap();
-        let mut store = Spared::new(Box::new(Writing(disk, 0, KIB)), Arc::clone(&space), Box::new(|| false));
+        let mut store = StoreWithReserve::new(Box::new(Writing(disk, 0, KIB)), Arc::clone(&space), Box::new(|| false));
         let mut rows = Rows::default();
         rows.put(key, Some(value));
         assert_eq!((store.commit(&rows).unwrap(), space.times_spent()), (1, 1));
@@ -224,18 +231,18 @@ struct Looping {
     length: u64,
 }
 
-impl LedgerStore for Looping {
+impl CoordinatorStore for Looping {
     fn commit(&mut self, _: &Rows) -> Result<u64, StoreError> {
         self.room = self.room.checked_sub(1).ok_or_else(|| StoreError::Full("commit".to_owned()))?;
         self.written += 1;
         Ok(self.written)
     }
 
-    fn tidy(&mut self, _: bool) -> Result<(), StoreError> {
+    fn checkpoint_if_due(&mut self, _: bool) -> Result<(), StoreError> {
         Ok(())
     }
 
-    fn reuse_log(&mut self) -> Result<bool, StoreError> {
+    fn reuse_wal(&mut self) -> Result<bool, StoreError> {
         let gains = self.room < self.length;
         self.room = self.length;
         Ok(gains)
@@ -253,13 +260,14 @@ impl LedgerStore for Looping {
 #[test]
 fn a_full_disk_has_the_log_used_again_unless_a_backup_copies_it() {
     let disk = MemDisk::default();
-    let space = Arc::new(Space::new(Arc::new(disk), Limits { reserve_bytes: KIB, ..Limits::OFF }));
+    let space = Arc::new(Space::new(Arc::new(disk), SpaceLimits { reserve_bytes: KIB, ..SpaceLimits::OFF }));
     space.measure().unwrap();
     assert!(renewed(&space));
     let copied = Arc::new(AtomicBool::new(false));
     let kept = Arc::clone(&copied);
     let looping = Looping { written: 0, room: 3, length: 3 };
-    let mut store = Spared::new(Box::new(looping), Arc::clone(&space), Box::new(move || kept.load(Ordering::Relaxed)));
+    let mut store =
+        StoreWithReserve::new(Box::new(looping), Arc::clone(&space), Box::new(move || kept.load(Ordering::Relaxed)));
     let rows = Rows::default();
     for n in 1..=9 {
         assert_eq!(store.commit(&rows).unwrap(), n);

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn what_finds_no_room_or_no_collector_is_counted_once() {
-    let counts = Counts::default();
+    let counts = SpanCounts::default();
     assert!(counts.enter(2) && counts.enter(2));
     assert!(!counts.enter(2), "there is room for two");
     assert_eq!((counts.queued(), counts.take_dropped()), (2, 1));

@@ -6,15 +6,15 @@ use opentelemetry::trace::{Event, Span as _, Status, TraceContextExt, Tracer};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::{SdkTracer, Span};
 
-use super::{Decided, Marker, Track};
-use crate::engine::txn::end::Cause;
-use crate::engine::{Outcome, PartId, Producer, TopicName, TransactionalId};
+use super::{Decided, Marker, TxnTrace};
+use crate::engine::txn::end::EndCause;
+use crate::engine::{Outcome, PartitionId, Producer, TopicName, TransactionalId};
 use crate::metrics::FencingReason;
-use crate::runtime::post::MarkResult;
-use crate::runtime::tracks::Place;
+use crate::runtime::messages::MarkerStatus;
+use crate::runtime::tracks::NamedPartition;
 
 /// Whose transaction it is.
-pub(super) fn about(id: &TransactionalId, producer: Producer) -> [KeyValue; 4] {
+pub(super) fn txn_attributes(id: &TransactionalId, producer: Producer) -> [KeyValue; 4] {
     [
         KeyValue::new("messaging.system", "kafka"),
         KeyValue::new("kafka.transactional_id", id.to_string()),
@@ -24,20 +24,23 @@ pub(super) fn about(id: &TransactionalId, producer: Producer) -> [KeyValue; 4] {
 }
 
 /// How it ends, and why.
-pub(super) fn verdict(outcome: Outcome, cause: Cause) -> [KeyValue; 2] {
+pub(super) fn end_attributes(outcome: Outcome, cause: EndCause) -> [KeyValue; 2] {
     let outcome = match outcome {
         Outcome::Commit => "commit",
         Outcome::Abort => "abort",
     };
-    [KeyValue::new("oncelog.transaction.outcome", outcome), KeyValue::new("oncelog.transaction.cause", word(cause))]
+    [
+        KeyValue::new("oncelog.transaction.outcome", outcome),
+        KeyValue::new("oncelog.transaction.cause", cause_name(cause)),
+    ]
 }
 
-const fn word(cause: Cause) -> &'static str {
+const fn cause_name(cause: EndCause) -> &'static str {
     match cause {
-        Cause::Client => "client",
-        Cause::Timeout => "timeout",
-        Cause::NewOwner => "new_owner",
-        Cause::Admin => "admin",
+        EndCause::Client => "client",
+        EndCause::Timeout => "timeout",
+        EndCause::NewOwner => "new_owner",
+        EndCause::Admin => "admin",
     }
 }
 
@@ -53,23 +56,23 @@ pub(super) fn fenced(old: Producer, new: Producer, reason: FencingReason) -> Vec
 }
 
 /// Sends the spans of a transaction that is over, or that nothing more will be heard of.
-pub(super) fn send(tracer: &SdkTracer, track: Track, over: SystemTime) {
-    let Track { mut span, asked, earlier, decided, requests, producers, sealed, mut events, .. } = track;
+pub(super) fn send(tracer: &SdkTracer, track: TxnTrace, over: SystemTime) {
+    let TxnTrace { mut span, requested: asked, earlier, decided, requests, producers, sealed, mut events, .. } = track;
     let within = Context::new().with_remote_span_context(span.span_context().clone());
     // Without a decision there are no phases, and everything happened to the transaction as a whole.
     let later = if decided.is_some() { events.split_off(earlier.min(events.len())) } else { Vec::new() };
     let (whole, in_prepare): (Vec<Event>, Vec<Event>) = later.into_iter().partition(|event| event.name == "fenced");
     events.into_iter().chain(whole).for_each(|event| add(&mut span, event));
     if let Some(decided) = decided {
-        span.set_attributes(verdict(decided.outcome, decided.cause));
-        if decided.cause != Cause::Client {
-            span.set_status(Status::error(format!("aborted by the broker: {}", word(decided.cause))));
+        span.set_attributes(end_attributes(decided.outcome, decided.cause));
+        if decided.cause != EndCause::Client {
+            span.set_status(Status::error(format!("aborted by the broker: {}", cause_name(decided.cause))));
         }
         let partitions = i64::try_from(decided.partitions).unwrap_or(i64::MAX);
         span.set_attribute(KeyValue::new("kafka.partitions", partitions));
         let seals = sealed.into_iter().filter_map(|(part, at)| decided.sealed(part, at));
         let events = in_prepare.into_iter().chain(seals).collect();
-        phases(tracer, &within, (asked.unwrap_or(decided.at), over), (decided, events));
+        phases(tracer, &within, asked.unwrap_or(decided.at), over, decided, events);
     }
     for context in requests.into_iter().chain(producers) {
         span.add_link(context, Vec::new());
@@ -78,19 +81,21 @@ pub(super) fn send(tracer: &SdkTracer, track: Track, over: SystemTime) {
 }
 
 impl Decided {
-    fn sealed(&self, part: PartId, at: SystemTime) -> Option<Event> {
-        let Place { topic, index, .. } = &self.markers.get(&part)?.place;
-        Some(Event::new("sealed, and all before it on disk", at, named(topic, *index), 0))
+    fn sealed(&self, part: PartitionId, at: SystemTime) -> Option<Event> {
+        let NamedPartition { topic, index, .. } = &self.markers.get(&part)?.partition;
+        Some(Event::new("sealed, and all before it on disk", at, partition_attributes(topic, *index), 0))
     }
 }
 
 fn phases(
     tracer: &SdkTracer,
     within: &Context,
-    (asked, over): (SystemTime, SystemTime),
-    (decided, mut events): (Decided, Vec<Event>),
+    asked: SystemTime,
+    over: SystemTime,
+    decided: Decided,
+    mut events: Vec<Event>,
 ) {
-    let first_order = decided.first_order.unwrap_or(decided.at);
+    let first_order = decided.first_request.unwrap_or(decided.at);
     events.push(Event::new("decision stored", decided.at, Vec::new(), 0));
     let mut prepare = begin(tracer, within, "prepare", asked);
     events.into_iter().for_each(|event| add(&mut prepare, event));
@@ -103,41 +108,41 @@ fn phases(
     let mut markers = begin(tracer, within, "markers", first_order);
     let in_markers = within.with_remote_span_context(markers.span_context().clone());
     for marker in decided.markers.values() {
-        send_marker(tracer, &in_markers, marker, (first_order, over));
+        send_marker(tracer, &in_markers, marker, first_order, over);
     }
     markers.end_with_timestamp(written);
     let mut complete = begin(tracer, within, "complete", written);
-    for Marker { place, ended, .. } in decided.markers.into_values() {
+    for Marker { partition: place, ended, .. } in decided.markers.into_values() {
         if let Some((at, result)) = ended {
-            add(&mut complete, Event::new(how(result), at, named(&place.topic, place.index), 0));
+            add(&mut complete, Event::new(status_text(result), at, partition_attributes(&place.topic, place.index), 0));
         }
     }
     complete.end_with_timestamp(over);
 }
 
 /// From the order for a marker to its bytes in the log's file; that they are on disk is told with the last phase.
-fn send_marker(tracer: &SdkTracer, within: &Context, marker: &Marker, (first_order, over): (SystemTime, SystemTime)) {
-    let mut span = begin(tracer, within, "marker", marker.ordered.unwrap_or(first_order));
-    span.set_attributes(named(&marker.place.topic, marker.place.index));
+fn send_marker(tracer: &SdkTracer, within: &Context, marker: &Marker, first_order: SystemTime, over: SystemTime) {
+    let mut span = begin(tracer, within, "marker", marker.requested.unwrap_or(first_order));
+    span.set_attributes(partition_attributes(&marker.partition.topic, marker.partition.index));
     marker.failures.iter().cloned().for_each(|event| add(&mut span, event));
     match marker.ended {
-        Some((_, MarkResult::Synced)) => {}
-        Some((_, result)) => span.set_status(Status::error(how(result))),
+        Some((_, MarkerStatus::Synced)) => {}
+        Some((_, result)) => span.set_status(Status::error(status_text(result))),
         None => span.set_status(Status::error("not heard of again")),
     }
     span.end_with_timestamp(marker.appended.or(marker.ended.map(|(at, _)| at)).unwrap_or(over));
 }
 
-const fn how(result: MarkResult) -> &'static str {
+const fn status_text(result: MarkerStatus) -> &'static str {
     match result {
-        MarkResult::Synced => "marker on disk",
-        MarkResult::Gone => "partition deleted",
-        MarkResult::Parked => "partition damaged",
-        MarkResult::Failed(_) => "marker not written",
+        MarkerStatus::Synced => "marker on disk",
+        MarkerStatus::Gone => "partition deleted",
+        MarkerStatus::Parked => "partition damaged",
+        MarkerStatus::Failed(_) => "marker not written",
     }
 }
 
-fn named(topic: &TopicName, index: i32) -> Vec<KeyValue> {
+fn partition_attributes(topic: &TopicName, index: i32) -> Vec<KeyValue> {
     vec![
         KeyValue::new("messaging.destination.name", topic.to_string()),
         KeyValue::new("messaging.destination.partition.id", index.to_string()),

@@ -31,8 +31,8 @@ impl SpanProcessor for Kept {
     }
 }
 
-fn transactions(sampler: Sampler) -> (Transactions, Arc<Counts>, Receiver<SpanData>) {
-    let ((sender, spans), counts) = (channel(), Arc::new(Counts::default()));
+fn transactions(sampler: Sampler) -> (Transactions, Arc<SpanCounts>, Receiver<SpanData>) {
+    let ((sender, spans), counts) = (channel(), Arc::new(SpanCounts::default()));
     let provider = SdkTracerProvider::builder().with_span_processor(Kept(sender)).with_sampler(sampler).build();
     (Transactions::new(provider.tracer("test"), Arc::clone(&counts)), counts, spans)
 }
@@ -41,25 +41,25 @@ fn begun(id: &TransactionalId, number: u64) -> Moment<'_> {
     Moment::Begun { number, id, producer: OWNER, found_since_wall_ms: None }
 }
 
-const fn asked(number: u64, cause: Cause) -> Moment<'static> {
-    Moment::Asked { number, outcome: Outcome::Abort, cause }
+const fn asked(number: u64, cause: EndCause) -> Moment<'static> {
+    Moment::EndRequested { number, outcome: Outcome::Abort, cause }
 }
 
-const fn decided(number: u64, debt: Option<u64>, cause: Cause, places: &[Place]) -> Moment<'_> {
+const fn decided(number: u64, debt: Option<u64>, cause: EndCause, places: &[NamedPartition]) -> Moment<'_> {
     Moment::Decided { number, debt, outcome: Outcome::Abort, cause, places, partitions: places.len() }
 }
 
-fn places(count: i32) -> Vec<Place> {
-    let place = |index| Place { part: part(index), topic: TopicName::from("t"), index };
+fn places(count: i32) -> Vec<NamedPartition> {
+    let place = |index| NamedPartition { part: part(index), topic: TopicName::from("t"), index };
     (0..count).map(place).collect()
 }
 
-fn part(index: i32) -> PartId {
-    PartId(i64::from(index))
+fn part(index: i32) -> PartitionId {
+    PartitionId(i64::from(index))
 }
 
-fn heard(index: i32, result: MarkResult) -> Moment<'static> {
-    Moment::Marked { debt: 90, part: part(index), result }
+fn heard(index: i32, result: MarkerStatus) -> Moment<'static> {
+    Moment::MarkerReported { debt: 90, part: part(index), result }
 }
 
 /// Names of spans in the order of their ends, each with the names of its events.
@@ -75,41 +75,41 @@ fn shown(spans: &Receiver<SpanData>) -> Vec<String> {
 /// After these moments these spans were sent, and nothing is kept.
 fn check(what: &str, moments: &[Moment<'_>], wanted: &[&str]) {
     let (transactions, _, spans) = transactions(Sampler::AlwaysOn);
-    moments.iter().for_each(|moment| transactions.note(moment));
+    moments.iter().for_each(|moment| transactions.record(moment));
     assert_eq!(shown(&spans), wanted, "{what}");
-    let left = transactions.followed.lock();
-    assert!(left.by_number.is_empty() && left.by_id.is_empty() && left.by_debt.is_empty(), "{what}");
+    let left = transactions.traced.lock();
+    assert!(left.by_number.is_empty() && left.by_id.is_empty() && left.by_decision.is_empty(), "{what}");
 }
 
 #[test]
 fn what_becomes_of_moments() {
     let id = TransactionalId::from("a");
     let two = places(2);
-    let order = |index| Moment::Ordered { debt: 90, part: part(index) };
-    let append = |index| Moment::Appended { debt: 90, part: part(index) };
-    let over = Moment::Over { debt: 90 };
-    let full = MarkResult::Failed(Refusal::KafkaStorageError);
+    let order = |index| Moment::MarkerRequested { debt: 90, part: part(index) };
+    let append = |index| Moment::MarkerAppended { debt: 90, part: part(index) };
+    let over = Moment::Finished { debt: 90 };
+    let full = MarkerStatus::Failed(Refusal::KafkaStorageError);
     let fenced = Moment::Fenced { id: &id, old: OWNER, new: OWNER, reason: FencingReason::TimeoutBump };
     let table: &[(&str, Vec<Moment<'_>>, &[&str])] = &[
         (
             "offsets alone owe no marker",
-            vec![begun(&id, 1), asked(1, Cause::Client), decided(1, None, Cause::Client, &[])],
+            vec![begun(&id, 1), asked(1, EndCause::Client), decided(1, None, EndCause::Client, &[])],
             &["prepare asked, decision stored", "transaction"],
         ),
         (
             "a timeout, a full disk, a deleted partition",
             vec![
                 begun(&id, 1),
-                asked(1, Cause::Timeout),
+                asked(1, EndCause::Timeout),
                 Moment::Sealed { number: 1, part: part(0) },
                 fenced,
-                decided(1, DEBT, Cause::Timeout, &two),
+                decided(1, DEBT, EndCause::Timeout, &two),
                 order(0),
                 heard(0, full),
                 order(0),
                 append(0),
-                heard(1, MarkResult::Gone),
-                heard(0, MarkResult::Synced),
+                heard(1, MarkerStatus::Gone),
+                heard(0, MarkerStatus::Synced),
                 over,
             ],
             &[
@@ -125,16 +125,16 @@ fn what_becomes_of_moments() {
             "a decision that found no room is asked for again",
             vec![
                 begun(&id, 1),
-                asked(1, Cause::Client),
+                asked(1, EndCause::Client),
                 Moment::Undone { number: 1 },
-                asked(1, Cause::Client),
-                decided(1, None, Cause::Client, &[]),
+                asked(1, EndCause::Client),
+                decided(1, None, EndCause::Client, &[]),
             ],
             &["prepare asked, decision stored", "transaction asked, undone"],
         ),
         (
             "what was not begun here is not followed",
-            vec![asked(1, Cause::Client), decided(1, DEBT, Cause::Client, &two), order(0), over],
+            vec![asked(1, EndCause::Client), decided(1, DEBT, EndCause::Client, &two), order(0), over],
             &[],
         ),
     ];
@@ -145,11 +145,11 @@ fn what_becomes_of_moments() {
 fn a_stop_sends_what_is_open() {
     let (transactions, _, spans) = transactions(Sampler::AlwaysOn);
     let (open, decided_one) = (TransactionalId::from("open"), TransactionalId::from("decided"));
-    transactions.note(&begun(&open, 1));
-    transactions.note(&begun(&decided_one, 2));
+    transactions.record(&begun(&open, 1));
+    transactions.record(&begun(&decided_one, 2));
     let one = places(1);
-    transactions.note(&asked(2, Cause::Client));
-    transactions.note(&decided(2, DEBT, Cause::Client, &one));
+    transactions.record(&asked(2, EndCause::Client));
+    transactions.record(&decided(2, DEBT, EndCause::Client, &one));
     transactions.stop();
     let spans: Vec<SpanData> = spans.try_iter().collect();
     let roots: Vec<_> = spans.iter().filter(|span| span.parent_span_id == SpanId::INVALID).collect();
@@ -162,32 +162,32 @@ fn a_stop_sends_what_is_open() {
 fn memory_is_bounded() {
     let (transactions, counts, spans) = transactions(Sampler::AlwaysOn);
     let id = TransactionalId::from("a");
-    for number in 0..u64::try_from(FOLLOWED).unwrap() + 3 {
-        transactions.note(&begun(&id, number));
+    for number in 0..u64::try_from(MAX_TRACED).unwrap() + 3 {
+        transactions.record(&begun(&id, number));
     }
-    assert_eq!((transactions.followed.lock().by_number.len(), counts.take_dropped()), (FOLLOWED, 3));
+    assert_eq!((transactions.traced.lock().by_number.len(), counts.take_dropped()), (MAX_TRACED, 3));
     let context = transactions.context(&id).unwrap();
-    for _ in 0..LINKS + 5 {
+    for _ in 0..MAX_LINKS + 5 {
         let (request, other) = (context.clone(), context.clone());
         transactions.produced(&id, Some(&request), vec![other]);
     }
-    let last = u64::try_from(FOLLOWED).unwrap() - 1;
-    let many = places(i32::try_from(MARKERS).unwrap() + 9);
-    transactions.note(&decided(last, DEBT, Cause::Client, &many));
+    let last = u64::try_from(MAX_TRACED).unwrap() - 1;
+    let many = places(i32::try_from(MAX_MARKERS).unwrap() + 9);
+    transactions.record(&decided(last, DEBT, EndCause::Client, &many));
     assert_eq!(shown(&spans).len(), 0);
-    transactions.note(&Moment::Over { debt: 90 });
+    transactions.record(&Moment::Finished { debt: 90 });
     let spans: Vec<SpanData> = spans.try_iter().collect();
-    assert_eq!(spans.len(), MARKERS + 4);
-    assert_eq!(spans.last().unwrap().links.len(), LINKS + 1, "the same producer once");
+    assert_eq!(spans.len(), MAX_MARKERS + 4);
+    assert_eq!(spans.last().unwrap().links.len(), MAX_LINKS + 1, "the same producer once");
 }
 
 #[test]
 fn what_is_not_sampled_costs_nothing() {
     let (transactions, counts, spans) = transactions(Sampler::AlwaysOff);
     let id = TransactionalId::from("a");
-    transactions.note(&begun(&id, 1));
-    assert!(transactions.followed.lock().by_number.is_empty());
-    transactions.note(&asked(1, Cause::Client));
-    transactions.note(&decided(1, None, Cause::Client, &[]));
+    transactions.record(&begun(&id, 1));
+    assert!(transactions.traced.lock().by_number.is_empty());
+    transactions.record(&asked(1, EndCause::Client));
+    transactions.record(&decided(1, None, EndCause::Client, &[]));
     assert_eq!((shown(&spans).len(), counts.take_dropped()), (0, 0));
 }

@@ -33,7 +33,7 @@ const MAX_TEXT_BYTES: usize = 32767;
 
 /// What the guard found in a body it lets through.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Passed {
+pub struct BodySize {
     /// The bytes of the body; what is behind them is not part of the request.
     pub consumed: usize,
     /// The most that decoding will allocate, in bytes. Strings and records are slices of the frame and cost nothing.
@@ -45,7 +45,7 @@ pub struct Passed {
 /// # Errors
 /// When the body is not a request of this API and version, or would take too much memory. The connection is closed
 /// (V-104).
-pub fn check(api: Api, version: i16, body: &[u8]) -> Result<Passed, Malformed> {
+pub fn check(api: Api, version: i16, body: &[u8]) -> Result<BodySize, Malformed> {
     let mut walk = Walk {
         cursor: Cursor::new(body),
         version,
@@ -55,7 +55,7 @@ pub fn check(api: Api, version: i16, body: &[u8]) -> Result<Passed, Malformed> {
     };
     walk.shape(shapes::of(api))?;
     let consumed = body.len().saturating_sub(walk.cursor.remaining());
-    Ok(Passed { consumed, decoded_bytes: walk.decoded_bytes })
+    Ok(BodySize { consumed, decoded_bytes: walk.decoded_bytes })
 }
 
 struct Walk<'a> {
@@ -104,7 +104,7 @@ impl Walk<'_> {
                 self.cursor.take(length.saturating_mul(width)).map(drop)
             }
             Kind::TextList => {
-                self.reserve(length, self.text_width().least_bytes(), TEXT_BYTES)?;
+                self.reserve(length, self.text_width().min_bytes(), TEXT_BYTES)?;
                 for _ in 0..length {
                     let text = self.cursor.length(self.text_width())?;
                     self.text(text.ok_or(Malformed::ForbiddenNull)?)?;
@@ -112,7 +112,7 @@ impl Walk<'_> {
                 Ok(())
             }
             Kind::List(shape) => {
-                self.reserve(length, shape.least_bytes(self.version, self.flexible), STRUCT_BYTES)?;
+                self.reserve(length, shape.min_bytes(self.version, self.flexible), STRUCT_BYTES)?;
                 for _ in 0..length {
                     self.shape(shape)?;
                 }

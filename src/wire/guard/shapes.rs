@@ -46,7 +46,7 @@ impl Shape {
     }
 
     /// The fewest bytes that a value of this shape takes on the wire.
-    pub(super) fn least_bytes(&self, version: i16, flexible: bool) -> usize {
+    pub(super) fn min_bytes(&self, version: i16, flexible: bool) -> usize {
         let fields: usize = self
             .fields_in(version)
             .map(|field| match field.kind {

@@ -1,5 +1,5 @@
 use super::shapes::{Field, Kind, Shape, of};
-use super::{MAX_DECODED_BYTES, Malformed, Passed, STRUCT_BYTES, TEXT_BYTES, check};
+use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check};
 use crate::wire::Api;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
@@ -402,7 +402,7 @@ fn small_elements_do_not_multiply_into_much_memory() {
         body.freeze()
     };
     let most = topics(count);
-    let passed = Passed { consumed: most.len(), decoded_bytes: MAX_DECODED_BYTES };
+    let passed = BodySize { consumed: most.len(), decoded_bytes: MAX_DECODED_BYTES };
     assert_eq!(check(Api::Metadata, 0, &most), Ok(passed));
     assert_eq!(check(Api::Metadata, 0, &topics(count + 1)), Err(Malformed::TooManyElements));
 }

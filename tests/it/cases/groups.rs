@@ -165,18 +165,18 @@ fn c_75_members_go_on_after_a_restart() {
             joined.client = broker.connect();
             let (client, member) = (&mut joined.client, &joined.member);
             assert_eq!(client.heartbeat(GROUP, member), 0, "{id}, kill {kill}");
-            assert_eq!(client.offset_commit(GROUP, member, ("t", part, round)), 0, "{id}, kill {kill}");
+            assert_eq!(client.offset_commit(GROUP, member, "t", part, round), 0, "{id}, kill {kill}");
             for (generation, code) in [(generation - 1, 22), (generation + 1, 22)] {
                 let other = Member { generation, ..member.clone() };
-                assert_eq!(client.offset_commit(GROUP, &other, ("t", part, 99)), code, "{id}, kill {kill}");
+                assert_eq!(client.offset_commit(GROUP, &other, "t", part, 99), code, "{id}, kill {kill}");
                 assert_eq!(client.heartbeat(GROUP, &other), code, "{id}, kill {kill}");
             }
             let stranger = Member { id: "stranger".to_owned(), instance: None, ..member.clone() };
-            assert_eq!(client.offset_commit(GROUP, &stranger, ("t", part, 99)), 25, "{id}, kill {kill}");
-            assert_eq!(client.offset_fetch(GROUP, ("t", part), true), (0, round), "{id}, kill {kill}");
+            assert_eq!(client.offset_commit(GROUP, &stranger, "t", part, 99), 25, "{id}, kill {kill}");
+            assert_eq!(client.offset_fetch(GROUP, "t", part, true), (0, round), "{id}, kill {kill}");
         }
         let impostor = Member { id: ids[0].clone(), ..members[2].member.clone() };
-        assert_eq!(members[2].client.offset_commit(GROUP, &impostor, ("t", 2, 99)), 82, "kill {kill}");
+        assert_eq!(members[2].client.offset_commit(GROUP, &impostor, "t", 2, 99), 82, "kill {kill}");
         let synced = members[2].send_sync(&[]);
         assert_eq!(members[2].synced(synced).assignment.to_vec(), b"2", "kill {kill}");
     }
@@ -231,7 +231,7 @@ fn c_87_offsets_that_are_not_there() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 2), 0);
-    assert_eq!(client.offset_commit("some", &Member::default(), ("t", 1, 7)), 0);
+    assert_eq!(client.offset_commit("some", &Member::default(), "t", 1, 7), 0);
     for (group, committed) in [("some", 7), ("none", -1)] {
         for version in 1..=7 {
             let named =

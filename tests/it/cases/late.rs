@@ -15,7 +15,7 @@ const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
 
 /// A transaction of one record in each of two partitions.
-fn write(client: &mut Client, (id, owner): (&str, Pid), sequence: i32, value: &str) {
+fn write(client: &mut Client, id: &str, owner: Pid, sequence: i32, value: &str) {
     assert_eq!(client.add_partitions(id, owner, &[(FREE, 0), (FREE, 1)]), [0, 0]);
     for part in 0..2 {
         let batch = Batch::transactional(owner, sequence, 1).values(value, 1);
@@ -24,7 +24,7 @@ fn write(client: &mut Client, (id, owner): (&str, Pid), sequence: i32, value: &s
 }
 
 /// The markers of a partition: whose, and whether they commit.
-fn markers(client: &mut Client, (topic, part): (&str, i32)) -> Vec<(Pid, bool)> {
+fn markers(client: &mut Client, topic: &str, part: i32) -> Vec<(Pid, bool)> {
     let batches = client.fetch(topic, part, 0, ALL).batches();
     batches.iter().filter_map(|batch| Some((batch.producer, batch.marker?))).collect()
 }
@@ -36,16 +36,16 @@ fn c_01_a_late_end_ends_nothing_of_another_owner() {
     let (mut client, mut late) = (scene.connect(), scene.connect());
     for commit in [true, false] {
         let owner = client.owner("id");
-        write(&mut client, ("id", owner), 0, "a");
+        write(&mut client, "id", owner, 0, "a");
         client.end_txn_surely("id", owner, commit);
         assert_eq!(late.end_txn("id", owner, commit), 0, "it comes again, and nothing is open");
         assert_eq!(late.end_txn("id", owner, !commit), 48);
         let before = client.read_all(FREE, 0, COMMITTED);
         let next = client.owner("id");
-        write(&mut client, ("id", next), 0, "b");
+        write(&mut client, "id", next, 0, "b");
         for version in 0..=3 {
             let fenced = if version < 2 { 47 } else { 90 };
-            assert_eq!(late.end_in(version, ("id", owner), commit), fenced, "version {version}");
+            assert_eq!(late.end_in(version, "id", owner, commit), fenced, "version {version}");
         }
         assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"));
         assert_eq!(client.read_all(FREE, 0, COMMITTED), before, "it is not decided");
@@ -64,9 +64,9 @@ fn c_01_a_late_end_within_one_epoch_ends_the_next_transaction_as_a_whole() {
     let mut shown = vec!["first-0".to_owned()];
     for (n, (held, own)) in (0..).zip([(true, true), (true, false), (false, true), (false, false)]) {
         let (id, owner) = ("id", client.owner("id"));
-        write(&mut client, (id, owner), 0, &format!("a{n}"));
+        write(&mut client, id, owner, 0, &format!("a{n}"));
         client.end_txn_surely(id, owner, held);
-        write(&mut client, (id, owner), 1, &format!("b{n}"));
+        write(&mut client, id, owner, 1, &format!("b{n}"));
         assert_eq!(late.end_txn(id, owner, held), 0, "taken for the end of what is open");
         assert_eq!(client.produce(FREE, 0, Some(id), &Batch::transactional(owner, 2, 1)).code, 48, "it is told");
         assert_eq!(client.end_txn(id, owner, own), if held == own { 0 } else { 48 }, "and told again");
@@ -174,7 +174,7 @@ fn c_13_who_comes_next_ends_what_is_open_once() {
     settle(|| second.commit_transaction(CALL)).unwrap();
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "y"]);
     let expected = [(Pid { epoch: was.epoch + 1, ..was }, false), (owner, true)];
-    assert_eq!(markers(&mut client, (FREE, 0)), expected, "one abort, one commit");
+    assert_eq!(markers(&mut client, FREE, 0), expected, "one abort, one commit");
     drop(second);
     at_rest(&mut scene, Some(&clock));
 }
@@ -190,7 +190,7 @@ fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
         assert_eq!(client.add_partitions("id", owner, &[(HELD, 0)]), [0]);
         assert_eq!(client.add_offsets("id", owner, "group"), 0);
         assert_eq!(client.produce(HELD, 0, Some("id"), &Batch::transactional(owner, n, 1)).code, 0);
-        assert_eq!(client.txn_offset_commit(("id", owner), ("group", &nobody), (FREE, 0, done)), 0);
+        assert_eq!(client.txn_offset_commit("id", owner, "group", &nobody, (FREE, 0, done)), 0);
         scene.hold();
         let ending = client.send_end("id", owner, true);
         until("the decision", || other.state_of("id").as_deref() == Ok("PrepareCommit"));
@@ -208,7 +208,7 @@ fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
             51 => client.end_txn_surely("id", owner, true),
             code => panic!("EndTxn: {code}"),
         }
-        assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, done));
+        assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, done));
         assert_eq!(client.read_all(HELD, 0, COMMITTED).len(), usize::try_from(done + 1).unwrap(), "P2");
     }
     at_rest(&mut scene, None);
@@ -221,7 +221,7 @@ fn c_16_an_end_whose_answer_was_lost_is_asked_for_again() {
     let mut expected = Vec::new();
     for (n, commit) in (0..10).zip([true, false].into_iter().cycle()) {
         let owner = client.owner("id");
-        write(&mut client, ("id", owner), 0, &format!("txn{n}"));
+        write(&mut client, "id", owner, 0, &format!("txn{n}"));
         // The connection goes before the answer can be read.
         scene.connect().send_end("id", owner, commit);
         until("the outcome", || match scene.connect().end_txn("id", owner, commit) {
@@ -231,8 +231,8 @@ fn c_16_an_end_whose_answer_was_lost_is_asked_for_again() {
         });
         assert_eq!(client.end_txn("id", owner, !commit), 48, "the other decision");
         expected.push((owner, commit));
-        assert_eq!(markers(&mut client, (FREE, 0)), expected, "one marker, transaction {n}");
-        assert_eq!(markers(&mut client, (FREE, 1)), expected, "one marker, transaction {n}");
+        assert_eq!(markers(&mut client, FREE, 0), expected, "one marker, transaction {n}");
+        assert_eq!(markers(&mut client, FREE, 1), expected, "one marker, transaction {n}");
     }
     at_rest(&mut scene, None);
 }
@@ -257,7 +257,7 @@ fn c_34_an_owner_asked_for_twice() {
     for (version, fenced) in [(1, 47), (2, 90)] {
         assert_eq!(client.add_in(version, ("id", early), &[(FREE, 0)]), fenced);
     }
-    write(&mut client, ("id", later), 0, "later");
+    write(&mut client, "id", later, 0, "later");
     client.end_txn_surely("id", later, true);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "later-0"]);
     at_rest(&mut scene, None);
@@ -283,7 +283,7 @@ fn c_35_an_abort_after_the_timeout() {
     until("the broker's abort", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
     for version in 0..=3 {
         let fenced = if version < 2 { 47 } else { 90 };
-        assert_eq!(client.end_in(version, ("id", was), false), fenced, "never 48, version {version}");
+        assert_eq!(client.end_in(version, "id", was, false), fenced, "never 48, version {version}");
     }
     let aborted = librdkafka::abort(&producer);
     assert!(matches!(aborted, Err(Stop::StartOver(_))), "{aborted:?}");
@@ -300,20 +300,20 @@ fn c_53_a_commit_by_another_process() {
     let mut scene = Scene::new();
     let mut first = scene.connect();
     let owner = first.owner("id");
-    write(&mut first, ("id", owner), 0, "prepared");
+    write(&mut first, "id", owner, 0, "prepared");
     drop(first);
     let mut second = scene.connect();
     assert_eq!(second.end_txn("id", owner, true), 0);
     for part in 0..2 {
         assert_eq!(second.read_all(FREE, part, COMMITTED), ["first-0", "prepared-0"]);
     }
-    write(&mut second, ("id", owner), 1, "forgotten");
+    write(&mut second, "id", owner, 1, "forgotten");
     drop(second);
     let mut third = scene.connect();
     let next = third.owner("id");
     assert_eq!(next, Pid { epoch: owner.epoch + 2, ..owner }, "it was open all the time");
     for (version, fenced) in [(0, 47), (1, 47), (2, 90), (3, 90)] {
-        assert_eq!(third.end_in(version, ("id", owner), true), fenced, "version {version}");
+        assert_eq!(third.end_in(version, "id", owner, true), fenced, "version {version}");
     }
     assert_eq!(third.read_all(FREE, 0, COMMITTED), ["first-0", "prepared-0"], "nothing changed");
     at_rest(&mut scene, None);
@@ -328,7 +328,7 @@ fn c_23_a_wall_clock_that_jumps() {
     for step in steps {
         let owner = client.owner("id");
         step(&clock);
-        write(&mut client, ("id", owner), 0, "a");
+        write(&mut client, "id", owner, 0, "a");
         clock.set_wall(clock.now().wall_ms + 3_600_000);
         clock.advance(59_999);
         assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"), "only time that has passed counts");

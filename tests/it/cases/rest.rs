@@ -17,7 +17,7 @@ fn partitions() -> impl Iterator<Item = (&'static str, i32)> {
 }
 
 /// The producers that a partition knows.
-pub(super) fn producers(client: &mut Client, (topic, part): (&str, i32)) -> Vec<ProducerState> {
+pub(super) fn producers(client: &mut Client, topic: &str, part: i32) -> Vec<ProducerState> {
     let asked = TopicRequest::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let answer = client.call(0, &DescribeProducersRequest::default().with_topics(vec![asked]));
     let described = &answer.topics[0].partitions[0];
@@ -31,7 +31,7 @@ pub(super) fn nothing_is_open(client: &mut Client) {
         let mut end = |isolation| client.list_offsets(topic, part, LATEST, isolation).1;
         let (stable, end) = (end(Isolation::ReadCommitted), end(Isolation::ReadUncommitted));
         assert_eq!(stable, end, "the last stable offset of {topic}-{part}");
-        let known = producers(client, (topic, part));
+        let known = producers(client, topic, part);
         assert!(known.iter().all(|known| known.current_txn_start_offset == -1), "{topic}-{part}: {known:?}");
     }
     for state in client.call(0, &ListTransactionsRequest::default()).transaction_states {

@@ -53,7 +53,7 @@ fn c_21_empty_transactions() {
     send(&"x".repeat(2_000_000));
     assert_eq!(producer.context().failed(), 1, "it is too large");
     abort(&producer).unwrap();
-    // After a record that failed for good librdkafka may ask for one more abort, to begin its sequences anew.
+    // After a record that failed for good librdkafka may ask for one more abort, to begin its sequences again.
     until("the next one", || {
         settle(|| producer.begin_transaction()).unwrap();
         send("next");
@@ -74,7 +74,7 @@ fn c_21_an_end_without_anything_to_end() {
     let owner = client.owner("id");
     for version in 0..=3 {
         for commit in [true, false] {
-            assert_eq!(client.end_in(version, ("id", owner), commit), 48, "nothing was begun, version {version}");
+            assert_eq!(client.end_in(version, "id", owner, commit), 48, "nothing was begun, version {version}");
         }
     }
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 0)]), [0]);
@@ -133,7 +133,7 @@ fn c_22_the_first_epoch_is_forgotten_and_the_second_is_not() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// An id outlives its idle time as long as its transaction is open; then it goes, and can be taken anew.
+/// An id outlives its idle time as long as its transaction is open; then it goes, and can be taken again.
 #[test]
 fn c_36_an_id_with_an_open_transaction_is_not_forgotten() {
     let (mut scene, clock) = by_hand(|config| config.transactions.id_expiration_ms = 5_000);
@@ -151,7 +151,7 @@ fn c_36_an_id_with_an_open_transaction_is_not_forgotten() {
     for (id, was) in [("id", owner), ("idle", idle), ("made up", owner)] {
         for version in 0..=3 {
             assert_eq!(client.add_in(version, (id, was), &[(FREE, 0)]), 49, "{id}");
-            assert_eq!(client.end_in(version, (id, was), true), 49, "{id}");
+            assert_eq!(client.end_in(version, id, was, true), 49, "{id}");
         }
         let next = client.owner(id);
         assert_eq!(client.add_partitions(id, next, &[(FREE, 0)]), [0]);
@@ -213,9 +213,9 @@ fn c_38_a_crowd_of_producers_of_one_record() {
     assert_eq!(client.add_partitions("open", open, &[(FREE, 0)]), [0]);
     assert_eq!(client.produce(FREE, 0, Some("open"), &Batch::transactional(open, 0, 1)).code, 0);
     clock.advance(60_000);
-    assert_eq!(producers(&mut client, (FREE, 0)).len(), CROWD + 1);
+    assert_eq!(producers(&mut client, FREE, 0).len(), CROWD + 1);
     forget_the_idle(&mut client, &clock);
-    let left = producers(&mut client, (FREE, 0));
+    let left = producers(&mut client, FREE, 0);
     assert_eq!(left.iter().map(|known| known.producer_id.0).collect::<Vec<_>>(), [open.id], "open, so it stays");
     client.end_txn_surely("open", open, true);
     at_rest(&mut scene, Some(&clock));
@@ -256,23 +256,23 @@ fn c_44_an_offset_of_an_open_transaction_is_not_forgotten() {
         assert_eq!(client.add_offsets("id", owner, group), 0);
     }
     for group in ["old", "idle"] {
-        assert_eq!(client.offset_commit(group, &nobody, (FREE, 0, 3)), 0);
+        assert_eq!(client.offset_commit(group, &nobody, FREE, 0, 3), 0);
     }
     for group in ["new", "old"] {
-        assert_eq!(client.txn_offset_commit(("id", owner), (group, &nobody), (FREE, 0, 8)), 0);
+        assert_eq!(client.txn_offset_commit("id", owner, group, &nobody, (FREE, 0, 8)), 0);
     }
     clock.advance(8 * DAY_MS);
-    until("the idle one is forgotten", || client.offset_fetch("idle", (FREE, 0), true) == (0, -1));
+    until("the idle one is forgotten", || client.offset_fetch("idle", FREE, 0, true) == (0, -1));
     for (group, before) in [("new", -1), ("old", 3)] {
-        assert_eq!(client.offset_fetch(group, (FREE, 0), true), (88, -1), "{group}");
-        assert_eq!(client.offset_fetch(group, (FREE, 0), false), (0, before), "{group}");
+        assert_eq!(client.offset_fetch(group, FREE, 0, true), (88, -1), "{group}");
+        assert_eq!(client.offset_fetch(group, FREE, 0, false), (0, before), "{group}");
     }
     client.end_txn_surely("id", owner, true);
     clock.advance(DAY_MS);
     scene.crash_and_start(|parts| parts.clock = clock.clone());
     client = scene.connect();
     for group in ["new", "old"] {
-        assert_eq!(client.offset_fetch(group, (FREE, 0), true), (0, 8), "{group}");
+        assert_eq!(client.offset_fetch(group, FREE, 0, true), (0, 8), "{group}");
     }
     at_rest(&mut scene, Some(&clock));
 }
@@ -284,24 +284,24 @@ fn c_44_an_offset_deleted_under_a_transaction() {
     let mut client = scene.connect();
     let (owner, nobody) = (client.owner("id"), Member::default());
     for (again, after) in [(None, -1), (Some(9), 9)] {
-        assert_eq!(client.offset_commit("group", &nobody, (FREE, 0, 3)), 0);
+        assert_eq!(client.offset_commit("group", &nobody, FREE, 0, 3), 0);
         assert_eq!(client.add_offsets("id", owner, "group"), 0);
         let stage = |client: &mut Client, offset: i64| {
-            client.txn_offset_commit(("id", owner), ("group", &nobody), (FREE, 0, offset))
+            client.txn_offset_commit("id", owner, "group", &nobody, (FREE, 0, offset))
         };
         assert_eq!(stage(&mut client, 8), 0);
         let deleted = (0, vec![(FREE.to_owned(), vec![(0, 0)])]);
         assert_eq!(client.offset_delete("group", &[(FREE, &[0])]), deleted);
-        assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, -1), "nothing is pending");
+        assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, -1), "nothing is pending");
         if let Some(offset) = again {
             assert_eq!(stage(&mut client, offset), 0);
-            assert_eq!(client.offset_fetch("group", (FREE, 0), true), (88, -1));
+            assert_eq!(client.offset_fetch("group", FREE, 0, true), (88, -1));
         }
         client.end_txn_surely("id", owner, true);
-        assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, after));
+        assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, after));
         scene.crash_and_start(|_| {});
         client = scene.connect();
-        assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, after), "nor brought back");
+        assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, after), "nor brought back");
     }
     at_rest(&mut scene, None);
 }

@@ -17,7 +17,7 @@ use crate::raw::{Client, text};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 
-fn begin(client: &mut Client, (id, owner): (&str, Pid), value: &str) {
+fn begin(client: &mut Client, id: &str, owner: Pid, value: &str) {
     assert_eq!(client.add_partitions(id, owner, &[(FREE, 0)]), [0]);
     let batch = Batch::transactional(owner, 0, 2).values(value, 2);
     assert_eq!(client.produce(FREE, 0, Some(id), &batch).code, 0);
@@ -30,7 +30,7 @@ fn c_51_an_id_fenced_by_an_administrator() {
     let mut scene = Scene::new();
     let mut client = scene.connect();
     let owner = client.owner("id");
-    begin(&mut client, ("id", owner), "lost");
+    begin(&mut client, "id", owner, "lost");
     let mut admin = scene.connect();
     let mut codes = Vec::new();
     while codes.last() != Some(&0) {
@@ -41,7 +41,7 @@ fn c_51_an_id_fenced_by_an_administrator() {
     assert_eq!(client.end_txn("id", owner, true), 90);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0"], "and readers go on");
     let again = client.owner("id");
-    begin(&mut client, ("id", again), "kept");
+    begin(&mut client, "id", again, "kept");
     client.end_txn_surely("id", again, true);
     at_rest(&mut scene, None);
 }
@@ -69,10 +69,10 @@ fn c_52_transactions_and_producers_as_tools_see_them() {
     let [empty, open, committed, aborted, deciding] =
         ["empty", "open", "committed", "aborted", "deciding"].map(|id| client.owner(id));
     for (id, owner, commit) in [("committed", committed, true), ("aborted", aborted, false)] {
-        begin(&mut client, (id, owner), id);
+        begin(&mut client, id, owner, id);
         client.end_txn_surely(id, owner, commit);
     }
-    begin(&mut client, ("open", open), "open");
+    begin(&mut client, "open", open, "open");
     assert_eq!(client.add_partitions("deciding", deciding, &[(HELD, 1), (FREE, 1)]), [0, 0]);
     scene.hold();
     assert_eq!(client.end_txn("deciding", deciding, true), 51);
@@ -91,7 +91,7 @@ fn c_52_transactions_and_producers_as_tools_see_them() {
     assert_eq!(ids(&unknown), all[4..]);
     assert_eq!(unknown.unknown_state_filters, [text("ongoing"), text("Lost")]);
     check_described(&mut client, open);
-    let known = producers(&mut client, (FREE, 0));
+    let known = producers(&mut client, FREE, 0);
     let of = |owner: Pid| known.iter().find(|known| known.producer_id.0 == owner.id).unwrap();
     assert_eq!((of(open).last_sequence, of(open).current_txn_start_offset), (1, 7));
     let came = began..=Clock::system().now().wall_ms;
@@ -156,7 +156,8 @@ fn c_56_a_start_lets_nobody_in_before_it_knows_everything() {
         let staged = client.stage_in(
             n.rem_euclid(4).try_into().unwrap(),
             ("id", owner),
-            ("group", &Member::default()),
+            "group",
+            &Member::default(),
             (FREE, n, 1),
         );
         assert_eq!(staged, 0, "start {n}");
@@ -202,7 +203,7 @@ fn c_57_why_a_producer_was_fenced() {
         assert_eq!(counted(&server, label), 1, "{label}");
     };
     let first = client.owner("who");
-    begin(&mut client, ("who", first), "a");
+    begin(&mut client, "who", first, "a");
     let second = client.owner("who");
     let bumped = |owner: Pid| Pid { epoch: owner.epoch + 1, ..owner };
     expect("InitProducerId", "init_producer_id", (first, bumped(first)));
@@ -213,7 +214,7 @@ fn c_57_why_a_producer_was_fenced() {
     eventually("its abort", || (client.state_of("who").as_deref() == Ok("CompleteAbort")).then_some(()));
     expect("TimeoutBump", "timeout_bump", (third, bumped(third)));
     let fourth = client.owner("who");
-    begin(&mut client, ("who", fourth), "b");
+    begin(&mut client, "who", fourth, "b");
     assert_eq!(client.write_markers(fourth, false, &[(FREE, 0)]), [0]);
     expect("Admin", "admin", (fourth, bumped(fourth)));
     assert_eq!(fences(&server).len(), 4, "one line each: {:?}", fences(&server));

@@ -1,9 +1,9 @@
 //! Topics changed, records sent and transactions ended through the console.
 
 use oncelog::config::ListenerName;
-use oncelog::engine::partition::{Grant, MarkOrder};
+use oncelog::engine::partition::{Grant, MarkerRequest};
 use oncelog::engine::{Outcome, Producer};
-use oncelog::runtime::post::{PartLetter, Post};
+use oncelog::runtime::messages::{Outgoing, PartitionMessage};
 use serde_json::json;
 
 use super::{column, fields, open, with_topic};
@@ -90,10 +90,10 @@ fn a_transaction_that_no_coordinator_knows_is_ended() {
     let producer = Producer { id: lost.id, epoch: lost.epoch };
     let grant = Grant { txn: "lost".into(), producer, txn_no: 1 << 40, started_wall_ms: 0 };
     let part = inside.catalog().part_id("t", 0).unwrap();
-    inside.router().deliver(Post::Part(part, PartLetter::Grant(grant)));
+    inside.router().deliver(Outgoing::Partition(part, PartitionMessage::Grant(grant)));
     assert_eq!(client.produce("t", 0, Some("lost"), &Batch::transactional(lost, 0, 1)).code, 0);
     // An order about an earlier transaction writes nothing, and takes the permission away.
-    let order = MarkOrder {
+    let order = MarkerRequest {
         producer,
         outcome: Outcome::Abort,
         coordinator_epoch: 0,
@@ -101,7 +101,7 @@ fn a_transaction_that_no_coordinator_knows_is_ended() {
         txn_no: Some(1 << 40),
         redo: true,
     };
-    inside.router().deliver(Post::Part(part, PartLetter::Mark(vec![(1 << 41, order)])));
+    inside.router().deliver(Outgoing::Partition(part, PartitionMessage::WriteMarkers(vec![(1 << 41, order)])));
     let known = open(&mut client, "known", 1);
     let holder = || broker.get("partitions/blocked")["items"][0]["holder"].clone();
     assert_eq!(fields(&holder(), "producer_id transactional_id"), json!([lost.id, null]));

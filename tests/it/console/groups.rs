@@ -2,7 +2,7 @@
 
 use oncelog::clock::Clock;
 use oncelog::engine::Refusal;
-use oncelog::engine::ledger::progress::OffsetReset;
+use oncelog::engine::coordinator::progress::OffsetReset;
 use serde_json::json;
 
 use super::{fields, open, with_topic};
@@ -26,7 +26,7 @@ fn each_diagnosis_has_its_cause() {
     assert_eq!(seen(), json!(["well", 2, 3, 3]));
     clock.advance(2_000);
     assert_eq!(seen(), json!(["slow", 2, 3, 3]));
-    assert_eq!(client.offset_commit("g", &member, ("t", 0, 2)), 0);
+    assert_eq!(client.offset_commit("g", &member, "t", 0, 2), 0);
     assert_eq!(seen(), json!(["well", 0, 1, 1]), "a marker is no lag");
     let owner = open(&mut client, "second", 5);
     assert_eq!(seen(), json!(["held", 0, 1, 6]));
@@ -48,7 +48,7 @@ fn a_reset_changes_only_what_the_operator_saw() {
     let (broker, mut client) = with_topic(1);
     client.produce("t", 0, None, &Batch { timestamp: 100, ..Batch::plain(10) });
     let outside = Member { generation: -1, id: String::new(), instance: None };
-    assert_eq!(client.offset_commit("g", &outside, ("t", 0, 5)), 0);
+    assert_eq!(client.offset_commit("g", &outside, "t", 0, 5), 0);
     let reset = |dry_run: bool, item: &str, status| {
         let body = format!(r#"{{"dry_run": {dry_run}, "items": [{{"topic": "t", "partition": 0, {item}}}]}}"#);
         broker.call("POST /v1/groups/g/reset", &body, status)
@@ -62,7 +62,7 @@ fn a_reset_changes_only_what_the_operator_saw() {
         (false, r#""offset": 99"#, 200, 10),
     ] {
         reset(dry_run, item, status);
-        assert_eq!(client.offset_fetch("g", ("t", 0), false), (0, after), "{item}");
+        assert_eq!(client.offset_fetch("g", "t", 0, false), (0, after), "{item}");
     }
 
     // What changes between the console's look and the coordinator's step is refused there.

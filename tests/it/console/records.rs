@@ -123,7 +123,7 @@ fn partitions_are_merged_by_time_and_a_page_starts_where_it_is_told() {
     for (part, timestamp) in [(0, 10), (0, 30), (1, 20), (1, 40)] {
         client.produce("t", part, None, &Batch { timestamp, ..Batch::plain(2) });
     }
-    assert_eq!(client.delete_records(2, ("t", 0), 1), (0, 1));
+    assert_eq!(client.delete_records(2, "t", 0, 1), (0, 1));
     for (query, times) in [
         ("", json!([41, 40, 31, 30, 21, 20, 11])),
         ("from=oldest&search=E-1", json!([11, 21, 31, 41])),

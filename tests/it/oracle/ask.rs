@@ -19,7 +19,7 @@ use crate::raw::{Client, Sent, text};
 /// How long transactions of these tests may stay open.
 const TIMEOUT_MS: i32 = 60_000;
 
-fn end_request((id, producer): (&str, Pid), commit: bool) -> EndTxnRequest {
+fn end_request(id: &str, producer: Pid, commit: bool) -> EndTxnRequest {
     EndTxnRequest::default()
         .with_transactional_id(text(id).into())
         .with_producer_id(ProducerId(producer.id))
@@ -73,13 +73,13 @@ impl Client {
         self.call(version, &request).error_code
     }
 
-    pub(crate) fn end_in(&mut self, version: i16, (id, producer): (&str, Pid), commit: bool) -> i16 {
-        self.call(version, &end_request((id, producer), commit)).error_code
+    pub(crate) fn end_in(&mut self, version: i16, id: &str, producer: Pid, commit: bool) -> i16 {
+        self.call(version, &end_request(id, producer, commit)).error_code
     }
 
     /// EndTxn, to be answered later.
     pub(crate) fn send_end(&mut self, id: &str, producer: Pid, commit: bool) -> Sent {
-        self.send(3, &end_request((id, producer), commit))
+        self.send(3, &end_request(id, producer, commit))
     }
 
     pub(crate) fn received_end(&mut self, sent: Sent) -> i16 {
@@ -91,7 +91,8 @@ impl Client {
         &mut self,
         version: i16,
         (id, producer): (&str, Pid),
-        (group, member): (&str, &Member),
+        group: &str,
+        member: &Member,
         (topic, part, offset): (&str, i32, i64),
     ) -> i16 {
         let offset =

@@ -25,7 +25,7 @@ fn begin(client: &mut Client, id: &str) -> Pid {
         assert_eq!(client.produce(topic, 0, Some(id), &Batch::transactional(owner, 0, 1).values(id, 1)).code, 0);
     }
     assert_eq!(client.add_offsets(id, owner, "group"), 0);
-    assert_eq!(client.txn_offset_commit((id, owner), ("group", &Member::default()), (FREE, 0, 9)), 0);
+    assert_eq!(client.txn_offset_commit(id, owner, "group", &Member::default(), (FREE, 0, 9)), 0);
     owner
 }
 
@@ -46,7 +46,7 @@ fn check_over(client: &mut Client, id: &str, owner: Pid, commit: bool) {
         let all = if commit { vec!["first-0", record.as_str()] } else { vec!["first-0"] };
         assert_eq!(client.read_all(topic, 0, COMMITTED), all, "P2");
     }
-    assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, if commit { 9 } else { -1 }), "P2");
+    assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, if commit { 9 } else { -1 }), "P2");
 }
 
 /// T-718 row 1: data, no decision. It stays open, and its producer goes on.

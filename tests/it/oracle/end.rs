@@ -47,7 +47,7 @@ fn check(scene: &Scene, client: &mut Client, (version, line): &(i16, Line)) {
     let (standing, claim, commit, old, new) = *line;
     let id = scene.fresh_id();
     let owner = scene.bring(client, &id, standing);
-    let code = client.end_in(*version, (&id, claim.of(owner)), commit);
+    let code = client.end_in(*version, &id, claim.of(owner), commit);
     assert_eq!(code, if *version < 2 { old } else { new }, "T-253, version {version}: {line:?}");
     // Whoever asked in vain changed nothing.
     let shown = match standing {
@@ -78,11 +78,11 @@ fn an_open_transaction_ends_as_asked() {
     let mut client = scene.connect();
     for version in VERSIONS {
         let nobody = Claim::Other.of(scene.bring(&mut client, "x", Unknown));
-        assert_eq!(client.end_in(version, ("", nobody), COMMIT), 42, "T-253 step 1, version {version}");
+        assert_eq!(client.end_in(version, "", nobody, COMMIT), 42, "T-253 step 1, version {version}");
         for (commit, state) in [(COMMIT, "CompleteCommit"), (ABORT, "CompleteAbort")] {
             let id = scene.fresh_id();
             let owner = scene.bring(&mut client, &id, Ongoing);
-            assert_eq!(client.end_in(version, (&id, owner), commit), 0, "version {version}, {state}");
+            assert_eq!(client.end_in(version, &id, owner, commit), 0, "version {version}, {state}");
             assert_eq!(client.state_of(&id).as_deref(), Ok(state));
         }
     }
@@ -104,7 +104,7 @@ fn begin(client: &mut Client, (version, _, id): &Held) {
 
 fn ask_while_held(client: &mut Client, (version, commit, id): &Held) {
     let owner = client.who(id);
-    let mut end = |commit| client.end_in(*version, (id, owner), commit);
+    let mut end = |commit| client.end_in(*version, id, owner, commit);
     assert_eq!(end(*commit), 51, "the decision stands, its marker does not: {id}");
     assert_eq!(end(*commit), 51, "the same again: {id}");
     assert_eq!(end(!*commit), 51, "the other one: {id}");
@@ -116,7 +116,7 @@ fn ask_when_over(client: &mut Client, (version, commit, id): &Held) {
     let over = if *commit { "CompleteCommit" } else { "CompleteAbort" };
     until(over, || client.state_of(id).as_deref() == Ok(over));
     let owner = client.who(id);
-    let mut end = |commit| client.end_in(*version, (id, owner), commit);
+    let mut end = |commit| client.end_in(*version, id, owner, commit);
     assert_eq!([end(!*commit), end(*commit), end(*commit), end(!*commit)], [48, 0, 0, 48], "{id}");
 }
 

@@ -5,9 +5,9 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use oncelog::engine::ledger::rows::Rows;
+use oncelog::engine::coordinator::rows::Rows;
 use oncelog::store::StoreError;
-use oncelog::store::meta::LedgerStore;
+use oncelog::store::meta::CoordinatorStore;
 
 use super::{FREE, HELD, Scene, until};
 use crate::raw::Client;
@@ -17,11 +17,11 @@ use crate::raw::txn::Member;
 
 /// A store that has no room while it is told so.
 struct Crowded {
-    inner: Box<dyn LedgerStore>,
+    inner: Box<dyn CoordinatorStore>,
     full: Arc<AtomicBool>,
 }
 
-impl LedgerStore for Crowded {
+impl CoordinatorStore for Crowded {
     fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
         if self.full.load(Ordering::Acquire) {
             return Err(StoreError::Full("no room".to_owned()));
@@ -29,8 +29,8 @@ impl LedgerStore for Crowded {
         self.inner.commit(rows)
     }
 
-    fn tidy(&mut self, idle: bool) -> Result<(), StoreError> {
-        self.inner.tidy(idle)
+    fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
+        self.inner.checkpoint_if_due(idle)
     }
 
     fn written(&self) -> u64 {
@@ -45,13 +45,13 @@ impl LedgerStore for Crowded {
 fn crowded() -> (Scene, Arc<AtomicBool>) {
     let full = Arc::new(AtomicBool::new(false));
     let own = Arc::clone(&full);
-    let wrap = |inner| Box::new(Crowded { inner, full: own }) as Box<dyn LedgerStore>;
+    let wrap = |inner| Box::new(Crowded { inner, full: own }) as Box<dyn CoordinatorStore>;
     (Scene::on(|_| {}, move |parts| parts.wrap_store = Box::new(wrap)), full)
 }
 
 /// The order's sentence: a write that fails changes nothing, and the request is answered NOT_COORDINATOR.
 #[test]
-fn a_ledger_that_cannot_write_refuses_and_changes_nothing() {
+fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
     let (scene, full) = crowded();
     let mut client = scene.connect();
     let nobody = Member::default();
@@ -68,20 +68,20 @@ fn a_ledger_that_cannot_write_refuses_and_changes_nothing() {
         assert_eq!(client.add_in(version, ("id", owner), &[(FREE, 1)]), 16, "AddPartitionsToTxn {version}");
         assert_eq!(client.add_in(version, ("idle", idle), &[(FREE, 1)]), 16, "AddPartitionsToTxn {version}, first");
         assert_eq!(client.add_offsets_in(version, ("id", owner), "other"), 16, "AddOffsetsToTxn {version}");
-        let staged = client.stage_in(version, ("id", owner), ("group", &nobody), (FREE, 0, 9));
+        let staged = client.stage_in(version, ("id", owner), "group", &nobody, (FREE, 0, 9));
         assert_eq!(staged, 16, "TxnOffsetCommit {version}");
         for commit in [true, false] {
-            assert_eq!(client.end_in(version, ("id", owner), commit), 16, "EndTxn {version}");
+            assert_eq!(client.end_in(version, "id", owner, commit), 16, "EndTxn {version}");
         }
     }
-    assert_eq!(client.offset_commit("group", &nobody, (FREE, 0, 5)), 16, "OffsetCommit");
+    assert_eq!(client.offset_commit("group", &nobody, FREE, 0, 5), 16, "OffsetCommit");
     check_unchanged(&mut client, owner, idle);
     full.store(false, Ordering::Release);
     check_unchanged(&mut client, owner, idle);
-    assert_eq!(client.txn_offset_commit(("id", owner), ("group", &nobody), (FREE, 0, 9)), 0);
+    assert_eq!(client.txn_offset_commit("id", owner, "group", &nobody, (FREE, 0, 9)), 0);
     assert_eq!(client.end_txn("id", owner, true), 0);
     assert_eq!(client.read_all(FREE, 0, Isolation::ReadCommitted), ["first-0", "value-0", "value-0", "value-0"]);
-    assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, 9));
+    assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, 9));
     assert_eq!(client.owner("idle"), Pid { epoch: idle.epoch + 1, ..idle }, "no epoch was used up");
     assert_eq!(client.owner("new").epoch, 0);
 }
@@ -91,7 +91,7 @@ fn check_unchanged(client: &mut Client, owner: Pid, idle: Pid) {
     assert_eq!((client.state_of("id").as_deref(), client.who("id")), (Ok("Ongoing"), owner));
     assert_eq!((client.state_of("idle").as_deref(), client.who("idle")), (Ok("Empty"), idle));
     assert_eq!(client.state_of("new"), Err(105));
-    assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, -1));
+    assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, -1));
     let fetched = client.fetch(FREE, 0, 0, Isolation::ReadCommitted);
     assert_eq!(fetched.last_stable, 1);
     assert_eq!(client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code, 48, "not added");
@@ -146,7 +146,7 @@ fn a_marker_that_cannot_be_written_is_tried_again() {
     until("the first try", || scraped(&scene, RETRIES) >= tries);
     for pause in [10, 20, 40, 80, 160, 320, 640, 1_000, 1_000] {
         clock.advance(pause - 1);
-        // The ledger has looked at the clock since: it has taken a turn for this.
+        // The coordinator has looked at the clock since: it has taken a turn for this.
         assert_eq!(client.state_of("id").as_deref(), Ok("PrepareCommit"));
         assert_eq!(client.state_of("id").as_deref(), Ok("PrepareCommit"));
         assert!(scraped(&scene, RETRIES) <= tries, "before {pause} ms have gone by");

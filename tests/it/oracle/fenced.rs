@@ -35,7 +35,7 @@ const FENCED: Codes = Codes { produce: 47, add: 90, add_old: 47, stage: 47, init
 const FORGOTTEN: Codes = Codes { produce: 49, add: 49, add_old: 49, stage: 49, init: 0, init_old: 0 };
 
 /// Asks with what was the owner's, everywhere.
-fn check(client: &mut Client, id: &str, was: Pid, (why, codes): (Why, &Codes)) {
+fn check(client: &mut Client, id: &str, was: Pid, why: Why, codes: &Codes) {
     let nobody = Member::default();
     for version in 3..=9 {
         for part in [0, 1] {
@@ -47,10 +47,10 @@ fn check(client: &mut Client, id: &str, was: Pid, (why, codes): (Why, &Codes)) {
         let code = if version < 2 { codes.add_old } else { codes.add };
         assert_eq!(client.add_in(version, (id, was), &[(FREE, 0)]), code, "T-607b, {why:?}, version {version}");
         assert_eq!(client.add_offsets_in(version, (id, was), "group"), code, "T-607b, {why:?}, version {version}");
-        let staged = client.stage_in(version, (id, was), ("group", &nobody), (FREE, 0, 1));
+        let staged = client.stage_in(version, (id, was), "group", &nobody, (FREE, 0, 1));
         assert_eq!(staged, codes.stage, "T-607c, {why:?}, version {version}");
         for commit in [true, false] {
-            assert_eq!(client.end_in(version, (id, was), commit), code, "T-607d, {why:?}, version {version}");
+            assert_eq!(client.end_in(version, id, was, commit), code, "T-607d, {why:?}, version {version}");
         }
     }
     if why == Why::Expired {
@@ -77,10 +77,10 @@ fn when_its_transaction_timed_out() {
     clock.advance(60_001);
     until("it is aborted", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
     assert_eq!(client.who("id"), Pid { epoch: was.epoch + 1, ..was }, "T-603");
-    check(&mut client, "id", was, (Why::TimedOut, &FENCED));
+    check(&mut client, "id", was, Why::TimedOut, &FENCED);
     // T-607i.
     assert_eq!(client.init_in(4, Some("id"), NOBODY), (0, Pid { epoch: was.epoch + 2, ..was }));
-    check(&mut client, "id", was, (Why::TimedOut, &FENCED));
+    check(&mut client, "id", was, Why::TimedOut, &FENCED);
 }
 
 #[test]
@@ -90,22 +90,22 @@ fn when_another_instance_came() {
     let was = begin(&mut client, "open");
     let now = client.owner("open");
     assert_eq!(now, Pid { epoch: was.epoch + 2, ..was }, "T-140");
-    check(&mut client, "open", was, (Why::Replaced, &FENCED));
+    check(&mut client, "open", was, Why::Replaced, &FENCED);
     let was = begin(&mut client, "idle");
     client.end_txn_surely("idle", was, true);
     let now = client.owner("idle");
     assert_eq!(now, Pid { epoch: was.epoch + 1, ..was }, "T-122");
-    check(&mut client, "idle", was, (Why::ReplacedIdle, &FENCED));
+    check(&mut client, "idle", was, Why::ReplacedIdle, &FENCED);
     // The new owner works, and what the old one sent has changed nothing (P4).
     assert_eq!(client.add_partitions("idle", now, &[(FREE, 0)]), [0]);
     assert_eq!(client.produce(FREE, 0, Some("idle"), &Batch::transactional(now, 0, 1).values("new", 1)).code, 0);
-    check(&mut client, "idle", was, (Why::Replaced, &FENCED));
+    check(&mut client, "idle", was, Why::Replaced, &FENCED);
     assert_eq!(client.end_txn("idle", now, true), 0);
     let shown = client.read_all(FREE, 0, Isolation::ReadCommitted);
     assert_eq!(shown.last().map(String::as_str), Some("new-0"), "P4");
     // T-607i: it may come again as a new instance, and fences the other by that.
     let again = client.owner("idle");
-    check(&mut client, "idle", now, (Why::ReplacedIdle, &FENCED));
+    check(&mut client, "idle", now, Why::ReplacedIdle, &FENCED);
     assert_eq!(again.epoch, now.epoch + 1);
 }
 
@@ -123,7 +123,7 @@ fn when_its_id_was_forgotten() {
         clock.advance(60_000);
         client.state_of("id") == Err(105)
     });
-    check(&mut client, "id", was, (Why::Expired, &FORGOTTEN));
+    check(&mut client, "id", was, Why::Expired, &FORGOTTEN);
     let (code, new) = client.init_in(4, Some("id"), was);
     assert_eq!((code, new.epoch), (0, 0), "T-119");
     assert_ne!(new.id, was.id, "T-613");
@@ -147,10 +147,10 @@ fn while_its_abort_is_carried_out() {
             let fenced = if version < 2 { 47 } else { 90 };
             assert_eq!(client.add_in(version, ("id", was), &[(FREE, 1)]), 51, "row b");
             assert_eq!(client.add_offsets_in(version, ("id", was), "group"), 51, "row b");
-            let staged = client.stage_in(version, ("id", was), ("group", &Member::default()), (FREE, 0, 1));
+            let staged = client.stage_in(version, ("id", was), "group", &Member::default(), (FREE, 0, 1));
             assert_eq!(staged, 47, "row c");
             for commit in [true, false] {
-                assert_eq!(client.end_in(version, ("id", was), commit), fenced, "row d");
+                assert_eq!(client.end_in(version, "id", was, commit), fenced, "row d");
             }
         }
         for version in 3..=4 {
@@ -160,7 +160,7 @@ fn while_its_abort_is_carried_out() {
         scene.release();
         until("it is over", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
     });
-    check(&mut client, "id", was, (Why::TimedOut, &FENCED));
+    check(&mut client, "id", was, Why::TimedOut, &FENCED);
 }
 
 /// Lets time go by, a little at a step, while `doing` is done.

@@ -39,7 +39,7 @@ fn check(scene: &Scene, client: &mut Client, (version, line): &(i16, Line)) {
     let id = scene.fresh_id();
     let owner = scene.bring(client, &id, standing);
     let who = (id.as_str(), claim.of(owner));
-    let said = client.stage_in(*version, who, (group, &Member::default()), (FREE, 0, 7));
+    let said = client.stage_in(*version, who, group, &Member::default(), (FREE, 0, 7));
     assert_eq!(said, code, "T-243, version {version}: {line:?}");
 }
 
@@ -59,7 +59,7 @@ fn unknown_partitions() {
     let nobody = Claim::Other.of(client.owner("id"));
     for version in 0..=3 {
         for at in [("none", 0, 1), (FREE, 99, 1)] {
-            let said = client.stage_in(version, ("id", nobody), ("group", &Member::default()), at);
+            let said = client.stage_in(version, ("id", nobody), "group", &Member::default(), at);
             assert_eq!(said, 3, "version {version}: {at:?}");
         }
     }
@@ -143,7 +143,7 @@ fn make(scene: &Scene, client: &mut Client, id: &str, group: Group) -> (Member, 
     let member = match group {
         Absent => return (Member::default(), None),
         Simple => {
-            assert_eq!(client.offset_commit(id, &Member::default(), (FREE, 0, 1)), 0);
+            assert_eq!(client.offset_commit(id, &Member::default(), FREE, 0, 1), 0);
             return (Member::default(), None);
         }
         Static => client.join_alone(id, Some("instance")),
@@ -184,15 +184,15 @@ fn check_fencing(scene: &Scene, client: &mut Client, line: &(Group, Says, i16)) 
     let owner = client.owner(&id);
     assert_eq!(client.add_offsets(&id, owner, &group_id), 0);
     let who = (id.as_str(), owner);
-    assert_eq!(client.stage_in(3, who, (&group_id, &said(&member, says)), (FREE, 0, 7)), code, "T-244: {line:?}");
-    let pending = client.offset_fetch(&group_id, (FREE, 0), true).0;
+    assert_eq!(client.stage_in(3, who, &group_id, &said(&member, says), (FREE, 0, 7)), code, "T-244: {line:?}");
+    let pending = client.offset_fetch(&group_id, FREE, 0, true).0;
     assert_eq!(pending, if code == 0 { 88 } else { 0 }, "X-93, T-821: {line:?}");
     for version in 0..=2 {
-        let code = client.stage_in(version, who, (&group_id, &Member::default()), (FREE, 0, 8));
+        let code = client.stage_in(version, who, &group_id, &Member::default(), (FREE, 0, 8));
         assert_eq!(code, 0, "T-244: old versions name nobody: {line:?}");
     }
     client.end_txn_surely(&id, owner, true);
-    assert_eq!(client.offset_fetch(&group_id, (FREE, 0), true), (0, 8), "T-247: the last one wins: {line:?}");
+    assert_eq!(client.offset_fetch(&group_id, FREE, 0, true), (0, 8), "T-247: the last one wins: {line:?}");
 }
 
 #[test]
@@ -208,20 +208,20 @@ fn offsets_move_with_a_commit_alone() {
     let mut client = scene.connect();
     let (group, nobody) = ("group", Member::default());
     let owner = client.owner("id");
-    assert_eq!(client.offset_commit(group, &nobody, (FREE, 0, 5)), 0);
+    assert_eq!(client.offset_commit(group, &nobody, FREE, 0, 5), 0);
     for (commit, stage, before, after) in [(false, 8, 5, 5), (true, 9, 5, 9), (false, 4, 9, 9), (true, 2, 9, 2)] {
         assert_eq!(client.add_offsets("id", owner, group), 0);
-        assert_eq!(client.txn_offset_commit(("id", owner), (group, &nobody), (FREE, 0, 77)), 0);
-        assert_eq!(client.txn_offset_commit(("id", owner), (group, &nobody), (FREE, 0, stage)), 0);
-        assert_eq!(client.offset_fetch(group, (FREE, 0), true), (88, -1), "C-43");
-        assert_eq!(client.offset_fetch(group, (FREE, 0), false), (0, before), "C-43: the old one, unstable or not");
+        assert_eq!(client.txn_offset_commit("id", owner, group, &nobody, (FREE, 0, 77)), 0);
+        assert_eq!(client.txn_offset_commit("id", owner, group, &nobody, (FREE, 0, stage)), 0);
+        assert_eq!(client.offset_fetch(group, FREE, 0, true), (88, -1), "C-43");
+        assert_eq!(client.offset_fetch(group, FREE, 0, false), (0, before), "C-43: the old one, unstable or not");
         client.end_txn_surely("id", owner, commit);
         for stable in [true, false] {
-            assert_eq!(client.offset_fetch(group, (FREE, 0), stable), (0, after), "C-14, commit {commit}");
+            assert_eq!(client.offset_fetch(group, FREE, 0, stable), (0, after), "C-14, commit {commit}");
         }
         scene.crash_and_start(|_| {});
         client = scene.connect();
-        assert_eq!(client.offset_fetch(group, (FREE, 0), true), (0, after), "P1, P2, commit {commit}");
+        assert_eq!(client.offset_fetch(group, FREE, 0, true), (0, after), "P1, P2, commit {commit}");
     }
 }
 
@@ -233,11 +233,11 @@ fn a_later_plain_commit_wins() {
     let (group, nobody) = ("group", Member::default());
     let owner = client.owner("id");
     assert_eq!(client.add_offsets("id", owner, group), 0);
-    assert_eq!(client.txn_offset_commit(("id", owner), (group, &nobody), (FREE, 0, 8)), 0);
-    assert_eq!(client.offset_commit(group, &nobody, (FREE, 0, 3)), 0, "T-248");
-    assert_eq!(client.offset_fetch(group, (FREE, 0), false), (0, 3), "T-248");
+    assert_eq!(client.txn_offset_commit("id", owner, group, &nobody, (FREE, 0, 8)), 0);
+    assert_eq!(client.offset_commit(group, &nobody, FREE, 0, 3), 0, "T-248");
+    assert_eq!(client.offset_fetch(group, FREE, 0, false), (0, 3), "T-248");
     client.end_txn_surely("id", owner, true);
-    assert_eq!(client.offset_fetch(group, (FREE, 0), true), (0, 3), "T-823, X-11");
+    assert_eq!(client.offset_fetch(group, FREE, 0, true), (0, 3), "T-823, X-11");
 }
 
 /// Offsets show with the markers, not before: who reads on from them finds the records that go with them.
@@ -249,12 +249,12 @@ fn decided_offsets_wait_for_the_markers() {
     let nobody = Member::default();
     assert_eq!(client.add_partitions("id", owner, &[(HELD, 0)]), [0]);
     assert_eq!(client.add_offsets("id", owner, "group"), 0);
-    assert_eq!(client.txn_offset_commit(("id", owner), ("group", &nobody), (FREE, 0, 8)), 0);
+    assert_eq!(client.txn_offset_commit("id", owner, "group", &nobody, (FREE, 0, 8)), 0);
     scene.hold();
     assert_eq!(client.end_txn("id", owner, true), 51);
-    assert_eq!(client.offset_fetch("group", (FREE, 0), true), (88, -1));
-    assert_eq!(client.offset_fetch("group", (FREE, 0), false), (0, -1));
+    assert_eq!(client.offset_fetch("group", FREE, 0, true), (88, -1));
+    assert_eq!(client.offset_fetch("group", FREE, 0, false), (0, -1));
     scene.release();
-    super::until("the offset shows", || client.offset_fetch("group", (FREE, 0), true) == (0, 8));
-    assert_eq!(client.offset_fetch("group", (FREE, 0), false), (0, 8));
+    super::until("the offset shows", || client.offset_fetch("group", FREE, 0, true) == (0, 8));
+    assert_eq!(client.offset_fetch("group", FREE, 0, false), (0, 8));
 }

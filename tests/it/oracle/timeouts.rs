@@ -18,14 +18,14 @@ fn begin(client: &mut Client, id: &str) -> Pid {
     assert_eq!(client.add_partitions(id, owner, &[(FREE, 0)]), [0]);
     assert_eq!(client.add_offsets(id, owner, "group"), 0);
     assert_eq!(client.produce(FREE, 0, Some(id), &Batch::transactional(owner, 0, 1)).code, 0);
-    assert_eq!(client.txn_offset_commit((id, owner), ("group", &Member::default()), (FREE, 0, 9)), 0);
+    assert_eq!(client.txn_offset_commit(id, owner, "group", &Member::default(), (FREE, 0, 9)), 0);
     owner
 }
 
 fn check_open(client: &mut Client, id: &str, when: &str) {
     assert_eq!(client.state_of(id).as_deref(), Ok("Ongoing"), "{when}");
     assert_eq!(client.list_offsets(FREE, 0, LATEST, COMMITTED).1, 1, "P3, {when}");
-    assert_eq!(client.offset_fetch("group", (FREE, 0), true).0, 88, "{when}");
+    assert_eq!(client.offset_fetch("group", FREE, 0, true).0, 88, "{when}");
 }
 
 fn check_aborted(client: &mut Client, id: &str, was: Pid) {
@@ -36,7 +36,7 @@ fn check_aborted(client: &mut Client, id: &str, was: Pid) {
     assert_eq!(fetched.aborted, Some(vec![(was.id, 1)]));
     let markers: Vec<_> = fetched.batches().iter().filter(|batch| batch.marker.is_some()).map(|b| b.producer).collect();
     assert_eq!(markers, [Pid { epoch: was.epoch + 1, ..was }], "T-404: the marker fences");
-    assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, -1), "C-14, C-43");
+    assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, -1), "C-14, C-43");
     assert_eq!(client.end_txn(id, was, true), 90, "T-607d");
     assert_eq!(client.produce(FREE, 0, Some(id), &Batch::transactional(was, 1, 1)).code, 47, "T-607a");
 }
@@ -76,9 +76,9 @@ fn nothing_lengthens_a_transaction() {
     assert_eq!(client.end_txn("id", later, true), 0);
 }
 
-/// The time starts anew with a restart, and is full again (T-704 is not ours).
+/// The time starts again with a restart, and is full again (T-704 is not ours).
 #[test]
-fn a_restart_starts_the_time_anew() {
+fn a_restart_starts_the_time_again() {
     for kill in [true, false] {
         let (mut scene, clock) = Scene::by_hand();
         let mut client = scene.connect();
@@ -116,5 +116,5 @@ fn a_restart_ends_no_transaction() {
     }
     assert_eq!(client.end_txn("id", owner, true), 0);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "value-0", "more-0", "more-0", "more-0"]);
-    assert_eq!(client.offset_fetch("group", (FREE, 0), true), (0, 9));
+    assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, 9));
 }

@@ -1,4 +1,4 @@
-//! The data directory goes away under a running broker. It never begins anew in the place where its data were, goes on when
+//! The data directory goes away under a running broker. It never begins again in the place where its data were, goes on when
 //! they are back, and ends in every state when it is told to.
 
 use std::path::{Path, PathBuf};

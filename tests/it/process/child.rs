@@ -108,11 +108,11 @@ impl Server {
 
     /// The same, with these variables in its environment.
     pub(crate) fn among(program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
-        Self::on(TempDir::new().unwrap(), program, (settings, variables))
+        Self::on(TempDir::new().unwrap(), program, settings, variables)
     }
 
     /// The same on a directory in which its `data` may lie already.
-    pub(crate) fn on(dir: TempDir, program: &Path, (settings, variables): (&[&str], &[(&str, &str)])) -> Self {
+    pub(crate) fn on(dir: TempDir, program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
         let port = free_port();
         let mut command = quiet(program, dir.path());
         command.envs(variables.iter().copied());

@@ -45,7 +45,7 @@ fn a_copy_of_a_running_broker_is_refused_and_one_of_a_stopped_broker_opens() {
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     assert_eq!(client.produce("topic", part, None, &Batch::plain(9).values("v", 9)).code, 0);
-                    assert_eq!(client.offset_commit("group", &Member::default(), ("topic", part, 1)), 0);
+                    assert_eq!(client.offset_commit("group", &Member::default(), "topic", part, 1), 0);
                 }
             });
         }

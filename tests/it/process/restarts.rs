@@ -49,7 +49,7 @@ impl Troubled {
         // Its members share the topic, so it is behind in the partitions where it never committed, too.
         let member = client.join("behind", "consumer", &reads("read"));
         assert_eq!(client.sync("behind", &member, &[]), 0);
-        assert_eq!(client.offset_commit("behind", &member, ("read", 0, 50)), 0);
+        assert_eq!(client.offset_commit("behind", &member, "read", 0, 50), 0);
         assert_eq!(client.leave("behind", &member), 0);
         drop(client);
         troubled.leave_open("owing", "torn");
@@ -60,7 +60,7 @@ impl Troubled {
         torn.set_len(torn.metadata().unwrap().len() - 1).unwrap();
         troubled.server.start_again();
         troubled.abort("owing");
-        // Behind the recovery points of the stop: nothing but the ledger knows when it began.
+        // Behind the recovery points of the stop: nothing but the coordinator knows when it began.
         troubled.leave_open("open", "held");
         troubled
     }
@@ -159,7 +159,7 @@ fn only_a_start_that_begins_a_directory_says_so_and_each_names_the_cluster() {
     let id = format!("cluster_id={}", id.split_whitespace().next().unwrap());
     server.kill();
     server.start_again();
-    // Whether the log goes on in the same file or begins anew.
+    // Whether the log goes on in the same file or begins again.
     let log = server.log();
     let last = log.lines().rfind(|line| line.contains(opened)).unwrap();
     assert!(last.contains(&id), "{id}: {last}");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use oncelog::config::{Config, HostPort, ListenerName, OnSyncFailure};
-use oncelog::server::{Parts, start};
+use oncelog::server::{Dependencies, start};
 use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
 use oncelog::telemetry;
 use tempfile::TempDir;
@@ -46,7 +46,7 @@ fn a_broker_on_a_faulty_disk() {
         config.on_sync_failure = OnSyncFailure::Exit;
     }
     let _telemetry = telemetry::init(&config).unwrap();
-    let (faults, mut parts) = (Faults::default(), Parts::real(&config));
+    let (faults, mut parts) = (Faults::default(), Dependencies::real(&config));
     let own = faults.clone();
     parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
@@ -113,7 +113,7 @@ fn open(client: &mut Client, n: usize) -> Pid {
     }
     assert_eq!(client.add_offsets("id", producer, "group"), 0);
     let offset = ("in", 0, i64::try_from(n).unwrap());
-    assert_eq!(client.txn_offset_commit(("id", producer), ("group", &Member::default()), offset), 0);
+    assert_eq!(client.txn_offset_commit("id", producer, "group", &Member::default(), offset), 0);
     producer
 }
 
@@ -149,7 +149,7 @@ fn check_all(server: &Server, txns: usize) {
     for part in 0..2 {
         assert_eq!(client.read_all("out", part, COMMITTED), values, "P1, P2");
     }
-    assert_eq!(client.offset_fetch("group", ("in", 0), true), (0, i64::try_from(txns).unwrap()), "P2");
+    assert_eq!(client.offset_fetch("group", "in", 0, true), (0, i64::try_from(txns).unwrap()), "P2");
     assert_eq!(client.read_all("plain", 0, COMMITTED), ["plain-0", "plain-1", "plain-2"], "P1");
 }
 

@@ -19,7 +19,7 @@ use super::txn::Member;
 use super::{Client, text};
 
 /// An OffsetFetch of one offset; version 8.
-pub(crate) fn offset_fetch_request(group: &str, (topic, part): (&str, i32), stable: bool) -> OffsetFetchRequest {
+pub(crate) fn offset_fetch_request(group: &str, topic: &str, part: i32, stable: bool) -> OffsetFetchRequest {
     let topic = OffsetFetchRequestTopics::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let group = OffsetFetchRequestGroup::default().with_group_id(text(group).into()).with_topics(Some(vec![topic]));
     OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(stable)
@@ -127,7 +127,7 @@ impl Client {
     }
 
     /// DeleteRecords of one partition: code and first offset, -1 if it is refused.
-    pub(crate) fn delete_records(&mut self, version: i16, (topic, part): (&str, i32), offset: i64) -> (i16, i64) {
+    pub(crate) fn delete_records(&mut self, version: i16, topic: &str, part: i32, offset: i64) -> (i16, i64) {
         let partition = DeleteRecordsPartition::default().with_partition_index(part).with_offset(offset);
         let topic = DeleteRecordsTopic::default().with_name(text(topic).into()).with_partitions(vec![partition]);
         let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(30_000);
@@ -145,12 +145,7 @@ impl Client {
     }
 
     /// OffsetCommit of one offset.
-    pub(crate) fn offset_commit(
-        &mut self,
-        group: &str,
-        member: &Member,
-        (topic, part, offset): (&str, i32, i64),
-    ) -> i16 {
+    pub(crate) fn offset_commit(&mut self, group: &str, member: &Member, topic: &str, part: i32, offset: i64) -> i16 {
         let offset = OffsetCommitRequestPartition::default().with_partition_index(part).with_committed_offset(offset);
         let topic = OffsetCommitRequestTopic::default().with_name(text(topic).into()).with_partitions(vec![offset]);
         let request = OffsetCommitRequest::default()
@@ -163,7 +158,7 @@ impl Client {
     }
 
     /// OffsetFetch of one offset: code and offset, -1 if there is none.
-    pub(crate) fn offset_fetch(&mut self, group: &str, (topic, part): (&str, i32), stable: bool) -> (i16, i64) {
-        offset_fetched(&self.call(8, &offset_fetch_request(group, (topic, part), stable)))
+    pub(crate) fn offset_fetch(&mut self, group: &str, topic: &str, part: i32, stable: bool) -> (i16, i64) {
+        offset_fetched(&self.call(8, &offset_fetch_request(group, topic, part, stable)))
     }
 }

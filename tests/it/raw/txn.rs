@@ -64,8 +64,10 @@ pub(crate) fn add_offsets_request(id: &str, producer: Pid, group: &str) -> AddOf
 
 /// A TxnOffsetCommit of one offset; version 3.
 pub(crate) fn txn_offset_commit_request(
-    (id, producer): (&str, Pid),
-    (group, member): (&str, &Member),
+    id: &str,
+    producer: Pid,
+    group: &str,
+    member: &Member,
     (topic, part, offset): (&str, i32, i64),
 ) -> TxnOffsetCommitRequest {
     let offset = TxnOffsetCommitRequestPartition::default().with_partition_index(part).with_committed_offset(offset);
@@ -133,11 +135,13 @@ impl Client {
     /// TxnOffsetCommit of one offset.
     pub(crate) fn txn_offset_commit(
         &mut self,
-        (id, producer): (&str, Pid),
-        (group, member): (&str, &Member),
+        id: &str,
+        producer: Pid,
+        group: &str,
+        member: &Member,
         (topic, part, offset): (&str, i32, i64),
     ) -> i16 {
-        let request = txn_offset_commit_request((id, producer), (group, member), (topic, part, offset));
+        let request = txn_offset_commit_request(id, producer, group, member, (topic, part, offset));
         self.call(3, &request).topics[0].partitions[0].error_code
     }
 
@@ -148,14 +152,15 @@ impl Client {
 
     /// WriteTxnMarkers of one producer that has ended nothing yet: the codes of the partitions, in their order.
     pub(crate) fn write_markers(&mut self, producer: Pid, commit: bool, parts: &[(&str, i32)]) -> Vec<i16> {
-        self.write_markers_of(producer, (commit, 0), parts)
+        self.write_markers_of(producer, commit, 0, parts)
     }
 
     /// The same with the epoch of the coordinator that the marker is to come from.
     pub(crate) fn write_markers_of(
         &mut self,
         producer: Pid,
-        (commit, coordinator_epoch): (bool, i32),
+        commit: bool,
+        coordinator_epoch: i32,
         parts: &[(&str, i32)],
     ) -> Vec<i16> {
         let topic = |(name, part): &(&str, i32)| {

@@ -15,7 +15,7 @@ use crate::raw::{Client, text};
 const POLICY_VIOLATION: i16 = 44;
 
 fn commit(client: &mut Client, group: &str) -> i16 {
-    client.offset_commit(group, &Member::default(), ("t", 0, 7))
+    client.offset_commit(group, &Member::default(), "t", 0, 7)
 }
 
 /// The error code and the offset of a producer's first batch, or of its retry.
@@ -41,7 +41,7 @@ fn every_way_to_exceed_a_limit_is_refused_and_the_log_names_the_setting_once() {
         .with_protocols(vec![JoinGroupRequestProtocol::default().with_name(text("range"))]);
     assert_eq!([3, 7].map(|version| client.call(version, &join).error_code), [POLICY_VIOLATION; 2]);
     assert_eq!(client.add_offsets("a", owner, "h"), 0);
-    let stage = |client: &mut Client| client.txn_offset_commit(("a", owner), ("h", &Member::default()), ("t", 0, 1));
+    let stage = |client: &mut Client| client.txn_offset_commit("a", owner, "h", &Member::default(), ("t", 0, 1));
     assert_eq!(stage(client), POLICY_VIOLATION);
     assert_eq!(client.delete_groups(1, &["g"])[0].1, 0);
     assert_eq!(stage(client), 0);
@@ -89,7 +89,7 @@ fn a_directory_above_the_limits_keeps_its_offsets_deduplication_and_fencing() {
     assert_eq!(codes, [POLICY_VIOLATION; 3]);
     assert_eq!(producers.map(|producer| first_batch(client, producer)), [(0, 0), (0, 1), (0, 2)]);
     for (id, owner) in owners {
-        assert_eq!((client.offset_fetch(id, ("t", 0), true), commit(client, id)), ((0, 7), 0));
+        assert_eq!((client.offset_fetch(id, "t", 0, true), commit(client, id)), ((0, 7), 0));
         client.end_txn_surely(id, owner, true);
         assert_eq!(client.owner(id).id, owner.id);
         assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [90]);

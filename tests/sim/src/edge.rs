@@ -1,5 +1,5 @@
 //! The network and the broker's edge: requests under way, answers on their way back, and what the edge does by itself
-//! (a batch whose permission the partition does not know asks the ledger and goes again).
+//! (a batch whose permission the partition does not know asks the coordinator and goes again).
 
 use std::collections::BTreeMap;
 
@@ -7,21 +7,22 @@ use bytes::Bytes;
 
 use crate::dice::Dice;
 use crate::engine::batch::Header;
-use crate::engine::batch::check::Times;
-use crate::engine::batch::samples::{Entry, encode, header, seal};
+use crate::engine::batch::check::TimestampType;
+use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::catalog::CreateTopic;
-use crate::engine::group::{GroupAnswer, Join, JoinVersion, Sync};
-use crate::engine::ledger::offsets::Seen;
-use crate::engine::partition::{AdminMark, Protocol};
-use crate::engine::txn::{Addition, Position};
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
+use crate::engine::partition::{AdminMarker, TxnProtocol};
+use crate::engine::txn::{Addition, ConsumerOffset};
 use crate::engine::{
-    Claim, GroupId, MemberId, Offset, Outcome, PartId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
+    GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
+    TransactionalId,
 };
 use crate::known_bugs::{Bug, is_in};
-use crate::runtime::post::{
-    Answer, Append, Command, CommitOffsets, LedgerLetter, PartLetter, Post, StageOffsets, TopicKey,
+use crate::runtime::harness::Harness;
+use crate::runtime::messages::{
+    Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets, TopicKey,
 };
-use crate::runtime::world::World;
 use crate::store::journal::SMALL_BYTES;
 use crate::swarm::Swarm;
 
@@ -31,25 +32,32 @@ pub enum Request {
     /// InitProducerId; an idempotent producer names no id.
     Init { id: Option<String>, timeout_ms: i32 },
     /// AddPartitionsToTxn.
-    Add { id: String, producer: Producer, parts: Vec<PartId> },
+    Add { id: String, producer: Producer, parts: Vec<PartitionId> },
     /// AddOffsetsToTxn.
     AddGroup { id: String, producer: Producer, group: String },
     /// TxnOffsetCommit.
-    Stage { id: String, producer: Producer, group: String, claim: Claim, offset: (PartId, Offset) },
+    Stage { id: String, producer: Producer, group: String, claim: MemberClaim, offset: (PartitionId, Offset) },
     /// Produce.
-    Produce { id: Option<String>, producer: Option<Producer>, sequence: i32, records: i32, part: PartId, batch: u64 },
+    Produce {
+        id: Option<String>,
+        producer: Option<Producer>,
+        sequence: i32,
+        records: i32,
+        part: PartitionId,
+        batch: u64,
+    },
     /// EndTxn.
     End { id: String, producer: Producer, outcome: Outcome },
     /// JoinGroup, under a member id that is new if it has none.
     Join { group: String, member: MemberId, fresh: MemberId },
     /// SyncGroup.
-    Sync { group: String, claim: Claim, assignments: Vec<(MemberId, Bytes)> },
+    Sync { group: String, claim: MemberClaim, assignments: Vec<(MemberId, Bytes)> },
     /// Heartbeat.
-    Heartbeat { group: String, claim: Claim },
+    Heartbeat { group: String, claim: MemberClaim },
     /// OffsetFetch with `require_stable`.
-    Position { group: String, part: PartId },
+    Position { group: String, part: PartitionId },
     /// OffsetCommit of somebody who is in no group.
-    Commit { group: String, offset: (PartId, Offset) },
+    Commit { group: String, offset: (PartitionId, Offset) },
     /// CreateTopics.
     Create { topic: String, partitions: i32, id: TopicId },
     /// DeleteTopics.
@@ -57,12 +65,12 @@ pub enum Request {
     /// An operator's abort of whatever is open under an id.
     AbortTxn { id: String },
     /// WriteTxnMarkers: a tool's abort in one partition.
-    Mark { producer: Producer, part: PartId, coordinator_epoch: i32 },
+    Mark { producer: Producer, part: PartitionId, coordinator_epoch: i32 },
 }
 
 /// What it is answered.
 #[derive(Debug, Clone)]
-pub enum Reply {
+pub enum ClientReply {
     /// Success.
     Done,
     /// InitProducerId.
@@ -70,11 +78,11 @@ pub enum Reply {
     /// Produce.
     Produced(Offset),
     /// JoinGroup: the claim, and all members if it leads.
-    Joined(Claim, Vec<MemberId>),
+    Joined(MemberClaim, Vec<MemberId>),
     /// SyncGroup.
     Synced(Bytes),
     /// OffsetFetch.
-    Position(Seen),
+    Position(OffsetLookup),
     /// No.
     Refused(Refusal),
 }
@@ -110,7 +118,7 @@ pub struct Answered {
     /// To what.
     pub exchange: Exchange,
     /// What.
-    pub reply: Reply,
+    pub reply: ClientReply,
 }
 
 /// What is under way.
@@ -183,57 +191,57 @@ impl Edge {
     }
 
     /// Gives a request to the broker.
-    pub fn deliver(&mut self, world: &mut World, exchange: Exchange) {
-        let to = world.reply();
+    pub fn deliver(&mut self, harness: &mut Harness, exchange: Exchange) {
+        let to = harness.next_reply_to();
         let mut exchange = exchange;
         if let Some(check) = checked_apart(&exchange) {
             exchange.verifying = true;
             self.waiting.insert(to, exchange);
-            world.deliver(Post::Ledger(LedgerLetter::Ask(to, check)));
+            harness.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, check)));
             return;
         }
-        let post = match &exchange.request {
+        let outgoing = match &exchange.request {
             Request::Produce { id, producer, sequence, records, part, batch } => {
-                exchange.log_end = world.log_end(*part);
-                let append = append(to, (id.as_deref(), *producer), (*sequence, *records), *batch);
-                Post::Part(*part, PartLetter::Append(Box::new(append)))
+                exchange.log_end = harness.log_end(*part);
+                let append = append(to, id.as_deref(), *producer, *sequence, *records, *batch);
+                Outgoing::Partition(*part, PartitionMessage::Append(Box::new(append)))
             }
             Request::Mark { producer, part, coordinator_epoch } => {
-                let mark = AdminMark {
+                let mark = AdminMarker {
                     producer: *producer,
                     outcome: Outcome::Abort,
                     coordinator_epoch: *coordinator_epoch,
-                    protocol: Protocol::Classic,
+                    protocol: TxnProtocol::Classic,
                 };
                 let parts = vec![(*part, to)];
-                Post::Ledger(LedgerLetter::Ask(to, Command::WriteMarkers { mark, parts }))
+                Outgoing::Coordinator(CoordinatorMessage::Request(to, Command::WriteMarkers { mark, parts }))
             }
-            request => Post::Ledger(LedgerLetter::Ask(to, command(request))),
+            request => Outgoing::Coordinator(CoordinatorMessage::Request(to, command(request))),
         };
         exchange.verifying = false;
         self.waiting.insert(to, exchange);
-        world.deliver(post);
+        harness.deliver(outgoing);
     }
 
     /// Takes what the broker answered since.
-    pub fn collect(&mut self, world: &mut World) -> Vec<Answered> {
+    pub fn collect(&mut self, harness: &mut Harness) -> Vec<Answered> {
         let mut answered = Vec::new();
-        for (to, answer) in std::mem::take(&mut world.answers) {
+        for (to, answer) in std::mem::take(&mut harness.replies) {
             let Some(mut exchange) = self.waiting.remove(&to) else { continue };
-            if let Some(reply) = self.reply(world, &mut exchange, answer) {
+            if let Some(reply) = self.reply(harness, &mut exchange, answer) {
                 answered.push(Answered { exchange, reply });
             }
         }
         // What one step lets go has no order of its own. Of two owners told by it the older was there first.
         answered.sort_by_key(|answered| match answered.reply {
-            Reply::Producer(producer) => (producer.id, producer.epoch),
+            ClientReply::Producer(producer) => (producer.id, producer.epoch),
             _ => (i64::MIN, 0),
         });
         answered
     }
 
     /// Puts an answer on its way back, unless the network loses it.
-    pub fn give_back(&mut self, answered: Answered, now_ms: i64, (swarm, dice): (&Swarm, &mut Dice)) {
+    pub fn give_back(&mut self, answered: Answered, now_ms: i64, swarm: &Swarm, dice: &mut Dice) {
         if !dice.once_in(swarm.lost) {
             let at = now_ms + dice.ms(swarm.delay_ms);
             self.to_client.insert((at, answered.exchange.number), answered);
@@ -246,11 +254,11 @@ impl Edge {
         self.to_broker.retain(|_, _| dice.once_in(2));
     }
 
-    fn reply(&mut self, world: &mut World, exchange: &mut Exchange, answer: Answer) -> Option<Reply> {
+    fn reply(&mut self, harness: &mut Harness, exchange: &mut Exchange, answer: Reply) -> Option<ClientReply> {
         Some(match answer {
-            Answer::Group(answer) if exchange.verifying => match group_reply(*answer) {
+            Reply::Group(answer) if exchange.verifying => match group_reply(*answer) {
                 // As for the real check, a rebalance that has not ended is no obstacle.
-                Reply::Done | Reply::Refused(Refusal::RebalanceInProgress) => {
+                ClientReply::Done | ClientReply::Refused(Refusal::RebalanceInProgress) => {
                     // The other owner's mailbox is long.
                     let mut exchange = exchange.clone();
                     if let Request::Stage { claim, .. } = &mut exchange.request {
@@ -262,47 +270,47 @@ impl Edge {
                 }
                 refused => refused,
             },
-            Answer::Done if exchange.verifying => {
-                self.deliver(world, exchange.clone());
+            Reply::Done if exchange.verifying => {
+                self.deliver(harness, exchange.clone());
                 return None;
             }
-            Answer::Refused(refusal) if exchange.verifying && refusal == Refusal::ProducerFenced => {
-                Reply::Refused(Refusal::InvalidProducerEpoch)
+            Reply::Refused(refusal) if exchange.verifying && refusal == Refusal::ProducerFenced => {
+                ClientReply::Refused(Refusal::InvalidProducerEpoch)
             }
-            Answer::Done => Reply::Done,
-            Answer::Producer(producer) => Reply::Producer(producer),
-            Answer::Produced(produced) => Reply::Produced(produced.base_offset),
-            Answer::Unverified => {
+            Reply::Done => ClientReply::Done,
+            Reply::Producer(producer) => ClientReply::Producer(producer),
+            Reply::Produced(produced) => ClientReply::Produced(produced.base_offset),
+            Reply::Unverified => {
                 let Request::Produce { id: Some(id), producer: Some(producer), part, .. } = &exchange.request else {
-                    return Some(Reply::Refused(Refusal::InvalidTxnState));
+                    return Some(ClientReply::Refused(Refusal::InvalidTxnState));
                 };
                 exchange.verifications += 1;
                 if exchange.verifications > VERIFIED_AGAIN {
-                    return Some(Reply::Refused(Refusal::ConcurrentTransactions));
+                    return Some(ClientReply::Refused(Refusal::ConcurrentTransactions));
                 }
                 let id = TransactionalId::from(id.as_str());
-                let to = world.ask(Command::Verify { id, producer: *producer, part: *part });
+                let to = harness.send(Command::Verify { id, producer: *producer, part: *part });
                 self.waiting.insert(to, Exchange { verifying: true, ..exchange.clone() });
                 return None;
             }
-            Answer::Group(answer) => group_reply(*answer),
-            Answer::Offsets(offsets) => Reply::Position(offsets.into_iter().next().expect("one").1),
-            Answer::Created(created) => match created.into_iter().next().expect("one").1 {
-                Ok(_) => Reply::Done,
-                Err((refusal, _)) => Reply::Refused(refusal),
+            Reply::Group(answer) => group_reply(*answer),
+            Reply::Offsets(offsets) => ClientReply::Position(offsets.into_iter().next().expect("one").1),
+            Reply::Created(created) => match created.into_iter().next().expect("one").1 {
+                Ok(_) => ClientReply::Done,
+                Err((refusal, _)) => ClientReply::Refused(refusal),
             },
-            Answer::Deleted(deleted) => match deleted.into_iter().next().expect("one") {
-                Ok(_) => Reply::Done,
-                Err(refusal) => Reply::Refused(refusal),
+            Reply::Deleted(deleted) => match deleted.into_iter().next().expect("one") {
+                Ok(_) => ClientReply::Done,
+                Err(refusal) => ClientReply::Refused(refusal),
             },
-            Answer::Refused(refusal) | Answer::RefusedAt(refusal, _) => Reply::Refused(refusal),
+            Reply::Refused(refusal) | Reply::RefusedAt(refusal, _) => ClientReply::Refused(refusal),
             other => panic!("{exchange:?} is answered {other:?}"),
         })
     }
 }
 
-fn nobody() -> Claim {
-    Claim { generation: -1, member: MemberId::from(""), instance: None }
+fn nobody() -> MemberClaim {
+    MemberClaim { generation: -1, member: MemberId::from(""), instance: None }
 }
 
 /// The bug of a broker whose groups and offsets have two owners: the one is asked about the generation, and the other
@@ -316,28 +324,30 @@ fn checked_apart(exchange: &Exchange) -> Option<Command> {
     }
 }
 
-fn group_reply(answer: GroupAnswer) -> Reply {
+fn group_reply(answer: GroupReply) -> ClientReply {
     match answer {
-        GroupAnswer::Joined(answer) => match answer.refusal {
-            Some(refusal) => Reply::Refused(refusal),
+        GroupReply::Joined(answer) => match answer.refusal {
+            Some(refusal) => ClientReply::Refused(refusal),
             None => {
-                let claim = Claim { generation: answer.generation, member: answer.member, instance: None };
-                Reply::Joined(claim, answer.members.into_iter().map(|joined| joined.member).collect())
+                let claim = MemberClaim { generation: answer.generation, member: answer.member, instance: None };
+                ClientReply::Joined(claim, answer.members.into_iter().map(|joined| joined.member).collect())
             }
         },
-        GroupAnswer::Synced(answer) => match answer.refusal {
-            Some(refusal) => Reply::Refused(refusal),
-            None => Reply::Synced(answer.assignment),
+        GroupReply::Synced(answer) => match answer.refusal {
+            Some(refusal) => ClientReply::Refused(refusal),
+            None => ClientReply::Synced(answer.assignment),
         },
-        GroupAnswer::Heartbeat(verdict) => verdict.map_or_else(Reply::Refused, |()| Reply::Done),
-        GroupAnswer::Left(_) => Reply::Done,
+        GroupReply::Heartbeat(verdict) => verdict.map_or_else(ClientReply::Refused, |()| ClientReply::Done),
+        GroupReply::Left(_) => ClientReply::Done,
     }
 }
 
 fn append(
     to: ReplyTo,
-    (id, producer): (Option<&str>, Option<Producer>),
-    (sequence, records): (i32, i32),
+    id: Option<&str>,
+    producer: Option<Producer>,
+    sequence: i32,
+    records: i32,
     number: u64,
 ) -> Append {
     let filler = |n: i32| "x".repeat(if n == 0 && is_large(number) { SMALL_BYTES } else { 0 });
@@ -351,14 +361,14 @@ fn append(
         base_sequence: producer.map_or(-1, |_| sequence),
         ..plain
     };
-    let batch = seal(&header, &encode(&entries));
+    let batch = assemble(&header, &encode(&entries));
     Append {
         to: Some(to),
         header: Header::read(&batch).expect("a batch"),
         batch: Bytes::from(batch),
         id: id.map(TransactionalId::from),
         durable: !is_acks_one(number, producer),
-        times: Times::CreateTime,
+        timestamp_type: TimestampType::CreateTime,
     }
 }
 
@@ -382,8 +392,8 @@ pub fn number_in(payload: &[u8]) -> Option<u64> {
     std::str::from_utf8(&payload[start..end]).ok()?.parse().ok()
 }
 
-fn at(offset: Offset) -> Position {
-    Position { offset, leader_epoch: -1, metadata: String::new() }
+fn at(offset: Offset) -> ConsumerOffset {
+    ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() }
 }
 
 fn command(request: &Request) -> Command {
@@ -414,7 +424,7 @@ fn command(request: &Request) -> Command {
         Request::Join { group: of, member, fresh } => Command::Join(group(of), Box::new(join(member, fresh))),
         Request::Sync { group: of, claim, assignments } => {
             let assignments = assignments.clone();
-            let sync = Sync { claim: claim.clone(), protocol_type: None, protocol: None, assignments };
+            let sync = SyncRequest { claim: claim.clone(), protocol_type: None, protocol: None, assignments };
             Command::Sync(group(of), sync)
         }
         Request::Heartbeat { group: of, claim } => Command::Heartbeat(group(of), claim.clone()),
@@ -437,8 +447,8 @@ fn command(request: &Request) -> Command {
     }
 }
 
-fn join(member: &MemberId, fresh: &MemberId) -> Join {
-    Join {
+fn join(member: &MemberId, fresh: &MemberId) -> JoinRequest {
+    JoinRequest {
         member: member.clone(),
         instance: None,
         client_id: "sim".to_owned(),

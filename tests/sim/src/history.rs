@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::edge::is_acks_one;
-use crate::engine::{Offset, Outcome, PartId, Producer};
+use crate::engine::{Offset, Outcome, PartitionId, Producer};
 
 /// One batch that some client made. Its number stands in its records.
 #[derive(Debug, Clone)]
@@ -12,7 +12,7 @@ pub struct Batch {
     /// Whose.
     pub of: Of,
     /// Where it goes.
-    pub part: PartId,
+    pub part: PartitionId,
     /// Whose sequence it is in, if it is in one.
     pub producer: Option<Producer>,
     /// Its first sequence number.
@@ -44,7 +44,7 @@ pub struct Attempt {
     /// The group whose offsets move with it.
     pub group: String,
     /// The partition it consumes.
-    pub input: PartId,
+    pub input: PartitionId,
     /// Where it begins to consume.
     pub from: Offset,
     /// Where it ends.
@@ -71,7 +71,7 @@ pub struct History {
     /// Every pair that was ever told, and to which id.
     pub handed_out: BTreeMap<Producer, String>,
     /// Positions of groups that were shown, or whose commit was answered.
-    pub positions: BTreeMap<(String, PartId), Offset>,
+    pub positions: BTreeMap<(String, PartitionId), Offset>,
 }
 
 impl History {
@@ -147,7 +147,7 @@ impl History {
     }
 
     /// A group's position was shown, or its commit was answered: it never goes back, over no crash.
-    pub fn position(&mut self, group: &str, part: PartId, at: Offset) {
+    pub fn position(&mut self, group: &str, part: PartitionId, at: Offset) {
         let before = self.positions.entry((group.to_owned(), part)).or_insert(at);
         assert!(*before <= at, "P1, P7: {group} is at {at} of {part:?} and was at {before}");
         *before = at;

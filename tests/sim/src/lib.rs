@@ -1,4 +1,4 @@
-//! The broker's own engine, store and owners, driven letter by letter over a simulated disk.
+//! The broker's own engine, store and owners, driven message by message over a simulated disk.
 //!
 //! The modules of the broker below `runtime` are compiled into this crate from their own files, with `cfg(simulator)`.
 //! That makes the journal's sizes small, and lets one of the `known_bugs` be switched on.

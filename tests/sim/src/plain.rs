@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use crate::dice::Dice;
-use crate::edge::{Reply, Request, Who};
-use crate::engine::{Offset, PartId, Producer, Refusal, TopicId};
+use crate::edge::{ClientReply, Request, Who};
+use crate::engine::{Offset, PartitionId, Producer, Refusal, TopicId};
 use crate::history::{Batch, Of};
 use crate::process::Around;
 
@@ -19,11 +19,11 @@ const PAUSE_MS: i64 = 1_200;
 #[derive(Debug)]
 enum Trade {
     /// Writes in order, each batch until it is acknowledged.
-    Idempotent { producer: Option<Producer>, next: BTreeMap<PartId, i32> },
+    Idempotent { producer: Option<Producer>, next: BTreeMap<PartitionId, i32> },
     /// Writes and forgets.
     Plain,
     /// Commits ever higher offsets of one partition.
-    Commits { group: String, part: PartId, next: Offset },
+    Commits { group: String, part: PartitionId, next: Offset },
     /// Makes and deletes topics.
     Topics { made: u64 },
     /// Aborts what others have open.
@@ -64,7 +64,7 @@ impl Plain {
 
     /// One that commits offsets.
     #[must_use]
-    pub fn commits(who: Who, group: &str, part: PartId) -> Self {
+    pub fn commits(who: Who, group: &str, part: PartitionId) -> Self {
         Self::new(who, Trade::Commits { group: group.to_owned(), part, next: 1 })
     }
 
@@ -87,7 +87,7 @@ impl Plain {
     }
 
     /// Does the next thing, if there is one to do now. `parts` are those it may write to.
-    pub fn act(&mut self, parts: &[PartId], around: &mut Around<'_>) {
+    pub fn act(&mut self, parts: &[PartitionId], around: &mut Around<'_>) {
         if around.now_ms < self.asleep_until_ms {
             return;
         }
@@ -103,7 +103,7 @@ impl Plain {
         self.pending = Some((number, around.now_ms, request));
     }
 
-    fn next(&mut self, parts: &[PartId], around: &mut Around<'_>) -> Option<Request> {
+    fn next(&mut self, parts: &[PartitionId], around: &mut Around<'_>) -> Option<Request> {
         let dice = &mut *around.dice;
         match &mut self.trade {
             Trade::Idempotent { producer: None, .. } => Some(Request::Init { id: None, timeout_ms: 60_000 }),
@@ -165,28 +165,28 @@ impl Plain {
     }
 
     /// Takes an answer, if it still waits for it.
-    pub fn hear(&mut self, exchange: u64, reply: &Reply, around: &mut Around<'_>) {
+    pub fn hear(&mut self, exchange: u64, reply: &ClientReply, around: &mut Around<'_>) {
         if self.pending.as_ref().is_none_or(|(number, _, _)| *number != exchange) {
             return;
         }
         let Some((_, _, request)) = self.pending.take() else { return };
         self.asleep_until_ms = around.now_ms + around.dice.ms(PAUSE_MS);
         match reply {
-            Reply::Producer(told) => {
+            ClientReply::Producer(told) => {
                 if let Trade::Idempotent { producer, next } = &mut self.trade {
                     *producer = Some(*told);
                     next.clear();
                 }
             }
-            Reply::Produced(_) => {
+            ClientReply::Produced(_) => {
                 if let (Trade::Idempotent { next, .. }, Request::Produce { part, sequence, records, .. }) =
                     (&mut self.trade, &request)
                 {
                     next.insert(*part, sequence + records);
                 }
             }
-            Reply::Refused(refusal) => self.refused(request, *refusal, around),
-            Reply::Done | Reply::Joined(..) | Reply::Synced(_) | Reply::Position(_) => {}
+            ClientReply::Refused(refusal) => self.refused(request, *refusal, around),
+            ClientReply::Done | ClientReply::Joined(..) | ClientReply::Synced(_) | ClientReply::Position(_) => {}
         }
     }
 
@@ -208,7 +208,7 @@ impl Plain {
     }
 
     /// The partition is gone: what it was to get is not sent again.
-    pub fn forget(&mut self, gone: impl Fn(PartId) -> bool) {
+    pub fn forget(&mut self, gone: impl Fn(PartitionId) -> bool) {
         if matches!(&self.again, Some(Request::Produce { part, .. }) if gone(*part)) {
             self.again = None;
         }

@@ -22,10 +22,10 @@ use parking_lot::Mutex;
 
 use crate::engine::Outcome;
 use crate::known_bugs::{Bug, put_in};
-use crate::runtime::world::build::How;
+use crate::runtime::harness::build::HarnessOptions;
 use crate::store::faults::{Change, Operation};
 use crate::store::journal::FILES;
-use crate::store::mem_disk::{Cut, MemDisk};
+use crate::store::mem_disk::{MemDisk, PowerCut};
 use play::{Order, Play};
 use script::Chapter;
 use strike::{After, Strike, What};
@@ -47,7 +47,7 @@ pub struct Report {
 #[derive(Clone)]
 struct Stage {
     chapter: Chapter,
-    how: How,
+    how: HarnessOptions,
     order: Order,
     disk: MemDisk,
 }
@@ -133,14 +133,14 @@ pub fn run(breadth: Breadth, threads: usize, bug: Option<Bug>) -> Report {
             let (next, shared, points) = (&next, &shared, &points);
             scope.spawn(move || {
                 put_in(bug);
-                work(number, (next, points), shared);
+                work(number, next, points, shared);
             });
         }
     });
     shared.into_inner()
 }
 
-fn work(number: usize, (next, points): (&AtomicUsize, &[Point]), shared: &Mutex<Report>) {
+fn work(number: usize, next: &AtomicUsize, points: &[Point], shared: &Mutex<Report>) {
     play::name_thread(u64::try_from(number).unwrap_or(0));
     while let Some(point) = points.get(next.fetch_add(1, Ordering::Relaxed)) {
         if shared.lock().findings.len() >= FINDINGS_MAX {
@@ -161,17 +161,17 @@ fn work(number: usize, (next, points): (&AtomicUsize, &[Point]), shared: &Mutex<
     }
 }
 
-fn how(journal_bytes: u64) -> How {
-    How { journal_bytes, segment_bytes: 1_400, ..How::default() }
+fn how(journal_bytes: u64) -> HarnessOptions {
+    HarnessOptions { journal_bytes, segment_bytes: 1_400, ..HarnessOptions::default() }
 }
 
 /// A disk with the topic on it, and a process that ended in order.
 fn used_disk() -> MemDisk {
-    let mut play = Play::on((how(JOURNAL), Order::Rows), MemDisk::default(), (None, None), false);
+    let mut play = Play::on(how(JOURNAL), Order::Rows, MemDisk::default(), (None, None), false);
     play.create();
-    play.world.stop();
-    assert_eq!(play.world.broken, None);
-    play.world.disk.killed()
+    play.harness.stop();
+    assert_eq!(play.harness.broken, None);
+    play.harness.disk.killed()
 }
 
 /// Everything that can go wrong at every change; and, for a start here and there, at every change of that start.
@@ -182,12 +182,12 @@ fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[Change]) -> Ve
             points.push(Point { stage: Arc::clone(stage), first, second: None });
         }
         if apart.is_some_and(|apart| at % apart == 0) {
-            let after = [After::Kill, After::Cut(Cut::LoseAll)];
+            let after = [After::Kill, After::Cut(PowerCut::LoseAll)];
             points.extend(after.into_iter().flat_map(|after| recovery_points(stage, at, after, changes)));
         }
     }
     if apart.is_some() && stage.how.journal_bytes > 0 && stage.chapter != Chapter::Birth {
-        points.extend(replay_points(stage, After::Cut(Cut::LoseAll), Operation::Write, changes));
+        points.extend(replay_points(stage, After::Cut(PowerCut::LoseAll), Operation::Write, changes));
         if stage.order == Order::Logs {
             points.extend(replay_points(stage, After::Kill, Operation::Truncate, changes));
         }
@@ -232,17 +232,17 @@ impl Stage {
     /// Plays it to its end, and judges; the error says what must not be.
     fn play(&self, strikes: (Option<Strike>, Option<Strike>), tracing: bool) -> Result<Played, String> {
         let begun =
-            catch_unwind(AssertUnwindSafe(|| Play::on((self.how, self.order), self.disk.killed(), strikes, tracing)));
+            catch_unwind(AssertUnwindSafe(|| Play::on(self.how, self.order, self.disk.killed(), strikes, tracing)));
         let mut play = begun.map_err(|why| said(&*why))?;
         let told = catch_unwind(AssertUnwindSafe(|| {
             play.chapter(self.chapter);
-            let changes = play.world.disk.faults().noted();
+            let changes = play.harness.disk.faults().recorded();
             play.make_space();
             play.epilogue();
             play.judge();
             changes
         }));
-        let changes = told.map_err(|why| format!("{}\n{}", said(&*why), play.world.tail().join("\n")))?;
+        let changes = told.map_err(|why| format!("{}\n{}", said(&*why), play.harness.tail().join("\n")))?;
         let (recovery, known) = (std::mem::take(&mut play.recovery), std::mem::take(&mut play.known));
         Ok(Played { changes, recovery, known })
     }

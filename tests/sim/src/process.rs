@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 
 use crate::dice::Dice;
-use crate::edge::{Edge, Reply, Request, Who};
-use crate::engine::ledger::offsets::Seen;
-use crate::engine::{Claim, MemberId, Offset, Outcome, PartId, Producer, Refusal};
+use crate::edge::{ClientReply, Edge, Request, Who};
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::{MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal};
 use crate::history::{Attempt, Batch, History, Of};
 use crate::swarm::Swarm;
 
@@ -25,7 +25,7 @@ const BEAT_MS: i64 = 1_500;
 /// What a transaction still has to do.
 #[derive(Debug, Clone)]
 enum Step {
-    Add(Vec<PartId>),
+    Add(Vec<PartitionId>),
     Produce(u64),
     AddGroup,
     Stage,
@@ -50,16 +50,16 @@ pub struct Process {
     /// Its transactional id.
     pub id: String,
     group: String,
-    input: PartId,
-    outputs: Vec<PartId>,
-    claim: Option<Claim>,
+    input: PartitionId,
+    outputs: Vec<PartitionId>,
+    claim: Option<MemberClaim>,
     /// The member id it had last.
     member: MemberId,
     members: Vec<MemberId>,
     assigned: Option<bool>,
     producer: Option<Producer>,
     position: Option<Offset>,
-    sequences: BTreeMap<PartId, i32>,
+    sequences: BTreeMap<PartitionId, i32>,
     tx: Option<Tx>,
     /// Exchanges without an answer, and since when.
     pending: BTreeMap<u64, (i64, Request)>,
@@ -91,7 +91,7 @@ pub struct Around<'a> {
 impl Process {
     /// A process that has just begun.
     #[must_use]
-    pub fn new(who: Who, id: &str, group: &str, input: PartId, outputs: &[PartId]) -> Self {
+    pub fn new(who: Who, id: &str, group: &str, input: PartitionId, outputs: &[PartitionId]) -> Self {
         Self {
             who,
             id: id.to_owned(),
@@ -247,7 +247,7 @@ impl Process {
         let hasty = dice.once_in(around.swarm.hasty);
         let mut steps = VecDeque::new();
         let mut batches = Vec::new();
-        let mut chosen: Vec<PartId> = Vec::new();
+        let mut chosen: Vec<PartitionId> = Vec::new();
         for _ in 0..=dice.index(3) {
             let part = dice.pick(&self.outputs);
             if !chosen.contains(&part) {
@@ -311,7 +311,7 @@ impl Process {
             }
             Step::AddGroup => Request::AddGroup { id, producer, group },
             Step::Stage => {
-                let claim = self.claim.clone().unwrap_or(Claim {
+                let claim = self.claim.clone().unwrap_or(MemberClaim {
                     generation: 0,
                     member: MemberId::from("nobody"),
                     instance: None,
@@ -324,32 +324,32 @@ impl Process {
     }
 
     /// Takes an answer, if it still waits for it.
-    pub fn hear(&mut self, exchange: u64, reply: &Reply, around: &mut Around<'_>) {
+    pub fn hear(&mut self, exchange: u64, reply: &ClientReply, around: &mut Around<'_>) {
         let Some((_, request)) = self.pending.remove(&exchange) else { return };
         if self.dead {
             return;
         }
         match reply {
-            Reply::Refused(refusal) => self.refused(&request, *refusal, around),
-            Reply::Producer(producer) => {
+            ClientReply::Refused(refusal) => self.refused(&request, *refusal, around),
+            ClientReply::Producer(producer) => {
                 (self.producer, self.unsure) = (Some(*producer), false);
                 self.sequences.clear();
             }
-            Reply::Joined(claim, members) => {
+            ClientReply::Joined(claim, members) => {
                 self.member = claim.member.clone();
                 (self.claim, self.members) = (Some(claim.clone()), members.clone());
                 (self.assigned, self.position) = (None, None);
             }
-            Reply::Synced(assignment) => {
+            ClientReply::Synced(assignment) => {
                 (self.assigned, self.beat_ms) = (Some(!assignment.is_empty()), around.now_ms);
                 self.position = None;
             }
-            Reply::Position(seen) => match seen {
-                Seen::Absent => self.position = Some(0),
-                Seen::At(position) => self.position = Some(position.offset),
-                Seen::Unstable => self.asleep_until_ms = around.now_ms + around.dice.ms(100),
+            ClientReply::Position(seen) => match seen {
+                OffsetLookup::Absent => self.position = Some(0),
+                OffsetLookup::At(position) => self.position = Some(position.offset),
+                OffsetLookup::Unstable => self.asleep_until_ms = around.now_ms + around.dice.ms(100),
             },
-            Reply::Produced(_) | Reply::Done => self.done(&request, around),
+            ClientReply::Produced(_) | ClientReply::Done => self.done(&request, around),
         }
     }
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use crate::edge::number_in;
-use crate::engine::{Offset, Outcome, PartId};
+use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::{History, Of};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::requests::ReadBatch;
 use crate::runtime::partition::published::{Availability, Published};
-use crate::runtime::world::World;
-use crate::runtime::world::ask::Found;
 
 /// What is at one offset, as far as it never changes: a marker written again by a later start names that start.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,7 +16,7 @@ enum There {
     Marker { producer_id: i64, outcome: Outcome },
 }
 
-fn there(found: &Found) -> There {
+fn there(found: &ReadBatch) -> There {
     let header = &found.header;
     match found.marker {
         Some(outcome) => There::Marker { producer_id: header.producer_id, outcome },
@@ -32,18 +32,18 @@ fn there(found: &Found) -> There {
 /// All readers together.
 #[derive(Debug, Default)]
 pub struct Readers {
-    views: BTreeMap<PartId, Published>,
-    given: BTreeMap<PartId, BTreeMap<Offset, There>>,
-    read_to: BTreeMap<PartId, Offset>,
+    views: BTreeMap<PartitionId, Published>,
+    given: BTreeMap<PartitionId, BTreeMap<Offset, There>>,
+    read_to: BTreeMap<PartitionId, Offset>,
     /// What a read_committed consumer delivered, in order, and how far it has read.
-    delivered: BTreeMap<PartId, Vec<(Offset, Option<u64>)>>,
-    committed_to: BTreeMap<PartId, Offset>,
+    delivered: BTreeMap<PartitionId, Vec<(Offset, Option<u64>)>>,
+    committed_to: BTreeMap<PartitionId, Offset>,
 }
 
 impl Readers {
     /// Everybody reads on in one partition.
-    pub fn look(&mut self, world: &World, part: PartId, history: &History) {
-        let view = world.published(part);
+    pub fn look(&mut self, harness: &Harness, part: PartitionId, history: &History) {
+        let view = harness.published(part);
         assert_ne!(
             view.availability,
             Availability::Damaged,
@@ -54,16 +54,16 @@ impl Readers {
         }
         self.never_back(part, view);
         let from = self.read_to.get(&part).copied().unwrap_or(0).max(view.log_start);
-        for found in world.read_span(part, from, view.watermark) {
+        for found in harness.read_span(part, from, view.high_watermark) {
             let at = found.header.base_offset;
             if at >= from {
                 self.one_value(part, at, there(&found));
             }
         }
-        self.read_to.insert(part, view.watermark.max(from));
+        self.read_to.insert(part, view.high_watermark.max(from));
         let from = self.committed_to.get(&part).copied().unwrap_or(0).max(view.log_start);
         if from < view.last_stable {
-            for found in world.committed_span(part, from, view.last_stable) {
+            for found in harness.committed_span(part, from, view.last_stable) {
                 if found.header.base_offset >= from {
                     self.deliver(part, &found, history);
                 }
@@ -72,11 +72,14 @@ impl Readers {
         }
     }
 
-    /// T-1202 (1): last stable offset ≤ watermark ≤ log end, and none of them moves back, over no restart.
-    fn never_back(&mut self, part: PartId, view: Published) {
-        assert!(view.last_stable <= view.watermark, "T-1202 (1): {part:?} {view:?}");
+    /// T-1202 (1): last stable offset ≤ high watermark ≤ log end, and none of them moves back, over no restart.
+    fn never_back(&mut self, part: PartitionId, view: Published) {
+        assert!(view.last_stable <= view.high_watermark, "T-1202 (1): {part:?} {view:?}");
         if let Some(before) = self.views.insert(part, view) {
-            assert!(before.watermark <= view.watermark, "P7, T-1202 (1): {part:?} back from {before:?} to {view:?}");
+            assert!(
+                before.high_watermark <= view.high_watermark,
+                "P7, T-1202 (1): {part:?} back from {before:?} to {view:?}"
+            );
             assert!(
                 before.last_stable <= view.last_stable,
                 "P7, T-1202 (1): {part:?} back from {before:?} to {view:?}"
@@ -85,7 +88,7 @@ impl Readers {
         }
     }
 
-    fn one_value(&mut self, part: PartId, at: Offset, what: There) {
+    fn one_value(&mut self, part: PartitionId, at: Offset, what: There) {
         let given = self.given.entry(part).or_default();
         if let Some(before) = given.get(&at) {
             assert_eq!(before, &what, "one value per offset: {part:?} at {at}");
@@ -94,7 +97,7 @@ impl Readers {
         given.insert(at, what);
     }
 
-    fn deliver(&mut self, part: PartId, found: &Found, history: &History) {
+    fn deliver(&mut self, part: PartitionId, found: &ReadBatch, history: &History) {
         let number = number_in(&found.payload);
         if let Some(Of::Attempt(attempt)) = number.map(|number| history.of(number).of) {
             let attempt = &history.attempts[attempt];
@@ -105,14 +108,14 @@ impl Readers {
     }
 
     /// After a start: all that was ever given is there, and nothing else in its place (P1, P7).
-    pub fn look_again(&mut self, world: &World, part: PartId) {
-        let view = world.published(part);
+    pub fn look_again(&mut self, harness: &Harness, part: PartitionId) {
+        let view = harness.published(part);
         if view.availability != Availability::Open {
             return;
         }
         self.never_back(part, view);
-        let now: BTreeMap<Offset, There> = world
-            .read_span(part, view.log_start, view.watermark)
+        let now: BTreeMap<Offset, There> = harness
+            .read_span(part, view.log_start, view.high_watermark)
             .iter()
             .map(|found| (found.header.base_offset, there(found)))
             .collect();
@@ -121,11 +124,11 @@ impl Readers {
         }
     }
 
-    /// A consumer that begins anew is given the same as one that read all along (T-1202 (5)).
-    pub fn read_anew(&self, world: &World, part: PartId) {
-        let view = world.published(part);
+    /// A consumer that begins again is given the same as one that read all along (T-1202 (5)).
+    pub fn read_again(&self, harness: &Harness, part: PartitionId) {
+        let view = harness.published(part);
         let reached = self.committed_to.get(&part).copied().unwrap_or(0);
-        let anew: Vec<(Offset, Option<u64>)> = world
+        let again: Vec<(Offset, Option<u64>)> = harness
             .read_committed(part)
             .iter()
             .map(|found| (found.header.base_offset, number_in(&found.payload)))
@@ -135,11 +138,11 @@ impl Readers {
             .filter(|(at, _)| *at >= view.log_start)
             .copied()
             .collect();
-        assert_eq!(before, anew, "P3, T-1202 (5): {part:?} read along, and read anew");
+        assert_eq!(before, again, "P3, T-1202 (5): {part:?} read along, and read anew");
     }
 
     /// The partition is gone, with all that was said of it.
-    pub fn forget(&mut self, part: PartId) {
+    pub fn forget(&mut self, part: PartitionId) {
         self.views.remove(&part);
         self.given.remove(&part);
         self.read_to.remove(&part);

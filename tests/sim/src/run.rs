@@ -1,4 +1,4 @@
-//! One seed, one run: a world, its clients, its troubles, and the calm in the end in which everything is looked at.
+//! One seed, one run: a harness, its clients, its troubles, and the calm in the end in which everything is looked at.
 
 mod steps;
 mod troubles;
@@ -9,17 +9,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::checks::p7_memory::Unseen;
 use crate::checks::{Found, end_to_end, p1_durable, p2_atomic, p3_isolated, p4_fenced, p5_once, p6_live};
 use crate::dice::Dice;
-use crate::edge::{Answered, Edge, Reply, Request};
-use crate::engine::ledger::offsets::Seen;
+use crate::edge::{Answered, ClientReply, Edge, Request};
+use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::log::Retention;
-use crate::engine::{Outcome, PartId};
+use crate::engine::{Outcome, PartitionId};
 use crate::history::History;
 use crate::plain::{PASSING, Plain};
 use crate::process::{Around, Process};
 use crate::reader::Readers;
+use crate::runtime::harness::{Db, Harness};
+use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
-use crate::runtime::post::{PartLetter, Post};
-use crate::runtime::world::{Db, World};
 use crate::store::mem_disk::MemDisk;
 use crate::swarm::Swarm;
 use crate::vfs;
@@ -38,7 +38,7 @@ pub struct Run {
     /// What it is like.
     pub swarm: Swarm,
     /// The broker.
-    pub world: World,
+    pub harness: Harness,
     /// Steps of owners, syncs and flushes so far.
     pub turns: u64,
     dice: Dice,
@@ -49,8 +49,8 @@ pub struct Run {
     coverage: steps::Coverage,
     processes: Vec<Process>,
     plains: Vec<Plain>,
-    outputs: Vec<PartId>,
-    inputs: Vec<PartId>,
+    outputs: Vec<PartitionId>,
+    inputs: Vec<PartitionId>,
     now_ms: i64,
     whos: usize,
     /// A fault that ends the process may have struck since the start.
@@ -59,7 +59,7 @@ pub struct Run {
     is_at_risk: bool,
 }
 
-/// Gives SQLite the way to a disk. Each thread has one world at a time.
+/// Gives SQLite the way to a disk. Each thread has one harness at a time.
 fn mount(disk: &MemDisk) -> PathBuf {
     static THREADS: AtomicU64 = AtomicU64::new(0);
     thread_local! {
@@ -75,16 +75,16 @@ impl Run {
     /// The run of a seed, before its first step.
     #[must_use]
     pub fn new(seed: u64, tracing: bool) -> Self {
-        vfs::begin_anew();
+        vfs::begin_again();
         let mut dice = Dice::new(seed);
         let swarm = Swarm::new(&mut dice);
-        let mut world = World::on(swarm.how, Db::Simulated { mount, wal: None });
-        world.tracing = tracing;
-        let inputs = world.topic("in", i32::try_from(GROUPS.len()).unwrap());
-        let outputs = world.topic("out", 3);
+        let mut harness = Harness::on(swarm.how, Db::Simulated { mount, wal: None });
+        harness.tracing = tracing;
+        let inputs = harness.topic("in", i32::try_from(GROUPS.len()).unwrap());
+        let outputs = harness.topic("out", 3);
         let mut run = Self {
             swarm,
-            world,
+            harness,
             turns: 0,
             dice,
             edge: Edge::default(),
@@ -144,7 +144,7 @@ impl Run {
             let before = self.turns;
             self.step();
             if self.turns > before {
-                if self.dice.once_in(self.swarm.trims) && self.world.broken.is_none() {
+                if self.dice.once_in(self.swarm.trims) && self.harness.broken.is_none() {
                     self.trim();
                 }
                 self.trouble();
@@ -174,17 +174,17 @@ impl Run {
             _ => self.time_passes(),
         }
         self.collect();
-        if self.dice.once_in(20) && !self.world.lost_power() && self.world.broken.is_none() {
+        if self.dice.once_in(20) && !self.harness.lost_power() && self.harness.broken.is_none() {
             self.read();
         }
     }
 
     /// Whether somebody could go on without time going by.
     fn is_anything_now(&self) -> bool {
-        let world = &self.world;
-        let letters = !world.inbox.is_empty() || world.is_due() || world.owes_group();
-        let parts = world.parts.values().any(|entry| !entry.mail.is_empty() || entry.sync.is_some());
-        letters || parts || self.edge.next_ms().is_some_and(|at| at <= self.now_ms)
+        let harness = &self.harness;
+        let messages = !harness.inbox.is_empty() || harness.is_due() || harness.is_group_due();
+        let parts = harness.parts.values().any(|entry| !entry.mailbox.is_empty() || entry.sync.is_some());
+        messages || parts || self.edge.next_ms().is_some_and(|at| at <= self.now_ms)
     }
 
     fn time_passes(&mut self) {
@@ -200,7 +200,7 @@ impl Run {
 
     fn advance(&mut self, ms: i64) {
         self.now_ms += ms;
-        self.world.advance(ms);
+        self.harness.advance(ms);
     }
 
     /// A copy that comes when its client has begun another transaction under the same epoch came over a connection that
@@ -228,7 +228,7 @@ impl Run {
     }
 
     fn arrive(&mut self, mut exchange: crate::edge::Exchange) {
-        if self.world.broken.is_some() || self.is_stale(&exchange) {
+        if self.harness.broken.is_some() || self.is_stale(&exchange) {
             return;
         }
         exchange.fenced = p4_fenced::is_fenced(&exchange.request, &self.history);
@@ -239,7 +239,7 @@ impl Run {
             }
             _ => None,
         };
-        self.edge.deliver(&mut self.world, exchange);
+        self.edge.deliver(&mut self.harness, exchange);
     }
 
     fn client_step(&mut self) {
@@ -256,10 +256,10 @@ impl Run {
         match self.processes.get_mut(chosen) {
             Some(process) => process.act(&mut around),
             None => {
-                let world = &self.world;
-                let parts = Self::writable(world, &self.outputs);
+                let harness = &self.harness;
+                let parts = Self::writable(harness, &self.outputs);
                 let plain = &mut self.plains[chosen - self.processes.len()];
-                plain.forget(|part| !world.parts.contains_key(&part));
+                plain.forget(|part| !harness.parts.contains_key(&part));
                 plain.act(&parts, &mut around);
             }
         }
@@ -267,8 +267,8 @@ impl Run {
     }
 
     /// Partitions that clients without transactions write to.
-    fn writable(world: &World, outputs: &[PartId]) -> Vec<PartId> {
-        let passing = PASSING.iter().filter_map(|name| world.catalog.topic(name));
+    fn writable(harness: &Harness, outputs: &[PartitionId]) -> Vec<PartitionId> {
+        let passing = PASSING.iter().filter_map(|name| harness.catalog.topic(name));
         outputs.iter().copied().chain(passing.flat_map(|topic| topic.parts.clone())).collect()
     }
 
@@ -309,9 +309,9 @@ impl Run {
 
     /// What the broker answered is a promise from now on, and on its way.
     fn collect(&mut self) {
-        for answered in self.edge.collect(&mut self.world) {
+        for answered in self.edge.collect(&mut self.harness) {
             self.promise(&answered);
-            self.edge.give_back(answered, self.now_ms, (&self.swarm, &mut self.dice));
+            self.edge.give_back(answered, self.now_ms, &self.swarm, &mut self.dice);
         }
     }
 
@@ -319,11 +319,11 @@ impl Run {
         p4_fenced::check(answered);
         let attempt = answered.exchange.attempt;
         match (&answered.exchange.request, &answered.reply) {
-            (Request::Init { id, .. }, Reply::Producer(producer)) => match id {
+            (Request::Init { id, .. }, ClientReply::Producer(producer)) => match id {
                 Some(id) => self.history.owner(id, *producer),
                 None => self.history.owner(&format!("nobody {}", answered.exchange.number), *producer),
             },
-            (Request::Produce { batch, .. }, Reply::Produced(at)) => {
+            (Request::Produce { batch, .. }, ClientReply::Produced(at)) => {
                 // A batch that its client did not wait for and that comes behind the end may be in the next one.
                 let over = attempt.is_some_and(|attempt| self.history.attempts[attempt].told.is_some());
                 if !over {
@@ -331,22 +331,22 @@ impl Run {
                     self.note_acked(*batch);
                 }
             }
-            (Request::End { outcome, .. }, Reply::Done) => {
+            (Request::End { outcome, .. }, ClientReply::Done) => {
                 if let Some(attempt) = attempt {
                     self.history.told(attempt, *outcome);
                 }
             }
-            (Request::AbortTxn { .. } | Request::Mark { .. }, Reply::Done) => {
+            (Request::AbortTxn { .. } | Request::Mark { .. }, ClientReply::Done) => {
                 answered.exchange.open.into_iter().for_each(|attempt| self.history.aborted(attempt));
             }
-            (Request::Position { group, part }, Reply::Position(Seen::At(position))) => {
+            (Request::Position { group, part }, ClientReply::Position(OffsetLookup::At(position))) => {
                 self.history.position(group, *part, position.offset);
             }
-            (Request::Position { group, part }, Reply::Position(Seen::Absent)) => {
+            (Request::Position { group, part }, ClientReply::Position(OffsetLookup::Absent)) => {
                 let before = self.history.positions.get(&(group.clone(), *part));
                 assert_eq!(before, None, "P1, P7: the offset of {group} is gone");
             }
-            (Request::Commit { group, offset }, Reply::Done) => self.history.position(group, offset.0, offset.1),
+            (Request::Commit { group, offset }, ClientReply::Done) => self.history.position(group, offset.0, offset.1),
             _ => {}
         }
     }
@@ -354,25 +354,26 @@ impl Run {
     /// Records leave: all that is decided and fills more than a little, or all below some offset.
     fn trim(&mut self) {
         let part = self.dice.pick(&self.outputs);
-        let view = self.world.published(part);
+        let view = self.harness.published(part);
         if view.availability != Availability::Open {
             return;
         }
         if self.dice.once_in(2) {
             let bytes = Some(200 + u64::try_from(self.dice.ms(3_000)).unwrap());
-            self.world.retain(part, Retention { bytes, age_ms: None });
+            self.harness.retain(part, Retention { bytes, age_ms: None });
             return;
         }
-        let some = self.dice.ms(view.watermark - view.log_start + 1);
-        let letter = PartLetter::DeleteRecords { offset: view.log_start + some, to: self.world.reply() };
-        self.world.deliver(Post::Part(part, letter));
+        let some = self.dice.ms(view.high_watermark - view.log_start + 1);
+        let message =
+            PartitionMessage::DeleteRecords { offset: view.log_start + some, to: self.harness.next_reply_to() };
+        self.harness.deliver(Outgoing::Partition(part, message));
     }
 
     fn read(&mut self) {
-        let parts: Vec<PartId> = self.world.parts.keys().copied().collect();
+        let parts: Vec<PartitionId> = self.harness.parts.keys().copied().collect();
         for part in parts {
-            self.unseen.look(&self.world, part, &mut self.readers);
-            self.readers.look(&self.world, part, &self.history);
+            self.unseen.look(&self.harness, part, &mut self.readers);
+            self.readers.look(&self.harness, part, &self.history);
         }
     }
 
@@ -381,8 +382,8 @@ impl Run {
     /// Nothing is wrong any more. Whoever is in the middle of something brings it to an end.
     fn calm_down(&mut self) {
         self.mend();
-        self.world.disk.faults().lift();
-        self.world.disk.power().on();
+        self.harness.disk.faults().clear();
+        self.harness.disk.power().on();
         let calm = Swarm { how: self.swarm.how, turns: 0, ..Swarm::calm() };
         self.swarm = calm;
         self.processes.iter_mut().for_each(|process| process.closing = true);
@@ -396,42 +397,42 @@ impl Run {
             }
             self.advance(5);
         }
-        self.world.run_for(15_000);
+        self.harness.run_for(15_000);
         self.collect();
-        let parts: Vec<PartId> = self.world.parts.keys().copied().collect();
+        let parts: Vec<PartitionId> = self.harness.parts.keys().copied().collect();
         for part in parts {
-            self.world.load(part);
+            self.harness.load(part);
         }
-        self.world.run_for(1_000);
+        self.harness.run_for(1_000);
         self.collect();
-        assert_eq!(self.world.broken, None, "P8: the process ends in the calm");
+        assert_eq!(self.harness.broken, None, "P8: the process ends in the calm");
     }
 
     fn judge(&mut self) {
         self.read();
-        p6_live::check(&self.world);
+        p6_live::check(&self.harness);
         let outputs = self.outputs.clone();
         for (id, _) in IDS {
-            p6_live::still_works(&mut self.world, id, &outputs);
+            p6_live::still_works(&mut self.harness, id, &outputs);
         }
         // What is paid is forgotten with the next commit, or a second later.
-        self.world.run_for(2_000);
-        p6_live::check(&self.world);
-        let found = Found::read(&self.world);
-        p5_once::check(&self.world, &self.history, &found);
-        p2_atomic::check(&self.world, &self.history, &found);
-        p1_durable::check(&self.world, &self.history, &found);
-        p3_isolated::check(&self.world, &self.readers);
+        self.harness.run_for(2_000);
+        p6_live::check(&self.harness);
+        let found = Found::read(&self.harness);
+        p5_once::check(&self.harness, &self.history, &found);
+        p2_atomic::check(&self.harness, &self.history, &found);
+        p1_durable::check(&self.harness, &self.history, &found);
+        p3_isolated::check(&self.harness, &self.readers);
         for (group, input) in GROUPS.iter().zip(self.inputs.clone()) {
-            end_to_end::check(&mut self.world, &self.history, &found, (group, input));
+            end_to_end::check(&mut self.harness, &self.history, &found, (group, input));
         }
         for ((group, part), at) in self.history.positions.clone() {
-            let now = match self.world.offset(&group, part, true) {
-                Seen::At(position) => position.offset,
-                Seen::Absent | Seen::Unstable => -1,
+            let now = match self.harness.offset(&group, part, true) {
+                OffsetLookup::At(position) => position.offset,
+                OffsetLookup::Absent | OffsetLookup::Unstable => -1,
             };
             assert!(now >= at, "P1: {group} was at {at} of {part:?} and is at {now}");
         }
-        p6_live::nothing_stored(&mut self.world);
+        p6_live::nothing_stored(&mut self.harness);
     }
 }

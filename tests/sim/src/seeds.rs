@@ -68,6 +68,6 @@ pub fn run(seed: u64, bug: Option<Bug>, tracing: bool) -> Verdict {
     let said = SAID.with(|said| said.borrow_mut().take());
     let violation = outcome.err().map(|_| said.unwrap_or_else(|| "it ended without a word".to_owned()));
     let counts = run.as_ref().map_or([0; 4], Run::counts);
-    let (turns, trace) = run.map_or((0, Vec::new()), |run| (run.turns, run.world.trace));
+    let (turns, trace) = run.map_or((0, Vec::new()), |run| (run.turns, run.harness.trace));
     Verdict { seed, turns, counts, violation, trace }
 }

@@ -3,7 +3,7 @@
 
 use crate::config::Durability;
 use crate::dice::Dice;
-use crate::runtime::world::build::How;
+use crate::runtime::harness::build::HarnessOptions;
 
 /// Sizes of the journal: none, halves that never grow, and halves that grow in one step or in several.
 pub const JOURNAL_BYTES: [u64; 8] = [0, 8 << 10, 8 << 10, 16 << 10, 16 << 10, 32 << 10, 32 << 10, 96 << 10];
@@ -12,7 +12,7 @@ pub const JOURNAL_BYTES: [u64; 8] = [0, 8 << 10, 8 << 10, 16 << 10, 16 << 10, 32
 #[derive(Debug, Clone)]
 pub struct Swarm {
     /// How the broker is set.
-    pub how: How,
+    pub how: HarnessOptions,
     /// Turns before everything calms down.
     pub turns: u64,
     /// `kill -9`, between two steps or inside one.
@@ -83,12 +83,12 @@ impl Swarm {
         let (leap, tidy, trims) = (some(&[100, 400]), some(&[20, 100]), some(&[40, 150]));
         let operator = some(&[3, 30]);
         Self {
-            how: How {
+            how: HarnessOptions {
                 durability: Durability::Strict,
                 journal_bytes: dice.pick(&JOURNAL_BYTES),
                 segment_bytes: dice.pick(&[400, 1_500, 6_000, 1 << 20]),
                 checkpoint_bytes: dice.pick(&[300, 2_000, 64 << 20]),
-                ..How::default()
+                ..HarnessOptions::default()
             },
             turns: dice.pick(&[300, 1_000, 3_000]),
             kill,
@@ -125,7 +125,7 @@ impl Swarm {
     #[must_use]
     pub fn calm() -> Self {
         Self {
-            how: How::default(),
+            how: HarnessOptions::default(),
             turns: 0,
             kill: 0,
             cut: 0,

@@ -1,7 +1,7 @@
 //! SQLite's files on the simulated disk, so that one power cut hits the partition logs and `meta.db` alike.
 //!
 //! SQLite is given a file system of its own by way of its C interface, as the process's default. A path is
-//! `/<mount>/<file>`: each simulated world mounts its disk under a name. There is one connection to a file at a time and
+//! `/<mount>/<file>`: each simulated harness mounts its disk under a name. There is one connection to a file at a time and
 //! it holds it exclusively, so locks are not needed, nor memory shared between connections.
 
 #![allow(unsafe_code, reason = "SQLite asks for a file system through C function pointers")]
@@ -39,7 +39,7 @@ pub fn unmount(name: &str) {
 }
 
 /// SQLite draws numbers as in a process that has just begun.
-pub fn begin_anew() {
+pub fn begin_again() {
     *DRAWN.lock() = 0;
     // SAFETY: no bytes are asked for; a null buffer with length 0 resets the generator, as documented.
     unsafe { ffi::sqlite3_randomness(0, std::ptr::null_mut()) };

@@ -1,13 +1,13 @@
 use bytes::Bytes;
 
-use super::to_come;
+use super::retried_header;
 use crate::engine::batch::Header;
-use crate::engine::batch::samples::{header, seal};
+use crate::engine::batch::samples::{assemble, header};
 
 const TOO_LARGE: i16 = 10;
 
 fn batch(count: i32) -> Vec<u8> {
-    seal(&Header { producer_id: 7, producer_epoch: 0, base_sequence: 3, ..header(count) }, b"records")
+    assemble(&Header { producer_id: 7, producer_epoch: 0, base_sequence: 3, ..header(count) }, b"records")
 }
 
 fn damaged(at: usize) -> Vec<u8> {
@@ -26,14 +26,15 @@ fn what_is_sent_again() {
         ("INVALID_RECORD", batch(2), 87, false),
         ("INVALID_TIMESTAMP", batch(2), 32, false),
         ("RECORD_LIST_TOO_LARGE", batch(2), 18, false),
-        ("no producer", seal(&header(2), b"records"), 56, false),
+        ("no producer", assemble(&header(2), b"records"), 56, false),
         ("another producer's id, by damage", damaged(50), 2, false),
         ("damaged and too large", damaged(62), TOO_LARGE, false),
         ("cut off", batch(2)[..65].to_vec(), 56, false),
         ("nothing", Vec::new(), 56, false),
     ];
     for (what, bytes, code, comes) in lines {
-        let noted = to_come(Some(&Bytes::from(bytes)), code).map(|header| (header.producer_id, header.base_sequence));
+        let noted =
+            retried_header(Some(&Bytes::from(bytes)), code).map(|header| (header.producer_id, header.base_sequence));
         assert_eq!(noted, comes.then_some((7, 3)), "{what}");
     }
 }

@@ -9,7 +9,7 @@ const RULES: Rules = Rules {
     max_message_bytes: 1_048_588,
     segment_bytes: 1 << 30,
     keys: Keys::Optional,
-    times: Times::CreateTime,
+    times: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: 3_600_000,
     now_wall_ms: NOW_MS,
@@ -17,7 +17,7 @@ const RULES: Rules = Rules {
 };
 
 fn check(records: Option<&[u8]>, rules: &Rules) -> Result<Header, Rejection> {
-    super::check(records, rules, &mut { Reach::WHOLE }).map(|header| header.expect("nothing is beyond reach here"))
+    super::check(records, rules, &mut { CodecBudget::MAX }).map(|header| header.expect("nothing is beyond reach here"))
 }
 
 fn entries(count: usize) -> Vec<Entry> {
@@ -27,7 +27,7 @@ fn entries(count: usize) -> Vec<Entry> {
 fn batch(change: impl Fn(&mut Header)) -> Vec<u8> {
     let mut header = samples::header(3);
     change(&mut header);
-    samples::seal(&header, &samples::encode(&entries(3)))
+    samples::assemble(&header, &samples::encode(&entries(3)))
 }
 
 fn good() -> Vec<u8> {
@@ -41,7 +41,7 @@ fn raw(change: impl Fn(&mut Vec<u8>)) -> Vec<u8> {
 }
 
 fn with(payload: &[u8], codec: i16) -> Vec<u8> {
-    samples::seal(&Header { attributes: codec, ..samples::header(3) }, payload)
+    samples::assemble(&Header { attributes: codec, ..samples::header(3) }, payload)
 }
 
 /// Code and whether the log start is shown (T-318), or `None` for taken.
@@ -87,7 +87,7 @@ fn shape() {
     assert_eq!(verdict(None, &RULES), SHAPE, "T-321 null, X-97");
     let cut = check(Some(&raw(|bytes| bytes.extend([9; 11]))), &RULES).unwrap();
     assert_eq!(cut.size(), Some(good().len()), "T-325");
-    let zstd = with(&samples::pack(4, &samples::encode(&entries(3))), 4);
+    let zstd = with(&samples::compress(4, &samples::encode(&entries(3))), 4);
     let old = Rules { produce_version: 6, ..RULES };
     assert_eq!(verdict(Some(&zstd), &old), Some((Refusal::UnsupportedCompressionType, false)), "T-324");
     assert_eq!(verdict(Some(&zstd), &RULES), None, "T-324");
@@ -130,7 +130,7 @@ fn fields() {
     for (name, change, wanted) in FIELDS {
         assert_eq!(verdict(Some(&batch(change)), &RULES), *wanted, "{name}");
     }
-    let stamped = Rules { times: Times::LogAppendTime, ..RULES };
+    let stamped = Rules { times: TimestampType::LogAppendTime, ..RULES };
     let flagged = batch(|header| header.attributes = 8);
     assert_eq!(verdict(Some(&flagged), &stamped), Some((Refusal::InvalidTimestamp, true)), "T-340");
     let small = Rules { max_message_bytes: 61, ..RULES };
@@ -158,7 +158,7 @@ fn parsing() {
         ("T-346 offset delta is not the index", &jump),
     ] {
         for codec in 0..=5 {
-            let packed = with(&samples::pack(codec, payload), if codec == 5 { 2 } else { codec });
+            let packed = with(&samples::compress(codec, payload), if codec == 5 { 2 } else { codec });
             assert_eq!(verdict(Some(&packed), &RULES), INVALID, "{name}, codec {codec}");
         }
     }
@@ -185,13 +185,13 @@ fn keys_and_times() {
     assert_eq!(bad(keyless), (Refusal::InvalidRecord, vec![0, 2]), "T-338");
     let mixed = judge(&rules, [at(0, false), at(1001, true), at(0, false)]);
     assert_eq!(bad(mixed), (Refusal::InvalidTimestamp, vec![0, 1, 2]), "T-340a");
-    let stamped = Rules { times: Times::LogAppendTime, ..rules };
+    let stamped = Rules { times: TimestampType::LogAppendTime, ..rules };
     assert!(judge(&stamped, [at(0, true), at(-9999, true), at(9999, true)]).is_ok(), "T-345");
 
     let many = vec![Entry::default(); 5000];
     let header = samples::header(5000);
-    let no = check(Some(&samples::seal(&header, &samples::encode(&many))), &rules).unwrap_err();
-    assert_eq!(no.bad_records.len(), BAD_RECORDS_MOST);
+    let no = check(Some(&samples::assemble(&header, &samples::encode(&many))), &rules).unwrap_err();
+    assert_eq!(no.bad_records.len(), MAX_BAD_RECORDS);
     assert_eq!(no.message.unwrap().matches("record").count(), 3, "T-340a quotes three");
 }
 
@@ -200,15 +200,15 @@ fn keys_and_times() {
 fn largest_timestamp() {
     let times = [5, 70, 20].map(|delta_ms| Entry { delta_ms, ..Entry::default() });
     for codec in 0..=4 {
-        let mut bytes = with(&samples::pack(codec, &samples::encode(&times)), codec);
+        let mut bytes = with(&samples::compress(codec, &samples::encode(&times)), codec);
         let header = check(Some(&bytes), &RULES).unwrap();
         assert_eq!(header.max_timestamp, NOW_MS + 70);
-        settle(&mut bytes, &header);
+        fix_max_timestamp(&mut bytes, &header);
         let stored = Header::read(&bytes).unwrap();
         assert_eq!((stored.max_timestamp, stored.crc), (NOW_MS + 70, checksum(&bytes)));
         let again = check(Some(&bytes), &RULES).unwrap();
         let before = bytes.clone();
-        settle(&mut bytes, &again);
+        fix_max_timestamp(&mut bytes, &again);
         assert_eq!(bytes, before);
     }
 }

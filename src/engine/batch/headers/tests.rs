@@ -2,7 +2,7 @@ use super::*;
 use crate::engine::batch::samples::{self, Entry};
 
 const KEY: &[u8] = b"trace";
-const WIDE: Search = Search { plain_bytes: 1 << 20, unpacked_bytes: 1 << 20, values: 8, value_bytes: 8 };
+const WIDE: Search = Search { plain_bytes: 1 << 20, decompressed_bytes: 1 << 20, values: 8, value_bytes: 8 };
 
 fn entry(headers: &[(&'static str, Option<&'static str>)], value_bytes: usize) -> Entry {
     Entry { delta_ms: 0, key: Some(b"k".to_vec()), value: Some(vec![b'v'; value_bytes]), headers: headers.to_vec() }
@@ -11,7 +11,7 @@ fn entry(headers: &[(&'static str, Option<&'static str>)], value_bytes: usize) -
 fn batch(codec: i16, entries: &[Entry]) -> Vec<u8> {
     let header = samples::header(i32::try_from(entries.len()).unwrap());
     let attributes = if codec == 5 { 2 } else { codec };
-    samples::seal(&Header { attributes, ..header }, &samples::pack(codec, &samples::encode(entries)))
+    samples::assemble(&Header { attributes, ..header }, &samples::compress(codec, &samples::encode(entries)))
 }
 
 fn found(batch: &[u8], search: Search) -> Vec<String> {
@@ -35,7 +35,7 @@ fn different_values_are_found_in_every_codec() {
 fn a_search_stays_within_its_budget() {
     let near = entry(&[("trace", Some("near"))], 10);
     let far = entry(&[("trace", Some("far"))], 10_000);
-    let narrow = Search { plain_bytes: 5_000, unpacked_bytes: 5_000, ..WIDE };
+    let narrow = Search { plain_bytes: 5_000, decompressed_bytes: 5_000, ..WIDE };
     for codec in 0..=5 {
         let both = batch(codec, &[near.clone(), far.clone()]);
         assert_eq!(found(&both, WIDE), ["near", "far"], "codec {codec}");

@@ -52,7 +52,7 @@ const CONTROL: &[Line] = &[
 
 fn control(records: &[samples::Entry]) -> Vec<u8> {
     let header = samples::header(i32::try_from(records.len()).unwrap());
-    samples::seal(&Header { attributes: 0x30, ..header }, &samples::encode(records))
+    samples::assemble(&Header { attributes: 0x30, ..header }, &samples::encode(records))
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn reading() {
         assert_eq!(read(&control(&[record])), *wanted, "{name}");
     }
     assert_eq!(read(&control(&[])), None, "no record");
-    let data = samples::seal(&samples::header(1), &samples::encode(&[samples::Entry::default()]));
+    let data = samples::assemble(&samples::header(1), &samples::encode(&[samples::Entry::default()]));
     assert_eq!(read(&data), None, "a data batch");
     let whole = write(&marker(Outcome::Abort), 0, 0, 0, false);
     for end in 0..whole.len() {

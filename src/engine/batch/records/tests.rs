@@ -16,9 +16,9 @@ fn sample() -> Vec<Entry> {
 }
 
 fn packed(codec: i16, payload: &[u8], count: i32) -> Vec<u8> {
-    samples::seal(
+    samples::assemble(
         &Header { attributes: samples::attributes(codec), ..samples::header(count) },
-        &samples::pack(codec, payload),
+        &samples::compress(codec, payload),
     )
 }
 
@@ -41,11 +41,14 @@ fn codecs() {
         patch(&mut bytes, 77, 3);
         // What follows the batch in the file is not its own.
         bytes.extend_from_slice(&[7; 100]);
-        let read: Vec<Record> = records(&bytes, Reach::WHOLE).collect::<Result<_, _>>().unwrap();
+        let read: Vec<Record> = records(&bytes, CodecBudget::MAX).collect::<Result<_, _>>().unwrap();
         assert_eq!(read, wanted, "codec {codec}");
         bytes.truncate(bytes.len() - 100);
         stamp_log_append_time(&mut bytes, &[], 55);
-        assert!(records(&bytes, Reach::WHOLE).all(|record| record.unwrap().timestamp == 55), "codec {codec}, T-345");
+        assert!(
+            records(&bytes, CodecBudget::MAX).all(|record| record.unwrap().timestamp == 55),
+            "codec {codec}, T-345"
+        );
     }
 }
 
@@ -55,7 +58,7 @@ fn reaches() {
     const VALUE_BYTES: usize = 9 << 20;
     let large = Entry { value: Some(vec![0; VALUE_BYTES]), ..Entry::default() };
     let payload = samples::encode(&[Entry::default(), large]);
-    let reach = |unpacked_bytes, window_log| Reach { unpacked_bytes, window_log };
+    let reach = |unpacked_bytes, window_log| CodecBudget { output_bytes: unpacked_bytes, window_log };
     for (name, codec, reach, is_enough) in [
         ("gzip", 1, reach(10 << 20, 10), true),
         ("gzip, too long", 1, reach(8 << 20, 27), false),
@@ -72,43 +75,47 @@ fn reaches() {
         ("zstd of level 22, a window too large", 22, reach(10 << 20, 26), false),
     ] {
         let bytes = packed(codec, &payload, 2);
-        let value = |read: &Result<Record, Broken>| read.map(|record| record.value);
-        let wanted = if is_enough { Ok(Field::Bytes(VALUE_BYTES)) } else { Err(Broken::BeyondReach) };
+        let value = |read: &Result<Record, RecordsError>| read.map(|record| record.value);
+        let wanted = if is_enough { Ok(Field::Bytes(VALUE_BYTES)) } else { Err(RecordsError::OverBudget) };
         assert_eq!(records(&bytes, reach).last().as_ref().map(value), Some(wanted), "{name}");
     }
     // A block of snappy that claims four gigabytes.
-    let lie = samples::seal(&Header { attributes: 2, ..samples::header(1) }, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0]);
-    assert_eq!(records(&lie, Reach::WHOLE).last(), Some(Err(Broken::Compression)));
+    let lie = samples::assemble(&Header { attributes: 2, ..samples::header(1) }, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0]);
+    assert_eq!(records(&lie, CodecBudget::MAX).last(), Some(Err(RecordsError::Compression)));
 }
 
 #[rustfmt::skip]
-const BROKEN: &[(&str, i16, &[u8], Broken)] = &[
-    ("no bytes", 0, &[], Broken::Record),
-    ("negative size", 0, &[1], Broken::Record),
-    ("size too small", 0, &[10, 0, 0, 0, 1, 1, 0], Broken::Record),
-    ("size too large", 0, &[14, 0, 0, 0, 1, 1, 0], Broken::Record),
-    ("key of -2", 0, &[12, 0, 0, 0, 3, 1, 0], Broken::Record),
-    ("negative headers", 0, &[12, 0, 0, 0, 1, 1, 1], Broken::Record),
-    ("header name null", 0, &[16, 0, 0, 0, 1, 1, 2, 1, 1], Broken::Record),
-    ("endless number", 0, &[0xff; 12], Broken::Record),
-    ("codec 5", 5, &[1], Broken::UnknownCodec),
-    ("no gzip", 1, &[1; 40], Broken::Compression),
-    ("no snappy", 2, &[40, 1, 1], Broken::Compression),
-    ("no lz4", 3, &[1; 40], Broken::Compression),
-    ("no zstd", 4, &[1; 40], Broken::Compression),
+const BROKEN: &[(&str, i16, &[u8], RecordsError)] = &[
+    ("no bytes", 0, &[], RecordsError::Record),
+    ("negative size", 0, &[1], RecordsError::Record),
+    ("size too small", 0, &[10, 0, 0, 0, 1, 1, 0], RecordsError::Record),
+    ("size too large", 0, &[14, 0, 0, 0, 1, 1, 0], RecordsError::Record),
+    ("key of -2", 0, &[12, 0, 0, 0, 3, 1, 0], RecordsError::Record),
+    ("negative headers", 0, &[12, 0, 0, 0, 1, 1, 1], RecordsError::Record),
+    ("header name null", 0, &[16, 0, 0, 0, 1, 1, 2, 1, 1], RecordsError::Record),
+    ("endless number", 0, &[0xff; 12], RecordsError::Record),
+    ("codec 5", 5, &[1], RecordsError::UnknownCodec),
+    ("no gzip", 1, &[1; 40], RecordsError::Compression),
+    ("no snappy", 2, &[40, 1, 1], RecordsError::Compression),
+    ("no lz4", 3, &[1; 40], RecordsError::Compression),
+    ("no zstd", 4, &[1; 40], RecordsError::Compression),
 ];
 
 #[test]
 fn broken() {
-    let batch = |codec, payload: &[u8]| samples::seal(&Header { attributes: codec, ..samples::header(1) }, payload);
+    let batch = |codec, payload: &[u8]| samples::assemble(&Header { attributes: codec, ..samples::header(1) }, payload);
     for (name, codec, payload, wanted) in BROKEN {
-        assert_eq!(records(&batch(*codec, payload), Reach::WHOLE).collect::<Vec<_>>(), vec![Err(*wanted)], "{name}");
+        assert_eq!(
+            records(&batch(*codec, payload), CodecBudget::MAX).collect::<Vec<_>>(),
+            vec![Err(*wanted)],
+            "{name}"
+        );
     }
     assert!(
-        records(&batch(0, &[12, 0, 0, 0, 1, 1, 0]), Reach::WHOLE).all(|record| record.is_ok()),
+        records(&batch(0, &[12, 0, 0, 0, 1, 1, 0]), CodecBudget::MAX).all(|record| record.is_ok()),
         "the smallest record"
     );
-    assert_eq!(records(&[0; 60], Reach::WHOLE).count(), 0);
+    assert_eq!(records(&[0; 60], CodecBudget::MAX).count(), 0);
 }
 
 proptest::proptest! {
@@ -121,6 +128,6 @@ proptest::proptest! {
             let length = bytes.len() - HEADER_BYTES;
             bytes[HEADER_BYTES + place % length] = value;
         }
-        proptest::prop_assert!(records(&bytes, Reach::WHOLE).count() <= 500);
+        proptest::prop_assert!(records(&bytes, CodecBudget::MAX).count() <= 500);
     }
 }

@@ -11,7 +11,7 @@ fn alter(before: &[(&str, &str)], changes: &[Change<'_>]) -> Result<Vec<(String,
     let levels = BrokerLevels::default();
     let before: Vec<_> = before.iter().map(|(k, v)| ((*k).to_owned(), Some((*v).to_owned()))).collect();
     let before = TopicSettings::of(&before, &levels).unwrap();
-    let changes: Result<Vec<_>, Refused> = changes
+    let changes: Result<Vec<_>, CatalogError> = changes
         .iter()
         .map(|(key, code, value)| {
             let op = AlterOp::from_code(*code, value.map(str::to_owned))?;

@@ -53,7 +53,7 @@ fn names() {
     check("M-211 exists", &spec("__consumer_offsets"), Err(Refusal::TopicAlreadyExists));
     check("M-211 reserved", &spec("__transaction_state"), Err(Refusal::InvalidRequest));
     let none = Catalog::default();
-    let by_client = CreateTopic { by: Maker::Client, ..CreateTopic::offsets() };
+    let by_client = CreateTopic { by: Creator::Client, ..CreateTopic::offsets() };
     assert_eq!(
         none.check_create(&by_client, &defaults()).map_err(|r| r.refusal),
         Err(Refusal::InvalidRequest),
@@ -139,7 +139,9 @@ fn configs() {
 /// A whole request: results as (name, refusal).
 fn check_request(rule: &str, specs: &[CreateTopic], expected: &[(&str, Option<Refusal>)]) {
     let permit = |name: &str| match name {
-        "secret" => Err(Refused::new(Refusal::OperationNotAttempted, "stands in for the answer of the permissions")),
+        "secret" => {
+            Err(CatalogError::new(Refusal::OperationNotAttempted, "stands in for the answer of the permissions"))
+        }
         _ => Ok(()),
     };
     let results = held().plan_create(specs, permit, &defaults());
@@ -193,10 +195,10 @@ fn mentioned_names() {
         ("__cluster_metadata", Allowed, unknown),
     ];
     for (name, auto_create, expected) in table {
-        let got = held().named(name, auto_create, &defaults()).map(|named| match named {
-            Named::Exists(_) => "exists",
-            Named::Make(Planned { partitions: 3, .. }) => "make 3",
-            Named::Make(_) => "make another number",
+        let got = held().lookup(name, auto_create, &defaults()).map(|named| match named {
+            MetadataLookup::Exists(_) => "exists",
+            MetadataLookup::Create(TopicPlan { partitions: 3, .. }) => "make 3",
+            MetadataLookup::Create(_) => "make another number",
         });
         assert_eq!(got, expected, "M-206 C-94 {name} {auto_create:?}");
     }

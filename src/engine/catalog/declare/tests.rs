@@ -39,5 +39,8 @@ fn a_topic_becomes_what_is_declared() {
         assert!(catalog.plan_change(&declared.change, &defaults()).iter().all(Result::is_ok));
     }
     let new = spec("new", Some(3), &[("retention.ms", "5")]);
-    assert_eq!(catalog.declare(std::slice::from_ref(&new)), Declared { create: vec![new], ..Declared::default() });
+    assert_eq!(
+        catalog.declare(std::slice::from_ref(&new)),
+        DeclarationPlan { create: vec![new], ..DeclarationPlan::default() }
+    );
 }

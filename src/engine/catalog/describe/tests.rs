@@ -103,7 +103,7 @@ fn sources_name_the_level() {
     let levels = BrokerLevels {
         dynamic: BTreeMap::new(),
         dynamic_default: level("log.retention.ms", "60000"),
-        stated: level("log.retention.minutes", "2"),
+        configured: level("log.retention.minutes", "2"),
     };
     let defaults = Defaults { levels, ..defaults() };
     let age = one(ResourceKind::Topic, "t", "retention.ms", &defaults);
@@ -127,7 +127,7 @@ fn sources_name_the_level() {
 fn a_broker_shows_what_tools_look_at() {
     let stated = [("listeners", "EXTERNAL://:9092"), ("auto.create.topics.enable", "false")];
     let stated = stated.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-    let defaults = Defaults { levels: BrokerLevels { stated, ..BrokerLevels::default() }, ..defaults() };
+    let defaults = Defaults { levels: BrokerLevels { configured: stated, ..BrokerLevels::default() }, ..defaults() };
     let all = held().describe(ResourceKind::Broker, "1", None, &defaults).unwrap();
     assert!(all.is_sorted_by(|a, b| a.name < b.name), "A-341: each key once");
     let table = [

@@ -1,11 +1,11 @@
 use super::*;
 use crate::engine::catalog::keys::KEYS;
 
-fn given(pairs: &[(&str, &str)]) -> Result<TopicSettings, Refused> {
+fn given(pairs: &[(&str, &str)]) -> Result<TopicSettings, CatalogError> {
     given_over(pairs, &BrokerLevels::default())
 }
 
-fn given_over(pairs: &[(&str, &str)], levels: &BrokerLevels) -> Result<TopicSettings, Refused> {
+fn given_over(pairs: &[(&str, &str)], levels: &BrokerLevels) -> Result<TopicSettings, CatalogError> {
     let pairs: Vec<_> = pairs.iter().map(|(k, v)| ((*k).to_owned(), Some((*v).to_owned()))).collect();
     TopicSettings::of(&pairs, levels)
 }
@@ -38,7 +38,7 @@ fn what_nobody_sets_is_as_a_331_says() {
         segment_index_bytes: 10_485_760,
         index_interval_bytes: 4096,
         max_message_bytes: 1_048_588,
-        packing: Packing::AsSent,
+        compression: CompressionType::AsSent,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: 3_600_000,
@@ -69,11 +69,11 @@ fn what_is_given_is_in_effect() {
         ("segment.index.bytes", "4", |s| s.segment_index_bytes = 4),
         ("index.interval.bytes", "0", |s| s.index_interval_bytes = 0),
         ("max.message.bytes", "0", |s| s.max_message_bytes = 0),
-        ("compression.type", "uncompressed", |s| s.packing = Packing::Uncompressed),
-        ("compression.type", "gzip", |s| s.packing = Packing::Gzip(None)),
-        ("compression.type", "snappy", |s| s.packing = Packing::Snappy),
-        ("compression.type", "lz4", |s| s.packing = Packing::Lz4),
-        ("compression.type", "zstd", |s| s.packing = Packing::Zstd(3)),
+        ("compression.type", "uncompressed", |s| s.compression = CompressionType::Uncompressed),
+        ("compression.type", "gzip", |s| s.compression = CompressionType::Gzip(None)),
+        ("compression.type", "snappy", |s| s.compression = CompressionType::Snappy),
+        ("compression.type", "lz4", |s| s.compression = CompressionType::Lz4),
+        ("compression.type", "zstd", |s| s.compression = CompressionType::Zstd(3)),
         ("message.timestamp.type", "LogAppendTime", |s| s.timestamp_type = TimestampType::LogAppendTime),
         ("message.timestamp.before.max.ms", "0", |s| s.timestamp_before_max_ms = 0),
         ("message.timestamp.after.max.ms", "0", |s| s.timestamp_after_max_ms = 0),
@@ -96,16 +96,16 @@ fn what_is_given_is_in_effect() {
 #[test]
 fn how_batches_are_packed() {
     let levels = |given: &[(&str, &str)]| BrokerLevels {
-        stated: given.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
+        configured: given.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
         ..BrokerLevels::default()
     };
     let zstd = given(&[("compression.type", "zstd"), ("compression.zstd.level", "-7")]).unwrap();
-    assert_eq!(zstd.in_effect(&levels(&[])).packing, Packing::Zstd(-7));
+    assert_eq!(zstd.in_effect(&levels(&[])).compression, CompressionType::Zstd(-7));
     let gzip = given(&[("compression.gzip.level", "9")]).unwrap();
-    assert_eq!(gzip.in_effect(&levels(&[])).packing, Packing::AsSent);
-    assert_eq!(gzip.in_effect(&levels(&[("compression.type", "gzip")])).packing, Packing::Gzip(Some(9)));
+    assert_eq!(gzip.in_effect(&levels(&[])).compression, CompressionType::AsSent);
+    assert_eq!(gzip.in_effect(&levels(&[("compression.type", "gzip")])).compression, CompressionType::Gzip(Some(9)));
     let as_sent = given(&[("compression.type", "producer")]).unwrap();
-    assert_eq!(as_sent.in_effect(&levels(&[("compression.type", "gzip")])).packing, Packing::AsSent);
+    assert_eq!(as_sent.in_effect(&levels(&[("compression.type", "gzip")])).compression, CompressionType::AsSent);
 }
 
 /// (key, valid values, values that are refused).
@@ -184,29 +184,30 @@ fn the_last_of_two_values_counts() {
 #[test]
 fn the_broker_stands_behind_its_topics() {
     let hours = BrokerLevels {
-        stated: stated(&[("log.retention.hours", "2"), ("log.roll.hours", "1"), ("message.max.bytes", "5")]),
+        configured: stated(&[("log.retention.hours", "2"), ("log.roll.hours", "1"), ("message.max.bytes", "5")]),
         ..BrokerLevels::default()
     };
     let own = given(&[("max.message.bytes", "6")]).unwrap();
     let effect = own.in_effect(&hours);
     assert_eq!((effect.retention_ms, effect.segment_ms, effect.max_message_bytes), (Some(7_200_000), 3_600_000, 6));
     let mut finer = hours.clone();
-    finer.stated.insert("log.retention.minutes".to_owned(), "3".to_owned());
+    finer.configured.insert("log.retention.minutes".to_owned(), "3".to_owned());
     assert_eq!(own.in_effect(&finer).retention_ms, Some(180_000), "A-307");
-    finer.stated.insert("log.retention.ms".to_owned(), "-1".to_owned());
+    finer.configured.insert("log.retention.ms".to_owned(), "-1".to_owned());
     assert_eq!(own.in_effect(&finer).retention_ms, None, "A-307");
     finer.dynamic_default.insert("log.retention.ms".to_owned(), "4".to_owned());
     assert_eq!(own.in_effect(&finer).retention_ms, Some(4), "A-306");
     finer.dynamic.insert("log.retention.ms".to_owned(), "5".to_owned());
     assert_eq!(own.in_effect(&finer).retention_ms, Some(5), "A-306");
     assert_eq!(hours.check(), Ok(()));
-    let lag = BrokerLevels { stated: stated(&[("log.cleaner.max.compaction.lag.ms", "5")]), ..BrokerLevels::default() };
+    let lag =
+        BrokerLevels { configured: stated(&[("log.cleaner.max.compaction.lag.ms", "5")]), ..BrokerLevels::default() };
     assert!(given_over(&[("min.compaction.lag.ms", "6")], &lag).is_err(), "A-331: values in effect are compared");
     assert!(given_over(&[("min.compaction.lag.ms", "5")], &lag).is_ok(), "A-331");
-    let wrong = BrokerLevels { stated: stated(&[("log.roll.hours", "0")]), ..BrokerLevels::default() };
+    let wrong = BrokerLevels { configured: stated(&[("log.roll.hours", "0")]), ..BrokerLevels::default() };
     let message = wrong.check().unwrap_err();
     assert_eq!(message, "Invalid value 0 for configuration log.roll.hours: Value must be at least 1");
-    let forever = BrokerLevels { stated: stated(&[("log.retention.hours", "-1")]), ..BrokerLevels::default() };
+    let forever = BrokerLevels { configured: stated(&[("log.retention.hours", "-1")]), ..BrokerLevels::default() };
     assert_eq!(own.in_effect(&forever).retention_ms, None, "A-307");
 }
 

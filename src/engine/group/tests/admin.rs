@@ -18,9 +18,9 @@ fn metadata(topics: &[&str]) -> Bytes {
 fn reading(kind: &str, metadata: Bytes) -> Bench {
     let mut bench = Bench::empty();
     let protocols = vec![("range".to_owned(), metadata)];
-    bench.join(&Join { protocol_type: kind.to_owned(), protocols, ..new("a") });
+    bench.join(&JoinRequest { protocol_type: kind.to_owned(), protocols, ..new("a") });
     bench.pass(3000);
-    bench.sync(&Sync { protocol_type: None, ..sync_of(claim(1, "a", ""), &[("a", "share")]) });
+    bench.sync(&SyncRequest { protocol_type: None, ..sync_of(claim(1, "a", ""), &[("a", "share")]) });
     bench
 }
 
@@ -67,7 +67,7 @@ fn subscriptions() {
     }
     assert_eq!(Bench::left().group.subscription(), topics(&[]));
     let mut bench = reading("consumer", metadata(&["t"]));
-    bench.join(&Join {
+    bench.join(&JoinRequest {
         protocols: vec![("range".to_owned(), metadata(&["v"]))],
         ..new("z")
     });
@@ -90,7 +90,7 @@ fn expiry_of_offsets() {
     let emptied_ms = left.now.wall_ms;
     assert!(emptied_ms > base);
     let mut rebalancing = reading("consumer", metadata(&["t"]));
-    rebalancing.join(&Join {
+    rebalancing.join(&JoinRequest {
         protocols: vec![("range".to_owned(), metadata(&["t"]))],
         ..new("z")
     });
@@ -117,7 +117,7 @@ fn expiry_of_offsets() {
             wall_ms: at_ms,
         };
         assert_eq!(
-            group.forgets(&TopicName::from(topic), age, RETENTION_MS, now),
+            group.is_offset_expired(&TopicName::from(topic), age, RETENTION_MS, now),
             expected,
             "{rule}"
         );
@@ -134,13 +134,13 @@ fn deleting() {
     ] {
         let group = Bench::in_state(state).group;
         assert_eq!((group.may_delete(), group.may_delete_offsets()), (groups, offsets), "G-465, G-466 {state}");
-        assert_eq!(group.may_vanish(), groups.is_ok(), "O-644 {state}");
+        assert_eq!(group.is_removable(), groups.is_ok(), "O-644 {state}");
     }
     let connect = reading("connect", Bytes::new());
     assert_eq!(connect.group.may_delete_offsets(), Err(Refusal::NonEmptyGroup), "G-466");
     let mut given = Bench::empty();
     given.join(&modern("n"));
-    assert!(!given.group.may_vanish() && given.group.may_delete().is_ok());
+    assert!(!given.group.is_removable() && given.group.may_delete().is_ok());
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn restart() {
 fn a_loaded_group_that_is_too_big_rebalances() {
     // G-483.
     let bench = Bench::in_state("Stable");
-    let settings = Settings { max_size: 1, ..bench.settings };
+    let settings = GroupConfig { max_size: 1, ..bench.settings };
     let mut bench = Bench { settings, ..bench };
     bench.group = Group::from_row((**bench.group.row()).clone(), &settings, bench.now);
     assert_eq!(bench.group.state_name(), "PreparingRebalance");
@@ -199,7 +199,7 @@ fn stopping() {
     assert!(!bench.stored);
     for state in ["Empty", "Stable"] {
         let bench = Bench::in_state(state);
-        assert_eq!(bench.group.stop(), Step::of(&bench.group));
+        assert_eq!(bench.group.stop(), GroupStep::of(&bench.group));
     }
 }
 

@@ -2,33 +2,33 @@ use super::*;
 
 /// `joins` in order against a group in `state` (see [`Bench::in_state`]); the last one ends as `expected`.
 #[track_caller]
-fn check(rule: &str, state: &str, joins: &[Join], expected: &str) -> Bench {
+fn check(rule: &str, state: &str, joins: &[JoinRequest], expected: &str) -> Bench {
     let mut bench = Bench::in_state(state);
     let replies: Vec<ReplyTo> = joins.iter().map(|join| bench.join(join)).collect();
     assert_eq!(bench.outcome(*replies.last().expect("a join")), expected, "{rule}");
     bench
 }
 
-fn with_session(ms: i32) -> Join {
-    Join { session_timeout_ms: ms, ..modern("n") }
+fn with_session(ms: i32) -> JoinRequest {
+    JoinRequest { session_timeout_ms: ms, ..modern("n") }
 }
 
 #[test]
 #[rustfmt::skip] // a table is read by its lines
 fn checks_before_the_member_is_looked_at() {
-    let odd_type = Join {
+    let odd_type = JoinRequest {
         protocol_type: "connect".to_owned(),
         ..new("n")
     };
-    let odd_name = Join {
+    let odd_name = JoinRequest {
         protocols: protocols(&["sticky"]),
         ..new("n")
     };
-    let none = Join {
+    let none = JoinRequest {
         protocols: Vec::new(),
         ..new("n")
     };
-    let typeless = Join {
+    let typeless = JoinRequest {
         protocol_type: String::new(),
         ..new("n")
     };
@@ -54,14 +54,14 @@ fn who_has_no_id() {
     for state in ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"] {
         let bench = check("G-412 dynamic, v4 and above", state, &[modern("n")], "MemberIdRequired");
         let told = bench.answers.values().last().cloned();
-        let expected = JoinAnswer::refused(Refusal::MemberIdRequired, MemberId::from("n"));
+        let expected = JoinReply::refused(Refusal::MemberIdRequired, MemberId::from("n"));
         assert_eq!(told, Some(expected.into()), "G-417");
         assert!(bench.group.pending.contains_key("n") && !bench.group.roster.contains(&MemberId::from("n")));
         assert_eq!(bench.group.state_name(), state);
         check("G-412 v3 and below", state, &[new("n")], "parked");
         check("G-412 a new instance", state, &[fixed("n", "in")], "parked");
         check("G-421 the id that was given", state, &[modern("n"), again("n")], "parked");
-        let with_instance = Join { instance: instance("in"), ..again("n") };
+        let with_instance = JoinRequest { instance: instance("in"), ..again("n") };
         check("G-421 R with an instance", state, &[modern("n"), with_instance], "UnknownMemberId");
     }
     check("G-412 a known instance", "Stable", &[fixed("n", "ib")], "ok");
@@ -70,11 +70,11 @@ fn who_has_no_id() {
 #[test]
 #[rustfmt::skip] // a table is read by its lines
 fn who_has_an_id() {
-    let other_metadata = |id: &str| Join {
+    let other_metadata = |id: &str| JoinRequest {
         protocols: protocols(&["range", "sticky"]),
         ..again(id)
     };
-    let as_instance = |id: &str, i: &str| Join {
+    let as_instance = |id: &str, i: &str| JoinRequest {
         instance: instance(i),
         ..again(id)
     };
@@ -118,11 +118,11 @@ fn a_repeated_join_tells_the_current_generation() {
 fn order_and_bytes_of_protocols_are_metadata() {
     // G-415: the same names in another order are another metadata.
     let mut bench = Bench::empty();
-    bench.join(&Join { protocols: protocols(&["range", "sticky"]), ..new("a") });
-    bench.join(&Join { protocols: protocols(&["range", "sticky"]), ..new("b") });
+    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..new("a") });
+    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..new("b") });
     bench.pass(6000);
     bench.sync_as("a", &[]);
-    let turned = Join { protocols: protocols(&["sticky", "range"]), ..again("b") };
+    let turned = JoinRequest { protocols: protocols(&["sticky", "range"]), ..again("b") };
     let reply = bench.join(&turned);
     assert_eq!(bench.outcome(reply), "parked");
 }
@@ -187,11 +187,11 @@ fn a_superseded_join_is_told_to_ask_again() {
 fn joining_a_group_that_does_not_exist() {
     let now = Bench::empty().now;
     let short = with_session(1);
-    let short_with_id = Join {
+    let short_with_id = JoinRequest {
         session_timeout_ms: 1,
         ..again("x")
     };
-    let none = Join {
+    let none = JoinRequest {
         protocols: Vec::new(),
         ..again("x")
     };
@@ -200,10 +200,10 @@ fn joining_a_group_that_does_not_exist() {
         ("G-411 the session comes first", short_with_id, Refusal::InvalidSessionTimeout),
         ("G-411 the id comes before the protocols", none, Refusal::UnknownMemberId),
         ("G-411 session", short, Refusal::InvalidSessionTimeout),
-        ("G-413 no protocol", Join { protocols: Vec::new(), ..new("n") }, Refusal::InconsistentGroupProtocol),
+        ("G-413 no protocol", JoinRequest { protocols: Vec::new(), ..new("n") }, Refusal::InconsistentGroupProtocol),
     ] {
         let answer = join_unknown(&join, ReplyTo(1), &settings(), now).expect_err(rule);
-        assert_eq!(answer, JoinAnswer::refused(expected, join.member), "{rule}");
+        assert_eq!(answer, JoinReply::refused(expected, join.member), "{rule}");
     }
     for (rule, join, answers) in [
         ("G-412", modern("n"), 1),
@@ -211,8 +211,8 @@ fn joining_a_group_that_does_not_exist() {
         ("G-412", fixed("n", "i"), 0),
     ] {
         let step = join_unknown(&join, ReplyTo(1), &settings(), now).expect(rule);
-        assert!(step.stored, "{rule}: a group that was made is stored");
-        assert_eq!(step.answers.len(), answers, "{rule}");
+        assert!(step.row_changed, "{rule}: a group that was made is stored");
+        assert_eq!(step.replies.len(), answers, "{rule}");
         assert_eq!(step.next.row().state, RowState::Empty { since_ms: now.wall_ms });
     }
 }

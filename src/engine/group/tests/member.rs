@@ -36,7 +36,7 @@ fn commits_are_a_sign_of_life() {
         let mut bench = Bench::in_state(state);
         bench.set_clock(bench.now.mono_ms + 500);
         let before = bench.group.clone();
-        bench.take(bench.group.committed(&claim(1, "a", ""), bench.now));
+        bench.take(bench.group.record_commit(&claim(1, "a", ""), bench.now));
         assert_eq!(bench.group != before, restarts, "{state}");
         assert!(!bench.stored);
     }
@@ -104,8 +104,8 @@ fn leaving_answers_what_is_parked() {
 
 #[test]
 fn it_is_told_who_went_why_and_after_which_silence() {
-    let told = |bench: &Bench| -> Vec<(String, Why, i64, usize)> {
-        let row = |d: &Departure| (d.member.id.as_str().to_owned(), d.why.clone(), d.silent_ms, d.members_left);
+    let told = |bench: &Bench| -> Vec<(String, DepartureReason, i64, usize)> {
+        let row = |d: &Departure| (d.member.id.as_str().to_owned(), d.reason.clone(), d.silent_ms, d.members_left);
         bench.departures.iter().map(row).collect()
     };
     let members = [("a", ""), ("b", "")];
@@ -113,7 +113,7 @@ fn it_is_told_who_went_why_and_after_which_silence() {
     let mut leaves = Bench::stable(&members);
     leaves.pass(700);
     leaves.goes("a");
-    assert_eq!(told(&leaves), [("a".to_owned(), Why::Left(None), 700, 1)]);
+    assert_eq!(told(&leaves), [("a".to_owned(), DepartureReason::Left(None), 700, 1)]);
 
     // "a" speaks every second, "b" does not.
     let mut silent = Bench::stable(&members);
@@ -122,7 +122,7 @@ fn it_is_told_who_went_why_and_after_which_silence() {
         assert!(silent.heartbeat(&claim(1, "a", "")).is_ok() || !silent.departures.is_empty());
     }
     let timeout_ms = i64::from(new("b").session_timeout_ms);
-    assert_eq!(told(&silent), [("b".to_owned(), Why::SessionTimedOut, timeout_ms, 1)]);
+    assert_eq!(told(&silent), [("b".to_owned(), DepartureReason::SessionTimedOut, timeout_ms, 1)]);
 
     let mut never_syncs = Bench::completing(&members);
     never_syncs.sync_as("a", &[]);
@@ -131,7 +131,10 @@ fn it_is_told_who_went_why_and_after_which_silence() {
         let _told = never_syncs.heartbeat(&claim(1, "a", ""));
         let _told = never_syncs.heartbeat(&claim(1, "b", ""));
     }
-    assert_eq!(told(&never_syncs).first().map(|(id, why, ..)| (id.as_str(), why)), Some(("b", &Why::DidNotSync)));
+    assert_eq!(
+        told(&never_syncs).first().map(|(id, why, ..)| (id.as_str(), why)),
+        Some(("b", &DepartureReason::DidNotSync))
+    );
 
     let mut stays_away = Bench::preparing(&members);
     while stays_away.departures.is_empty() {
@@ -140,5 +143,9 @@ fn it_is_told_who_went_why_and_after_which_silence() {
             let _told = stays_away.heartbeat(&claim(1, member, ""));
         }
     }
-    assert!(told(&stays_away).iter().all(|(.., why, _, _)| *why == Why::DidNotRejoin), "{:?}", told(&stays_away));
+    assert!(
+        told(&stays_away).iter().all(|(.., why, _, _)| *why == DepartureReason::DidNotRejoin),
+        "{:?}",
+        told(&stays_away)
+    );
 }

@@ -17,13 +17,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::*;
-use crate::engine::Claim;
+use crate::engine::MemberClaim;
 
 const SESSION_MS: i32 = 10_000;
 const REBALANCE_MS: i32 = 60_000;
 
-fn settings() -> Settings {
-    Settings {
+fn settings() -> GroupConfig {
+    GroupConfig {
         min_session_timeout_ms: 6000,
         max_session_timeout_ms: 1_800_000,
         initial_rebalance_delay_ms: 3000,
@@ -36,8 +36,8 @@ fn protocols(names: &[&str]) -> Vec<(String, Bytes)> {
 }
 
 /// A JoinGroup below version 4, so that one request makes a member called `name`.
-fn new(name: &str) -> Join {
-    Join {
+fn new(name: &str) -> JoinRequest {
+    JoinRequest {
         member: MemberId::from(""),
         instance: None,
         client_id: "client".to_owned(),
@@ -52,13 +52,13 @@ fn new(name: &str) -> Join {
 }
 
 /// A JoinGroup of version 9, as modern clients begin.
-fn modern(fresh: &str) -> Join {
-    Join { version: JoinVersion::V9, ..new(fresh) }
+fn modern(fresh: &str) -> JoinRequest {
+    JoinRequest { version: JoinVersion::V9, ..new(fresh) }
 }
 
 /// A JoinGroup of someone who has the id `name`.
-fn again(name: &str) -> Join {
-    Join { member: MemberId::from(name), ..modern("never-used") }
+fn again(name: &str) -> JoinRequest {
+    JoinRequest { member: MemberId::from(name), ..modern("never-used") }
 }
 
 fn instance(name: &str) -> Option<InstanceId> {
@@ -66,17 +66,17 @@ fn instance(name: &str) -> Option<InstanceId> {
 }
 
 /// A new process of the static member `i`, to be called `name`.
-fn fixed(name: &str, i: &str) -> Join {
-    Join { instance: instance(i), ..modern(name) }
+fn fixed(name: &str, i: &str) -> JoinRequest {
+    JoinRequest { instance: instance(i), ..modern(name) }
 }
 
-fn claim(generation: i32, member: &str, i: &str) -> Claim {
-    Claim { generation, member: MemberId::from(member), instance: instance(i) }
+fn claim(generation: i32, member: &str, i: &str) -> MemberClaim {
+    MemberClaim { generation, member: MemberId::from(member), instance: instance(i) }
 }
 
-fn sync_of(claim: Claim, assignments: &[(&str, &str)]) -> Sync {
+fn sync_of(claim: MemberClaim, assignments: &[(&str, &str)]) -> SyncRequest {
     let assignments = assignments.iter().map(|(id, bytes)| (MemberId::from(*id), Bytes::from((*bytes).to_owned())));
-    Sync {
+    SyncRequest {
         claim,
         protocol_type: Some("consumer".to_owned()),
         protocol: Some("range".to_owned()),
@@ -88,10 +88,10 @@ fn sync_of(claim: Claim, assignments: &[(&str, &str)]) -> Sync {
 #[derive(Clone)]
 struct Bench {
     group: Group,
-    settings: Settings,
+    settings: GroupConfig,
     now: Now,
     replies: u64,
-    answers: BTreeMap<ReplyTo, GroupAnswer>,
+    answers: BTreeMap<ReplyTo, GroupReply>,
     /// Whether the last step changed the durable row.
     stored: bool,
     /// Everybody that the group has lost.
@@ -110,9 +110,9 @@ impl Bench {
         ReplyTo(self.replies)
     }
 
-    fn take(&mut self, step: Step) {
+    fn take(&mut self, step: GroupStep) {
         let changed = step.next.row != self.group.row;
-        assert!(step.stored || !changed, "a changed row that nobody stores");
+        assert!(step.row_changed || !changed, "a changed row that nobody stores");
         assert!(step.next.generation >= self.group.generation, "the generation fell");
         // A static member that came back under another id is not gone.
         let replaced = |i: &InstanceId| step.next.roster.holder(i).is_some();
@@ -121,21 +121,21 @@ impl Bench {
         let told: BTreeSet<&MemberId> = step.departures.iter().map(|departure| &departure.member.id).collect();
         assert_eq!(told, gone, "members that are told of, and members that are gone");
         self.departures.extend(step.departures);
-        self.stored = step.stored;
+        self.stored = step.row_changed;
         self.group = step.next;
-        for (reply, answer) in step.answers {
+        for (reply, answer) in step.replies {
             assert!(self.answers.insert(reply, answer).is_none(), "{reply:?} answered twice");
         }
         check_invariants(&self.group);
     }
 
-    fn join(&mut self, join: &Join) -> ReplyTo {
+    fn join(&mut self, join: &JoinRequest) -> ReplyTo {
         let reply = self.reply();
         self.take(self.group.join(join, reply, &self.settings, self.now));
         reply
     }
 
-    fn sync(&mut self, sync: &Sync) -> ReplyTo {
+    fn sync(&mut self, sync: &SyncRequest) -> ReplyTo {
         let reply = self.reply();
         self.take(self.group.sync(sync, reply, self.now));
         reply
@@ -147,11 +147,11 @@ impl Bench {
         self.sync(&sync_of(claim, assignments))
     }
 
-    fn heartbeat(&mut self, claim: &Claim) -> Result<(), Refusal> {
+    fn heartbeat(&mut self, claim: &MemberClaim) -> Result<(), Refusal> {
         let reply = self.reply();
         self.take(self.group.heartbeat(claim, reply, self.now));
         match self.answers.get(&reply) {
-            Some(GroupAnswer::Heartbeat(verdict)) => *verdict,
+            Some(GroupReply::Heartbeat(verdict)) => *verdict,
             other => panic!("{other:?}"),
         }
     }
@@ -166,7 +166,7 @@ impl Bench {
         let reply = self.reply();
         self.take(self.group.leave(&leaving, reply, self.now));
         match self.answers.get(&reply) {
-            Some(GroupAnswer::Left(left)) => {
+            Some(GroupReply::Left(left)) => {
                 assert!(left.iter().map(|l| &l.leaving).eq(&leaving));
                 left.iter().map(|l| l.refusal).collect()
             }
@@ -174,7 +174,7 @@ impl Bench {
         }
     }
 
-    fn comes(&mut self, join: &Join) {
+    fn comes(&mut self, join: &JoinRequest) {
         self.join(join);
     }
 
@@ -203,22 +203,22 @@ impl Bench {
         self.now.mono_ms = mono_ms;
     }
 
-    fn joined(&self, reply: ReplyTo) -> Option<&JoinAnswer> {
+    fn joined(&self, reply: ReplyTo) -> Option<&JoinReply> {
         match self.answers.get(&reply)? {
-            GroupAnswer::Joined(answer) => Some(answer),
-            other @ (GroupAnswer::Synced(_) | GroupAnswer::Heartbeat(_) | GroupAnswer::Left(_)) => panic!("{other:?}"),
+            GroupReply::Joined(answer) => Some(answer),
+            other @ (GroupReply::Synced(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_)) => panic!("{other:?}"),
         }
     }
 
     /// The answer under this number, if it is one to a JoinGroup.
-    fn told_join(&self, reply: ReplyTo) -> Option<&JoinAnswer> {
-        if let Some(GroupAnswer::Joined(answer)) = self.answers.get(&reply) { Some(answer) } else { None }
+    fn told_join(&self, reply: ReplyTo) -> Option<&JoinReply> {
+        if let Some(GroupReply::Joined(answer)) = self.answers.get(&reply) { Some(answer) } else { None }
     }
 
-    fn synced(&self, reply: ReplyTo) -> Option<&SyncAnswer> {
+    fn synced(&self, reply: ReplyTo) -> Option<&SyncReply> {
         match self.answers.get(&reply)? {
-            GroupAnswer::Synced(answer) => Some(answer),
-            other @ (GroupAnswer::Joined(_) | GroupAnswer::Heartbeat(_) | GroupAnswer::Left(_)) => panic!("{other:?}"),
+            GroupReply::Synced(answer) => Some(answer),
+            other @ (GroupReply::Joined(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_)) => panic!("{other:?}"),
         }
     }
 
@@ -226,10 +226,10 @@ impl Bench {
     fn outcome(&self, reply: ReplyTo) -> String {
         let refusal = match self.answers.get(&reply) {
             None => return "parked".to_owned(),
-            Some(GroupAnswer::Joined(answer)) => answer.refusal,
-            Some(GroupAnswer::Synced(answer)) => answer.refusal,
-            Some(GroupAnswer::Heartbeat(verdict)) => verdict.err(),
-            Some(GroupAnswer::Left(left)) => left.iter().find_map(|l| l.refusal),
+            Some(GroupReply::Joined(answer)) => answer.refusal,
+            Some(GroupReply::Synced(answer)) => answer.refusal,
+            Some(GroupReply::Heartbeat(verdict)) => verdict.err(),
+            Some(GroupReply::Left(left)) => left.iter().find_map(|l| l.refusal),
         };
         refusal.map_or_else(|| "ok".to_owned(), |refusal| refusal.to_string())
     }
@@ -238,7 +238,7 @@ impl Bench {
     fn completing(members: &[(&str, &str)]) -> Self {
         let mut bench = Self::empty();
         for (name, i) in members {
-            bench.join(&Join { instance: instance(i), ..new(name) });
+            bench.join(&JoinRequest { instance: instance(i), ..new(name) });
         }
         bench.pass(6000);
         assert_eq!(bench.group.state_name(), "CompletingRebalance");

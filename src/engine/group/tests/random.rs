@@ -43,7 +43,7 @@ impl Clients {
         let (member, i) = if known { self.dice.pick(&self.ids).clone() } else { (String::new(), i) };
         let offered = *self.dice.pick(&["range", "range,sticky", "sticky,range", "odd"]);
         let offered: Vec<&str> = offered.split(',').collect();
-        let join = Join {
+        let join = JoinRequest {
             member: MemberId::from(member),
             instance: instance(i),
             rebalance_timeout_ms: *self.dice.pick(&[-1, 0, 5000, REBALANCE_MS, i32::MAX]),
@@ -56,7 +56,7 @@ impl Clients {
         self.asked += 1;
     }
 
-    fn claim(&mut self) -> Claim {
+    fn claim(&mut self) -> MemberClaim {
         let (member, i) = self.dice.pick(&self.ids).clone();
         let generation = self.bench.group.generation - i32::from(self.dice.roll(8) == 0);
         claim(generation, &member, if self.dice.roll(4) == 0 { "i1" } else { i })
@@ -67,7 +67,7 @@ impl Clients {
         let leader = self.bench.group.elected().map(|elected| elected.leader.clone());
         let mut claim = self.claim();
         if let Some(leader) = leader.filter(|_| self.dice.roll(2) == 0) {
-            claim = Claim { generation: self.bench.group.generation, member: leader, instance: None };
+            claim = MemberClaim { generation: self.bench.group.generation, member: leader, instance: None };
         }
         let mut sync = sync_of(claim, &[]);
         sync.protocol = None;
@@ -93,7 +93,7 @@ impl Clients {
             16 => {
                 let claim = self.claim();
                 if self.bench.group.may_commit(&claim).is_ok() {
-                    self.bench.take(self.bench.group.committed(&claim, self.bench.now));
+                    self.bench.take(self.bench.group.record_commit(&claim, self.bench.now));
                 }
             }
             17 => self.bench.take(self.bench.group.sync_not_stored(Refusal::NotCoordinator, self.bench.now)),
@@ -141,7 +141,7 @@ fn random_histories() {
         let row = (**half_way.group.row()).clone();
         clients.bench.group = Group::from_row(row, &half_way.settings, clients.bench.now);
         clients.run_out();
-        assert!(clients.bench.group.may_vanish(), "seed {seed}");
+        assert!(clients.bench.group.is_removable(), "seed {seed}");
     }
     assert!(generations > 6000, "histories in which something happens: {generations}");
 }

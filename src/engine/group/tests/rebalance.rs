@@ -9,8 +9,8 @@ fn names(group: &Group) -> Vec<String> {
 fn transitions() {
     // G-407: (rule, group before, what happens, state after, generation after).
     type Deed = fn(&mut Bench);
-    fn changed() -> Join {
-        Join {
+    fn changed() -> JoinRequest {
+        JoinRequest {
             protocols: protocols(&["range", "sticky"]),
             ..again("b")
         }
@@ -133,10 +133,10 @@ fn nobody_came_but_static_members_remain() {
 #[test]
 fn a_static_member_without_rebalance_time_does_not_spin() {
     let mut bench = Bench::empty();
-    bench.join(&Join { rebalance_timeout_ms: 0, session_timeout_ms: 1_800_000, ..fixed("a", "ia") });
+    bench.join(&JoinRequest { rebalance_timeout_ms: 0, session_timeout_ms: 1_800_000, ..fixed("a", "ia") });
     bench.pass(3000);
     bench.sync_as("a", &[]);
-    let eager = Join { rebalance_timeout_ms: -5, session_timeout_ms: 6000, ..new("b") };
+    let eager = JoinRequest { rebalance_timeout_ms: -5, session_timeout_ms: 6000, ..new("b") };
     bench.join(&eager);
     bench.leave(&[("b", "")]);
     let mut fired = 0;
@@ -164,7 +164,7 @@ fn choice_of_protocol() {
     ] {
         let mut bench = Bench::empty();
         for (n, list) in lists.iter().enumerate() {
-            bench.join(&Join {
+            bench.join(&JoinRequest {
                 protocols: protocols(list),
                 ..new(&format!("m{n}"))
             });
@@ -190,7 +190,7 @@ fn initial_delay() {
     ] {
         let mut bench = Bench::empty();
         bench.settings.initial_rebalance_delay_ms = delay_ms;
-        let a = bench.join(&Join {
+        let a = bench.join(&JoinRequest {
             rebalance_timeout_ms: rebalance_ms,
             ..new("a")
         });
@@ -198,7 +198,7 @@ fn initial_delay() {
         for (n, at_ms) in others.iter().enumerate() {
             bench.pass(at_ms - passed_ms);
             passed_ms = *at_ms;
-            bench.join(&Join {
+            bench.join(&JoinRequest {
                 rebalance_timeout_ms: rebalance_ms,
                 ..new(&format!("n{n}"))
             });
@@ -251,7 +251,7 @@ fn session_timers() {
     // G-434: a newcomer that vanished while parked is answered and removed after 300 s. Its rebalance time is longer.
     let mut bench = Bench::empty();
     bench.settings.initial_rebalance_delay_ms = 600_000;
-    let a = bench.join(&Join { rebalance_timeout_ms: 900_000, ..new("a") });
+    let a = bench.join(&JoinRequest { rebalance_timeout_ms: 900_000, ..new("a") });
     bench.pass(299_999);
     assert_eq!(bench.outcome(a), "parked");
     bench.pass(1);
@@ -322,13 +322,13 @@ fn who_never_syncs_is_removed() {
 fn a_leader_that_comes_back_leads_on() {
     // G-431.2: "c" is older but static and away for one generation, so "b" comes to lead, and stays.
     let mut bench = Bench::stable(&[("c", "ic"), ("b", "")]);
-    let b = bench.join(&Join { protocols: protocols(&["range", "sticky"]), ..again("b") });
+    let b = bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..again("b") });
     while bench.outcome(b) == "parked" {
         bench.pass(5000);
         bench.heartbeat(&claim(bench.group.generation, "c", "ic")).unwrap_or_default();
     }
     assert_eq!(bench.joined(b).expect("b").leader.as_str(), "b");
-    let c = bench.join(&Join { protocols: protocols(&["range", "sticky"]), ..again("c") });
+    let c = bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..again("c") });
     let b = bench.join(&again("b"));
     assert_eq!((bench.outcome(c).as_str(), bench.joined(b).expect("b").leader.as_str()), ("ok", "b"));
     // It named no instance, and is the same static member all the same.
@@ -340,7 +340,7 @@ fn an_abandoned_generation_leaves_no_assignment() {
     // G-407c: of the generation before either.
     let mut bench = Bench::in_state("Stable");
     bench.comes(&again("a"));
-    bench.comes(&Join { protocols: protocols(&["range", "sticky"]), ..again("b") });
+    bench.comes(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..again("b") });
     assert_eq!(bench.group.state_name(), "CompletingRebalance");
     assert!(bench.group.roster.iter().all(|m| !m.assignment.is_empty()));
     bench.comes(&new("n"));

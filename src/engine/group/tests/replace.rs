@@ -12,7 +12,7 @@ fn a_stable_group_is_not_disturbed() {
         let mut bench = Bench::stable(&[("a", "ia"), ("b", "ib")]);
         let new = format!("{old}2");
         let host = "/10.0.0.9".to_owned();
-        let join = Join { version, client_host: host, ..fixed(&new, i) };
+        let join = JoinRequest { version, client_host: host, ..fixed(&new, i) };
         let reply = bench.join(&join);
         let answer = bench.joined(reply).expect(rule);
         assert_eq!((answer.refusal, answer.generation), (None, 1), "{rule}");
@@ -33,16 +33,16 @@ fn a_stable_group_is_not_disturbed() {
 #[test]
 fn a_stable_group_whose_choice_would_change_rebalances() {
     let mut bench = Bench::empty();
-    bench.join(&Join { protocols: protocols(&["range", "sticky"]), ..fixed("a", "ia") });
-    bench.join(&Join { protocols: protocols(&["range", "sticky"]), ..fixed("b", "ib") });
+    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..fixed("a", "ia") });
+    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..fixed("b", "ib") });
     bench.pass(6000);
     bench.sync_as("a", &[("a", "x")]);
     bench.sync_as("b", &[]);
-    let same = bench.join(&Join { protocols: protocols(&["range"]), ..fixed("b2", "ib") });
+    let same = bench.join(&JoinRequest { protocols: protocols(&["range"]), ..fixed("b2", "ib") });
     assert_eq!(bench.outcome(same), "ok");
-    let other = bench.join(&Join { protocols: protocols(&["sticky", "range"]), ..fixed("b3", "ib") });
+    let other = bench.join(&JoinRequest { protocols: protocols(&["sticky", "range"]), ..fixed("b3", "ib") });
     assert_eq!(bench.outcome(other), "ok", "the leader's order decides a tie, so range stays");
-    let other = bench.join(&Join { protocols: protocols(&["sticky", "range"]), ..fixed("a2", "ia") });
+    let other = bench.join(&JoinRequest { protocols: protocols(&["sticky", "range"]), ..fixed("a2", "ia") });
     assert_eq!((bench.outcome(other).as_str(), bench.group.state_name()), ("parked", "PreparingRebalance"));
 }
 
@@ -50,7 +50,7 @@ fn a_stable_group_whose_choice_would_change_rebalances() {
 fn what_the_old_process_parked_is_fenced() {
     // G-426, G-428: a JoinGroup in Preparing, a SyncGroup in Completing.
     let mut bench = Bench::preparing(&[("a", ""), ("b", "ib")]);
-    let old = bench.join(&Join { instance: instance("ib"), ..again("b") });
+    let old = bench.join(&JoinRequest { instance: instance("ib"), ..again("b") });
     let new = bench.join(&fixed("b2", "ib"));
     assert_eq!((bench.outcome(old).as_str(), bench.outcome(new).as_str()), ("FencedInstanceId", "parked"));
     assert_eq!(bench.joined(old).expect("told").member.as_str(), "b");

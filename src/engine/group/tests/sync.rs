@@ -3,7 +3,7 @@ use super::*;
 #[test]
 #[rustfmt::skip] // a table is read by its lines
 fn checks_in_order() {
-    let typed = |member: &str, kind: Option<&str>, name: Option<&str>| Sync {
+    let typed = |member: &str, kind: Option<&str>, name: Option<&str>| SyncRequest {
         protocol_type: kind.map(str::to_owned),
         protocol: name.map(str::to_owned),
         ..sync_of(claim(1, member, ""), &[])
@@ -75,11 +75,11 @@ fn a_sync_that_could_not_be_stored() {
     let mut bench = Bench::completing(&[("a", ""), ("b", "")]);
     let b = bench.sync_as("b", &[]);
     let step = bench.group.sync_not_stored(Refusal::NotCoordinator, bench.now);
-    assert!(!step.stored);
+    assert!(!step.row_changed);
     bench.take(step);
     assert_eq!((bench.outcome(b).as_str(), bench.group.state_name()), ("NotCoordinator", "PreparingRebalance"));
     // If the group has moved on meanwhile, nothing happens.
     let bench = Bench::in_state("Stable");
     let step = bench.group.sync_not_stored(Refusal::NotCoordinator, bench.now);
-    assert_eq!((step.next, step.answers.len()), (bench.group, 0));
+    assert_eq!((step.next, step.replies.len()), (bench.group, 0));
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 /// What a request with this claim is told in this state: "parked", "ok" or the refusal.
-fn told(request: &str, state: &str, claim: &Claim) -> String {
+fn told(request: &str, state: &str, claim: &MemberClaim) -> String {
     let mut bench = Bench::in_state(state);
     let verdict = |v: Result<(), Refusal>| v.map_or_else(|refusal| refusal.to_string(), |()| "ok".to_owned());
     match request {

@@ -3,7 +3,7 @@ use super::*;
 fn epochs(entries: &[(i32, Offset)]) -> LeaderEpochs {
     let mut epochs = LeaderEpochs::default();
     for (epoch, start) in entries {
-        epochs.note(*epoch, *start);
+        epochs.record(*epoch, *start);
     }
     epochs
 }
@@ -30,9 +30,9 @@ fn where_an_epoch_ends() {
 #[test]
 fn epochs_only_rise() {
     let mut known = epochs(&[(1, 0), (3, 10)]);
-    assert!(!known.note(3, 20));
-    assert!(!known.note(2, 20));
-    assert!(known.note(4, 10), "an epoch that wrote nothing gives way");
+    assert!(!known.record(3, 20));
+    assert!(!known.record(2, 20));
+    assert!(known.record(4, 10), "an epoch that wrote nothing gives way");
     assert_eq!(known.entries(), [(1, 0), (4, 10)]);
     assert!(known.cut(10));
     assert!(!known.cut(10));

@@ -6,8 +6,10 @@ use crate::engine::catalog::{BrokerLevels, TopicSettings};
 /// Segments of ten offsets each: bytes and the time of the youngest record. A clock of 1,000.
 fn check(rule: &str, retention: (Option<i64>, Option<u64>), segments: &[(u64, i64)], limit: Offset, expected: usize) {
     let (age_ms, bytes) = retention;
-    let extents: Vec<Extent> =
-        (0..).zip(segments).map(|(n, (bytes, _))| Extent { base: n * 10, end: n * 10 + 10, bytes: *bytes }).collect();
+    let extents: Vec<SegmentSpan> = (0..)
+        .zip(segments)
+        .map(|(n, (bytes, _))| SegmentSpan { base: n * 10, end: n * 10 + 10, bytes: *bytes })
+        .collect();
     let mut time_of = |at: usize| Ok::<_, ()>(segments[at].1);
     let count = Retention { age_ms, bytes }.expired(&extents, limit, 1_000, &mut time_of);
     assert_eq!(count, Ok(expected), "{rule}: {retention:?} of {segments:?} below {limit}");
@@ -48,7 +50,7 @@ fn nothing_goes_that_is_not_decided_and_on_disk() {
 
 #[test]
 fn a_time_is_asked_no_further_than_needed() {
-    let extents: Vec<Extent> = (0..4).map(|n| Extent { base: n, end: n + 1, bytes: 1 }).collect();
+    let extents: Vec<SegmentSpan> = (0..4).map(|n| SegmentSpan { base: n, end: n + 1, bytes: 1 }).collect();
     let mut asked = Vec::new();
     let mut time_of = |at: usize| {
         asked.push(at);

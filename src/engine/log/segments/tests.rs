@@ -2,8 +2,12 @@
 
 use super::*;
 
-const SETTINGS: LogSettings =
-    LogSettings { segment_bytes: 1000, segment_index_bytes: 10 << 20, index_interval_bytes: 100, segment_ms: 60_000 };
+const SETTINGS: SegmentSettings = SegmentSettings {
+    segment_bytes: 1000,
+    segment_index_bytes: 10 << 20,
+    index_interval_bytes: 100,
+    segment_ms: 60_000,
+};
 
 fn batch(base_offset: Offset, records: i32, max_timestamp: i64) -> Header {
     Header {
@@ -48,26 +52,26 @@ fn names_are_kafkas() {
         assert_eq!(parse_file_name(name), None, "{name}");
     }
     assert_eq!(partition_dir("orders", 3), "orders-3");
-    let long = condemned_dir(&"t".repeat(253), 1);
+    let long = deleted_dir(&"t".repeat(253), 1);
     assert_eq!(long.len(), 255);
-    assert!(is_condemned(&long));
-    assert_eq!(condemned_dir("a-0", 255), "a-0.000000000000000000000000000000ff-delete");
-    assert!(!is_condemned("my-delete"));
+    assert!(is_deleted_dir(&long));
+    assert_eq!(deleted_dir("a-0", 255), "a-0.000000000000000000000000000000ff-delete");
+    assert!(!is_deleted_dir("my-delete"));
 }
 
 #[test]
 fn when_a_batch_starts_a_new_segment() {
-    let full = Growth { bytes: 900, first_timestamp: Some(1000), ..Growth::empty(0, 5000) };
-    let untimed = Growth { first_timestamp: None, ..full };
+    let full = SegmentStats { bytes: 900, first_timestamp: Some(1000), ..SegmentStats::empty(0, 5000) };
+    let untimed = SegmentStats { first_timestamp: None, ..full };
     let mut line = 0;
-    let mut check = |growth: Growth, header: Header, size: u64, now_ms: i64, rolls: bool| {
+    let mut check = |growth: SegmentStats, header: Header, size: u64, now_ms: i64, rolls: bool| {
         line += 1;
         assert_eq!(growth.must_roll(&header, size, &SETTINGS, now_ms), rolls, "line {line}");
     };
     check(full, batch(10, 1, 1000), 100, 0, false);
     check(full, batch(10, 1, 1000), 101, 0, true);
     // An empty segment takes anything.
-    check(Growth::empty(0, 0), batch(0, 1, 1000), 5000, i64::MAX, false);
+    check(SegmentStats::empty(0, 0), batch(0, 1, 1000), 5000, i64::MAX, false);
     // By timestamps of records; by the clock only where there are none.
     check(full, batch(10, 1, 61_000), 100, i64::MAX, false);
     check(full, batch(10, 1, 61_001), 100, 0, true);
@@ -79,22 +83,22 @@ fn when_a_batch_starts_a_new_segment() {
     check(full, batch(i64::from(i32::MAX), 1, 1000), 100, 0, false);
     check(full, batch(i64::from(i32::MAX), 2, 1000), 100, 0, true);
     // Indexes have a size.
-    check(Growth { offset_entries: 1_310_719, ..full }, batch(10, 1, 1000), 100, 0, false);
-    check(Growth { offset_entries: 1_310_720, ..full }, batch(10, 1, 1000), 100, 0, true);
-    check(Growth { time_entries: 873_813, ..full }, batch(10, 1, 1000), 100, 0, true);
+    check(SegmentStats { offset_entries: 1_310_719, ..full }, batch(10, 1, 1000), 100, 0, false);
+    check(SegmentStats { offset_entries: 1_310_720, ..full }, batch(10, 1, 1000), 100, 0, true);
+    check(SegmentStats { time_entries: 873_813, ..full }, batch(10, 1, 1000), 100, 0, true);
 }
 
 #[test]
 fn positions_are_int32_whatever_the_settings_say() {
-    let large = LogSettings { segment_bytes: u32::MAX, ..SETTINGS };
-    let near = Growth { bytes: MAX_SEGMENT_BYTES - 100, ..Growth::empty(0, 0) };
+    let large = SegmentSettings { segment_bytes: u32::MAX, ..SETTINGS };
+    let near = SegmentStats { bytes: MAX_SEGMENT_BYTES - 100, ..SegmentStats::empty(0, 0) };
     assert!(!near.must_roll(&batch(10, 1, 1000), 100, &large, 0));
     assert!(near.must_roll(&batch(10, 1, 1000), 101, &large, 0));
 }
 
 #[test]
 fn index_entries_come_after_more_than_the_interval() {
-    let mut growth = Growth::empty(1000, 0);
+    let mut growth = SegmentStats::empty(1000, 0);
     let mut made = Vec::new();
     // 50 bytes each: an entry before the batch that finds more than 100 bytes behind it.
     for (at, timestamp) in [5, 9, 7, 8, 9, 9, 12, 3].into_iter().enumerate() {
@@ -125,7 +129,8 @@ fn partitions_differ_in_the_age_of_segments() {
         (1, 5, 1),
         (i64::MAX, 10, i64::MAX - 9),
     ] {
-        let ages = (0..100).map(|part| spread(segment_ms, jitter_ms, PartId(part))).collect::<Vec<_>>();
+        let ages =
+            (0..100).map(|part| jittered_segment_ms(segment_ms, jitter_ms, PartitionId(part))).collect::<Vec<_>>();
         assert!(ages.iter().all(|age| (least..=segment_ms).contains(age)), "{segment_ms} {jitter_ms}: {ages:?}");
         let distinct = ages.iter().collect::<std::collections::BTreeSet<_>>().len();
         assert_eq!(distinct > 1, jitter_ms.min(segment_ms) > 1, "{segment_ms} {jitter_ms}");

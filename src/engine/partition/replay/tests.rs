@@ -4,7 +4,7 @@ use super::*;
 use crate::engine::batch::marker::Marker;
 use crate::engine::batch::samples;
 use crate::engine::partition::tests::{Sent, Want, answer, header, now};
-use crate::engine::partition::{Aborted, Grant, MarkOrder, MarkStep, OpenTransaction};
+use crate::engine::partition::{Aborted, Grant, MarkerRequest, MarkerStep, OpenTransaction};
 use crate::engine::{Epoch, Now, Offset, Outcome, Producer, TransactionalId};
 use proptest::prelude::*;
 
@@ -48,7 +48,7 @@ fn nothing_is_refused() {
     // Emptied and unknown control batches end nothing.
     let emptied = Header { attributes: 0x30, base_offset: 5, producer_id: 7, producer_epoch: 1, ..samples::header(0) };
     let emptied = Header { last_offset_delta: 0, ..emptied };
-    assert_eq!(partition.replay(&emptied, Some(&samples::seal(&emptied, &[])), now(0)), None);
+    assert_eq!(partition.replay(&emptied, Some(&samples::assemble(&emptied, &[])), now(0)), None);
     assert_eq!((partition.log_end(), partition.first_unstable()), (6, Some(0)));
     let (header, bytes) = mark(6, Outcome::Abort);
     let aborted = Aborted { producer_id: 7, first_offset: 0, last_offset: 6, last_stable_offset: 7 };
@@ -141,17 +141,27 @@ impl World {
         let epoch = if bump { client.epoch + 1 } else { client.epoch };
         let producer = Producer { id, epoch };
         let sealed_end = self.partition.seal(id, client.txn_no);
-        let order =
-            MarkOrder { producer, outcome, coordinator_epoch: 1, sealed_end, txn_no: Some(client.txn_no), redo: false };
-        let MarkStep::Write(written) = self.partition.mark(&order, now(self.ms)) else {
+        let order = MarkerRequest {
+            producer,
+            outcome,
+            coordinator_epoch: 1,
+            sealed_end,
+            txn_no: Some(client.txn_no),
+            redo: false,
+        };
+        let MarkerStep::Write(written) = self.partition.apply_marker(&order, now(self.ms)) else {
             panic!("{order:?} was not written");
         };
         let marker = Marker { producer, outcome, coordinator_epoch: 1 };
         let bytes = marker::write(&marker, written.offset, 0, now(self.ms).wall_ms, false).to_vec();
         self.log.push((Header::read(&bytes).unwrap(), Some(bytes), now(self.ms)));
         self.aborted.extend(written.aborted);
-        let again = MarkOrder { redo: true, ..order };
-        assert_eq!(self.partition.mark(&again, now(self.ms)), MarkStep::AlreadyDone, "a marker is written once");
+        let again = MarkerRequest { redo: true, ..order };
+        assert_eq!(
+            self.partition.apply_marker(&again, now(self.ms)),
+            MarkerStep::AlreadyDone,
+            "a marker is written once"
+        );
         self.client(id).added = false;
         if bump {
             self.bump(id);

@@ -35,24 +35,24 @@ fn invalid() {
         bytes[2..6].copy_from_slice(&crc.to_be_bytes());
         bytes
     };
-    let lines: &[(&str, Vec<u8>, Result<(), Invalid>)] = &[
+    let lines: &[(&str, Vec<u8>, Result<(), InvalidSnapshot>)] = &[
         ("whole", whole.clone(), Ok(())),
         ("own bytes after the entries", sealed(&|bytes| bytes.extend_from_slice(b"tail")), Ok(())),
-        ("empty file", Vec::new(), Err(Invalid::Short)),
-        ("version", sealed(&|bytes| bytes[1] = 2), Err(Invalid::Version(2))),
-        ("flipped", [&whole[..40], &[7], &whole[41..]].concat(), Err(Invalid::Checksum)),
-        ("cut", whole[..80].to_vec(), Err(Invalid::Checksum)),
-        ("count too high", sealed(&|bytes| bytes[9] = 3), Err(Invalid::Short)),
-        ("count enormous", sealed(&|bytes| bytes[6] = 0x7f), Err(Invalid::Short)),
-        ("count negative", sealed(&|bytes| bytes[6] = 0xff), Err(Invalid::Contents)),
-        ("producer negative", sealed(&|bytes| bytes[10] = 0xff), Err(Invalid::Contents)),
+        ("empty file", Vec::new(), Err(InvalidSnapshot::Short)),
+        ("version", sealed(&|bytes| bytes[1] = 2), Err(InvalidSnapshot::Version(2))),
+        ("flipped", [&whole[..40], &[7], &whole[41..]].concat(), Err(InvalidSnapshot::Checksum)),
+        ("cut", whole[..80].to_vec(), Err(InvalidSnapshot::Checksum)),
+        ("count too high", sealed(&|bytes| bytes[9] = 3), Err(InvalidSnapshot::Short)),
+        ("count enormous", sealed(&|bytes| bytes[6] = 0x7f), Err(InvalidSnapshot::Short)),
+        ("count negative", sealed(&|bytes| bytes[6] = 0xff), Err(InvalidSnapshot::Contents)),
+        ("producer negative", sealed(&|bytes| bytes[10] = 0xff), Err(InvalidSnapshot::Contents)),
         (
             "two transactions at one offset",
             sealed(&|bytes| {
                 bytes[48..56].copy_from_slice(&25_i64.to_be_bytes());
                 bytes[17] = 1;
             }),
-            Err(Invalid::Contents),
+            Err(InvalidSnapshot::Contents),
         ),
     ];
     for (name, bytes, wanted) in lines {

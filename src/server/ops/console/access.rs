@@ -10,7 +10,7 @@ use crate::auth::scram::{DEFAULT_ITERATIONS, credential};
 use crate::config::DeclaredAcl;
 use crate::engine::Refusal;
 use crate::engine::access::{
-    Acl, AclFilter, CredentialChange, Operation, PatternType, Permission, Principal, Refused, ResourceType,
+    AccessError, Acl, AclFilter, CredentialChange, Operation, PatternType, Permission, Principal, ResourceType,
     ScramMechanism,
 };
 use crate::http::caller::{Caller, resource_words};
@@ -137,6 +137,6 @@ impl Console {
     }
 }
 
-fn refused((refusal, message): Refused) -> ApiError {
+fn refused((refusal, message): AccessError) -> ApiError {
     if refusal == Refusal::PolicyViolation { ApiError::conflict(message) } else { ApiError::invalid(message) }
 }

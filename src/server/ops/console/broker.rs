@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Answer, ApiError, Console};
 use crate::engine::access::{CLUSTER, Operation, ResourceType};
-use crate::engine::ledger::show::{Find, Shown};
+use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
 use crate::http::{Admin, Caller};
 use crate::server::ops::gauges::holds_back;
 use crate::server::ops::transactions::is_visible;
@@ -62,7 +62,7 @@ impl Console {
     }
 
     async fn storage(&self) -> Result<Value, ApiError> {
-        let (sizes, marks) = (self.sizes().await?, self.broker.router().partitions.space().marks());
+        let (sizes, marks) = (self.sizes().await?, self.broker.router().partitions.space().thresholds());
         let (total, free) = sizes.disk.unzip();
         Ok(json!({
             "data_dir": self.ops.config.data_dir.display().to_string(),
@@ -72,14 +72,14 @@ impl Console {
             "reserve_bytes": marks.reserve,
             "log_bytes": sizes.parts.values().sum::<u64>(),
             "fsync_p99_ms": self.broker.metrics().fsync_p99_seconds().map(|seconds| (seconds * 1e6).round() / 1e3),
-            "records_refused": self.broker.is_short_of_room(),
+            "records_refused": self.broker.is_disk_low(),
         }))
     }
 
     async fn visible_totals(&self, caller: &Caller) -> Result<Value, ApiError> {
-        let find = |states| Find { states, visible_to: Some(caller.permissions.clone()), ..Find::default() };
+        let find = |states| TxnFilter { states, visible_to: Some(caller.permissions.clone()), ..TxnFilter::default() };
         let (ids, _) = self.broker.find_txns(find(Vec::new())).await?;
-        let (open, _) = self.broker.find_txns(find(vec![Shown::Ongoing])).await?;
+        let (open, _) = self.broker.find_txns(find(vec![KafkaTxnState::Ongoing])).await?;
         let (groups, catalog) = (self.broker.list_groups().await?, self.broker.catalog());
         let topics: Vec<_> = catalog.iter().filter(|topic| caller.sees_topic(topic.name.as_str())).collect();
         let mut held = self.broker.router().partitions.all();
@@ -98,7 +98,7 @@ impl Console {
 
     async fn totals(&self) -> Result<Value, ApiError> {
         let (gauges, catalog) = (self.broker.gauges().await?, self.broker.catalog());
-        let open = Shown::ALL.into_iter().zip(gauges.txns).find(|(state, _)| *state == Shown::Ongoing);
+        let open = KafkaTxnState::ALL.into_iter().zip(gauges.txns).find(|(state, _)| *state == KafkaTxnState::Ongoing);
         let partitions = self.broker.router().partitions.all();
         Ok(json!({
             "topics": catalog.len(),

@@ -7,15 +7,15 @@ use hyper::StatusCode;
 use serde_json::json;
 
 use super::{Answer, ApiError, Console, Reply, rights};
-use crate::api::together::together;
-use crate::cli::values::length_ms;
-use crate::engine::catalog::{self, ChangeConfigs, CreateTopic, GrowTopic, Refused, ResourceKind};
-use crate::engine::partition::{AdminMark, Protocol};
+use crate::api::join::join_all;
+use crate::cli::values::duration_ms;
+use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
+use crate::engine::partition::{AdminMarker, TxnProtocol};
 use crate::engine::{Outcome, Producer, Refusal};
 use crate::http::Caller;
 use crate::http::console::requests::{Change, NewTopic, SeenEpoch};
-use crate::http::v1::Who;
-use crate::runtime::post::TopicKey;
+use crate::http::v1::Requester;
+use crate::runtime::messages::TopicKey;
 
 /// Partitions that are purged side by side.
 const PURGED_AT_ONCE: usize = 64;
@@ -23,7 +23,7 @@ const PURGED_AT_ONCE: usize = 64;
 const AUDITED_CHARS: usize = 1_024;
 
 impl Console {
-    pub(super) async fn carry_out(self: &Arc<Self>, change: Change, who: Who, caller: &Caller) -> Answer {
+    pub(super) async fn carry_out(self: &Arc<Self>, change: Change, who: Requester, caller: &Caller) -> Answer {
         let short = |text: &str| text.chars().take(AUDITED_CHARS).collect::<String>();
         let details = change.details().as_deref().map(short);
         let ((action, subject), allowed) = (change.title(), rights::to_change(caller, &change));
@@ -59,7 +59,7 @@ impl Console {
             Ok(Change::AddRule(rule)) => self.add_rule(&rule, caller).await,
             Ok(Change::RemoveRule(rule)) => self.remove_rule(&rule, caller).await,
         };
-        let (Who { operator, address }, subject) = (who, short(&subject));
+        let (Requester { operator, address }, subject) = (who, short(&subject));
         let (why, what) = match &result {
             Ok(_) => (None, "carried out for an operator"),
             Err(error) => (Some(short(&error.sentence)), "refused to an operator"),
@@ -77,7 +77,7 @@ impl Console {
         let configs = retention.map(|ms| ("retention.ms".to_owned(), Some(ms))).into_iter().collect();
         let spec = CreateTopic { partitions: new.partitions, configs, ..CreateTopic::by_defaults(&new.name) };
         for (_, created) in self.broker.create_topics(vec![spec]).await? {
-            created.map_err(|(refusal, message)| Refused { refusal, message })?;
+            created.map_err(|(refusal, message)| CatalogError { refusal, message })?;
         }
         self.done()
     }
@@ -114,7 +114,7 @@ impl Console {
             |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
         self.broker.may_delete_records(&topic).map_err(compacted)?;
         for parts in topic.parts.chunks(PURGED_AT_ONCE) {
-            let purged = together(parts.iter().map(|part| self.broker.delete_records(*part, -1)).collect()).await;
+            let purged = join_all(parts.iter().map(|part| self.broker.delete_records(*part, -1)).collect()).await;
             purged.into_iter().try_for_each(|purged| purged.map(drop))?;
         }
         self.done()
@@ -141,14 +141,14 @@ impl Console {
         };
         let (producer, coordinator_epoch) =
             (Producer { id: producer_id, epoch: hanging.epoch }, self.broker.identity().incarnation);
-        let mark = AdminMark { producer, outcome: Outcome::Abort, coordinator_epoch, protocol: Protocol::Classic };
+        let mark = AdminMarker { producer, outcome: Outcome::Abort, coordinator_epoch, protocol: TxnProtocol::Classic };
         self.broker.write_markers(mark, &[part]).await.pop().transpose()?;
         self.done()
     }
 }
 
-impl From<Refused> for ApiError {
-    fn from(Refused { refusal, message }: Refused) -> Self {
+impl From<CatalogError> for ApiError {
+    fn from(CatalogError { refusal, message }: CatalogError) -> Self {
         let statuses = [
             (Refusal::UnknownTopicOrPartition, StatusCode::NOT_FOUND),
             (Refusal::TopicAlreadyExists, StatusCode::CONFLICT),
@@ -166,7 +166,7 @@ fn setting_value(key: &str, written: &str) -> Result<Option<String>, ApiError> {
     let number = match (key.rsplit('.').next(), written.to_ascii_lowercase().as_str()) {
         (_, "") => return Ok(None),
         (Some("ms"), "forever") | (Some("bytes"), "any") => -1,
-        (Some("ms"), time) => time.parse().or_else(|_| length_ms(time)).map_err(|_| wrong("7d, 12h or forever"))?,
+        (Some("ms"), time) => time.parse().or_else(|_| duration_ms(time)).map_err(|_| wrong("7d, 12h or forever"))?,
         (Some("bytes"), size) => size_bytes(size).ok_or_else(|| wrong("512MiB, 1GiB or any"))?,
         _ => return Ok(Some(written.to_owned())),
     };

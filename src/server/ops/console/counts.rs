@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::Console;
 use crate::engine::catalog::Topic;
 use crate::engine::log::outline::RecordCount;
-use crate::engine::{PartId, Refusal};
+use crate::engine::{PartitionId, Refusal};
 use crate::runtime::broker::Readable;
 
 const HEADS: usize = 1_024;
@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(270);
 const SLICES: usize = 8;
 
 pub(super) struct Counts {
-    parts: Mutex<BTreeMap<PartId, RecordCount>>,
+    parts: Mutex<BTreeMap<PartitionId, RecordCount>>,
     background: Arc<Semaphore>,
 }
 
@@ -34,20 +34,20 @@ impl Default for Counts {
 
 impl Console {
     /// Counts on until `deadline`, unless more than `most` offsets are left. `None` if the count has not reached the high
-    /// watermark. It blocks.
+    /// high watermark. It blocks.
     pub(super) fn count(&self, log: &Readable, most: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
         let (view, mut parts) = (log.published, self.counts.parts.lock());
         let count = parts.entry(log.part()).or_default();
         if count.range.start < view.log_start {
             *count = RecordCount::starting_at(view.log_start);
         }
-        while count.range.end < view.watermark {
-            if view.watermark - count.range.end > most || Instant::now() >= deadline {
+        while count.range.end < view.high_watermark {
+            if view.high_watermark - count.range.end > most || Instant::now() >= deadline {
                 return Ok(None);
             }
-            let heads = self.broker.batch_heads(log, &(count.range.end..view.watermark), HEADS)?;
+            let heads = self.broker.batch_heads(log, &(count.range.end..view.high_watermark), HEADS)?;
             if heads.is_empty() {
-                count.range.end = view.watermark;
+                count.range.end = view.high_watermark;
             }
             heads.iter().for_each(|head| count.add(head));
         }

@@ -11,13 +11,13 @@ use tokio::time::Instant;
 use super::{Answer, ApiError, Console};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
-use crate::engine::ledger::groups::Assigned;
-use crate::engine::ledger::progress::GroupProgress;
-use crate::engine::{GroupId, Offset, PartId};
+use crate::engine::coordinator::groups::AssignmentMode;
+use crate::engine::coordinator::progress::GroupProgress;
+use crate::engine::{GroupId, Offset, PartitionId};
 use crate::http::console::requests::Listing;
 use crate::http::v1::{Holder, Page};
 use crate::http::{Admin, Caller};
-use crate::runtime::ends::LogEnds;
+use crate::runtime::log_ends::LogEnds;
 use crate::server::ops::lags::behind;
 use crate::server::ops::transactions::is_visible;
 
@@ -58,7 +58,7 @@ impl Lag {
     }
 }
 
-type Lags = BTreeMap<PartId, (Option<LogEnds>, Lag)>;
+type Lags = BTreeMap<PartitionId, (Option<LogEnds>, Lag)>;
 
 #[derive(Serialize)]
 struct GroupShown<Members> {
@@ -140,11 +140,11 @@ impl Console {
         let (lags, group) =
             self.blocking(move |own| (own.lags(&group, &ends, Instant::now() + READING, &reader), group)).await?;
         let holders: BTreeMap<_, _> =
-            blocked.iter().map(|own| ((&*own.place.topic, own.place.partition), &own.holder)).collect();
+            blocked.iter().map(|own| ((&*own.location.topic, own.location.partition), &own.holder)).collect();
         let (mut members, mut owners) = (Vec::new(), BTreeMap::new());
         for member in &group.description.members {
             let mut assigned =
-                member.assigned().filter(|_| group.reads.assigned == Assigned::ByGroup).unwrap_or_default();
+                member.assigned().filter(|_| group.reads.assigned == AssignmentMode::ByGroup).unwrap_or_default();
             assigned.retain(|(topic, _)| caller.sees_topic(topic));
             for (topic, indexes) in &assigned {
                 let parts = indexes.iter().filter_map(|index| catalog.part_id(topic, *index));
@@ -167,7 +167,7 @@ impl Console {
                 committed_unix_ms: committed.map(|own| own.at_wall_ms),
                 log_start: ends.map(|own| own.log_start),
                 last_stable_offset: ends.map(|own| own.last_stable),
-                high_watermark: ends.map(|own| own.watermark),
+                high_watermark: ends.map(|own| own.high_watermark),
                 lag: *lag,
                 owner: owners.get(part).copied(),
                 pending_txn: group.pending.get(part).map(|id| id.as_str()),
@@ -183,8 +183,8 @@ impl Console {
         })
     }
 
-    async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> BTreeMap<PartId, LogEnds> {
-        let parts: BTreeSet<PartId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect();
+    async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> BTreeMap<PartitionId, LogEnds> {
+        let parts: BTreeSet<PartitionId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect();
         self.ops.ends_of(parts.into_iter().collect()).await
     }
 
@@ -192,7 +192,7 @@ impl Console {
     fn lags(
         &self,
         group: &GroupProgress,
-        ends: &BTreeMap<PartId, LogEnds>,
+        ends: &BTreeMap<PartitionId, LogEnds>,
         deadline: Instant,
         caller: &Caller,
     ) -> Lags {
@@ -202,7 +202,7 @@ impl Console {
                 .part(part)
                 .is_some_and(|(own, _)| caller.may(Operation::Read, ResourceType::Topic, own.name.as_str()))
         };
-        let lag = |part: PartId| {
+        let lag = |part: PartitionId| {
             let Some(ends) = ends.get(&part) else { return (None, Lag::default()) };
             let from = group.offsets.get(&part).map_or(0, |own| own.offset).max(ends.log_start);
             let offsets = behind(ends, from);
@@ -222,7 +222,7 @@ impl Console {
     }
 
     /// Adds what the headers of the unread batches say. `None` while the partition cannot be read.
-    fn with_records(&self, lag: Lag, part: PartId, unread: std::ops::Range<Offset>) -> Option<Lag> {
+    fn with_records(&self, lag: Lag, part: PartitionId, unread: std::ops::Range<Offset>) -> Option<Lag> {
         let Some(log) = self.broker.readable_now(part) else {
             self.ops.open_soon([part]);
             return None;
@@ -244,16 +244,16 @@ impl Console {
 
 /// Removes what the caller may not describe (T-914), before any sum or diagnosis is made of it.
 fn redact(group: &mut GroupProgress, caller: &Caller, catalog: &Catalog) {
-    let sees = |part: &PartId| is_visible(&caller.permissions, catalog, *part);
+    let sees = |part: &PartitionId| is_visible(&caller.permissions, catalog, *part);
     group.offsets.retain(|part, _| sees(part));
     group.pending.retain(|part, id| sees(part) && caller.sees_transaction(id.as_str()));
     group.reads.topics.retain(|topic| caller.sees_topic(topic.as_str()));
 }
 
 /// As in the metrics: members that share a topic read all its partitions, and other consumers those they commit for.
-fn parts_read(group: &GroupProgress, catalog: &Catalog) -> BTreeSet<PartId> {
-    let mut parts: BTreeSet<PartId> = group.offsets.keys().chain(group.pending.keys()).copied().collect();
-    if group.reads.assigned == Assigned::ByGroup {
+fn parts_read(group: &GroupProgress, catalog: &Catalog) -> BTreeSet<PartitionId> {
+    let mut parts: BTreeSet<PartitionId> = group.offsets.keys().chain(group.pending.keys()).copied().collect();
+    if group.reads.assigned == AssignmentMode::ByGroup {
         let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
         let topics: BTreeSet<_> = committed.chain(&group.reads.topics).collect();
         parts.extend(topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|own| &own.parts));
@@ -284,7 +284,7 @@ fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, membe
 fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
     let any = |applies: fn(&Lag) -> bool| lags.values().any(|(_, lag)| applies(lag));
     // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
-    let waits = |(part, (ends, lag)): (&PartId, &(Option<LogEnds>, Lag))| {
+    let waits = |(part, (ends, lag)): (&PartitionId, &(Option<LogEnds>, Lag))| {
         let is_beyond = group.offsets.get(part).map(|own| own.offset) > ends.map(|ends| ends.last_stable);
         !is_beyond && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
     };

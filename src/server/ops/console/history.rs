@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use super::items::outcome_name;
 use super::{Answer, Console, rights, send};
 use crate::engine::catalog::Catalog;
-use crate::engine::txn::end::Cause;
+use crate::engine::txn::end::EndCause;
 use crate::engine::{Offset, Producer};
-use crate::http::v1::{Action, Blocked, TopicPartition, Transaction};
+use crate::http::v1::{Action, BlockedPartition, TopicPartition, Transaction};
 use crate::http::{Admin, Caller};
 use crate::runtime::history::{PastFencing, Timeline};
-use crate::runtime::post::MarkResult;
+use crate::runtime::messages::MarkerStatus;
 use crate::server::ops::transactions::{is_visible, named};
 
 /// Earlier transactions, and fencings, that the page of one id shows.
@@ -24,7 +24,7 @@ struct Detail {
     #[serde(flatten)]
     transaction: Transaction,
     moments: Vec<Moment>,
-    holds: Vec<Blocked>,
+    holds: Vec<BlockedPartition>,
     history: Vec<Value>,
     history_since_unix_ms: i64,
     fencings: Vec<Value>,
@@ -139,7 +139,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Momen
         let offsets = caller.is_unrestricted().then_some(own.offsets);
         all.push((own.at_us, Kind::Group { group_id: own.group.to_string(), offsets }, None));
     }
-    if let Some(end) = timeline.asked {
+    if let Some(end) = timeline.requested {
         all.push((end.at_us, Kind::Asked { outcome: outcome_name(end.outcome), cause: cause_name(end.cause) }, None));
     }
     all.extend(timeline.parts.iter().filter_map(|own| Some((own.sealed_us?, Kind::Sealed, Some(own.part)))));
@@ -152,16 +152,16 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Momen
     let mut done = 0;
     for ((at_us, result), part) in markers {
         let kind = match result {
-            MarkResult::Failed(_) => Kind::MarkerRetry { why: "the disk refused it" },
-            MarkResult::Parked => Kind::MarkerRetry { why: "the partition is damaged" },
-            MarkResult::Synced | MarkResult::Gone => {
+            MarkerStatus::Failed(_) => Kind::MarkerRetry { why: "the disk refused it" },
+            MarkerStatus::Parked => Kind::MarkerRetry { why: "the partition is damaged" },
+            MarkerStatus::Synced | MarkerStatus::Gone => {
                 done += 1;
                 Kind::Marker { done, of: partitions }
             }
         };
         all.push((at_us, kind, Some(part)));
     }
-    all.extend(timeline.over_us.map(|at_us| (at_us, Kind::Over, None)));
+    all.extend(timeline.finished_us.map(|at_us| (at_us, Kind::Over, None)));
     all.retain(|(_, _, part)| part.is_none_or(|part| catalog.part(part).is_some()));
     all.sort_by_key(|(at_us, _, _)| *at_us);
     let place = |part: Option<_>| named(catalog, part?);
@@ -169,8 +169,8 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Momen
 }
 
 fn earlier(timeline: &Timeline) -> Option<Value> {
-    let (decided, over) = (timeline.decided?, timeline.over_us?);
-    let asked = timeline.asked.unwrap_or(decided).at_us;
+    let (decided, over) = (timeline.decided?, timeline.finished_us?);
+    let asked = timeline.requested.unwrap_or(decided).at_us;
     let (sealed, flushed) = (timeline.sealed_us.unwrap_or(asked).max(asked), timeline.flushed_us.unwrap_or(over));
     let ms = |us: i64| Duration::from_micros(us.max(0).unsigned_abs()).div_duration_f64(Duration::from_millis(1));
     Some(json!({
@@ -199,11 +199,11 @@ fn fencing(own: &PastFencing) -> Value {
     })
 }
 
-fn cause_name(cause: Cause) -> &'static str {
+fn cause_name(cause: EndCause) -> &'static str {
     match cause {
-        Cause::Client => "Client",
-        Cause::Timeout => "Timeout",
-        Cause::Admin => "Admin",
-        Cause::NewOwner => "NewOwner",
+        EndCause::Client => "Client",
+        EndCause::Timeout => "Timeout",
+        EndCause::Admin => "Admin",
+        EndCause::NewOwner => "NewOwner",
     }
 }

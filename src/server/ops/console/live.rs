@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::records::Bounds;
 use super::scan::{Cursor, Direction};
 use super::{Answer, ApiError, Console, Reply};
-use crate::api::together::first;
+use crate::api::join::first;
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Topic;
@@ -52,7 +52,7 @@ impl Console {
         let place = place.map_err(|_| ApiError::unavailable("16 pages follow topics already. Close one of them."))?;
         let (logs, _) = self.open_logs(&parts).await?;
         let start = |(index, log): &(i32, Readable)| {
-            let end = log.published.watermark;
+            let end = log.published.high_watermark;
             // A partition that the client does not know is new, and so is one that ends before the client's position.
             let resumed =
                 |known: &Positions| known.0.get(index).copied().filter(|at| (0..=end).contains(at)).unwrap_or(0);
@@ -113,9 +113,9 @@ impl Follower {
         let (mut reached, mut cursors, mut deleted) = (self.positions.clone(), Vec::new(), 0);
         for (index, log) in logs {
             let view = log.published;
-            let from = reached.0.insert(index, view.watermark).unwrap_or(0);
+            let from = reached.0.insert(index, view.high_watermark).unwrap_or(0);
             deleted += (view.log_start - from).max(0);
-            cursors.push(Cursor::new(index, log, from.max(view.log_start)..view.watermark));
+            cursors.push(Cursor::new(index, log, from.max(view.log_start)..view.high_watermark));
         }
         if reached.0 == self.positions.0 {
             return Ok(0);

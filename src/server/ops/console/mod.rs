@@ -26,12 +26,12 @@ use super::Ops;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::engine::catalog::Topic;
-use crate::engine::{PartId, Refusal};
+use crate::engine::{PartitionId, Refusal};
 use crate::http::console::requests::{Change, Query};
 use crate::http::console::{ApiError, Backend, Reply};
-use crate::http::v1::Who;
+use crate::http::v1::Requester;
 use crate::http::{Admin, Caller, Pending};
-use crate::net::Edge;
+use crate::net::Network;
 use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
 
@@ -43,7 +43,7 @@ type Answer = Result<Reply, ApiError>;
 pub(in crate::server) struct Console {
     ops: Arc<Ops>,
     broker: Arc<Broker>,
-    edge: Arc<Edge>,
+    edge: Arc<Network>,
     scans: records::Scans,
     streams: Arc<Semaphore>,
     counts: counts::Counts,
@@ -62,7 +62,7 @@ fn memory_bytes(config: &Config) -> usize {
 }
 
 impl Console {
-    pub(in crate::server) fn new(ops: Arc<Ops>, edge: Arc<Edge>) -> Self {
+    pub(in crate::server) fn new(ops: Arc<Ops>, edge: Arc<Network>) -> Self {
         Self {
             broker: Arc::clone(&ops.broker),
             scans: records::Scans::within(memory_bytes(&ops.config)),
@@ -130,12 +130,12 @@ impl Console {
             .ok_or_else(|| ApiError::unknown(format!("There is no topic {name}.")))
     }
 
-    fn part(&self, topic: &str, index: i32) -> Result<PartId, ApiError> {
+    fn part(&self, topic: &str, index: i32) -> Result<PartitionId, ApiError> {
         self.topic(topic)?.part(index).ok_or_else(|| ApiError::unknown(format!("{topic} has no partition {index}.")))
     }
 
     /// One partition of a topic or all of them, with their indexes.
-    fn parts(&self, topic: &str, index: Option<i32>) -> Result<Vec<(i32, PartId)>, ApiError> {
+    fn parts(&self, topic: &str, index: Option<i32>) -> Result<Vec<(i32, PartitionId)>, ApiError> {
         match index {
             Some(index) => Ok(vec![(index, self.part(topic, index)?)]),
             None => Ok(self.topic(topic)?.numbered_parts().collect()),
@@ -157,7 +157,7 @@ impl Backend for Console {
         Box::pin(async move { self.answer(query, &caller).await })
     }
 
-    fn change(self: Arc<Self>, change: Change, who: Who, caller: Caller) -> Pending<'static, Answer> {
+    fn change(self: Arc<Self>, change: Change, who: Requester, caller: Caller) -> Pending<'static, Answer> {
         // A body that is sent slowly must not keep rights alive that were taken away meanwhile.
         Box::pin(async move { self.carry_out(change, who, &caller.renewed(&self.broker)?).await })
     }

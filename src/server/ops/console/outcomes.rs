@@ -14,7 +14,7 @@ use super::items::Item;
 use super::scan::Cursor;
 use crate::engine::log::outline::{TxnExtent, extents};
 use crate::engine::partition::Aborted;
-use crate::engine::{Offset, Outcome, PartId, Producer, Refusal};
+use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal};
 use crate::http::Caller;
 use crate::runtime::broker::{Broker, Readable};
 use crate::runtime::history::{InPartition, Timeline};
@@ -44,7 +44,7 @@ pub(super) struct Txn {
     began_unix_ms: i64,
     open_ms: Option<i64>,
     #[serde(skip)]
-    part: PartId,
+    part: PartitionId,
     #[serde(skip)]
     extent: TxnExtent,
 }
@@ -64,14 +64,14 @@ pub(super) type Open = Option<BTreeMap<Offset, Producer>>;
 /// open any more is then in that index, unless it was committed.
 pub(super) async fn open_in(broker: &Broker, log: &Readable) -> Result<Open, Refusal> {
     let view = log.published;
-    if view.last_stable >= view.watermark {
+    if view.last_stable >= view.high_watermark {
         return Ok(Some(BTreeMap::new()));
     } else if view.availability == Availability::Damaged {
         return Ok(None);
     }
     let producers = broker.describe_producers(log.part()).await?.into_iter();
     let open = producers.filter_map(|own| Some((own.current_txn_start?, Producer { id: own.id, epoch: own.epoch })));
-    Ok(Some(open.filter(|(first, _)| *first < view.watermark).collect()))
+    Ok(Some(open.filter(|(first, _)| *first < view.high_watermark).collect()))
 }
 
 /// The transactions of these items, and the open ones of these partitions. It blocks.
@@ -118,7 +118,7 @@ impl Look<'_> {
         for by in WIDENINGS {
             let back = if found.iter().all(|txn| txn.extent.has_start) { 0 } else { by };
             let ahead = if found.iter().all(|txn| txn.extent.marker.is_some()) { 0 } else { by };
-            let wider = (range.start - back).max(view.log_start)..(range.end + ahead).min(view.watermark);
+            let wider = (range.start - back).max(view.log_start)..(range.end + ahead).min(view.high_watermark);
             if wider == range || Instant::now() >= self.deadline {
                 break;
             }
@@ -137,7 +137,7 @@ impl Look<'_> {
         let open: Vec<_> = open.take(room).collect();
         let Some((oldest, _)) = open.first() else { return Ok(Vec::new()) };
         let view = self.cursor.log.published;
-        let range = view.log_start.max(**oldest)..view.watermark;
+        let range = view.log_start.max(**oldest)..view.high_watermark;
         let heads = self.broker.batch_heads(&self.cursor.log, &range, self.most)?;
         let (seen, end) = (extents(&heads), heads.last().map_or(range.start, |last| last.header.next_offset()));
         let txn = |(&first_offset, &producer): (&Offset, &Producer)| {
@@ -168,7 +168,7 @@ impl Look<'_> {
         let state = match extent.marker {
             Some((Outcome::Commit, _)) => State::Committed,
             Some((Outcome::Abort, _)) => State::Aborted,
-            None if open.is_some() || end >= view.watermark => State::Open,
+            None if open.is_some() || end >= view.high_watermark => State::Open,
             None if aborted.is_some() => State::Aborted,
             None if may_be_open => State::Open,
             None => State::Committed,
@@ -186,7 +186,7 @@ impl Look<'_> {
             first_offset: known_start.unwrap_or(extent.first_offset),
             marker_offset: extent.marker.map(|_| extent.last_offset).or(abort_marker),
             records: extent.records,
-            records_exact: extent.has_start && (extent.marker.is_some() || end >= view.watermark),
+            records_exact: extent.has_start && (extent.marker.is_some() || end >= view.high_watermark),
             began_unix_ms: extent.first_timestamp,
             open_ms: extent
                 .marker

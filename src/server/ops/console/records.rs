@@ -12,10 +12,10 @@ use super::items::Item;
 use super::outcomes::{self, Txn};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{Answer, ApiError, Console, Reply};
-use crate::api::together::together;
-use crate::engine::batch::Broken;
+use crate::api::join::join_all;
+use crate::engine::batch::RecordsError;
 use crate::engine::batch::contents::Contents;
-use crate::engine::{Offset, PartId, Refusal};
+use crate::engine::{Offset, PartitionId, Refusal};
 use crate::http::Caller;
 use crate::http::console::requests::{Field, MAX_PARTITIONS, Positions, RecordAt, Rows, Start};
 use crate::runtime::broker::Readable;
@@ -79,7 +79,7 @@ impl Bounds {
             partition,
             log_start: view.log_start,
             last_stable_offset: view.last_stable,
-            high_watermark: view.watermark,
+            high_watermark: view.high_watermark,
         }
     }
 }
@@ -115,7 +115,7 @@ impl Console {
         let mut cursors = Vec::new();
         for (index, log) in logs {
             let view = log.published;
-            let end = if rows.only_committed { view.last_stable } else { view.watermark };
+            let end = if rows.only_committed { view.last_stable } else { view.high_watermark };
             let at = self.start_offset(&from, index, &log).await?.max(view.log_start);
             let left = if direction == Direction::Forward { at..end } else { view.log_start..at.min(end) };
             cursors.push(Cursor::new(index, log, left));
@@ -129,11 +129,11 @@ impl Console {
         self.reply(page)
     }
 
-    async fn ends_only(&self, parts: &[(i32, PartId)]) -> RecordPage {
+    async fn ends_only(&self, parts: &[(i32, PartitionId)]) -> RecordPage {
         let ends = self.ops.ends_of(parts.iter().map(|(_, part)| *part).collect()).await;
         let mut page = RecordPage::default();
         for (index, part) in parts {
-            match ends.get(part).map(|own| Published::open(own.log_start, own.watermark, own.last_stable, None)) {
+            match ends.get(part).map(|own| Published::open(own.log_start, own.high_watermark, own.last_stable, None)) {
                 Some(view) => page.partitions.push(Bounds::of(*index, &view)),
                 None => page.scan.unreadable.push(*index),
             }
@@ -143,10 +143,13 @@ impl Console {
 
     /// The partitions that one request reads, and the indexes of those that cannot be read to their end. It fails only if
     /// none can be read at all.
-    pub(super) async fn open_logs(&self, parts: &[(i32, PartId)]) -> Result<(Vec<(i32, Readable)>, Vec<i32>), Refusal> {
+    pub(super) async fn open_logs(
+        &self,
+        parts: &[(i32, PartitionId)],
+    ) -> Result<(Vec<(i32, Readable)>, Vec<i32>), Refusal> {
         let (mut logs, mut unreadable, mut failure) = (Vec::new(), Vec::new(), None);
         let opening = parts.iter().take(MAX_PARTITIONS).map(|(_, part)| self.broker.readable_within(*part, SCAN_TIME));
-        let opened = together(opening.collect()).await;
+        let opened = join_all(opening.collect()).await;
         for ((index, _), opened) in parts.iter().zip(opened) {
             if !opened.as_ref().is_ok_and(|log| log.published.availability == Availability::Open) {
                 unreadable.push(*index);
@@ -161,7 +164,7 @@ impl Console {
 
     async fn start_offset(&self, from: &Start, index: i32, log: &Readable) -> Result<Offset, Refusal> {
         Ok(match from {
-            Start::Newest => log.published.watermark,
+            Start::Newest => log.published.high_watermark,
             Start::Oldest => 0,
             Start::Offset(offset) => *offset,
             Start::Time(unix_ms) => self.offset_at(log, *unix_ms).await?,
@@ -172,8 +175,12 @@ impl Console {
 
     /// The first offset whose time is not before `unix_ms`, or the high watermark.
     pub(super) async fn offset_at(&self, log: &Readable, unix_ms: i64) -> Result<Offset, Refusal> {
-        let Published { log_start, watermark, .. } = log.published;
-        Ok(self.broker.find_time(log, unix_ms, log_start..watermark).await?.map_or(watermark, |found| found.offset))
+        let Published { log_start, high_watermark, .. } = log.published;
+        Ok(self
+            .broker
+            .find_time(log, unix_ms, log_start..high_watermark)
+            .await?
+            .map_or(high_watermark, |found| found.offset))
     }
 
     /// Gives the page, and how long it took to read.
@@ -184,7 +191,7 @@ impl Console {
         rows: Rows,
         caller: &Caller,
     ) -> Result<(RecordPage, Duration), ApiError> {
-        let open = together(cursors.iter().map(|own| outcomes::open_in(&self.broker, &own.log)).collect()).await;
+        let open = join_all(cursors.iter().map(|own| outcomes::open_in(&self.broker, &own.log)).collect()).await;
         let open = open.into_iter().collect::<Result<Vec<_>, _>>()?;
         let _place = self.scans.place().await?;
         let reading = self.blocking(move |Self { broker, scans, .. }| {
@@ -235,8 +242,9 @@ impl Console {
             let head = broker.batch_heads(&log, &(offset..offset + 1), 1)?.pop();
             let header = head.filter(|head| !head.header.is_control()).ok_or_else(no_record)?.header;
             header.size().filter(|size| *size <= scans.max_unpacked_bytes).ok_or_else(too_large)?;
-            let batch = broker.whole_batch(&log, &header)?;
-            let unread = |why| if why == Broken::BeyondReach { too_large() } else { Refusal::KafkaStorageError.into() };
+            let batch = broker.read_batch(&log, &header)?;
+            let unread =
+                |why| if why == RecordsError::OverBudget { too_large() } else { Refusal::KafkaStorageError.into() };
             let contents = Contents::of(&batch, scans.max_unpacked_bytes).map_err(unread)?;
             let record = contents.records().find(|record| record.map_or(true, |own| own.offset == offset));
             let record = record.ok_or_else(no_record)?.map_err(unread)?;
@@ -252,11 +260,11 @@ impl Console {
 
     async fn log_holding(&self, at: &RecordAt) -> Result<Readable, ApiError> {
         let log = self.broker.readable_within(self.part(&at.topic, at.partition)?, SCAN_TIME).await?;
-        let Published { log_start, watermark, .. } = log.published;
+        let Published { log_start, high_watermark, .. } = log.published;
         if at.offset < log_start {
             Err(ApiError::unknown(format!("Gone. The partition begins at {log_start} now.")))
-        } else if at.offset >= watermark {
-            Err(ApiError::unknown(format!("Not written yet. The partition ends at {watermark}.")))
+        } else if at.offset >= high_watermark {
+            Err(ApiError::unknown(format!("Not written yet. The partition ends at {high_watermark}.")))
         } else {
             Ok(log)
         }

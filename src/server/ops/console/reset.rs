@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{Answer, ApiError, Console};
 use crate::engine::Refusal;
-use crate::engine::ledger::progress::OffsetReset;
+use crate::engine::coordinator::progress::OffsetReset;
 use crate::http::console::requests::{Reset, ResetItem};
 use crate::runtime::readable::whole_bounds;
 
@@ -26,7 +26,7 @@ impl Console {
             let log = self.broker.readable(part).await?;
             let bounds = whole_bounds(&log.published)?;
             let offset = match (offset, time_unix_ms) {
-                (Some(offset), None) => offset.min(bounds.watermark).max(bounds.log_start),
+                (Some(offset), None) => offset.min(bounds.high_watermark).max(bounds.log_start),
                 (None, Some(unix_ms)) => self.offset_at(&log, unix_ms).await?,
                 _ => return Err(ApiError::invalid("Each item needs either offset or time_unix_ms.")),
             };

@@ -10,7 +10,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::items::{Item, Search};
-use crate::engine::batch::Broken;
+use crate::engine::batch::RecordsError;
 use crate::engine::batch::contents::Contents;
 use crate::engine::log::outline::BatchHead;
 use crate::engine::partition::Aborted;
@@ -236,16 +236,16 @@ impl<'a> Scan<'a> {
             return Err(Stop::OutOfBytes);
         }
         let room = self.max_unpacked_bytes.saturating_sub(self.unpacked_bytes);
-        let batch = (size <= room).then(|| self.broker.whole_batch(&cursor.log, &head.header)).transpose()?;
+        let batch = (size <= room).then(|| self.broker.read_batch(&cursor.log, &head.header)).transpose()?;
         cursor.unpacked = range.clone();
-        let contents = match batch.as_ref().map_or(Err(Broken::BeyondReach), |batch| Contents::of(batch, room)) {
+        let contents = match batch.as_ref().map_or(Err(RecordsError::OverBudget), |batch| Contents::of(batch, room)) {
             Ok(contents) => contents,
-            Err(Broken::BeyondReach) if is_first => {
+            Err(RecordsError::OverBudget) if is_first => {
                 self.scanned.too_large += head.records_in(range);
                 self.unpacked_bytes = self.max_unpacked_bytes;
                 return Ok(());
             }
-            Err(Broken::BeyondReach) => return Err(Stop::OutOfBytes),
+            Err(RecordsError::OverBudget) => return Err(Stop::OutOfBytes),
             Err(_) => return Err(Stop::Unreadable),
         };
         self.scanned.bytes += size;

@@ -9,9 +9,9 @@ use serde_json::json;
 use tokio::io::DuplexStream;
 
 use super::{Answer, ApiError, Console, rights};
-use crate::client::{Cluster, Failure, Part, Producer, Record, partition_for};
+use crate::client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
 use crate::engine::access::{Operation, ResourceType};
-use crate::engine::ledger::show::{Described, Shown};
+use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 use crate::engine::{Outcome, TransactionalId};
 use crate::http::Caller;
 use crate::http::console::requests::{Ending, NewRecord, Payload, SeenEpoch};
@@ -38,7 +38,7 @@ impl Console {
         let (partitions, any) = (self.topic(topic)?.partition_count(), self.now_ms().to_be_bytes());
         let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
         self.part(topic, index)?;
-        let (part, cluster) = (Part::new(topic, index), Cluster::over(stream, CLIENT_ID, PATIENCE).await?);
+        let (part, cluster) = (PartitionName::new(topic, index), Cluster::over(stream, CLIENT_ID, PATIENCE).await?);
         let Some(ending) = new.transaction else {
             let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
             return self.reply(json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }));
@@ -70,12 +70,14 @@ impl Console {
             }
             return Err(ApiError::conflict("Only a transaction that the console left open can be committed here."));
         };
-        if txn.state != Shown::Ongoing || producer_epoch.is_some_and(|epoch| epoch != txn.producer.epoch) {
+        if txn.state != KafkaTxnState::Ongoing || producer_epoch.is_some_and(|epoch| epoch != txn.producer.epoch) {
             return Err(ApiError::conflict("The transaction is not open any more: it was ended, or it timed out."));
         }
         let ending = self.broker.end_txn(txn.id, txn.producer, Outcome::Commit, None).await;
         // The decision stands although its markers take longer than a request waits.
-        let is_decided = |state: &str| [Shown::PrepareCommit, Shown::CompleteCommit].map(Shown::name).contains(&state);
+        let is_decided = |state: &str| {
+            [KafkaTxnState::PrepareCommit, KafkaTxnState::CompleteCommit].map(KafkaTxnState::name).contains(&state)
+        };
         match ending {
             Err(refusal) if !is_decided(&self.ops.show(id.to_owned()).await?.state) => Err(refusal.into()),
             ended => self.reply(json!({ "done": ended.is_ok() })),
@@ -90,8 +92,9 @@ impl Console {
             return Err(ApiError::forbidden(format!("You need the right Write on the transactional ids {prefix}*.")));
         }
         let all_open = format!("All {} transactions of the console are open. End one of them first.", ids.len());
-        let is_idle =
-            |txn: &Described| matches!(txn.state, Shown::Empty | Shown::CompleteCommit | Shown::CompleteAbort);
+        let is_idle = |txn: &TxnDescription| {
+            matches!(txn.state, KafkaTxnState::Empty | KafkaTxnState::CompleteCommit | KafkaTxnState::CompleteAbort)
+        };
         let free = self.broker.describe_txns(ids).await?.into_iter().find_map(|described| match described {
             Ok(txn) => (is_own(&txn) && is_idle(&txn)).then_some(txn.id),
             Err((unused, _)) => Some(unused),
@@ -118,12 +121,12 @@ pub(super) fn is_consoles(txn: &Transaction) -> bool {
 }
 
 /// An application may have chosen the same id, and must be neither fenced nor committed for.
-fn is_own(txn: &Described) -> bool {
+fn is_own(txn: &TxnDescription) -> bool {
     txn.client.as_ref().is_some_and(|last| last.client.client_id.as_deref() == Some(CLIENT_ID))
 }
 
-impl From<Failure> for ApiError {
-    fn from(failure: Failure) -> Self {
+impl From<ClientError> for ApiError {
+    fn from(failure: ClientError) -> Self {
         match failure.code() {
             Some(_) => Self::conflict(format!("{failure}.")),
             None => Self::unavailable(format!("It is not known whether the record was stored: {failure}.")),

@@ -14,12 +14,12 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigSource, ConfigValue, Topic};
 use crate::engine::log::epochs::topic_id_text;
 use crate::engine::log::outline::RecordCount;
-use crate::engine::{PartId, TopicName};
+use crate::engine::{PartitionId, TopicName};
 use crate::http::Caller;
 use crate::http::console::requests::Listing;
-use crate::http::v1::{LIMIT_MOST, Page};
+use crate::http::v1::{MAX_LIMIT, Page};
 use crate::runtime::broker::Readable;
-use crate::runtime::ends::LogEnds;
+use crate::runtime::log_ends::LogEnds;
 use crate::runtime::partition::published::Availability;
 use crate::server::ops::gauges::{held_ms, holds_back};
 
@@ -48,7 +48,7 @@ pub(super) struct Sizes {
     taken: Instant,
     /// Total and free bytes.
     pub(super) disk: Option<(u64, u64)>,
-    pub(super) parts: Arc<BTreeMap<PartId, u64>>,
+    pub(super) parts: Arc<BTreeMap<PartitionId, u64>>,
 }
 
 #[derive(Serialize)]
@@ -100,7 +100,7 @@ struct Setting {
 
 /// What is gathered once for all topics of a request.
 struct Survey {
-    ends: BTreeMap<PartId, LogEnds>,
+    ends: BTreeMap<PartitionId, LogEnds>,
     sizes: Sizes,
     groups: BTreeMap<TopicName, usize>,
     most_counted: i64,
@@ -131,11 +131,11 @@ impl Console {
     }
 
     pub(super) async fn list_readers(&self, topic: &str, partition: Option<i32>, caller: &Caller) -> Answer {
-        let indexes: BTreeMap<PartId, i32> =
+        let indexes: BTreeMap<PartitionId, i32> =
             self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect();
-        let mut offsets = self.broker.seen_offsets().await?;
+        let mut offsets = self.broker.visible_offsets().await?;
         offsets.retain(|(group, part), _| indexes.contains_key(part) && caller.sees_group(group.as_str()));
-        let items = offsets.iter().take(LIMIT_MOST).map(|((group, part), seen)| {
+        let items = offsets.iter().take(MAX_LIMIT).map(|((group, part), seen)| {
             let offset = (seen.offset >= 0).then_some(seen.offset);
             json!({ "group_id": group.as_str(), "partition": indexes.get(part), "committed_offset": offset })
         });
@@ -162,7 +162,7 @@ impl Console {
         let parts = topics.iter().flat_map(|topic| &topic.parts).copied().collect();
         let ends = self.ops.ends_of(parts).await;
         if ends.len() <= MAX_OPENED {
-            let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.watermark).map(|(part, _)| *part);
+            let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.high_watermark).map(|(part, _)| *part);
             self.ops.open_soon(filled.filter(|part| self.broker.readable_now(*part).is_none()));
         }
         let (sizes, groups) = (self.sizes().await?, self.groups_by_topic(caller).await?);
@@ -176,7 +176,7 @@ impl Console {
     }
 
     async fn groups_by_topic(&self, caller: &Caller) -> Result<BTreeMap<TopicName, usize>, ApiError> {
-        let (offsets, reads) = (self.broker.seen_offsets().await?, self.broker.group_reads().await?);
+        let (offsets, reads) = (self.broker.visible_offsets().await?, self.broker.group_topics().await?);
         let catalog = self.broker.catalog();
         let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
         let subscribed = reads.iter().flat_map(|(group, own)| own.topics.iter().map(move |topic| (topic, group)));
@@ -200,7 +200,7 @@ impl Console {
             if holds_back(&view) {
                 let held = held.get_or_insert_default();
                 held.partitions += 1;
-                held.records += view.watermark - view.last_stable;
+                held.records += view.high_watermark - view.last_stable;
                 held.held_ms = held.held_ms.max(held_ms(&view, self.now_ms()));
             }
             // The figures of a partition that is not open or cannot be read are not known; readiness names damage.
@@ -212,7 +212,11 @@ impl Console {
                     survey.counting = deadline.saturating_duration_since(Instant::now());
                     count
                 }
-                _ => survey.ends.get(part).filter(|own| own.log_start >= own.watermark).map(|_| RecordCount::default()),
+                _ => survey
+                    .ends
+                    .get(part)
+                    .filter(|own| own.log_start >= own.high_watermark)
+                    .map(|_| RecordCount::default()),
             });
         }
         let sum = |of: fn(&RecordCount) -> i64| counts.iter().map(|count| count.as_ref().map(of)).sum();
@@ -223,7 +227,7 @@ impl Console {
             offsets: topic
                 .parts
                 .iter()
-                .map(|part| survey.ends.get(part).map(|own| own.watermark - own.log_start))
+                .map(|part| survey.ends.get(part).map(|own| own.high_watermark - own.log_start))
                 .sum(),
             records: sum(|count| count.records),
             aborted_records: sum(|count| count.aborted),
@@ -240,7 +244,7 @@ impl Console {
 
     fn newest(&self, log: &Readable) -> Option<i64> {
         let view = log.published;
-        let range = view.log_start.max(view.watermark - i64::from(NEWEST_WITHIN))..view.watermark;
+        let range = view.log_start.max(view.high_watermark - i64::from(NEWEST_WITHIN))..view.high_watermark;
         let heads = self.broker.batch_heads(log, &range, NEWEST_WITHIN.into()).ok()?;
         let newest = heads.iter().rfind(|head| !head.header.is_control()).or(heads.first())?;
         Some(newest.header.max_timestamp).filter(|timestamp| *timestamp >= 0)

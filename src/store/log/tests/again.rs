@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::store::disk::Disk;
-use crate::store::mem_disk::Cut;
+use crate::store::mem_disk::PowerCut;
 
 /// What a start finds of a log, whatever happened before.
 #[derive(Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ fn recovered(log: &Log, state: &State) -> Recovered {
         next_offset: end,
         bytes: read_all(&reader, end),
         producers: state.0.snapshot(),
-        aborted: reader.aborted(0, end, ReadHow::Block).unwrap().unwrap(),
+        aborted: reader.aborted(0, end, ReadMode::Block).unwrap().unwrap(),
         epochs: reader.epoch_end(1, 9, end),
     }
 }
@@ -33,7 +33,7 @@ fn torn(seed: u64) -> (Rig, MemDisk) {
     rig.checkpoint();
     busy(&mut rig, 60, seed + 1);
     rig.sync();
-    let disk = rig.disk.crash(Cut::LoseNothing);
+    let disk = rig.disk.crash(PowerCut::LoseNothing);
     let in_dir = |name: &str| Path::new(DIR).join(name);
     let names = disk.list(Path::new(DIR)).unwrap();
     let last = |kind: &str| names.iter().rfind(|name| name.ends_with(kind)).unwrap().clone();
@@ -52,16 +52,16 @@ fn torn(seed: u64) -> (Rig, MemDisk) {
 fn a_recovery_cut_short_at_every_point_is_done_again_with_the_same_end_c_71() {
     for seed in [41, 42, 43] {
         let (rig, disk) = torn(seed);
-        let (log, opened, state) = rig.reopened(&disk.crash(Cut::LoseNothing), 0).unwrap();
+        let (log, opened, state) = rig.reopened(&disk.crash(PowerCut::LoseNothing), 0).unwrap();
         let right = recovered(&log, &state);
         assert!(opened.torn.is_some() && opened.rejected_snapshots == 1);
-        let whole = disk.crash(Cut::LoseNothing);
+        let whole = disk.crash(PowerCut::LoseNothing);
         rig.reopened(&whole, 0).unwrap();
         let changes = whole.power().spent();
         assert!(changes > 3, "{changes} changes");
         for at in 1..=changes + 1 {
-            for cut in [Cut::LoseAll, Cut::LoseNothing, Cut::Seed(seed * 1000 + at)] {
-                let cut_short = disk.crash(Cut::LoseNothing);
+            for cut in [PowerCut::LoseAll, PowerCut::LoseNothing, PowerCut::Seed(seed * 1000 + at)] {
+                let cut_short = disk.crash(PowerCut::LoseNothing);
                 cut_short.power().off_after(at);
                 let first = rig.reopened(&cut_short, 0);
                 assert_eq!(first.is_ok(), at > changes, "after {at} of {changes}");
@@ -95,9 +95,9 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
     rig.sync();
     let start = rig.log.extents().last().unwrap().base;
     rig.log.drop_below(start);
-    while rig.log.unlink(1).unwrap() == crate::store::log::Left::More {}
-    let mut disk = rig.disk.crash(Cut::LoseNothing);
-    let mut how = OpenHow { point: None, log_start: start, clean: false, witness: 0, starts: &ANY };
+    while rig.log.unlink(1).unwrap() == crate::store::log::FilesLeft::More {}
+    let mut disk = rig.disk.crash(PowerCut::LoseNothing);
+    let mut how = LogFacts { point: None, log_start: start, clean: false, proven_end: 0, starts: &ANY };
     for life in 0..3 {
         let (log, _, mut state) = open(&disk, how).unwrap_or_else(|error| panic!("life {life}: {error}"));
         let mut late = header(1);
@@ -106,6 +106,6 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
         assert_eq!(refused.err(), Some(NotAdmitted::Refused(Refusal::InvalidProducerEpoch)), "life {life}");
         assert_eq!(state.0.first_unstable(), None, "life {life}");
         how.point = Some(log.close(&state.0.snapshot()).unwrap());
-        disk = disk.crash(Cut::LoseAll);
+        disk = disk.crash(PowerCut::LoseAll);
     }
 }

@@ -101,12 +101,12 @@ fn jobs_say_how_far_they_reach() {
     let second = rig.log.take_unsynced().unwrap();
     assert_eq!((first.end(), second.end()), (2, 5));
     second.run().unwrap();
-    rig.log.note_synced(2);
+    rig.log.record_synced(2);
     assert_eq!(rig.log.synced_offset(), 2);
     let snapshot = rig.state.0.snapshot();
     assert_eq!(rig.log.checkpoint(&snapshot, 5).unwrap(), None, "2.2: only over synced bytes");
-    rig.log.note_synced(5);
+    rig.log.record_synced(5);
     let point = rig.log.checkpoint(&snapshot, 5).unwrap().unwrap();
     assert_eq!((point.active_base, point.synced_offset, point.snapshot_at), (0, 5, 5));
-    assert_eq!(rig.log.debt(), 0);
+    assert_eq!(rig.log.unverified_bytes(), 0);
 }

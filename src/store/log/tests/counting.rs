@@ -125,12 +125,12 @@ impl Disk for Counting {
 }
 
 /// Opens the log of a rig over a counter.
-fn open_counted(disk: &MemDisk, settings: LogSettings, how: OpenHow<'_>) -> (Opened, u64) {
+fn open_counted(disk: &MemDisk, settings: SegmentSettings, how: LogFacts<'_>) -> (OpenReport, u64) {
     let counting = Counting::new(disk);
     let mut state = State::new();
     let disk: Arc<dyn Disk> = Arc::new(counting.clone());
     let (log, opened) = Log::open(disk, &PathBuf::from(DIR), settings, how, &mut state).unwrap();
-    assert_eq!(log.debt(), opened.scanned_bytes, "2.2: the next start would have it to do again");
+    assert_eq!(log.unverified_bytes(), opened.scanned_bytes, "2.2: the next start would have it to do again");
     (opened, counting.read())
 }
 
@@ -140,7 +140,7 @@ const SPARE_BYTES: u64 = 128 * 1024;
 
 #[test]
 fn a_start_reads_no_more_than_the_debt() {
-    let settings = LogSettings {
+    let settings = SegmentSettings {
         segment_bytes: 1 << 20,
         segment_index_bytes: 10 << 20,
         index_interval_bytes: 4096,
@@ -161,8 +161,8 @@ fn a_start_reads_no_more_than_the_debt() {
         }
         rig.sync();
         let debt: u64 = rig.batches.iter().skip(usize::try_from(before).unwrap()).map(|b| b.len() as u64).sum();
-        let disk = rig.disk.crash(crate::store::mem_disk::Cut::LoseNothing);
-        let how = OpenHow { point: rig.point, log_start: 0, clean, witness: 0, starts: &ANY };
+        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
+        let how = LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, starts: &ANY };
         let (opened, read) = open_counted(&disk, settings, how);
         assert_eq!(opened.next_offset, rig.log.next_offset());
         assert_eq!(opened.scanned_bytes, debt, "2.2");

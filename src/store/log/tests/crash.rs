@@ -1,8 +1,8 @@
 use super::*;
 use crate::store::faults::{Fault, Operation, Rule};
-use crate::store::mem_disk::Cut;
+use crate::store::mem_disk::PowerCut;
 
-/// The point does not reach the ledger's disk; the earlier one must still do.
+/// The point does not reach the coordinator's disk; the earlier one must still do.
 fn checkpoint_without_point(rig: &mut Rig) {
     let stored = rig.point;
     rig.checkpoint();
@@ -38,9 +38,9 @@ fn live_and_crash(seed: u64) {
     }
     let synced = rig.log.synced_offset();
     let cut = match seed % 10 {
-        0 => Cut::LoseAll,
-        1 => Cut::LoseNothing,
-        _ => Cut::Seed(seed),
+        0 => PowerCut::LoseAll,
+        1 => PowerCut::LoseNothing,
+        _ => PowerCut::Seed(seed),
     };
     let disk = rig.disk.crash(cut);
     let (log, opened, state) = match rig.reopened(&disk, synced) {
@@ -57,7 +57,7 @@ fn live_and_crash(seed: u64) {
         kept.iter().filter_map(|batch| right.batch(&Header::read(batch).unwrap(), Some(batch))).collect();
     assert_eq!(state.0.snapshot(), right.0.snapshot(), "7.2.8, seed {seed}");
     for from in (0..end).step_by(11) {
-        let list = log.reader().aborted(from, end, ReadHow::Block).unwrap().unwrap();
+        let list = log.reader().aborted(from, end, ReadMode::Block).unwrap().unwrap();
         assert_eq!(list, aborted_oracle(&aborted, from, end), "T-513, seed {seed}, from {from}");
     }
     live_on(Rig { state: right, batches: kept, aborted, epoch: 2, ..rig }, &disk, seed);
@@ -65,7 +65,7 @@ fn live_and_crash(seed: u64) {
 
 /// A second cut right after loses nothing of what was accepted (rule S); and life goes on.
 fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
-    let disk = disk.crash(Cut::Seed(seed + 1));
+    let disk = disk.crash(PowerCut::Seed(seed + 1));
     let end = rig.batches.last().map_or(0, |batch| Header::read(batch).unwrap().next_offset());
     let (log, again, _) = rig.reopened(&disk, end).unwrap();
     assert_eq!(again.next_offset, end, "7.2.12, seed {seed}");
@@ -74,9 +74,9 @@ fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
     rig.checkpoint();
     let end = rig.log.next_offset();
     assert_eq!(split(&read_all(&rig.log.reader(), end)), rig.batches, "seed {seed}");
-    let (log, ..) = rig.reopened(&rig.disk.crash(Cut::LoseAll), end).unwrap();
+    let (log, ..) = rig.reopened(&rig.disk.crash(PowerCut::LoseAll), end).unwrap();
     assert_eq!(split(&read_all(&log.reader(), end)), rig.batches, "seed {seed}");
-    let list = log.reader().aborted(0, end, ReadHow::Block).unwrap().unwrap();
+    let list = log.reader().aborted(0, end, ReadMode::Block).unwrap().unwrap();
     assert_eq!(list, aborted_oracle(&rig.aborted, 0, end), "seed {seed}");
 }
 

@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::store::disk::Disk;
-use crate::store::mem_disk::Cut;
+use crate::store::mem_disk::PowerCut;
 
 fn crashed(rig: &Rig) -> MemDisk {
-    rig.disk.crash(Cut::LoseNothing)
+    rig.disk.crash(PowerCut::LoseNothing)
 }
 
 fn files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
@@ -17,7 +17,7 @@ fn log_name(base: Offset) -> String {
     format!("{DIR}/{base:020}.log")
 }
 
-fn salvage(disk: &MemDisk, how: OpenHow<'_>) -> Result<(Salvaged, State), StoreError> {
+fn salvage(disk: &MemDisk, how: LogFacts<'_>) -> Result<(Salvaged, State), StoreError> {
     let mut state = State::new();
     let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state)?;
     Ok((salvaged, state))
@@ -46,7 +46,7 @@ fn check_front(rig: &Rig, (salvaged, state): &(Salvaged, State), end: Offset, wh
     assert_eq!(state.0.snapshot(), right.0.snapshot(), "T-714: {what}");
     assert_eq!(state.0.first_unstable(), right.0.first_unstable(), "T-501: {what}");
     for from in (0..end).step_by(13) {
-        let list = salvaged.reader.aborted(from, end, ReadHow::Block).unwrap().unwrap();
+        let list = salvaged.reader.aborted(from, end, ReadMode::Block).unwrap().unwrap();
         assert_eq!(list, aborted_oracle(&aborted, from, end), "T-513: {what}, from {from}");
     }
 }
@@ -55,7 +55,8 @@ fn check_front(rig: &Rig, (salvaged, state): &(Salvaged, State), end: Offset, wh
 fn every_batch_may_be_the_damaged_one_c_70_d() {
     let rig = grown(21);
     let last = rig.batches.len() - 1;
-    let how = OpenHow { point: rig.point, log_start: 0, clean: false, witness: rig.log.next_offset(), starts: &ANY };
+    let how =
+        LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
     let segments = rig.log.extents();
     for (at, batch) in rig.batches.iter().enumerate().take(last) {
         let offset = Header::read(batch).unwrap().base_offset;
@@ -103,7 +104,7 @@ fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_7
     let segments = rig.log.extents();
     assert!(segments.len() > 6);
     for clean in [true, false] {
-        let how = OpenHow { point: rig.point, log_start: 0, clean, witness: 0, starts: &ANY };
+        let how = LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, starts: &ANY };
         for (at, segment) in segments.iter().enumerate() {
             let path = log_name(segment.base);
             let last_batch = rig.batches.iter().rfind(|batch| Header::read(batch).unwrap().base_offset < segment.end);
@@ -132,7 +133,7 @@ fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_7
                 disk.damage(Path::new(&path), |bytes| *bytes = whole).unwrap();
                 let (log, ..) = open(&disk, how).unwrap_or_else(|error| panic!("{what}: {error}"));
                 assert_eq!(read_all(&log.reader(), end), rig.batches.concat(), "put back: {what}");
-                let list = log.reader().aborted(0, end, ReadHow::Block).unwrap().unwrap();
+                let list = log.reader().aborted(0, end, ReadMode::Block).unwrap().unwrap();
                 assert_eq!(list, aborted_oracle(&rig.aborted, 0, end), "put back: {what}");
             }
         }

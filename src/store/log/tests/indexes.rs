@@ -4,7 +4,7 @@ use super::*;
 use crate::engine::log::Entry as EntryBytes;
 use crate::engine::log::segments::{FileKind, file_name, parse_file_name};
 use crate::store::disk::Disk;
-use crate::store::mem_disk::Cut;
+use crate::store::mem_disk::PowerCut;
 
 type Change<'a> = &'a dyn Fn(&mut Vec<u8>);
 
@@ -22,18 +22,19 @@ struct Answers {
 
 fn answers(log: &Log, state: &State) -> Answers {
     let (reader, end) = (log.reader(), log.next_offset());
-    let read = |from| match reader.read(&ReadWish { max_bytes: 1, ..wish(from, end) }).unwrap() {
+    let read = |from| match reader.read(&LogRead { max_bytes: 1, ..wish(from, end) }).unwrap() {
         ReadOutcome::Bytes { bytes, .. } => bytes.len(),
-        ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::Larger(_) => panic!("nothing at {from}"),
+        ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_) => panic!("nothing at {from}"),
     };
-    let time = |at| reader.offset_for_timestamp(at, 0..end, Reach::WHOLE).unwrap().found().map(|found| found.offset);
+    let time =
+        |at| reader.offset_for_timestamp(at, 0..end, CodecBudget::MAX).unwrap().found().map(|found| found.offset);
     Answers {
         bytes: read_all(&reader, end),
         single: (0..end).map(read).collect(),
-        aborted: (0..end).step_by(7).map(|from| reader.aborted(from, end, ReadHow::Block).unwrap().unwrap()).collect(),
+        aborted: (0..end).step_by(7).map(|from| reader.aborted(from, end, ReadMode::Block).unwrap().unwrap()).collect(),
         times: (900..1000 + end + 20).step_by(5).map(time).collect(),
         latest: reader
-            .max_timestamp(0..end, Reach::WHOLE)
+            .max_timestamp(0..end, CodecBudget::MAX)
             .unwrap()
             .found()
             .map(|found| (found.offset, found.timestamp)),
@@ -47,9 +48,9 @@ fn an_index_entry_that_points_past_its_segment_hides_no_records() {
     let mut rig = Rig::new();
     busy(&mut rig, 100, 31);
     let (disk, _, _, point) = rig.close();
-    let how = OpenHow { point: Some(point), log_start: 0, clean: true, witness: 0, starts: &ANY };
+    let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
     let answered = || {
-        let (log, _, state) = open(&disk.crash(Cut::LoseNothing), how).unwrap();
+        let (log, _, state) = open(&disk.crash(PowerCut::LoseNothing), how).unwrap();
         answers(&log, &state)
     };
     let right = answered();
@@ -72,10 +73,10 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
         disk.content(&Path::new(DIR).join(of)).unwrap()
     };
     for clean in [true, false] {
-        let how = OpenHow { point: Some(point), log_start: 0, clean, witness: 0, starts: &ANY };
-        let fresh = || disk.crash(Cut::LoseNothing);
+        let how = LogFacts { point: Some(point), log_start: 0, clean, proven_end: 0, starts: &ANY };
+        let fresh = || disk.crash(PowerCut::LoseNothing);
         let (log, opened, state) = open(&fresh(), how).unwrap();
-        assert_eq!(opened.aborted, AbortedLists::Whole, "nothing is wrong yet");
+        assert_eq!(opened.aborted, TxnIndexes::Intact, "nothing is wrong yet");
         let right = answers(&log, &state);
         for kind in [".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint", "txnindex-checkpoint"]
         {
@@ -105,11 +106,11 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
                 let what = format!("{kind} {what}, clean {clean}");
                 let (log, _, state) = open(&disk, how).unwrap_or_else(|error| panic!("{what}: {error}"));
                 assert_eq!(answers(&log, &state), right, "{what}");
-                // And so after another start, with what was made anew on disk.
+                // And so after another start, with what was made again on disk.
                 let point = log.close(&state.0.snapshot()).unwrap();
-                let (log, opened, state) = open(&disk, OpenHow { point: Some(point), ..how }).unwrap();
+                let (log, opened, state) = open(&disk, LogFacts { point: Some(point), ..how }).unwrap();
                 assert_eq!(answers(&log, &state), right, "again: {what}");
-                assert_eq!(opened.aborted, AbortedLists::Whole, "once: {what}");
+                assert_eq!(opened.aborted, TxnIndexes::Intact, "once: {what}");
             }
         }
     }
@@ -124,15 +125,15 @@ fn a_copy_made_later_opens_as_the_log_was_at_its_moment() {
         rig.checkpoint();
         busy(&mut rig, 30, seed + 100);
         let (span, point) = (rig.log.span(), rig.point);
-        let (log, _, state) = rig.reopened(&rig.disk.crash(Cut::LoseNothing), 0).unwrap();
+        let (log, _, state) = rig.reopened(&rig.disk.crash(PowerCut::LoseNothing), 0).unwrap();
         let right = answers(&log, &state);
-        rig.log.keep_snapshots(Keeps::All);
+        rig.log.keep_snapshots(KeepSnapshots::All);
         for more in 200..204 {
             busy(&mut rig, 40, seed + more);
             rig.checkpoint();
         }
-        let copy = rig.disk.crash(Cut::LoseNothing);
-        let mut lists = AbortedCopies::default();
+        let copy = rig.disk.crash(PowerCut::LoseNothing);
+        let mut lists = TxnIndexCopies::default();
         for name in copy.list(Path::new(DIR)).unwrap() {
             let path = Path::new(DIR).join(&name);
             match parse_file_name(&name) {
@@ -141,15 +142,15 @@ fn a_copy_made_later_opens_as_the_log_was_at_its_moment() {
                     copy.damage(&path, |bytes| bytes.truncate(usize::try_from(span.bytes).unwrap())).unwrap();
                 }
                 Some((base, FileKind::TransactionIndex)) => {
-                    copy.damage(&path, |bytes| *bytes = lists.take(base, bytes, span.end)).unwrap();
+                    copy.damage(&path, |bytes| *bytes = lists.trim(base, bytes, span.end)).unwrap();
                 }
                 Some(_) | None => {}
             }
         }
         copy.damage(&Path::new(DIR).join(COUNTS_FILE), |bytes| *bytes = lists.counts().into_bytes()).unwrap();
-        let how = OpenHow { point, log_start: 0, clean: false, witness: 0, starts: &ANY };
+        let how = LogFacts { point, log_start: 0, clean: false, proven_end: 0, starts: &ANY };
         let (log, opened, state) = open(&copy, how).unwrap();
-        assert_eq!(opened.aborted, AbortedLists::Whole, "seed {seed}: nothing had to be looked for in the whole log");
+        assert_eq!(opened.aborted, TxnIndexes::Intact, "seed {seed}: nothing had to be looked for in the whole log");
         assert_eq!(answers(&log, &state), right, "seed {seed}");
     }
 }
@@ -164,7 +165,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
             rig.append_data(1, 10, None);
         }
         rig.checkpoint();
-        let disk = rig.disk.crash(Cut::LoseAll);
+        let disk = rig.disk.crash(PowerCut::LoseAll);
         if !keep_snapshots {
             for name in disk.list(Path::new(DIR)).unwrap().iter().filter(|name| name.ends_with(".snapshot")) {
                 disk.remove(&Path::new(DIR).join(name)).unwrap();
@@ -187,7 +188,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
 }
 
 /// A log with two segments behind its last snapshot but one, whose point speaks of a snapshot older than its end.
-fn behind_its_snapshot(seed: u64) -> (Rig, OpenHow<'static>) {
+fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
     let mut rig = Rig::new();
     busy(&mut rig, 200, seed);
     rig.checkpoint();
@@ -200,12 +201,12 @@ fn behind_its_snapshot(seed: u64) -> (Rig, OpenHow<'static>) {
     busy(&mut rig, 40, seed + 200);
     rig.sync();
     let point = rig.log.checkpoint(&snapshot, at).unwrap();
-    let how = OpenHow { point, log_start: 0, clean: false, witness: rig.log.next_offset(), starts: &ANY };
+    let how = LogFacts { point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
     (rig, how)
 }
 
 #[test]
-fn reading_a_log_anew_changes_nothing_under_the_readers_it_has_t_513() {
+fn reading_a_log_again_changes_nothing_under_the_readers_it_has_t_513() {
     for seed in 1..40 {
         // The newest snapshot is lost, so an opening has entries in its files that come again from their markers.
         let (mut rig, how) = behind_its_snapshot(seed);
@@ -216,11 +217,11 @@ fn reading_a_log_anew_changes_nothing_under_the_readers_it_has_t_513() {
         let mut readers = vec![rig.log.reader()];
         for turn in 0..3 {
             let (log, opened, _) = open(&rig.disk, how).unwrap();
-            assert_eq!(opened.aborted, AbortedLists::Whole, "seed {seed}, turn {turn}: nothing is short");
+            assert_eq!(opened.aborted, TxnIndexes::Intact, "seed {seed}, turn {turn}: nothing is short");
             readers.push(log.reader());
             for (at, reader) in readers.iter().enumerate() {
                 for (from, upper) in spans {
-                    let found = reader.aborted(from, upper, ReadHow::Block).unwrap().unwrap();
+                    let found = reader.aborted(from, upper, ReadMode::Block).unwrap().unwrap();
                     let want = aborted_oracle(&rig.aborted, from, upper);
                     assert_eq!(found, want, "seed {seed}, turn {turn}, reader {at}, {from}..{upper}");
                 }
@@ -230,7 +231,7 @@ fn reading_a_log_anew_changes_nothing_under_the_readers_it_has_t_513() {
 }
 
 #[test]
-fn lists_made_anew_are_changed_by_the_next_checkpoint_only_t_513() {
+fn lists_made_again_are_changed_by_the_next_checkpoint_only_t_513() {
     let names = |disk: &MemDisk| -> Vec<String> {
         let names = disk.list(Path::new(DIR)).unwrap();
         names.into_iter().filter(|name| name.ends_with(".txnindex")).collect()
@@ -243,16 +244,16 @@ fn lists_made_anew_are_changed_by_the_next_checkpoint_only_t_513() {
         let before: Vec<_> =
             names(&disk).iter().map(|name| disk.content(&Path::new(DIR).join(name)).unwrap()).collect();
         let (mut log, opened, state) = open(&disk, how).unwrap();
-        assert_eq!(opened.aborted, AbortedLists::MadeAnew, "seed {seed}");
+        assert_eq!(opened.aborted, TxnIndexes::Rebuilt, "seed {seed}");
         let after: Vec<_> = names(&disk).iter().map(|name| disk.content(&Path::new(DIR).join(name)).unwrap()).collect();
         assert_eq!(before, after, "seed {seed}: not a byte of a list");
         let want = aborted_oracle(&rig.aborted, 0, end);
-        let found = |log: &Log| log.reader().aborted(0, end, ReadHow::Block).unwrap().unwrap();
+        let found = |log: &Log| log.reader().aborted(0, end, ReadMode::Block).unwrap().unwrap();
         assert_eq!(found(&log), want, "seed {seed}");
         let point = log.checkpoint(&state.0.snapshot(), end).unwrap();
         assert_eq!(found(&log), want, "seed {seed}: written");
-        let (log, opened, _) = open(&disk, OpenHow { point, ..how }).unwrap();
-        assert_eq!((opened.aborted, found(&log)), (AbortedLists::Whole, want), "seed {seed}: once only");
+        let (log, opened, _) = open(&disk, LogFacts { point, ..how }).unwrap();
+        assert_eq!((opened.aborted, found(&log)), (TxnIndexes::Intact, want), "seed {seed}: once only");
     }
 }
 
@@ -266,7 +267,7 @@ fn a_damaged_log_whose_lists_are_short_shows_nothing_that_was_aborted_c_70_t_513
         rig.append_data(1, 90, None);
         rig.append_data(1, 90, None);
         rig.sync();
-        let disk = rig.disk.crash(Cut::LoseNothing);
+        let disk = rig.disk.crash(PowerCut::LoseNothing);
         let names = disk.list(Path::new(DIR)).unwrap();
         let list = names.iter().rfind(|name| name.ends_with(".txnindex")).unwrap();
         let log = names.iter().rfind(|name| name.ends_with(".log")).unwrap();
@@ -275,13 +276,13 @@ fn a_damaged_log_whose_lists_are_short_shows_nothing_that_was_aborted_c_70_t_513
         let flip = |bytes: &mut Vec<u8>| *bytes.last_mut().unwrap() ^= 1;
         disk.damage(&Path::new(DIR).join(log), flip).unwrap();
         let how =
-            OpenHow { point: rig.point, log_start: 0, clean: false, witness: rig.log.next_offset(), starts: &ANY };
+            LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
         assert!(open(&disk, how).is_err());
         let mut state = State::new();
         let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state).unwrap();
         let below: Vec<_> = rig.aborted.iter().copied().filter(|entry| entry.last_offset < salvaged.end).collect();
         for (from, upper) in [(0, salvaged.end), (0, 40), (salvaged.end - 20, salvaged.end)] {
-            let found = salvaged.reader.aborted(from, upper, ReadHow::Block).unwrap().unwrap();
+            let found = salvaged.reader.aborted(from, upper, ReadMode::Block).unwrap().unwrap();
             assert_eq!(found, aborted_oracle(&below, from, upper), "seed {seed}, {from}..{upper}");
             shown += found.len();
         }
@@ -299,9 +300,9 @@ fn an_opening_leaves_no_file_of_a_sealed_segment_open() {
         if lost {
             disk.remove(&Path::new(DIR).join("00000000000000000000.txnindex")).unwrap();
         }
-        let how = OpenHow { point: Some(point), log_start: 0, clean: true, witness: 0, starts: &ANY };
+        let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
         let (log, opened, _) = open(&disk, how).unwrap();
-        assert_eq!(opened.aborted == AbortedLists::MadeAnew, lost);
+        assert_eq!(opened.aborted == TxnIndexes::Rebuilt, lost);
         let segments = log.shared.segments();
         assert!(segments.len() > 5 && segments.iter().rev().skip(1).all(|segment| !segment.is_open()), "lost {lost}");
     }
@@ -316,7 +317,8 @@ fn what_is_shown_of_a_damaged_log_outlives_a_power_cut_c_70() {
     for _ in 0..3 {
         rig.append_data(1, 90, None);
     }
-    let how = OpenHow { point: rig.point, log_start: 0, clean: false, witness: rig.log.next_offset(), starts: &ANY };
+    let how =
+        LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
     let names = rig.disk.list(Path::new(DIR)).unwrap();
     let log = names.iter().rfind(|name| name.ends_with(".log")).unwrap();
     let flip = |bytes: &mut Vec<u8>| *bytes.last_mut().unwrap() ^= 1;
@@ -327,5 +329,5 @@ fn what_is_shown_of_a_damaged_log_outlives_a_power_cut_c_70() {
     };
     let shown = salvage(&rig.disk);
     assert!(shown > synced);
-    assert_eq!(salvage(&rig.disk.crash(Cut::LoseAll)), shown);
+    assert_eq!(salvage(&rig.disk.crash(PowerCut::LoseAll)), shown);
 }

@@ -1,7 +1,7 @@
 use super::*;
 use crate::store::disk::Disk;
 use crate::store::faults::{Fault, Operation, Rule};
-use crate::store::mem_disk::Cut;
+use crate::store::mem_disk::PowerCut;
 
 fn names(disk: &MemDisk, dir: &str) -> Vec<String> {
     disk.list(Path::new(dir)).unwrap()
@@ -10,7 +10,7 @@ fn names(disk: &MemDisk, dir: &str) -> Vec<String> {
 #[test]
 fn a_new_log_is_durable_and_looks_like_kafkas() {
     let rig = Rig::new();
-    let disk = rig.disk.crash(Cut::LoseAll);
+    let disk = rig.disk.crash(PowerCut::LoseAll);
     assert_eq!(names(&disk, DIR), ["00000000000000000000.log", "leader-epoch-checkpoint", "partition.metadata"]);
     assert_eq!(disk.content(Path::new("t-0/leader-epoch-checkpoint")).unwrap(), b"0\n1\n1 0\n");
     let metadata = disk.content(Path::new("t-0/partition.metadata")).unwrap();
@@ -25,10 +25,10 @@ fn an_interrupted_creation_is_made_good() {
         let disk = MemDisk::default();
         disk.faults().add(Rule { after: (seed % 4) as u32, ..Rule::once(Operation::Sync, "", Fault::Io) });
         assert!(Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 1, SETTINGS).is_err());
-        let disk = disk.crash(Cut::Seed(seed));
+        let disk = disk.crash(PowerCut::Seed(seed));
         Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 2, SETTINGS).unwrap();
         let (log, ..) =
-            open(&disk, OpenHow { point: None, log_start: 0, clean: false, witness: 0, starts: &ANY }).unwrap();
+            open(&disk, LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, starts: &ANY }).unwrap();
         assert_eq!((log.next_offset(), log.leader_epoch()), (0, Some(2)), "seed {seed}");
     }
     let mut rig = Rig::new();
@@ -43,7 +43,7 @@ fn a_clean_start_verifies_nothing_and_goes_on() {
     busy(&mut rig, 100, 2);
     let state = rig.state.0.snapshot();
     let (disk, batches, _, point) = rig.close();
-    let how = OpenHow { point: Some(point), log_start: 0, clean: true, witness: 0, starts: &ANY };
+    let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
     let (mut log, opened, replayed) = open(&disk, how).unwrap();
     assert_eq!((opened.scanned_bytes, opened.torn), (0, None), "2.7");
     assert_eq!(replayed.0.snapshot(), state);
@@ -55,7 +55,7 @@ fn a_clean_start_verifies_nothing_and_goes_on() {
     assert_eq!(log.reader().epoch_end(1, 3, next), (1, end), "F-752");
     // Less than the clean stop said is damage.
     let active = format!("{DIR}/{:020}.log", point.active_base);
-    let short = disk.crash(Cut::LoseNothing);
+    let short = disk.crash(PowerCut::LoseNothing);
     short.damage(Path::new(&active), |bytes| bytes.truncate(usize::try_from(point.synced_pos).unwrap() - 1)).unwrap();
     assert!(matches!(open(&short, how), Err(StoreError::Damaged(_))), "2.3 step 6");
     short.remove(Path::new(&active)).unwrap();
@@ -69,7 +69,7 @@ fn a_clean_stop_that_did_not_touch_the_log_says_nothing_of_what_a_crash_before_i
         busy(&mut rig, 20, seed);
         let (disk, _, _, point) = rig.close();
         // A run that writes and is killed: no new point. The one after it stops in order and never opens the log.
-        let how = OpenHow { point: Some(point), log_start: 0, clean: true, witness: 0, starts: &ANY };
+        let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
         let (mut log, ..) = open(&disk, how).unwrap();
         for _ in 0..batches {
             let mut front = header(4);
@@ -77,11 +77,11 @@ fn a_clean_stop_that_did_not_touch_the_log_says_nothing_of_what_a_crash_before_i
             front.leader_epoch = 2;
             let payload =
                 encode(&(0..4).map(|_| Entry { value: Some(vec![b'v'; 90]), ..Entry::default() }).collect::<Vec<_>>());
-            log.append(&[seal(&front, &payload)], 0).unwrap();
+            log.append(&[assemble(&front, &payload)], 0).unwrap();
         }
         log.take_unsynced().unwrap().run().unwrap();
         let end = log.next_offset();
-        let (again, opened, _) = open(&disk.crash(Cut::LoseAll), how).unwrap();
+        let (again, opened, _) = open(&disk.crash(PowerCut::LoseAll), how).unwrap();
         assert_eq!((again.next_offset(), opened.torn), (end, None), "{batches} batches behind the point");
         assert!(opened.scanned_bytes > 0);
     }
@@ -94,7 +94,7 @@ fn remove_below(rig: &mut Rig, log_start: Offset) -> u64 {
     assert_eq!(rig.log.drops_below(log_start), below > 0);
     let dropped = rig.log.drop_below(log_start);
     assert_eq!(usize::try_from(dropped.segments).unwrap(), below);
-    while rig.log.unlink(1).unwrap() == Left::More {}
+    while rig.log.unlink(1).unwrap() == FilesLeft::More {}
     dropped.bytes
 }
 
@@ -120,8 +120,8 @@ fn retention_removes_whole_segments() {
     let end = rig.log.next_offset();
     let log_start = rig.log.extents()[0].base;
     for seed in 0..50 {
-        let disk = rig.disk.crash(Cut::Seed(seed));
-        let how = OpenHow { point: rig.point, log_start, clean: seed % 2 == 0, witness: end, starts: &ANY };
+        let disk = rig.disk.crash(PowerCut::Seed(seed));
+        let how = LogFacts { point: rig.point, log_start, clean: seed % 2 == 0, proven_end: end, starts: &ANY };
         let (log, ..) = open(&disk, how).unwrap();
         assert_eq!((log.next_offset(), log.first_base()), (end, log_start), "6.1, seed {seed}");
         let logs = names(&disk, DIR).into_iter().filter(|name| name.ends_with("log") || name.ends_with("index"));
@@ -139,10 +139,10 @@ fn the_point_may_lie_in_a_segment_that_retention_took() {
     let log_start = rig.log.extents().iter().find(|s| s.base > rig.point.unwrap().active_base).unwrap().base;
     remove_below(&mut rig, log_start);
     let end = rig.log.next_offset();
-    let how = OpenHow { point: rig.point, log_start, clean: false, witness: end, starts: &ANY };
+    let how = LogFacts { point: rig.point, log_start, clean: false, proven_end: end, starts: &ANY };
     let (log, ..) = open(&rig.disk, how).unwrap();
     assert_eq!((log.next_offset(), log.first_base()), (end, log_start));
-    let missing = OpenHow { log_start: log_start - 1, ..how };
+    let missing = LogFacts { log_start: log_start - 1, ..how };
     assert!(matches!(open(&rig.disk, missing), Err(StoreError::Damaged(_))), "but not above the log start");
 }
 
@@ -156,7 +156,7 @@ fn a_deleted_directory_never_comes_back_under_its_name() {
         rig.disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Remove, "-delete", Fault::Io) });
         assert!(delete_dir(&rig.disk, Path::new(DIR), 255).is_err());
         assert_eq!(read_all(&reader, 1), rig.batches.concat(), "6.4");
-        let disk = rig.disk.crash(Cut::Seed(seed));
+        let disk = rig.disk.crash(PowerCut::Seed(seed));
         assert_eq!(names(&disk, ""), ["t-0.000000000000000000000000000000ff-delete"], "seed {seed}");
         remove_condemned(&disk, Path::new("t-0.000000000000000000000000000000ff-delete")).unwrap();
         assert!(names(&disk, "").is_empty());

@@ -8,11 +8,11 @@ fn oracle(batches: &[Vec<u8>], from: Offset, limit: Offset) -> Option<&Vec<u8>> 
         .filter(|batch| from < limit && Header::read(batch).unwrap().last_offset() < limit)
 }
 
-fn check_every_offset(log: &Log, batches: &[Vec<u8>], how: ReadHow) -> usize {
+fn check_every_offset(log: &Log, batches: &[Vec<u8>], how: ReadMode) -> usize {
     let (reader, end) = (log.reader(), log.next_offset());
     let mut would_block = 0;
     for from in 0..=end {
-        let wish = ReadWish { max_bytes: 0, how, ..wish(from, end) };
+        let wish = LogRead { max_bytes: 0, mode: how, ..wish(from, end) };
         match reader.read(&wish).unwrap() {
             ReadOutcome::Bytes { bytes, next_offset } => {
                 let wanted = oracle(batches, from, end).cloned().unwrap_or_default();
@@ -20,8 +20,8 @@ fn check_every_offset(log: &Log, batches: &[Vec<u8>], how: ReadHow) -> usize {
                 let next = Header::read(&wanted).map_or(from, |header| header.next_offset());
                 assert_eq!(next_offset, next, "at {from}");
             }
-            ReadOutcome::WouldBlock if how == ReadHow::NoWait => would_block += 1,
-            other @ (ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::Larger(_)) => {
+            ReadOutcome::WouldBlock if how == ReadMode::NoWait => would_block += 1,
+            other @ (ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_)) => {
                 panic!("at {from}: {other:?}")
             }
         }
@@ -34,16 +34,16 @@ fn every_offset_with_and_without_indexes() {
     let mut rig = Rig::new();
     busy(&mut rig, 200, 1);
     assert!(rig.log.extents().len() > 3);
-    assert_eq!(check_every_offset(&rig.log, &rig.batches, ReadHow::NoWait), 0, "all indexes are in memory");
+    assert_eq!(check_every_offset(&rig.log, &rig.batches, ReadMode::NoWait), 0, "all indexes are in memory");
     rig.checkpoint();
-    check_every_offset(&rig.log, &rig.batches, ReadHow::Block);
+    check_every_offset(&rig.log, &rig.batches, ReadMode::Block);
     let (disk, batches, aborted, point) = rig.close();
-    let how = OpenHow { point: Some(point), log_start: 0, clean: true, witness: 0, starts: &ANY };
+    let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
     let (log, opened, _) = open(&disk, how).unwrap();
     assert_eq!((opened.scanned_bytes, opened.snapshot_at), (0, Some(log.next_offset())));
-    let blocked = check_every_offset(&log, &batches, ReadHow::NoWait);
+    let blocked = check_every_offset(&log, &batches, ReadMode::NoWait);
     assert!(blocked > 0, "nothing is open yet");
-    check_every_offset(&log, &batches, ReadHow::Block);
+    check_every_offset(&log, &batches, ReadMode::Block);
     check_aborted(&log, &aborted);
     // Indexes that are wrong or gone only cost time.
     for damage in [
@@ -61,7 +61,7 @@ fn every_offset_with_and_without_indexes() {
             }
         }
         let (log, _, _) = open(&disk, how).unwrap();
-        check_every_offset(&log, &batches, ReadHow::Block);
+        check_every_offset(&log, &batches, ReadMode::Block);
     }
 }
 
@@ -69,7 +69,7 @@ fn check_aborted(log: &Log, aborted: &[Aborted]) {
     let (reader, end) = (log.reader(), log.next_offset());
     for from in 0..end {
         for upper in [from + 1, from + 7, from + 50, end] {
-            let list = reader.aborted(from, upper, ReadHow::Block).unwrap().unwrap();
+            let list = reader.aborted(from, upper, ReadMode::Block).unwrap().unwrap();
             assert_eq!(list, aborted_oracle(aborted, from, upper), "T-513: {from}..{upper}");
         }
     }
@@ -88,7 +88,8 @@ fn aborted_lists_are_exact_wherever_the_entries_are() {
         check_aborted(&rig.log, &rig.aborted);
         let (disk, _, aborted, point) = rig.close();
         let (log, _, _) =
-            open(&disk, OpenHow { point: Some(point), log_start: 0, clean: true, witness: 0, starts: &ANY }).unwrap();
+            open(&disk, LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY })
+                .unwrap();
         check_aborted(&log, &aborted);
     }
 }
@@ -101,7 +102,7 @@ fn an_abort_without_data_is_not_listed() {
     rig.append_data(1, 10, Some(1));
     let marker = rig.end(1, Outcome::Commit);
     rig.append(marker);
-    assert_eq!(rig.log.reader().aborted(0, 3, ReadHow::NoWait).unwrap(), Some(vec![]), "C-07");
+    assert_eq!(rig.log.reader().aborted(0, 3, ReadMode::NoWait).unwrap(), Some(vec![]), "C-07");
 }
 
 #[test]
@@ -112,9 +113,9 @@ fn limits_hold() {
     }
     let one = rig.batches[0].len();
     let reader = rig.log.reader();
-    let got = |wish: ReadWish| match reader.read(&wish).unwrap() {
+    let got = |wish: LogRead| match reader.read(&wish).unwrap() {
         ReadOutcome::Bytes { bytes, next_offset } => (bytes.len() / one, next_offset),
-        other @ (ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::Larger(_)) => panic!("{other:?}"),
+        other @ (ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_)) => panic!("{other:?}"),
     };
     for (from, limit, max_bytes, at_least_one, answer) in [
         (0, 10, usize::MAX, false, (5, 10)),
@@ -133,20 +134,20 @@ fn limits_hold() {
         (0, 10, 0, false, (0, 0)),
         (0, 10, 3 * one - 1, false, (2, 4)),
     ] {
-        let how = ReadHow::Block;
-        let wish = ReadWish { from, limit, max_bytes, at_least_one, room: usize::MAX, how };
+        let how = ReadMode::Block;
+        let wish = LogRead { from, limit, max_bytes, at_least_one, memory_bytes: usize::MAX, mode: how };
         assert_eq!(got(wish), answer, "T-510, T-512: {wish:?}");
-        assert_eq!(got(ReadWish { how: ReadHow::NoWait, ..wish }), answer, "{wish:?}");
+        assert_eq!(got(LogRead { mode: ReadMode::NoWait, ..wish }), answer, "{wish:?}");
     }
     assert_eq!(reader.read(&wish(-1, 10)).unwrap(), ReadOutcome::Gone);
     for (max_bytes, room) in [(usize::MAX, one - 1), (1, one - 1), (0, 0)] {
-        for how in [ReadHow::Block, ReadHow::NoWait] {
-            let read = reader.read(&ReadWish { max_bytes, room, how, ..wish(2, 10) }).unwrap();
-            let ReadOutcome::Larger(header) = read else { panic!("{max_bytes} {room}: {read:?}") };
+        for how in [ReadMode::Block, ReadMode::NoWait] {
+            let read = reader.read(&LogRead { max_bytes, memory_bytes: room, mode: how, ..wish(2, 10) }).unwrap();
+            let ReadOutcome::TooLarge(header) = read else { panic!("{max_bytes} {room}: {read:?}") };
             assert_eq!((header.size(), header.next_offset()), (Some(one), 4), "{max_bytes} {room}");
         }
     }
-    assert_eq!(got(ReadWish { max_bytes: 1, room: one, ..wish(2, 10) }), (1, 4));
+    assert_eq!(got(LogRead { max_bytes: 1, memory_bytes: one, ..wish(2, 10) }), (1, 4));
 }
 
 #[test]
@@ -166,7 +167,7 @@ fn timestamps_find_the_first_record_in_order_of_offsets() {
         let reader = log.reader();
         for (start, limit) in [(0, end), (0, end / 2), (end / 3, end)] {
             for wanted in -1..510 {
-                let found = reader.offset_for_timestamp(wanted, start..limit, Reach::WHOLE).unwrap().found();
+                let found = reader.offset_for_timestamp(wanted, start..limit, CodecBudget::MAX).unwrap().found();
                 let mut first = stamps.iter().enumerate().map(|(at, stamp)| (i64::try_from(at).unwrap(), *stamp));
                 let right = first.find(|(at, stamp)| *at >= start && *stamp >= wanted);
                 let right = right.filter(|(at, _)| *at < limit);
@@ -175,9 +176,9 @@ fn timestamps_find_the_first_record_in_order_of_offsets() {
         }
         let largest = *stamps.iter().max().unwrap();
         let at = i64::try_from(stamps.iter().position(|stamp| *stamp == largest).unwrap()).unwrap();
-        let found = reader.max_timestamp(0..end, Reach::WHOLE).unwrap().found().unwrap();
+        let found = reader.max_timestamp(0..end, CodecBudget::MAX).unwrap().found().unwrap();
         assert_eq!((found.offset, found.timestamp, found.leader_epoch), (at, largest, 1), "T-522");
-        assert_eq!(reader.max_timestamp(0..at, Reach::WHOLE).unwrap().found(), None, "T-522");
+        assert_eq!(reader.max_timestamp(0..at, CodecBudget::MAX).unwrap().found(), None, "T-522");
     };
     check(&rig.log);
     rig.checkpoint();

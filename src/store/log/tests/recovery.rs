@@ -38,7 +38,7 @@ fn a_torn_tail_at_every_cut() {
     let last = rig.batches.last().unwrap();
     let end = Header::read(last).unwrap().base_offset;
     for missing in 1..=last.len() {
-        let disk = rig.disk.crash(crate::store::mem_disk::Cut::LoseNothing);
+        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes.truncate(whole.len() - missing)).unwrap();
         let (_, opened, _) = rig.reopened(&disk, 0).unwrap();
         assert_eq!(opened.next_offset, end);
@@ -51,7 +51,7 @@ fn a_torn_tail_at_every_cut() {
             }
         }
         check_cut(&rig, &disk, &format!("{missing} bytes missing"));
-        let disk = rig.disk.crash(crate::store::mem_disk::Cut::LoseNothing);
+        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes.truncate(whole.len() - missing)).unwrap();
         let error = rig.reopened(&disk, end + 1).err().unwrap();
         assert!(
@@ -69,7 +69,7 @@ fn every_flipped_bit_of_the_last_batch() {
     let last = rig.batches.last().unwrap();
     let start = rig.disk.content(Path::new(&path)).unwrap().len() - last.len();
     for bit in 0..last.len() * 8 {
-        let disk = rig.disk.crash(crate::store::mem_disk::Cut::LoseNothing);
+        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes[start + bit / 8] ^= 1 << (bit % 8)).unwrap();
         // A leader epoch that rises is not to be told from the truth.
         if (12..16).contains(&(bit / 8)) && bit / 8 * 8 + 7 - bit % 8 != 15 * 8 + 7 {
@@ -109,12 +109,12 @@ fn what_was_known_to_be_there_is_damage() {
         ("at the end of a sealed segment", &sealed, &|bytes| bytes.truncate(bytes.len() - 1)),
     ];
     for (what, path, change) in cases {
-        let disk = rig.disk.crash(crate::store::mem_disk::Cut::LoseNothing);
+        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(path), change).unwrap();
         let error = rig.reopened(&disk, 0).err();
         assert!(matches!(&error, Some(StoreError::Damaged(text)) if text.contains(path)), "2.4: {what}: {error:?}");
     }
-    let disk = rig.disk.crash(crate::store::mem_disk::Cut::LoseNothing);
+    let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
     disk.remove(Path::new(&sealed)).unwrap();
     assert!(matches!(rig.reopened(&disk, 0), Err(StoreError::Damaged(_))), "a segment is missing");
     disk.remove(Path::new(&point_log)).unwrap();
@@ -127,7 +127,7 @@ fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
     rig.checkpoint();
     let whole = rig.state.0.snapshot();
     for spoiled in [1, 2] {
-        let disk = rig.disk.crash(crate::store::mem_disk::Cut::LoseNothing);
+        let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
         let snapshots: Vec<String> =
             disk.list(Path::new(DIR)).unwrap().into_iter().filter(|name| name.ends_with(".snapshot")).collect();
         assert_eq!(snapshots.len(), 2);
@@ -138,7 +138,7 @@ fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
         assert_eq!(opened.rejected_snapshots, u32::try_from(spoiled).unwrap(), "T-713");
         assert_eq!(state.0.snapshot(), whole, "T-714");
         let end = log.next_offset();
-        let list = log.reader().aborted(0, end, ReadHow::Block).unwrap().unwrap();
+        let list = log.reader().aborted(0, end, ReadMode::Block).unwrap().unwrap();
         assert_eq!(list, aborted_oracle(&rig.aborted, 0, end), "T-715");
     }
 }
@@ -179,8 +179,8 @@ fn an_epoch_of_no_start_is_a_torn_tail_and_two_are_not() {
                 }
             })
             .unwrap();
-        let starts = Starts::up_to(2);
-        let how = OpenHow { point: rig.point, log_start: 0, clean: false, witness: 1, starts: &starts };
+        let starts = Incarnations::up_to(2);
+        let how = LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 1, starts: &starts };
         let (log, opened, _) = open(&rig.disk, how).unwrap();
         assert_eq!((opened.next_offset, opened.torn.is_some()), (1 + kept, kept < 2), "{epochs:?}");
         let highest = epochs.iter().take(usize::try_from(kept).unwrap()).max().copied().unwrap_or(1);

@@ -1,8 +1,8 @@
 use super::*;
-use crate::engine::log::{Extent, Retention};
+use crate::engine::log::{Retention, SegmentSpan};
 use crate::store::disk::Disk;
 use crate::store::faults::{Fault, Operation, Rule};
-use crate::store::mem_disk::Cut;
+use crate::store::mem_disk::PowerCut;
 
 fn by_age(age_ms: i64) -> Retention {
     Retention { age_ms: Some(age_ms), bytes: None }
@@ -34,11 +34,11 @@ fn a_new_active_segment_is_durable_and_the_old_one_whole() {
         let end = rig.log.next_offset();
         rig.log.roll(0).unwrap();
         assert_eq!(rig.log.active_base(), end);
-        assert_eq!(rig.log.extents().last(), Some(&Extent { base: end, end, bytes: 0 }));
+        assert_eq!(rig.log.extents().last(), Some(&SegmentSpan { base: end, end, bytes: 0 }));
         let before = rig.log.extents().len();
         rig.log.roll(0).unwrap();
         assert_eq!(rig.log.extents().len(), before, "an empty one stays");
-        let cut = rig.disk.crash(Cut::Seed(seed));
+        let cut = rig.disk.crash(PowerCut::Seed(seed));
         let (log, opened, _) = rig.reopened(&cut, end).unwrap();
         assert_eq!((log.next_offset(), log.active_base(), opened.torn), (end, end, None), "6.3, seed {seed}");
         assert_eq!(read_all(&log.reader(), end), rig.batches.concat());
@@ -46,7 +46,7 @@ fn a_new_active_segment_is_durable_and_the_old_one_whole() {
         rig.append_data(2, 10, None);
         rig.checkpoint();
         assert_eq!(rig.point.unwrap().active_base, end);
-        let disk = rig.disk.crash(Cut::Seed(seed));
+        let disk = rig.disk.crash(PowerCut::Seed(seed));
         let end = rig.log.next_offset();
         assert_eq!(rig.reopened(&disk, end).unwrap().0.next_offset(), end);
     }
@@ -59,10 +59,10 @@ fn a_clean_start_trusts_an_empty_active_segment() {
     let end = rig.log.next_offset();
     let dropped = rig.log.drop_below(end);
     assert!(dropped.segments >= 4);
-    assert_eq!(rig.log.unlink(usize::MAX).unwrap(), Left::Nothing);
+    assert_eq!(rig.log.unlink(usize::MAX).unwrap(), FilesLeft::Nothing);
     assert_eq!(files(&rig.disk, ".log"), [format!("{end:020}.log")]);
     let (disk, _, _, point) = rig.close();
-    let how = OpenHow { point: Some(point), log_start: end, clean: true, witness: end, starts: &ANY };
+    let how = LogFacts { point: Some(point), log_start: end, clean: true, proven_end: end, starts: &ANY };
     let (log, opened, _) = open(&disk, how).unwrap();
     assert_eq!((log.next_offset(), opened.scanned_bytes, opened.snapshot_at), (end, 0, Some(end)), "2.7");
 }
@@ -113,7 +113,7 @@ fn a_date_in_the_future_does_not_keep_a_segment_for_ever() {
             let mut bytes = rig.data(5, 60, 0, None);
             let mut front = Header::read(&bytes).unwrap();
             (front.base_timestamp, front.max_timestamp) = (timestamp, timestamp);
-            bytes = seal(&front, &bytes[61..]);
+            bytes = assemble(&front, &bytes[61..]);
             rig.append(bytes);
         }
         rig.checkpoint();
@@ -138,10 +138,10 @@ fn a_file_that_cannot_be_removed_is_left_to_the_next_opening() {
     rig.disk.faults().add(Rule::once(Operation::Remove, ".log", Fault::Io));
     assert_eq!(rig.log.drop_below(log_start).segments, 3);
     assert!(rig.log.unlink(2).is_err());
-    assert_eq!(rig.log.unlink(1).unwrap(), Left::More, "the others go");
-    assert_eq!(rig.log.unlink(1).unwrap(), Left::Nothing);
+    assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::More, "the others go");
+    assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::Nothing);
     assert_eq!(files(&rig.disk, ".log")[0], format!("{:020}.log", 0));
-    let how = OpenHow { point: rig.point, log_start, clean: false, witness: rig.log.next_offset(), starts: &ANY };
+    let how = LogFacts { point: rig.point, log_start, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
     let (log, ..) = open(&rig.disk, how).unwrap();
     assert_eq!(log.first_base(), log_start);
     assert_eq!(files(&rig.disk, ".log")[0], format!("{log_start:020}.log"));

@@ -13,14 +13,14 @@ use crate::engine::log::segments::FileKind;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
 use crate::store::disk::File;
-use crate::store::log::segment::Place;
+use crate::store::log::segment::LogDir;
 use crate::store::log::window::as_u64;
 
 /// Entries that are read at a time.
 const CHUNK_ENTRIES: usize = 1024;
 
 /// One list, from its first entry to its last.
-pub(super) struct Entries<E> {
+pub(super) struct IndexCursor<E> {
     file: Option<Arc<dyn File>>,
     path: PathBuf,
     base: Offset,
@@ -34,8 +34,8 @@ pub(super) struct Entries<E> {
     given_up: bool,
 }
 
-impl<E: Entry> Entries<E> {
-    pub(super) fn open(place: &Place, base: Offset, kind: FileKind) -> Result<Self, StoreError> {
+impl<E: Entry> IndexCursor<E> {
+    pub(super) fn open(place: &LogDir, base: Offset, kind: FileKind) -> Result<Self, StoreError> {
         let path = place.path(base, kind);
         let file = match place.disk.open(&path) {
             Ok(file) => Some(file),
@@ -74,7 +74,7 @@ impl<E: Entry> Entries<E> {
         (self.next, self.given_up) = (None, true);
     }
 
-    fn misfit(&self, findings: &mut Vec<Finding>) {
+    fn report_mismatch(&self, findings: &mut Vec<Finding>) {
         let what = "the entry does not fit the segment";
         findings.push(Finding::damage(self.path.clone(), Some(self.at), what));
     }
@@ -86,7 +86,7 @@ impl<E: Entry> Entries<E> {
                 Ordering::Greater => return,
                 Ordering::Equal if fits(&entry) => self.step(),
                 Ordering::Equal | Ordering::Less => {
-                    self.misfit(findings);
+                    self.report_mismatch(findings);
                     // One line a file: those that follow a wrong one often are wrong too.
                     self.give_up();
                 }
@@ -96,13 +96,13 @@ impl<E: Entry> Entries<E> {
 }
 
 /// The lists of one segment.
-pub(super) struct Beside {
-    pub(super) offsets: Entries<OffsetEntry>,
-    pub(super) times: Entries<TimeEntry>,
-    pub(super) aborted: Entries<Aborted>,
+pub(super) struct IndexCursors {
+    pub(super) offsets: IndexCursor<OffsetEntry>,
+    pub(super) times: IndexCursor<TimeEntry>,
+    pub(super) aborted: IndexCursor<Aborted>,
 }
 
-impl Beside {
+impl IndexCursors {
     /// Holds the lists against the next batch, which lies at `pos`.
     pub(super) fn pass(&mut self, header: &Header, pos: u64, findings: &mut Vec<Finding>) {
         let (base, last) = (self.offsets.base, header.last_offset());
@@ -125,7 +125,7 @@ impl Beside {
     }
 
     /// Has the list of aborted transactions hold one whose marker has just passed.
-    pub(super) fn must_have(&mut self, aborted: &Aborted, findings: &mut Vec<Finding>) {
+    pub(super) fn require_aborted(&mut self, aborted: &Aborted, findings: &mut Vec<Finding>) {
         let list = &mut self.aborted;
         if !list.given_up && list.last.is_none_or(|last| last.last_offset != aborted.last_offset) {
             let what = format!("lacks the aborted transaction that ends at offset {}", aborted.last_offset);
@@ -144,13 +144,13 @@ impl Beside {
     /// Nothing may be left where all batches have passed.
     pub(super) fn finish(&self, findings: &mut Vec<Finding>) {
         if self.offsets.next.is_some() {
-            self.offsets.misfit(findings);
+            self.offsets.report_mismatch(findings);
         }
         if self.times.next.is_some() {
-            self.times.misfit(findings);
+            self.times.report_mismatch(findings);
         }
         if self.aborted.next.is_some() {
-            self.aborted.misfit(findings);
+            self.aborted.report_mismatch(findings);
         }
     }
 }

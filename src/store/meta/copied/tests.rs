@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::super::{LedgerStore, Meta, cluster_in};
+use super::super::{CoordinatorStore, Meta, read_cluster_id};
 use super::*;
 use crate::store::os_disk::OsDisk;
 
@@ -116,7 +116,7 @@ fn a_birth_that_moves_is_not_noted() {
     let noted = || meta.db.query_row("SELECT count(*) FROM birth", [], |row| row.get::<_, i64>(0)).unwrap();
     assert_eq!(noted(), 1, "this test needs a file system that tells when a file was made");
     meta.db.execute_batch("UPDATE birth SET born_ns = born_ns - 1").unwrap();
-    settle(&meta.db, &*meta.disk).unwrap();
+    checkpoint_birth(&meta.db, &*meta.disk).unwrap();
     assert_eq!(noted(), 0);
 }
 
@@ -126,5 +126,5 @@ fn an_accepted_copy_of_a_stopped_directory_stays_as_after_a_stop() {
     Box::new(open(root.path()).unwrap()).close().unwrap();
     accept_copy(root.path()).unwrap();
     assert_eq!(std::fs::metadata(root.path().join("meta.db-wal")).map_or(0, |log| log.len()), 0);
-    assert_eq!(cluster_in(root.path()).unwrap().as_deref(), Some("cluster"));
+    assert_eq!(read_cluster_id(root.path()).unwrap().as_deref(), Some("cluster"));
 }

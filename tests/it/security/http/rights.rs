@@ -83,9 +83,9 @@ fn entangled() -> TestBroker {
         for name in names {
             assert_eq!(client.add_partitions(id, owner, &[(name, 0)]), [0]);
             assert_eq!(client.produce(name, 0, Some(id), &Batch::transactional(owner, 0, 1)).code, 0);
-            assert_eq!(client.offset_commit(id, &outsider, (name, 0, 0)), 0);
+            assert_eq!(client.offset_commit(id, &outsider, name, 0, 0), 0);
             assert_eq!(client.add_offsets(id, owner, name), 0);
-            assert_eq!(client.txn_offset_commit((id, owner), (name, &outsider), ("mine", 0, 0)), 0);
+            assert_eq!(client.txn_offset_commit(id, owner, name, &outsider, ("mine", 0, 0)), 0);
         }
     }
     broker

@@ -1,32 +1,32 @@
-//! What the journal promises of every start, checked before the ledger's first turn.
+//! What the journal promises of every start, checked before the coordinator's first turn.
 
-use crate::engine::{Offset, Outcome, PartId};
+use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::History;
+use crate::runtime::harness::Harness;
 use crate::runtime::partition::published::Availability;
-use crate::runtime::world::World;
 
 /// Checks every partition that is open. With `has_tools`, an abort marker may be a tool's, which has no decision.
-pub fn check(world: &World, history: &History, has_tools: bool) {
-    for part in world.parts.keys().filter(|part| world.published(**part).availability == Availability::Open) {
-        answered_batches_are_in_the_log(world, history, *part);
-        markers_have_decisions(world, *part, has_tools);
+pub fn check(harness: &Harness, history: &History, has_tools: bool) {
+    for part in harness.parts.keys().filter(|part| harness.published(**part).availability == Availability::Open) {
+        answered_batches_are_in_the_log(harness, history, *part);
+        markers_have_decisions(harness, *part, has_tools);
     }
 }
 
-fn answered_batches_are_in_the_log(world: &World, history: &History, part: PartId) {
-    let end = world.watermark(part);
+fn answered_batches_are_in_the_log(harness: &Harness, history: &History, part: PartitionId) {
+    let end = harness.high_watermark(part);
     for batch in history.batches.iter().filter(|batch| batch.part == part) {
         let is_below = batch.acked.is_none_or(|at| at + Offset::from(batch.records) <= end);
         assert!(is_below, "P1: after a start {part:?} ends at {end}, before {batch:?}");
     }
 }
 
-/// A marker whose decision was lost has an epoch that the ledger never reached, or ends a transaction that is still open.
-fn markers_have_decisions(world: &World, part: PartId, has_tools: bool) {
-    let ledger = world.ledger();
-    for found in world.read(part, false) {
+/// A marker whose decision was lost has an epoch that the coordinator never reached, or ends a transaction that is still open.
+fn markers_have_decisions(harness: &Harness, part: PartitionId, has_tools: bool) {
+    let coordinator = harness.coordinator();
+    for found in harness.read(part, false) {
         let (Some(outcome), header) = (found.marker, found.header) else { continue };
-        let Some((_, txn)) = ledger.txns.iter().find(|(_, txn)| txn.producer.id == header.producer_id) else {
+        let Some((_, txn)) = coordinator.txns.iter().find(|(_, txn)| txn.producer.id == header.producer_id) else {
             continue;
         };
         let is_open = txn.ongoing().is_some_and(|open| header.max_timestamp > open.started_wall_ms);

@@ -5,23 +5,23 @@
 use std::collections::BTreeSet;
 
 use super::Found;
-use crate::engine::ledger::offsets::Seen;
-use crate::engine::{Offset, Outcome, PartId};
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::{Attempt, Batch, History};
-use crate::runtime::world::World;
+use crate::runtime::harness::Harness;
 
 /// One group.
-pub fn check(world: &mut World, history: &History, found: &Found, (group, input): (&str, PartId)) {
-    let committed = match world.offset(group, input, true) {
-        Seen::Absent => 0,
-        Seen::At(position) => position.offset,
-        Seen::Unstable => panic!("P6: the offset of {group} stays unstable"),
+pub fn check(harness: &mut Harness, history: &History, found: &Found, (group, input): (&str, PartitionId)) {
+    let committed = match harness.offset(group, input, true) {
+        OffsetLookup::Absent => 0,
+        OffsetLookup::At(position) => position.offset,
+        OffsetLookup::Unstable => panic!("P6: the offset of {group} stays unstable"),
     };
     let own: Vec<&Attempt> = history.attempts.iter().filter(|attempt| attempt.group == group).collect();
     let visible = |attempt: &Attempt| attempt.batches.iter().any(|number| found.visible.contains(number));
     let certain = |attempt: &&&Attempt| attempt.told == Some(Outcome::Commit) || visible(attempt);
     // Committed, perhaps: nobody was told, and nothing of it can be seen either way.
-    let acked = |attempt: &Attempt| attempt.batches.iter().any(|number| is_kept(world, history.of(*number)));
+    let acked = |attempt: &Attempt| attempt.batches.iter().any(|number| is_kept(harness, history.of(*number)));
     let perhaps =
         |attempt: &&&Attempt| attempt.told.is_none() && attempt.asked == Some(Outcome::Commit) && !acked(attempt);
     let sure: Vec<(Offset, Offset)> = own.iter().filter(certain).map(|attempt| (attempt.from, attempt.to)).collect();
@@ -38,8 +38,8 @@ pub fn check(world: &mut World, history: &History, found: &Found, (group, input)
 }
 
 /// Whether a batch was acknowledged and has not left since, with its topic or its time.
-pub fn is_kept(world: &World, batch: &Batch) -> bool {
-    let start = world.parts.get(&batch.part).map(|entry| entry.shared.published().log_start);
+pub fn is_kept(harness: &Harness, batch: &Batch) -> bool {
+    let start = harness.parts.get(&batch.part).map(|entry| entry.shared.published().log_start);
     batch.acked.is_some_and(|at| start.is_some_and(|start| at >= start))
 }
 

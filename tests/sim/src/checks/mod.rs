@@ -17,14 +17,14 @@ pub mod p7_memory;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::edge::number_in;
-use crate::engine::{Offset, PartId};
-use crate::runtime::world::World;
+use crate::engine::{Offset, PartitionId};
+use crate::runtime::harness::Harness;
 
 /// What readers find in the end, in all partitions there are.
 #[derive(Debug, Default)]
 pub struct Found {
     /// Every batch in the logs, and where.
-    pub stored: BTreeMap<u64, Vec<(PartId, Offset)>>,
+    pub stored: BTreeMap<u64, Vec<(PartitionId, Offset)>>,
     /// Batches that read_committed consumers are given.
     pub visible: BTreeSet<u64>,
 }
@@ -32,15 +32,15 @@ pub struct Found {
 impl Found {
     /// Reads everything.
     #[must_use]
-    pub fn read(world: &World) -> Self {
+    pub fn read(harness: &Harness) -> Self {
         let mut found = Self::default();
-        for part in world.parts.keys() {
-            for batch in world.read(*part, false) {
+        for part in harness.parts.keys() {
+            for batch in harness.read(*part, false) {
                 if let Some(number) = number_in(&batch.payload) {
                     found.stored.entry(number).or_default().push((*part, batch.header.base_offset));
                 }
             }
-            found.visible.extend(world.read_committed(*part).iter().filter_map(|batch| number_in(&batch.payload)));
+            found.visible.extend(harness.read_committed(*part).iter().filter_map(|batch| number_in(&batch.payload)));
         }
         found
     }

@@ -2,13 +2,13 @@
 
 use super::Found;
 use crate::history::{History, Of};
-use crate::runtime::world::World;
+use crate::runtime::harness::Harness;
 
 /// Batches outside transactions; those of transactions are judged with their outcome.
-pub fn check(world: &World, history: &History, found: &Found) {
+pub fn check(harness: &Harness, history: &History, found: &Found) {
     for (number, batch) in (0_u64..).zip(&history.batches) {
         let (Some(at), false) = (batch.acked, matches!(batch.of, Of::Attempt(_))) else { continue };
-        if !world.parts.contains_key(&batch.part) || at < world.published(batch.part).log_start {
+        if !harness.parts.contains_key(&batch.part) || at < harness.published(batch.part).log_start {
             continue;
         }
         let there = found.stored.get(&number).is_some_and(|places| places.contains(&(batch.part, at)));

@@ -4,15 +4,15 @@ use super::Found;
 use super::end_to_end::is_kept;
 use crate::engine::Outcome;
 use crate::history::{Attempt, History};
-use crate::runtime::world::World;
+use crate::runtime::harness::Harness;
 
 /// Every attempt.
-pub fn check(world: &World, history: &History, found: &Found) {
+pub fn check(harness: &Harness, history: &History, found: &Found) {
     for attempt in &history.attempts {
         let visible = |number: &u64| found.visible.contains(number);
         let any = attempt.batches.iter().any(visible);
         // Without those of topics that were deleted, or whose records went with time.
-        let kept = |number: &&u64| is_kept(world, history.of(**number));
+        let kept = |number: &&u64| is_kept(harness, history.of(**number));
         let lost: Vec<&u64> = attempt.batches.iter().filter(kept).filter(|number| !visible(number)).collect();
         let context = || context(attempt, history, found);
         assert!(!(attempt.aborted && any), "P2, P3: aborted by an operator, and visible: {}", context());

@@ -1,6 +1,6 @@
 //! P4: once a newer owner was told, a request of a former one that comes later changes nothing.
 
-use crate::edge::{Answered, Reply, Request};
+use crate::edge::{Answered, ClientReply, Request};
 use crate::engine::Producer;
 use crate::history::History;
 
@@ -29,8 +29,8 @@ pub fn check(answered: &Answered) {
         return;
     }
     match &answered.reply {
-        Reply::Refused(_) => {}
-        Reply::Produced(at) => assert!(*at < answered.exchange.log_end, "P4: a former owner wrote: {answered:?}"),
+        ClientReply::Refused(_) => {}
+        ClientReply::Produced(at) => assert!(*at < answered.exchange.log_end, "P4: a former owner wrote: {answered:?}"),
         _ => panic!("P4: a former owner is obeyed: {answered:?}"),
     }
 }

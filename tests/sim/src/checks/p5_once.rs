@@ -2,13 +2,13 @@
 
 use super::Found;
 use crate::history::{History, Of};
-use crate::runtime::world::World;
-use crate::runtime::world::invariants::nothing_twice;
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::invariants::nothing_twice;
 
 /// Every partition, and every batch.
-pub fn check(world: &World, history: &History, found: &Found) {
-    for part in world.parts.keys() {
-        nothing_twice(world, *part);
+pub fn check(harness: &Harness, history: &History, found: &Found) {
+    for part in harness.parts.keys() {
+        nothing_twice(harness, *part);
     }
     for (number, places) in &found.stored {
         let once = history.of(*number).of == Of::Plain || places.len() == 1;

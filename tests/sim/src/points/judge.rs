@@ -4,36 +4,36 @@ use std::collections::BTreeMap;
 
 use super::play::Play;
 use super::script::{Attempt, GROUP};
-use crate::engine::ledger::offsets::Seen;
-use crate::engine::{Offset, Outcome, PartId, Producer};
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::{Offset, Outcome, PartitionId, Producer};
+use crate::runtime::harness::invariants::{all_idle, nothing_hangs, nothing_twice};
+use crate::runtime::harness::requests::at;
 use crate::runtime::partition::published::Availability;
-use crate::runtime::world::ask::at;
-use crate::runtime::world::invariants::{all_at_rest, nothing_hangs, nothing_twice};
 
 /// How often readers of committed records meet a batch.
-type Visible = BTreeMap<(Producer, i32, PartId), usize>;
+type Visible = BTreeMap<(Producer, i32, PartitionId), usize>;
 
 impl Play {
     /// Compares what the client was told with what is there. Time has passed, and there is room.
     pub(super) fn judge(&mut self) {
         self.wait(70_000);
-        let parts: Vec<PartId> = self.world.parts.keys().copied().collect();
+        let parts: Vec<PartitionId> = self.harness.parts.keys().copied().collect();
         let mut visible = Visible::new();
         let mut plain: Vec<Vec<u8>> = Vec::new();
         for part in parts {
-            self.world.load(part);
-            let view = self.world.published(part);
+            self.harness.load(part);
+            let view = self.harness.published(part);
             assert_eq!(view.availability, Availability::Open, "{part:?} is out of service");
-            nothing_twice(&self.world, part);
-            for found in self.world.read_committed(part) {
+            nothing_twice(&self.harness, part);
+            for found in self.harness.read_committed(part) {
                 match found.header.producer() {
                     Some(producer) => *visible.entry((producer, found.header.base_sequence, part)).or_default() += 1,
                     None => plain.push(found.payload),
                 }
             }
         }
-        nothing_hangs(&self.world);
-        all_at_rest(&self.world);
+        nothing_hangs(&self.harness);
+        all_idle(&self.harness);
         for (value, acked) in &self.plain {
             let there = plain.iter().any(|payload| payload.windows(value.len()).any(|part| part == value.as_bytes()));
             assert!(there || !acked, "P1: {value} is lost");
@@ -48,11 +48,11 @@ impl Play {
     }
 
     /// The group's offset in a partition is that of the last committed transaction that staged one there; P2, both ways.
-    fn offsets_agree(&mut self, expected: &BTreeMap<PartId, Offset>) {
-        let parts: Vec<PartId> = self.world.parts.keys().copied().collect();
+    fn offsets_agree(&mut self, expected: &BTreeMap<PartitionId, Offset>) {
+        let parts: Vec<PartitionId> = self.harness.parts.keys().copied().collect();
         for part in parts {
-            let found = self.world.offset(GROUP, part, true);
-            let wanted = expected.get(&part).map_or(Seen::Absent, |offset| Seen::At(at(*offset)));
+            let found = self.harness.offset(GROUP, part, true);
+            let wanted = expected.get(&part).map_or(OffsetLookup::Absent, |offset| OffsetLookup::At(at(*offset)));
             assert_eq!(found, wanted, "P2: the offset of {part:?}, {:?}", self.attempts);
         }
     }

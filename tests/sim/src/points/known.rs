@@ -2,12 +2,12 @@
 //! it is mended: the points at which it showed are findings from then on.
 
 use super::play::Phase;
-use crate::runtime::world::flushes::is_journal_full;
+use crate::runtime::harness::flushes::is_journal_full;
 
 /// When, with which words, and why that is so.
 const KNOWN: [(Phase, &str, &str); 2] = [
     // A start writes its own number, and what decisions owe, before it can serve. The server gives up its reserve for
-    // that; this world has none, as a server whose reserve is spent already.
+    // that; this harness has none, as a server whose reserve is spent already.
     (Phase::Starting, "meta.db", "a start on a full disk fails, until there is room"),
     // The same holds for acknowledged batches that are only in the journal.
     (Phase::Starting, ".log", "a replay on a full disk fails, until there is room"),

@@ -1,4 +1,4 @@
-//! Drives a world through whatever strikes it: what is broken starts again, what is refused is asked again.
+//! Drives a harness through whatever strikes it: what is broken starts again, what is refused is asked again.
 
 use std::cell::Cell;
 use std::path::PathBuf;
@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use super::script::Attempt;
 use super::strike::{After, Strike, What};
 use crate::engine::{Refusal, ReplyTo};
-use crate::runtime::ledger::LedgerOwner;
-use crate::runtime::post::Answer;
-use crate::runtime::world::build::How;
-use crate::runtime::world::invariants::Shown;
-use crate::runtime::world::{Db, World};
+use crate::runtime::coordinator::Coordinator;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::invariants::ReaderHistory;
+use crate::runtime::harness::{Db, Harness};
+use crate::runtime::messages::Reply;
 use crate::store::faults::{Change, Fault, Operation, Rule};
 use crate::store::mem_disk::MemDisk;
 use crate::vfs;
@@ -50,7 +50,7 @@ pub(super) enum Order {
 
 /// One history under way.
 pub(super) struct Play {
-    pub(super) world: World,
+    pub(super) harness: Harness,
     pub(super) attempts: Vec<Attempt>,
     pub(super) plain: Vec<(String, bool)>,
     order: Order,
@@ -58,7 +58,7 @@ pub(super) struct Play {
     strike: Option<Strike>,
     /// What strikes the first start after that.
     second: Option<Strike>,
-    shown: Shown,
+    shown: ReaderHistory,
     /// Something that was written may have been lost: a permission nobody built on, at most.
     pub(super) lossy: bool,
     full: bool,
@@ -89,7 +89,8 @@ pub(super) fn name_thread(number: u64) {
 impl Play {
     /// Starts on a disk.
     pub(super) fn on(
-        (how, order): (How, Order),
+        how: HarnessOptions,
+        order: Order,
         disk: MemDisk,
         strikes: (Option<Strike>, Option<Strike>),
         tracing: bool,
@@ -98,19 +99,19 @@ impl Play {
         if let Some(strike) = &strike {
             strike.arm(&disk);
         }
-        disk.faults().note();
-        let mut world = World::on_disk(how, Db::Simulated { mount: mounted, wal: None }, disk);
-        world.tracing = tracing;
+        disk.faults().start_recording();
+        let mut harness = Harness::on_disk(how, Db::Simulated { mount: mounted, wal: None }, disk);
+        harness.tracing = tracing;
         let full = strike.as_ref().is_some_and(|strike| strike.what == What::FullFromHere);
         let mut play = Self {
-            world,
+            harness,
             attempts: Vec::new(),
             plain: Vec::new(),
             order,
             phase: Phase::Starting,
             strike,
             second,
-            shown: Shown::default(),
+            shown: ReaderHistory::default(),
             lossy: false,
             full,
             restarts: 0,
@@ -128,75 +129,75 @@ impl Play {
     pub(super) fn wait(&mut self, ms: i64) -> bool {
         self.run_for(ms);
         self.tidy();
-        let same = self.world.broken.is_none();
+        let same = self.harness.broken.is_none();
         self.recover();
         if same {
-            self.shown.look(&self.world);
+            self.shown.check(&self.harness);
         }
         same
     }
 
     /// Time passes, and at every moment at which something is due it happens.
     fn run_for(&mut self, ms: i64) {
-        let end = self.world.now.mono_ms + ms;
+        let end = self.harness.now.mono_ms + ms;
         loop {
             let mut steps = 0;
             while self.step() {
                 steps += 1;
                 assert!(steps < STEPS_MAX, "P6: it does not come to rest");
             }
-            let now = self.world.now.mono_ms;
-            if self.world.broken.is_some() || now >= end {
+            let now = self.harness.now.mono_ms;
+            if self.harness.broken.is_some() || now >= end {
                 return;
             }
-            self.world.write_queued();
-            let due = self.world.owner.as_ref().and_then(LedgerOwner::deadline_mono_ms);
-            self.world.advance((due.unwrap_or(end).min(end) - now).max(1));
+            self.harness.write_queued();
+            let due = self.harness.owner.as_ref().and_then(Coordinator::deadline_mono_ms);
+            self.harness.advance((due.unwrap_or(end).min(end) - now).max(1));
         }
     }
 
     fn step(&mut self) -> bool {
-        let world = &mut self.world;
-        if self.order == Order::Rows && world.commits().is_settlement_due() {
-            world.settle();
+        let harness = &mut self.harness;
+        if self.order == Order::Rows && harness.commits().is_settlement_due() {
+            harness.settle();
         }
-        world.extend();
-        let ledger_first = !world.inbox.is_empty() || world.is_due();
-        if self.order == Order::Rows || world.broken.is_some() || ledger_first {
-            return world.step_anything();
+        harness.extend();
+        let coordinator_first = !harness.inbox.is_empty() || harness.is_due();
+        if self.order == Order::Rows || harness.broken.is_some() || coordinator_first {
+            return harness.step_anything();
         }
-        if let Some(part) = world.find(|entry| !entry.mail.is_empty()) {
-            world.turn_part(part);
+        if let Some(part) = harness.find(|entry| !entry.mailbox.is_empty()) {
+            harness.turn_part(part);
             return true;
         }
-        if let Some(part) = world.find(|entry| entry.sync.is_some()) {
-            world.sync_part(part);
+        if let Some(part) = harness.find(|entry| entry.sync.is_some()) {
+            harness.sync_part(part);
             return true;
         }
-        world.step_anything()
+        harness.step_anything()
     }
 
-    /// What the ledger's thread does in quiet moments.
+    /// What the coordinator's thread does in quiet moments.
     fn tidy(&mut self) {
-        let Some(owner) = self.world.owner.as_mut().filter(|_| self.world.broken.is_none()) else { return };
-        if let Err(error) = owner.tidy(true) {
-            self.world.breaks(&error.to_string());
+        let Some(owner) = self.harness.owner.as_mut().filter(|_| self.harness.broken.is_none()) else { return };
+        if let Err(error) = owner.maintain(true) {
+            self.harness.fail(&error.to_string());
         }
-        self.world.lost_power();
+        self.harness.lost_power();
     }
 
     /// There is room on the disk again.
     pub(super) fn make_space(&mut self) {
         self.full = false;
-        self.world.disk.faults().lift();
+        self.harness.disk.faults().clear();
     }
 
     // ---- restarts ----
 
     /// A process that has ended is started, until one comes up.
     fn recover(&mut self) {
-        self.world.lost_power();
-        while let Some(why) = self.world.broken.clone() {
+        self.harness.lost_power();
+        while let Some(why) = self.harness.broken.clone() {
             self.restarts += 1;
             assert!(self.restarts <= RESTARTS_MAX, "it does not come up: {why}");
             let disk = self.found(&why);
@@ -210,12 +211,12 @@ impl Play {
                     disk.faults().add(Rule::always(kind, "", Fault::NoSpace));
                 }
             }
-            disk.faults().note();
-            self.world.restart(disk, usize::MAX);
+            disk.faults().start_recording();
+            self.harness.restart(disk, usize::MAX);
             if self.restarts == 1 {
-                self.recovery = self.world.disk.faults().noted();
+                self.recovery = self.harness.disk.faults().recorded();
             }
-            self.world.lost_power();
+            self.harness.lost_power();
         }
         self.phase = Phase::Serving;
     }
@@ -224,9 +225,9 @@ impl Play {
     fn found(&mut self, why: &str) -> MemDisk {
         let strike = self.strike.as_ref().unwrap_or_else(|| panic!("broken by nothing: {why}"));
         self.lossy |= strike.loses();
-        let off = self.world.disk.power().is_off();
+        let off = self.harness.disk.power().is_off();
         match strike.what {
-            What::Gone(After::Cut(cut)) if off => return self.world.disk.crash(cut),
+            What::Gone(After::Cut(cut)) if off => return self.harness.disk.crash(cut),
             What::Gone(_) => assert!(off, "broken by nothing: {why}"),
             What::Once(_) | What::FullFromHere => {}
         }
@@ -234,18 +235,18 @@ impl Play {
             let known = super::known::excuse(self.phase, why);
             self.known.push(known.unwrap_or_else(|| panic!("no space ended the process ({:?}): {why}", self.phase)));
         }
-        self.world.disk.killed()
+        self.harness.disk.killed()
     }
 
     /// A stop in order, and the next start.
     pub(super) fn stop_and_start(&mut self) {
         self.phase = Phase::Stopping;
-        self.world.stop();
-        self.world.lost_power();
-        if self.world.broken.is_none() {
+        self.harness.stop();
+        self.harness.lost_power();
+        if self.harness.broken.is_none() {
             self.phase = Phase::Starting;
-            let disk = self.world.disk.clone();
-            self.world.restart(disk, usize::MAX);
+            let disk = self.harness.disk.clone();
+            self.harness.restart(disk, usize::MAX);
         }
         self.recover();
     }
@@ -256,19 +257,19 @@ impl Play {
     ///
     /// # Errors
     /// Any other refusal.
-    pub(super) fn ask(&mut self, question: impl Fn(&mut World) -> ReplyTo) -> Result<Answer, Refusal> {
+    pub(super) fn ask(&mut self, question: impl Fn(&mut Harness) -> ReplyTo) -> Result<Reply, Refusal> {
         for _ in 0..ASKED_MAX {
-            let to = question(&mut self.world);
+            let to = question(&mut self.harness);
             match self.answered(to) {
                 None => {}
-                Some(Answer::Refused(refusal) | Answer::RefusedAt(refusal, _)) if is_passing(refusal) => {
+                Some(Reply::Refused(refusal) | Reply::RefusedAt(refusal, _)) if is_passing(refusal) => {
                     self.refused += 1;
                     if self.refused >= REFUSED_BEFORE_SPACE {
                         self.make_space();
                     }
                     self.wait(PAUSE_MS);
                 }
-                Some(Answer::Refused(refusal) | Answer::RefusedAt(refusal, _)) => return Err(refusal),
+                Some(Reply::Refused(refusal) | Reply::RefusedAt(refusal, _)) => return Err(refusal),
                 Some(answer) => return Ok(answer),
             }
         }
@@ -276,18 +277,18 @@ impl Play {
     }
 
     /// The answer to a request, unless the process ends before.
-    pub(super) fn answered(&mut self, to: ReplyTo) -> Option<Answer> {
+    pub(super) fn answered(&mut self, to: ReplyTo) -> Option<Reply> {
         self.run_for(0);
         for _ in 0..100 {
-            if self.world.is_answered(to) {
+            if self.harness.has_reply(to) {
                 // What was said before the process ended was said.
-                let answer = self.world.answer(to);
+                let answer = self.harness.take_reply(to);
                 self.wait(0);
                 return Some(answer);
             }
             if !self.wait(20) {
                 // The last thing it did may have been to answer.
-                return self.world.is_answered(to).then(|| self.world.answer(to));
+                return self.harness.has_reply(to).then(|| self.harness.take_reply(to));
             }
         }
         panic!("P6: {to:?} is never answered");
@@ -296,7 +297,7 @@ impl Play {
 
 impl Drop for Play {
     fn drop(&mut self) {
-        self.world.owner = None;
+        self.harness.owner = None;
         vfs::unmount(&format!("points-{}", NAME.get()));
     }
 }

@@ -6,10 +6,10 @@ use super::play::Play;
 use crate::engine::batch::Header;
 use crate::engine::batch::samples::header;
 use crate::engine::catalog::CreateTopic;
-use crate::engine::ledger::show::Shown as State;
-use crate::engine::{Offset, Outcome, PartId, Producer, Refusal, ReplyTo, TopicId};
-use crate::runtime::post::{Answer, Command, PartLetter, Post, Show};
-use crate::runtime::world::World;
+use crate::engine::coordinator::describe::KafkaTxnState as State;
+use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
+use crate::runtime::harness::Harness;
+use crate::runtime::messages::{Command, Outgoing, PartitionMessage, Reply, StateQuery};
 
 /// The transactional id.
 pub(super) const ID: &str = "a";
@@ -38,7 +38,7 @@ pub(super) enum Chapter {
 /// A batch that was sent.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sent {
-    pub(super) part: PartId,
+    pub(super) part: PartitionId,
     pub(super) sequence: i32,
     pub(super) acked: bool,
 }
@@ -49,7 +49,7 @@ pub(super) struct Attempt {
     pub(super) producer: Producer,
     pub(super) sent: Vec<Sent>,
     /// The offset it staged and for which partition, if that was acknowledged.
-    pub(super) staged: Option<(PartId, Offset)>,
+    pub(super) staged: Option<(PartitionId, Offset)>,
     /// Whether somebody asked for its commit who might have got it.
     pub(super) asked_commit: bool,
     /// What somebody was told of its end.
@@ -59,7 +59,7 @@ pub(super) struct Attempt {
 /// A producer and where it is in each partition.
 struct Owner {
     producer: Producer,
-    next: BTreeMap<PartId, i32>,
+    next: BTreeMap<PartitionId, i32>,
 }
 
 impl Play {
@@ -92,7 +92,7 @@ impl Play {
                 self.fenced(zombie, &parts);
             }
         }
-        // A permission that the power took: its transaction is begun anew.
+        // A permission that the power took: its transaction is begun again.
         while let Err(refusal) = self.short(&mut owner, &parts, second) {
             self.lost(refusal);
             owner = self.init(60_000);
@@ -115,22 +115,22 @@ impl Play {
 
     // ---- its parts ----
 
-    pub(super) fn create(&mut self) -> Vec<PartId> {
+    pub(super) fn create(&mut self) -> Vec<PartitionId> {
         let spec = CreateTopic { partitions: Some(3), ..CreateTopic::by_defaults(TOPIC) };
         let question =
-            move |world: &mut World| world.ask(Command::CreateTopics(vec![(spec.clone(), TopicId([7; 16]))]));
+            move |harness: &mut Harness| harness.send(Command::CreateTopics(vec![(spec.clone(), TopicId([7; 16]))]));
         match self.ask(question).expect("no refusal as a whole") {
-            Answer::Created(created) => assert!(created.iter().all(|(_, made)| {
+            Reply::Created(created) => assert!(created.iter().all(|(_, made)| {
                 made.as_ref().map_or_else(|(refusal, _)| *refusal == Refusal::TopicAlreadyExists, |_| true)
             })),
             other => panic!("CreateTopics: {other:?}"),
         }
-        self.world.catalog.topic(TOPIC).expect("it is there").parts.clone()
+        self.harness.catalog.topic(TOPIC).expect("it is there").parts.clone()
     }
 
     fn init(&mut self, timeout_ms: i32) -> Owner {
-        let producer = match self.ask(|world| world.ask_init(ID, timeout_ms)) {
-            Ok(Answer::Producer(producer)) => producer,
+        let producer = match self.ask(|harness| harness.send_init(ID, timeout_ms)) {
+            Ok(Reply::Producer(producer)) => producer,
             other => panic!("InitProducerId: {other:?}"),
         };
         // Whoever asked for nothing is aborted now.
@@ -142,18 +142,18 @@ impl Play {
 
     /// A transaction over three partitions: batches together, a large one, a segment that rolls, a recovery point on the
     /// way, an offset.
-    fn work(&mut self, owner: &mut Owner, parts: &[PartId]) -> Result<(), Refusal> {
+    fn work(&mut self, owner: &mut Owner, parts: &[PartitionId]) -> Result<(), Refusal> {
         let (producer, [p, q, r]) = (owner.producer, [parts[0], parts[1], parts[2]]);
         self.begin(producer);
-        self.done(|world| world.ask_add(ID, producer, &[p, q]))?;
+        self.done(|harness| harness.send_add(ID, producer, &[p, q]))?;
         self.produce_together(owner, p, 3)?;
-        self.done(|world| world.ask_add(ID, producer, &[r]))?;
+        self.done(|harness| harness.send_add(ID, producer, &[r]))?;
         for bytes in [500, 700, 500] {
             self.produce(owner, q, bytes)?;
         }
         self.produce(owner, r, 10)?;
         self.plain(r);
-        self.world.deliver(Post::Part(p, PartLetter::Close));
+        self.harness.deliver(Outgoing::Partition(p, PartitionMessage::Close));
         self.wait(1);
         self.produce(owner, p, 10)?;
         self.produce_again(owner, p)?;
@@ -161,10 +161,10 @@ impl Play {
     }
 
     /// A transaction over two partitions, whole.
-    fn short(&mut self, owner: &mut Owner, parts: &[PartId], outcome: Outcome) -> Result<(), Refusal> {
+    fn short(&mut self, owner: &mut Owner, parts: &[PartitionId], outcome: Outcome) -> Result<(), Refusal> {
         let (producer, [p, q]) = (owner.producer, [parts[0], parts[1]]);
         self.begin(producer);
-        self.done(|world| world.ask_add(ID, producer, &[p, q]))?;
+        self.done(|harness| harness.send_add(ID, producer, &[p, q]))?;
         self.produce(owner, q, 10)?;
         self.produce(owner, p, 10)?;
         self.stage(owner, q)?;
@@ -179,14 +179,14 @@ impl Play {
         self.attempts.last_mut().expect("one has begun")
     }
 
-    fn done(&mut self, question: impl Fn(&mut World) -> ReplyTo) -> Result<(), Refusal> {
+    fn done(&mut self, question: impl Fn(&mut Harness) -> ReplyTo) -> Result<(), Refusal> {
         match self.ask(question)? {
-            Answer::Done => Ok(()),
+            Reply::Done => Ok(()),
             other => panic!("neither yes nor no: {other:?}"),
         }
     }
 
-    fn next(&mut self, owner: &mut Owner, part: PartId) -> i32 {
+    fn next(&mut self, owner: &mut Owner, part: PartitionId) -> i32 {
         let next = owner.next.entry(part).or_default();
         let sequence = *next;
         *next += 1;
@@ -194,26 +194,26 @@ impl Play {
         sequence
     }
 
-    fn acked(&mut self, part: PartId, sequence: i32) {
+    fn acked(&mut self, part: PartitionId, sequence: i32) {
         let sent = self.attempt().sent.iter_mut().find(|sent| (sent.part, sent.sequence) == (part, sequence));
         sent.expect("it was sent").acked = true;
     }
 
-    fn produce(&mut self, owner: &mut Owner, part: PartId, bytes: usize) -> Result<(), Refusal> {
+    fn produce(&mut self, owner: &mut Owner, part: PartitionId, bytes: usize) -> Result<(), Refusal> {
         let sequence = self.next(owner, part);
-        self.send(owner.producer, (part, sequence), bytes).map(drop)
+        self.send(owner.producer, part, sequence, bytes).map(drop)
     }
 
     /// One batch until it is acknowledged. Where the partition knows of no permission the coordinator is asked, as the
     /// edge does.
-    fn send(&mut self, producer: Producer, (part, sequence): (PartId, i32), bytes: usize) -> Result<Offset, Refusal> {
+    fn send(&mut self, producer: Producer, part: PartitionId, sequence: i32, bytes: usize) -> Result<Offset, Refusal> {
         for _ in 0..5 {
-            match self.ask(|world| append(world, producer, (part, sequence), bytes))? {
-                Answer::Produced(produced) => {
+            match self.ask(|harness| append(harness, producer, part, sequence, bytes))? {
+                Reply::Produced(produced) => {
                     self.acked(part, sequence);
                     return Ok(produced.base_offset);
                 }
-                Answer::Unverified => self.done(|world| world.ask_verify(ID, producer, part))?,
+                Reply::Unverified => self.done(|harness| harness.send_verify(ID, producer, part))?,
                 other => panic!("Produce: {other:?}"),
             }
         }
@@ -221,47 +221,47 @@ impl Play {
     }
 
     /// Batches that come before the first of them is answered.
-    fn produce_together(&mut self, owner: &mut Owner, part: PartId, count: usize) -> Result<(), Refusal> {
+    fn produce_together(&mut self, owner: &mut Owner, part: PartitionId, count: usize) -> Result<(), Refusal> {
         let producer = owner.producer;
         let sequences: Vec<i32> = (0..count).map(|_| self.next(owner, part)).collect();
         let asked: Vec<(i32, ReplyTo)> = (sequences.into_iter())
-            .map(|sequence| (sequence, append(&mut self.world, producer, (part, sequence), 10)))
+            .map(|sequence| (sequence, append(&mut self.harness, producer, part, sequence, 10)))
             .collect();
         for (sequence, to) in asked {
-            match self.world.is_answered(to).then(|| self.world.answer(to)).or_else(|| self.heard(to)) {
-                Some(Answer::Produced(_)) => self.acked(part, sequence),
-                Some(_) | None => self.send(producer, (part, sequence), 10).map(drop)?,
+            match self.harness.has_reply(to).then(|| self.harness.take_reply(to)).or_else(|| self.heard(to)) {
+                Some(Reply::Produced(_)) => self.acked(part, sequence),
+                Some(_) | None => self.send(producer, part, sequence, 10).map(drop)?,
             }
         }
         Ok(())
     }
 
     /// The answer to what was asked of this process; none if it was asked of the one before.
-    fn heard(&mut self, to: ReplyTo) -> Option<Answer> {
+    fn heard(&mut self, to: ReplyTo) -> Option<Reply> {
         self.wait(1);
-        self.world.is_answered(to).then(|| self.world.answer(to))
+        self.harness.has_reply(to).then(|| self.harness.take_reply(to))
     }
 
     /// P5: the last batch once more.
-    fn produce_again(&mut self, owner: &Owner, part: PartId) -> Result<(), Refusal> {
+    fn produce_again(&mut self, owner: &Owner, part: PartitionId) -> Result<(), Refusal> {
         let sequence = owner.next[&part] - 1;
-        self.send(owner.producer, (part, sequence), 10).map(drop)
+        self.send(owner.producer, part, sequence, 10).map(drop)
     }
 
     /// A batch of nobody.
-    fn plain(&mut self, part: PartId) {
+    fn plain(&mut self, part: PartitionId) {
         let value = format!("plain {}", self.plain.len());
         self.plain.push((value.clone(), false));
-        let answer = self.ask(|world| world.ask_plain(&value, part));
-        assert!(matches!(answer, Ok(Answer::Produced(_))), "{answer:?}");
+        let answer = self.ask(|harness| harness.send_plain(&value, part));
+        assert!(matches!(answer, Ok(Reply::Produced(_))), "{answer:?}");
         self.plain.last_mut().expect("one").1 = true;
     }
 
-    fn stage(&mut self, owner: &Owner, part: PartId) -> Result<(), Refusal> {
+    fn stage(&mut self, owner: &Owner, part: PartitionId) -> Result<(), Refusal> {
         let producer = owner.producer;
         let offset = i64::try_from(self.attempts.len()).expect("few") * 10;
-        self.done(|world| world.ask_add_group(ID, producer, GROUP))?;
-        self.done(|world| world.ask_stage(ID, producer, GROUP, (part, offset)))?;
+        self.done(|harness| harness.send_add_group(ID, producer, GROUP))?;
+        self.done(|harness| harness.send_stage(ID, producer, GROUP, (part, offset)))?;
         self.attempt().staged = Some((part, offset));
         Ok(())
     }
@@ -269,7 +269,7 @@ impl Play {
     fn end(&mut self, owner: &Owner, outcome: Outcome) -> Result<(), Refusal> {
         let producer = owner.producer;
         self.attempt().asked_commit = outcome == Outcome::Commit;
-        self.done(|world| world.ask_end(ID, producer, outcome))?;
+        self.done(|harness| harness.send_end(ID, producer, outcome))?;
         self.attempt().told = Some(outcome);
         Ok(())
     }
@@ -277,8 +277,8 @@ impl Play {
     /// A commit asked for once.
     fn abandon(&mut self, owner: &Owner) {
         self.attempt().asked_commit = true;
-        let to = self.world.ask_end(ID, owner.producer, Outcome::Commit);
-        if matches!(self.answered(to), Some(Answer::Done)) {
+        let to = self.harness.send_end(ID, owner.producer, Outcome::Commit);
+        if matches!(self.answered(to), Some(Reply::Done)) {
             self.attempt().told = Some(Outcome::Commit);
         }
     }
@@ -291,9 +291,9 @@ impl Play {
                 self.make_space();
             }
             self.wait(1_000);
-            let Ok(Answer::Txns(txns)) =
-                self.ask(|world| world.ask(Command::Show(Show::Txns(vec![crate::runtime::world::ask::id(ID)]))))
-            else {
+            let Ok(Reply::Txns(txns)) = self.ask(|harness| {
+                harness.send(Command::Query(StateQuery::Txns(vec![crate::runtime::harness::requests::id(ID)])))
+            }) else {
                 panic!("DescribeTransactions");
             };
             let state = txns.into_iter().next().and_then(Result::ok).map(|described| described.state);
@@ -305,21 +305,21 @@ impl Play {
         }
         self.attempt().told = Some(Outcome::Abort);
         let producer = owner.producer;
-        let late = self.done(|world| world.ask_end(ID, producer, Outcome::Commit));
+        let late = self.done(|harness| harness.send_end(ID, producer, Outcome::Commit));
         assert_eq!(late, Err(Refusal::ProducerFenced), "P4");
     }
 
     /// P4: whoever was the owner before changes nothing.
-    fn fenced(&mut self, mut zombie: Owner, parts: &[PartId]) {
+    fn fenced(&mut self, mut zombie: Owner, parts: &[PartitionId]) {
         let producer = zombie.producer;
-        let late = self.done(|world| world.ask_end(ID, producer, Outcome::Commit));
+        let late = self.done(|harness| harness.send_end(ID, producer, Outcome::Commit));
         assert_eq!(late, Err(Refusal::ProducerFenced), "P4");
         let late = self.produce(&mut zombie, parts[0], 10);
         assert!(matches!(late, Err(Refusal::InvalidProducerEpoch | Refusal::ProducerFenced)), "P4: {late:?}");
     }
 }
 
-fn append(world: &mut World, producer: Producer, (part, sequence): (PartId, i32), bytes: usize) -> ReplyTo {
+fn append(harness: &mut Harness, producer: Producer, part: PartitionId, sequence: i32, bytes: usize) -> ReplyTo {
     let header = Header {
         attributes: 0x10,
         producer_id: producer.id,
@@ -327,5 +327,5 @@ fn append(world: &mut World, producer: Producer, (part, sequence): (PartId, i32)
         base_sequence: sequence,
         ..header(1)
     };
-    world.ask_append(header, Some(ID), (&"x".repeat(bytes), part))
+    harness.send_append(header, Some(ID), &"x".repeat(bytes), part)
 }

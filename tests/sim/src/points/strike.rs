@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::store::faults::{Change, Fault, Operation, Rule};
-use crate::store::mem_disk::{Cut, MemDisk};
+use crate::store::mem_disk::{MemDisk, PowerCut};
 
 /// What is found after the process has gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub(super) enum After {
     /// The machine went on: what was written is there.
     Kill,
     /// The power went.
-    Cut(Cut),
+    Cut(PowerCut),
 }
 
 /// What goes wrong at a change.
@@ -36,7 +36,8 @@ pub(super) struct Strike {
 }
 
 /// What a power cut takes, in the cases tried.
-const CUTS: [Cut; 5] = [Cut::LoseAll, Cut::LoseNothing, Cut::Seed(1), Cut::Seed(2), Cut::Seed(3)];
+const CUTS: [PowerCut; 5] =
+    [PowerCut::LoseAll, PowerCut::LoseNothing, PowerCut::Seed(1), PowerCut::Seed(2), PowerCut::Seed(3)];
 
 impl Strike {
     /// Everything that can go wrong at change number `at` (counted from one) of those in `noted`.

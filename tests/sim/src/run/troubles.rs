@@ -2,17 +2,17 @@
 
 use super::Run;
 use crate::checks::after_start;
-use crate::engine::PartId;
-use crate::runtime::post::{PartLetter, Post};
-use crate::runtime::world::flushes::is_journal_full;
-use crate::runtime::world::invariants;
+use crate::engine::PartitionId;
+use crate::runtime::harness::flushes::is_journal_full;
+use crate::runtime::harness::invariants;
+use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::store::faults::{Fault, Operation, Rule};
-use crate::store::mem_disk::{Cut, MemDisk};
+use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::swarm::JOURNAL_BYTES;
 
 impl Run {
     pub(super) fn trouble(&mut self) {
-        if self.world.broken.is_some() {
+        if self.harness.broken.is_some() {
             return;
         }
         let swarm = self.swarm.clone();
@@ -32,11 +32,11 @@ impl Run {
         }
         if std::mem::take(&mut self.is_at_risk) && self.dice.once_in(swarm.aimed) {
             self.end();
-        } else if self.dice.once_in(swarm.stop) && self.world.broken.is_none() {
+        } else if self.dice.once_in(swarm.stop) && self.harness.broken.is_none() {
             self.stop();
         } else if self.dice.once_in(swarm.kill) || self.dice.once_in(swarm.cut) {
             if swarm.inside && self.dice.once_in(2) {
-                self.world.disk.power().off_after(1 + self.dice.roll(12));
+                self.harness.disk.power().off_after(1 + self.dice.roll(12));
             } else {
                 self.end();
             }
@@ -47,13 +47,13 @@ impl Run {
     fn arm(&mut self, rule: Rule) {
         let path = self.dice.pick(&["", "meta.db", "out-", "out-0/", ".log", "index", "snapshot", "journal-"]);
         let after = u32::try_from(self.dice.roll(6)).unwrap();
-        self.world.disk.faults().add(Rule { path: path.to_owned(), after, ..rule });
+        self.harness.disk.faults().add(Rule { path: path.to_owned(), after, ..rule });
     }
 
-    /// Whether the world is broken, and may be.
+    /// Whether the harness is broken, and may be.
     pub(super) fn mend(&mut self) {
-        let Some(why) = self.world.broken.clone() else { return };
-        let power = self.world.disk.power().is_off();
+        let Some(why) = self.harness.broken.clone() else { return };
+        let power = self.harness.disk.power().is_off();
         assert!(power || self.fatal || is_journal_full(&why), "P8: the process ends: {why}");
         self.end();
     }
@@ -66,56 +66,56 @@ impl Run {
                 self.history.may_lose_written();
             }
             let cut = self.cut();
-            let disk = if cuts { self.world.disk.crash(cut) } else { self.world.disk.killed() };
+            let disk = if cuts { self.harness.disk.crash(cut) } else { self.harness.disk.killed() };
             if self.swarm.while_starting && self.dice.once_in(3) {
                 disk.power().off_after(1 + self.dice.roll(120));
             }
             self.begin_again(disk);
-            if self.world.broken.is_none() {
+            if self.harness.broken.is_none() {
                 break;
             }
-            let why = self.world.broken.clone();
-            assert!(self.world.disk.power().is_off(), "P8: a start fails: {why:?}");
+            let why = self.harness.broken.clone();
+            assert!(self.harness.disk.power().is_off(), "P8: a start fails: {why:?}");
         }
     }
 
-    fn cut(&mut self) -> Cut {
+    fn cut(&mut self) -> PowerCut {
         let seed = self.dice.draw();
         match self.dice.roll(6) {
-            0 => Cut::LoseAll,
-            1 => Cut::LoseNothing,
-            _ if self.swarm.flips => Cut::SeedAndFlips(seed),
-            _ => Cut::Seed(seed),
+            0 => PowerCut::LoseAll,
+            1 => PowerCut::LoseNothing,
+            _ if self.swarm.flips => PowerCut::SeedAndFlips(seed),
+            _ => PowerCut::Seed(seed),
         }
     }
 
     fn stop(&mut self) {
-        self.world.disk.faults().lift();
-        self.world.stop();
+        self.harness.disk.faults().clear();
+        self.harness.stop();
         self.collect();
-        if self.world.broken.is_some() {
+        if self.harness.broken.is_some() {
             return self.mend();
         }
         // Nothing may be lost after a stop in order, whatever happens then.
         let cuts = self.dice.once_in(2);
         // The exception is what acks=1 wrote before an earlier kill, in a partition that this process never opened.
-        if cuts && self.world.parts.values().any(|entry| entry.place.is_unloaded()) {
+        if cuts && self.harness.parts.values().any(|entry| entry.lifecycle.is_unloaded()) {
             self.history.may_lose_written();
         }
-        let disk = if cuts { self.world.disk.crash(Cut::LoseAll) } else { self.world.disk.killed() };
+        let disk = if cuts { self.harness.disk.crash(PowerCut::LoseAll) } else { self.harness.disk.killed() };
         self.begin_again(disk);
-        let why = self.world.broken.clone();
+        let why = self.harness.broken.clone();
         assert_eq!(why, None, "P8: a start after a stop in order fails");
     }
 
     fn begin_again(&mut self, disk: MemDisk) {
         if self.swarm.switches_journal {
-            self.world.how.journal_bytes = self.dice.pick(&JOURNAL_BYTES);
+            self.harness.options.journal_bytes = self.dice.pick(&JOURNAL_BYTES);
         }
-        self.world.restart(disk, usize::MAX);
+        self.harness.restart(disk, usize::MAX);
         self.fatal = false;
         self.edge.broker_gone(&mut self.dice);
-        self.world.answers.clear();
+        self.harness.replies.clear();
         for process in &mut self.processes {
             process.disconnected(self.now_ms);
             // Some go with the broker, and what they were in the middle of is left to its timeout.
@@ -123,16 +123,16 @@ impl Run {
         }
         self.turns += 1;
         // Not always, because a partition that stays closed until the next end is a case of its own.
-        if self.world.broken.is_none() && self.dice.once_in(3) {
-            for part in self.world.parts.keys().copied().collect::<Vec<PartId>>() {
-                self.world.deliver(Post::Part(part, PartLetter::Load));
-                self.world.turn_part(part);
+        if self.harness.broken.is_none() && self.dice.once_in(3) {
+            for part in self.harness.parts.keys().copied().collect::<Vec<PartitionId>>() {
+                self.harness.deliver(Outgoing::Partition(part, PartitionMessage::Load));
+                self.harness.turn_part(part);
             }
         }
-        if self.world.broken.is_none() {
-            self.unseen.all(&self.world);
-            invariants::nothing_hangs(&self.world);
-            after_start::check(&self.world, &self.history, self.swarm.operator > 0);
+        if self.harness.broken.is_none() {
+            self.unseen.all(&self.harness);
+            invariants::nothing_hangs(&self.harness);
+            after_start::check(&self.harness, &self.history, self.swarm.operator > 0);
             self.read();
         }
     }

@@ -1,0 +1,98 @@
+//! Requests on a broker that is asked for faults: some are answered with an error, some lose their answer.
+
+use kafka_protocol::messages::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
+    ProduceRequest, ProduceResponse, TxnOffsetCommitRequest,
+};
+use kafka_protocol::protocol::Decodable;
+
+use super::produce::report_all;
+use super::refused::{can_be_refused, refused};
+use super::service::Reply;
+use super::{Call, Ctx, dispatch, rights};
+use crate::runtime::faults::{Faults, RequestPattern};
+use crate::wire::Api;
+
+/// Answers a request, unless a fault is waiting for it. A request that is denied in any part meets no fault.
+pub(super) async fn answer(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
+    if !faults.affects(call.api.key()) || !rights::cover_each(ctx, call) {
+        return dispatch(ctx, call).await;
+    }
+    let request = RequestPattern {
+        api: call.api.key(),
+        transactional_id: transactional_id(call),
+        client_id: call.client_id.clone(),
+    };
+    let clock = ctx.broker.clock();
+    if let Some((number, code)) = faults.error_for(&request, clock.now()) {
+        match refused(ctx, call, code) {
+            Ok(None) => {}
+            Ok(Some(reply)) | Err(reply) if faults.trigger(number, clock.now()) => {
+                if call.api == Api::Produce {
+                    report_all(ctx, call, code);
+                }
+                return reply;
+            }
+            Ok(Some(_)) | Err(_) => {}
+        }
+    }
+    let reply = dispatch(ctx, call).await;
+    if succeeded(call, &reply) && faults.loses_response(&request, clock.now()) {
+        return Reply::Close("the answer is lost, as a fault was asked for".into());
+    }
+    reply
+}
+
+/// The APIs whose requests name a transactional id.
+pub const TRANSACTIONAL: &[Api] = &[
+    Api::Produce,
+    Api::InitProducerId,
+    Api::AddPartitionsToTxn,
+    Api::AddOffsetsToTxn,
+    Api::TxnOffsetCommit,
+    Api::EndTxn,
+];
+
+/// The APIs whose answers can be lost.
+pub const LOSABLE: &[Api] = &[Api::Produce, Api::EndTxn];
+
+/// Whether requests of this API can be answered with an error of somebody's choice.
+#[must_use]
+pub fn can_inject_error(api: Api) -> bool {
+    can_be_refused(api)
+}
+
+/// The id that the request names, if its kind can.
+fn transactional_id(call: &Call) -> Option<String> {
+    let id = if call.api == Api::Produce {
+        call.decode::<ProduceRequest>().ok()?.transactional_id?
+    } else if call.api == Api::InitProducerId {
+        call.decode::<InitProducerIdRequest>().ok()?.transactional_id?
+    } else if call.api == Api::AddPartitionsToTxn {
+        call.decode::<AddPartitionsToTxnRequest>().ok()?.v3_and_below_transactional_id
+    } else if call.api == Api::AddOffsetsToTxn {
+        call.decode::<AddOffsetsToTxnRequest>().ok()?.transactional_id
+    } else if call.api == Api::TxnOffsetCommit {
+        call.decode::<TxnOffsetCommitRequest>().ok()?.transactional_id
+    } else if call.api == Api::EndTxn {
+        call.decode::<EndTxnRequest>().ok()?.transactional_id
+    } else {
+        return None;
+    };
+    Some(id.to_string())
+}
+
+/// Whether the answer says that all of the request was done. One that was refused in any part has nothing to lose.
+fn succeeded(call: &Call, reply: &Reply) -> bool {
+    let Reply::Response(pieces) = reply else { return false };
+    let mut body = bytes::Bytes::from(pieces.concat());
+    if call.api == Api::EndTxn {
+        EndTxnResponse::decode(&mut body, call.version).is_ok_and(|answer| answer.error_code == 0)
+    } else if call.api == Api::Produce {
+        ProduceResponse::decode(&mut body, call.version).is_ok_and(|answer| {
+            answer.responses.iter().flat_map(|topic| &topic.partition_responses).all(|part| part.error_code == 0)
+        })
+    } else {
+        false
+    }
+}

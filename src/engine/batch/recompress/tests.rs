@@ -1,0 +1,97 @@
+use super::*;
+use crate::engine::batch::check::{Keys, Rules, TimestampType, check};
+use crate::engine::batch::samples::{self, Entry};
+
+const ALL: [CompressionType; 8] = [
+    CompressionType::Uncompressed,
+    CompressionType::Gzip(None),
+    CompressionType::Gzip(Some(9)),
+    CompressionType::Snappy,
+    CompressionType::Lz4,
+    CompressionType::Zstd(3),
+    CompressionType::Zstd(-5),
+    CompressionType::Zstd(22),
+];
+
+const RULES: Rules = Rules {
+    max_message_bytes: 1 << 20,
+    segment_bytes: 1 << 30,
+    keys: Keys::Optional,
+    times: TimestampType::CreateTime,
+    before_max_ms: i64::MAX,
+    after_max_ms: i64::MAX,
+    now_wall_ms: 1_700_000_000_000,
+    produce_version: 9,
+};
+
+/// More than a block of any codec, and not all alike.
+fn payload() -> Vec<u8> {
+    let entry = |index: usize| Entry { value: Some(index.to_string().repeat(200).into_bytes()), ..Entry::default() };
+    samples::encode(&(0..300).map(entry).collect::<Vec<_>>())
+}
+
+/// A batch of a transaction, packed with one of the codecs of `samples::pack`.
+fn batch(codec: i16) -> Vec<u8> {
+    let header = Header {
+        attributes: 0x10 | samples::attributes(codec),
+        producer_id: 7,
+        producer_epoch: 3,
+        base_sequence: 99,
+        ..samples::header(300)
+    };
+    samples::assemble(&header, &samples::compress(codec, &payload()))
+}
+
+fn unpacked(batch: &[u8]) -> Vec<u8> {
+    let header = Header::read(batch).unwrap();
+    let mut all = Vec::new();
+    if header.codec() == 0 {
+        return batch[HEADER_BYTES..].to_vec();
+    }
+    let mut source = Decompressed::new(header.codec(), &batch[HEADER_BYTES..], CodecBudget::MAX).unwrap();
+    while let Some(piece) = source.piece().unwrap() {
+        all.extend_from_slice(piece);
+    }
+    all
+}
+
+/// T-344: other bytes, the same records, and a header that differs where it must.
+#[test]
+fn every_codec_into_every_other() {
+    for codec in [0, 1, 2, 3, 4, 5, 22] {
+        for packing in ALL {
+            let name = format!("{codec} as {packing:?}");
+            let sent = batch(codec);
+            let Recompressed::Batch(stored) = recompress(&sent, packing, 1 << 20, CodecBudget::MAX).unwrap() else {
+                panic!("{name}: too large")
+            };
+            let (before, after) = (Header::read(&sent).unwrap(), Header::read(&stored).unwrap());
+            let Some(wanted) = packing.instead_of(before.codec()) else {
+                assert_eq!(stored, sent, "{name}: it stays as it is");
+                continue;
+            };
+            let (batch_length, crc) = (i32::try_from(stored.len() - 12).unwrap(), checksum(&stored));
+            let expected = Header { attributes: 0x10 | wanted, batch_length, crc, ..before };
+            assert_eq!(after, expected, "{name}");
+            assert_eq!(unpacked(&stored), payload(), "{name}");
+            assert_eq!(check(Some(&stored), &RULES, &mut { CodecBudget::MAX }), Ok(Some(after)), "{name}");
+        }
+    }
+}
+
+/// T-341.
+#[test]
+fn no_more_than_is_allowed() {
+    for packing in ALL {
+        let sent = batch(if packing == CompressionType::Uncompressed { 4 } else { 0 });
+        let Recompressed::Batch(stored) = recompress(&sent, packing, 1 << 20, CodecBudget::MAX).unwrap() else {
+            panic!()
+        };
+        let fits = recompress(&sent, packing, stored.len(), CodecBudget::MAX);
+        assert_eq!(fits, Ok(Recompressed::Batch(stored.clone())), "{packing:?}");
+        let larger = recompress(&sent, packing, stored.len() - 1, CodecBudget::MAX);
+        assert_eq!(larger, Ok(Recompressed::TooLarge), "{packing:?}");
+    }
+    let reach = CodecBudget { output_bytes: 1000, ..CodecBudget::MAX };
+    assert_eq!(recompress(&batch(1), CompressionType::Snappy, 1 << 20, reach), Err(RecordsError::OverBudget));
+}

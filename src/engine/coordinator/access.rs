@@ -1,0 +1,111 @@
+//! Changes of ACLs and credentials, and the rows that store them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::CoordinatorState;
+use super::rows::{RowKey, RowValue};
+use crate::engine::Refusal;
+use crate::engine::access::{Access, AccessError, Acl, AclFilter, CredentialChange, SaltSecret};
+
+/// Comparisons that one DeleteAcls may take beyond one for each ACL. Transactions wait while they are made.
+const EXTRA_COMPARISONS: usize = 5_000_000;
+/// Matches that one DeleteAcls may report beyond one for each ACL. Filters that overlap multiply the answer.
+const EXTRA_MATCHES: usize = 10_000;
+
+impl CoordinatorState {
+    /// ACLs and credentials as the current turn sees them. A change gives a different `Arc`.
+    #[must_use]
+    pub fn access(&self) -> &Arc<Access> {
+        self.next_access.as_ref().unwrap_or(&self.access)
+    }
+
+    fn access_mut(&mut self) -> &mut Access {
+        Arc::make_mut(self.next_access.get_or_insert_with(|| Arc::clone(&self.access)))
+    }
+
+    /// Creates an ACL, and tells whether it is new.
+    ///
+    /// # Errors
+    /// `InvalidRequest` (S-871), or `PolicyViolation` at the limit.
+    pub fn create_acl(&mut self, acl: &Acl) -> Result<bool, AccessError> {
+        acl.check()?;
+        if self.access().contains(acl) {
+            return Ok(false);
+        }
+        let limit = self.limits.acls;
+        if limit > 0 && self.access().acl_count() >= limit {
+            return Err((Refusal::PolicyViolation, format!("The limit of {limit} ACLs (acl.max_acls) is reached.")));
+        }
+        let acl = Arc::new(acl.clone());
+        self.rows.put(RowKey::Acl(Arc::clone(&acl)), Some(RowValue::Acl));
+        self.access_mut().insert_acl(acl);
+        Ok(true)
+    }
+
+    /// Deletes the ACLs that match, and lists each under every filter that matches it (S-875).
+    ///
+    /// # Errors
+    /// `PolicyViolation` if there are too many broad filters. Nothing is deleted then. A single filter always passes.
+    pub fn delete_acls(&mut self, filters: &[AclFilter]) -> Result<Vec<Vec<Acl>>, Refusal> {
+        let matched = select(self.access(), filters).ok_or(Refusal::PolicyViolation)?;
+        for acl in matched.iter().flatten() {
+            let acl = Arc::new(acl.clone());
+            self.access_mut().remove_acl(&acl);
+            self.rows.put(RowKey::Acl(acl), None);
+        }
+        Ok(matched)
+    }
+
+    /// Applies all changes of one user, or none. `fresh_secret` is stored if there is no secret yet.
+    ///
+    /// # Errors
+    /// Those of A-372, except that each mechanism may be changed once. `PolicyViolation` at the limit.
+    pub fn alter_user(&mut self, changes: &[&CredentialChange], fresh_secret: SaltSecret) -> Result<(), AccessError> {
+        let mut mechanisms = BTreeSet::new();
+        if !changes.iter().all(|change| mechanisms.insert(change.mechanism)) {
+            return Err((Refusal::DuplicateResource, "The same credential is changed more than once.".to_owned()));
+        }
+        changes.iter().try_for_each(|change| self.check_credential(change))?;
+        if self.access().secret().is_empty() {
+            self.rows.put(RowKey::SaltSecret, Some(RowValue::SaltSecret(fresh_secret)));
+            self.access_mut().set_secret(Some(fresh_secret));
+        }
+        for CredentialChange { user, mechanism, credential } in changes {
+            self.rows.put(RowKey::Credential(user.clone(), *mechanism), credential.clone().map(RowValue::Credential));
+            self.access_mut().set_credential(user, *mechanism, credential.clone());
+        }
+        Ok(())
+    }
+
+    fn check_credential(&self, change: &CredentialChange) -> Result<(), AccessError> {
+        change.check()?;
+        let (access, limit) = (self.access(), self.limits.users);
+        if change.credential.is_none() && access.credential(&change.user, change.mechanism).is_none() {
+            return Err((Refusal::ResourceNotFound, "The user has no such credential.".to_owned()));
+        }
+        let is_new = access.credentials(&change.user).next().is_none();
+        if is_new && limit > 0 && access.user_count() >= limit {
+            return Err((Refusal::PolicyViolation, format!("The limit of {limit} users (sasl.max_users) is reached.")));
+        }
+        Ok(())
+    }
+}
+
+/// What each filter matches, or `None` if that takes too much time or memory.
+fn select(access: &Access, filters: &[AclFilter]) -> Option<Vec<Vec<Acl>>> {
+    let mut comparisons_left = access.acl_count().saturating_add(EXTRA_COMPARISONS);
+    let mut matches_left = access.acl_count().saturating_add(EXTRA_MATCHES);
+    let one = |filter: &AclFilter| {
+        let mut matched = Vec::new();
+        for acl in access.candidates(filter) {
+            comparisons_left = comparisons_left.checked_sub(1)?;
+            if filter.matches(acl) {
+                matches_left = matches_left.checked_sub(1)?;
+                matched.push(acl.clone());
+            }
+        }
+        Some(matched)
+    };
+    filters.iter().map(one).collect()
+}

@@ -1,0 +1,178 @@
+//! Table tests of the coordinator: transactions, offsets and topics as they touch each other.
+
+#![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
+
+mod access;
+mod clients;
+mod groups;
+mod offsets;
+mod recovery;
+mod reset;
+mod tools;
+mod transactions;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::offsets::OffsetLookup;
+use super::recover::LoadedRows;
+use super::transactions::InitOutcome;
+use super::*;
+use crate::engine::catalog::{BrokerLevels, CreateTopic, Defaults, Replication};
+use crate::engine::group::GroupConfig;
+use crate::engine::txn::end::EndCause;
+use crate::engine::txn::end::MarkerState;
+use crate::engine::txn::init::InitRequest;
+use crate::engine::txn::{Addition, ConsumerOffset, TxnClaim};
+use crate::engine::{MemberClaim, Now, Offset, Outcome, Producer, TopicId};
+
+const P: PartitionId = PartitionId(0);
+const Q: PartitionId = PartitionId(1);
+
+fn now(mono_ms: i64) -> Now {
+    Now { mono_ms, wall_ms: 1_700_000_000_000 + mono_ms }
+}
+
+fn settings() -> GroupConfig {
+    GroupConfig {
+        min_session_timeout_ms: 6_000,
+        max_session_timeout_ms: 1_800_000,
+        initial_rebalance_delay_ms: 0,
+        max_size: 10,
+    }
+}
+
+fn nobody() -> MemberClaim {
+    MemberClaim { generation: -1, member: "".into(), instance: None }
+}
+
+fn at(offset: Offset) -> ConsumerOffset {
+    ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() }
+}
+
+/// A coordinator with a topic of two partitions, everything committed.
+struct Bench {
+    coordinator: CoordinatorState,
+    ms: i64,
+}
+
+impl Bench {
+    fn new() -> Self {
+        let mut bench = Self { coordinator: CoordinatorState::load(LoadedRows::default(), &settings(), now(0)), ms: 0 };
+        bench.topic("t", 2);
+        bench
+    }
+
+    fn now(&self) -> Now {
+        now(self.ms)
+    }
+
+    fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
+        let defaults =
+            Defaults { partitions: 1, node_id: 1, replication: Replication::Refuse, levels: BrokerLevels::default() };
+        let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
+        let planned = self.coordinator.plan_topic(&spec, &defaults).expect("a good topic");
+        let mut id = [3; 16];
+        id.iter_mut().zip(name.bytes()).for_each(|(to, from)| *to = from);
+        let made = self.coordinator.create_topic(TopicId(id), name, planned);
+        self.coordinator.commit();
+        made.into_iter().map(|(part, _)| part).collect()
+    }
+
+    fn delete(&mut self, name: &str) {
+        let topic = self.coordinator.deletable(name).unwrap();
+        self.coordinator.delete_topic(&topic);
+        self.coordinator.commit();
+    }
+
+    fn init(&mut self, id: &str) -> Producer {
+        let request = InitRequest { timeout_ms: 1_000, expected: None };
+        let InitOutcome::Ready(producer) = self.coordinator.init_producer(&id.into(), request, self.now()).unwrap()
+        else {
+            panic!("open")
+        };
+        self.coordinator.commit();
+        producer
+    }
+
+    fn add(&mut self, id: &str, producer: Producer, parts: &[PartitionId], groups: &[&str]) -> u64 {
+        let id = TransactionalId::from(id);
+        let claimed = TxnClaim { id: &id, producer };
+        let parts = Addition::Parts(parts.iter().copied().collect());
+        let mut number = self.coordinator.add_to_txn(claimed, &parts, now(self.ms)).unwrap().number;
+        for group in groups {
+            let group = Addition::Group((*group).into());
+            number = self.coordinator.add_to_txn(claimed, &group, now(self.ms)).unwrap().number;
+        }
+        self.coordinator.commit();
+        number
+    }
+
+    fn stage(&mut self, id: &str, producer: Producer, group: &str, offset: (PartitionId, Offset)) {
+        let id = TransactionalId::from(id);
+        let (group, claim) = (GroupId::from(group), nobody());
+        let offsets = vec![(offset.0, at(offset.1))];
+        let claimed = TxnClaim { id: &id, producer };
+        self.coordinator.stage_for_group(claimed, &group, &claim, offsets, now(self.ms)).unwrap();
+        self.coordinator.commit();
+    }
+
+    fn plain(&mut self, group: &str, part: PartitionId, offset: Offset) {
+        let offsets = [(part, at(offset))];
+        self.coordinator.commit_offsets(&group.into(), &nobody(), &offsets, None, now(self.ms)).unwrap();
+        self.coordinator.commit();
+    }
+
+    fn decide(&mut self, id: &str, number: u64, outcome: Outcome) -> Option<u64> {
+        self.decide_with(id, number, (outcome, EndCause::Client), &BTreeMap::from([(P, Some(10)), (Q, Some(10))]))
+    }
+
+    fn decide_with(
+        &mut self,
+        id: &str,
+        number: u64,
+        how: (Outcome, EndCause),
+        sealed: &BTreeMap<PartitionId, Option<Offset>>,
+    ) -> Option<u64> {
+        let seq = self.coordinator.decide(&id.into(), number, how, sealed, now(self.ms)).unwrap();
+        self.coordinator.commit();
+        seq
+    }
+
+    /// Every marker of a debt is on disk.
+    fn pay(&mut self, seq: u64) {
+        let parts: Vec<PartitionId> =
+            self.coordinator.pending_markers.get(&seq).unwrap().parts.keys().copied().collect();
+        for part in parts {
+            self.coordinator.set_marker_state(seq, part, MarkerState::Synced);
+        }
+        assert!(self.coordinator.complete_if_ready(seq, now(self.ms)));
+        self.coordinator.remove_pending_markers(seq);
+        self.coordinator.commit();
+    }
+
+    fn seen(&self, group: &str, part: PartitionId) -> OffsetLookup {
+        self.coordinator.visible_offset(&(group.into(), part), false)
+    }
+
+    fn is_unstable(&self, group: &str, part: PartitionId) -> bool {
+        self.coordinator.visible_offset(&(group.into(), part), true) == OffsetLookup::Unstable
+    }
+}
+
+/// Everything that can be read of a coordinator, to see whether a step left a trace.
+fn picture(coordinator: &CoordinatorState) -> String {
+    let txns: Vec<_> = coordinator.txns.iter().collect();
+    let debts: Vec<_> = coordinator.pending_decisions().collect();
+    let offsets: BTreeSet<_> = coordinator.offset_keys(|_| true).into_iter().collect();
+    let seen: Vec<_> = offsets
+        .iter()
+        .map(|key| (key, coordinator.visible_offset(key, true), coordinator.visible_offset(key, false)))
+        .collect();
+    let parts: Vec<_> = coordinator.all_parts().collect();
+    let topics = coordinator.catalog();
+    let groups: Vec<_> = coordinator.groups.iter().map(|(id, group)| (id, group.describe())).collect();
+    let marks = coordinator.id_counters();
+    let due =
+        (coordinator.deadline_mono_ms(), coordinator.due(i64::MAX), coordinator.pending_offsets(), coordinator.rows());
+    format!("{txns:?} {debts:?} {seen:?} {parts:?} {topics:?} {groups:?} {marks:?} {due:?}")
+}

@@ -1,0 +1,70 @@
+//! Who holds an id, as it is told to operators: stored with what is stored anyway, and never by itself.
+
+use super::*;
+use crate::engine::coordinator::clients::{ClientRowState, TxnClient};
+
+fn client(name: &str, port: u16) -> Arc<TxnClient> {
+    Arc::new(TxnClient::new(Some(name), format!("10.0.0.1:{port}")))
+}
+
+/// Clients whose rows the turn under way would store.
+fn stored(bench: &Bench) -> usize {
+    bench.coordinator.rows().changes().filter(|(key, _)| matches!(key, RowKey::Client(_))).count()
+}
+
+#[test]
+fn a_client_is_stored_with_the_next_commit_that_is_made_anyway() {
+    let mut bench = Bench::new();
+    let (id, a) = (TransactionalId::from("a"), client("a", 1));
+    let owner = bench.init("a");
+    bench.coordinator.record_client(&id, &a, now(1));
+    assert!(bench.coordinator.rows().is_empty(), "no commit is made for it");
+    bench.coordinator.commit();
+    let parts = Addition::Parts([P].into());
+    bench.coordinator.add_to_txn(TxnClaim { id: &id, producer: owner }, &parts, now(2)).unwrap();
+    bench.coordinator.record_client(&id, &a, now(2));
+    assert_eq!(stored(&bench), 1, "the first partition's commit takes it along");
+    bench.coordinator.commit();
+    bench.coordinator.add_to_txn(TxnClaim { id: &id, producer: owner }, &Addition::Parts([Q].into()), now(3)).unwrap();
+    bench.coordinator.record_client(&id, &a, now(3));
+    assert_eq!(stored(&bench), 0, "nothing is new but the time");
+    bench.coordinator.discard();
+    assert_eq!(bench.coordinator.client_of(&id).map(|known| known.seen_wall_ms), Some(now(2).wall_ms));
+}
+
+#[test]
+fn who_had_an_id_before_is_known_until_another_takes_it() {
+    let mut bench = Bench::new();
+    let id = TransactionalId::from("a");
+    bench.init("a");
+    let mut take = |who: &Arc<TxnClient>, ms| {
+        let before = bench.coordinator.record_takeover(&id, who, now(ms)).map(|before| before.client.address.clone());
+        bench.coordinator.commit();
+        let taken = bench.coordinator.client_of(&id).and_then(|known| known.takeover.clone());
+        (before, taken.map(|taken| (taken.from.address.clone(), taken.at_wall_ms - now(0).wall_ms)))
+    };
+    let at = |port: u16| format!("10.0.0.1:{port}");
+    assert_eq!(take(&client("a", 1), 1), (None, None));
+    assert_eq!(take(&client("a", 1), 2), (None, None), "the same connection");
+    assert_eq!(take(&client("a", 2), 3), (Some(at(1)), None), "it came back: no other client has it");
+    assert_eq!(take(&client("b", 3), 4), (Some(at(2)), Some((at(2), 4))));
+    assert_eq!(take(&client("b", 4), 5), (Some(at(3)), Some((at(2), 4))), "the last one that was another");
+    bench.coordinator.record_fenced(&id);
+    assert_eq!(
+        bench.coordinator.client_of(&id).map(|known| (known.owns_id, known.row_state)),
+        Some((false, ClientRowState::InMemory))
+    );
+}
+
+#[test]
+fn a_client_goes_with_its_id() {
+    let mut bench = Bench::new();
+    let id = TransactionalId::from("a");
+    bench.init("a");
+    bench.coordinator.record_client(&id, &client("a", 1), now(1));
+    bench.coordinator.commit();
+    assert_eq!(bench.coordinator.expire_ids(0, now(10)), std::slice::from_ref(&id));
+    assert_eq!(stored(&bench), 1, "its row is removed");
+    bench.coordinator.commit();
+    assert_eq!(bench.coordinator.client_of(&id), None);
+}

@@ -1,0 +1,181 @@
+//! The coordinator from its rows, and logs compared with it.
+
+use std::sync::Arc;
+
+use super::*;
+use crate::engine::coordinator::offsets::StoredOffset;
+use crate::engine::coordinator::recover::Reconciled;
+use crate::engine::coordinator::rows::RowKey;
+use crate::engine::txn::end::{PendingMarker, PendingMarkers};
+use crate::engine::txn::{Ongoing, StagedOffset, Txn, TxnState};
+
+fn txn(id: i64, epoch: i16, state: TxnState) -> Txn {
+    let producer = Producer { id, epoch };
+    Txn { producer, last_epoch: -1, previous_producer_id: -1, timeout_ms: 500, state, updated_wall_ms: 0 }
+}
+
+fn open(number: u64, parts: &[PartitionId]) -> TxnState {
+    TxnState::Ongoing(Ongoing {
+        number,
+        parts: Arc::new(parts.iter().copied().collect()),
+        groups: Arc::default(),
+        staged: Arc::default(),
+        started_wall_ms: 5,
+        since_mono_ms: 0,
+    })
+}
+
+fn ended() -> TxnState {
+    TxnState::Ended { outcome: Outcome::Commit, started_wall_ms: 5 }
+}
+
+fn loaded() -> LoadedRows {
+    let staged = |order| StagedOffset { order, position: at(3) };
+    let part = PendingMarker { sealed_end: 4, state: MarkerState::Synced };
+    let owed = PendingMarkers {
+        id: "owing".into(),
+        number: 70,
+        marker: Producer { id: 3, epoch: 0 },
+        outcome: Outcome::Commit,
+        parts: BTreeMap::from([(P, part)]),
+        offsets: Vec::new(),
+        since_mono_ms: -5,
+        decided_wall_ms: 5,
+    };
+    LoadedRows {
+        txns: vec![
+            ("empty".into(), txn(1, 4, TxnState::Empty)),
+            ("open".into(), txn(2, 4, open(40, &[P]))),
+            ("owing".into(), txn(3, 0, ended())),
+        ],
+        pending: vec![
+            ("open".into(), ("g".into(), P), staged(90)),
+            ("empty".into(), ("g".into(), Q), staged(91)),
+            ("never".into(), ("g".into(), Q), staged(92)),
+        ],
+        pending_markers: vec![(80, owed)],
+        ..LoadedRows::default()
+    }
+}
+
+#[test]
+fn rows_become_state() {
+    let mut coordinator = CoordinatorState::load(loaded(), &settings(), now(1_000));
+    assert_eq!(coordinator.timer_deadline(&Timer::Txn("open".into())), Some(1_500), "timeouts count anew");
+    assert_eq!(coordinator.timer_deadline(&Timer::Markers(80)), Some(1_000), "the marker is due now");
+    assert!(coordinator.is_completing(&"owing".into()) && !coordinator.is_completing(&"open".into()));
+    let gone: Vec<RowKey> = coordinator.rows().changes().map(|(key, _)| key.clone()).collect();
+    let pending = |id: &str| RowKey::Pending(id.into(), "g".into(), Q);
+    assert_eq!(gone, [pending("empty"), pending("never")], "storage 4.4 step 4");
+    assert!(coordinator.is_pending(&("g".into(), P)) && !coordinator.is_pending(&("g".into(), Q)));
+    assert!(coordinator.next_order() > 92, "no place in the order is given twice");
+}
+
+/// T-821, T-826: two transactions carry an offset of one key, and one of them is decided when the broker ends.
+#[test]
+fn what_is_pending_is_counted_again() {
+    let key = (GroupId::from("g"), P);
+    let mut rows = loaded();
+    let committed = StoredOffset { order: 60, position: at(2), at_wall_ms: 0, expires_wall_ms: None };
+    rows.pending_markers[0].1.offsets.push((key.clone(), committed.clone()));
+    rows.offsets.push((key.clone(), committed));
+    let mut coordinator = CoordinatorState::load(rows, &settings(), now(0));
+    assert!(coordinator.is_pending(&key));
+    coordinator.set_marker_state(80, P, MarkerState::Synced);
+    assert!(coordinator.complete_if_ready(80, now(0)));
+    coordinator.commit();
+    assert!(coordinator.is_pending(&key), "the open transaction still carries one");
+    coordinator.remove_offset(&key);
+    coordinator.commit();
+    assert!(!coordinator.is_pending(&key), "T-824");
+    assert!(coordinator.open_transactions().all(|(_, _, ongoing)| ongoing.staged.is_empty()), "T-824");
+}
+
+#[test]
+fn logs_are_compared_with_the_coordinator() {
+    // storage 4.4: what a log holds open, by whose producer id, epoch and partition.
+    let table: &[(&str, (i64, i16), PartitionId, Reconciled)] = &[
+        ("known", (2, 4), P, Reconciled::Known),
+        ("registration of a partition lost", (2, 4), Q, Reconciled::Reopened),
+        ("registration lost", (1, 4), P, Reconciled::Reopened),
+        ("next transaction of a decided id", (3, 0), P, Reconciled::Reopened),
+        ("lower epoch", (2, 3), P, Reconciled::Orphan { marker: Producer { id: 2, epoch: 4 } }),
+        ("higher epoch", (2, 6), P, Reconciled::Orphan { marker: Producer { id: 2, epoch: 6 } }),
+        ("no row", (99, 6), P, Reconciled::Orphan { marker: Producer { id: 99, epoch: 7 } }),
+    ];
+    for (case, (id, epoch), part, wanted) in table {
+        let mut coordinator = CoordinatorState::load(loaded(), &settings(), now(0));
+        let producer = Producer { id: *id, epoch: *epoch };
+        assert_eq!(coordinator.reconcile(producer, *part, now(7)), *wanted, "{case}");
+        coordinator.commit();
+        let listed = coordinator
+            .open_transactions()
+            .any(|(_, txn, ongoing)| txn.producer == producer && ongoing.parts.contains(part));
+        assert_eq!(listed, !matches!(wanted, Reconciled::Orphan { .. }), "{case}");
+        if *wanted == Reconciled::Reopened {
+            assert_eq!(coordinator.reconcile(producer, *part, now(7)), Reconciled::Known, "{case}: twice does no harm");
+        }
+    }
+}
+
+#[test]
+fn one_transaction_found_in_two_partitions_is_one() {
+    let mut coordinator = CoordinatorState::load(loaded(), &settings(), now(0));
+    let producer = Producer { id: 1, epoch: 4 };
+    assert_eq!(coordinator.reconcile(producer, P, now(7)), Reconciled::Reopened);
+    assert_eq!(coordinator.reconcile(producer, Q, now(7)), Reconciled::Reopened);
+    coordinator.commit();
+    let (_, _, ongoing) = coordinator.open_transactions().find(|(_, txn, _)| txn.producer == producer).unwrap();
+    assert_eq!(ongoing.parts.len(), 2);
+    assert_eq!(coordinator.timer_deadline(&Timer::Txn("empty".into())), Some(507));
+}
+
+#[test]
+fn a_partition_is_known_as_transactional_with_the_first_add() {
+    let mut bench = Bench::new();
+    let a = bench.init("a");
+    let id = TransactionalId::from("a");
+    let claimed = TxnClaim { id: &id, producer: a };
+    let parts = Addition::Parts(BTreeSet::from([P]));
+    let first = bench.coordinator.add_to_txn(claimed, &parts, now(0)).unwrap();
+    assert!(first.first_ever == [P] && bench.coordinator.rows().changes().any(|(key, _)| *key == RowKey::Part(P)));
+    bench.coordinator.commit();
+    let number = first.number;
+    let seq = bench.decide("a", number, Outcome::Abort).unwrap();
+    bench.pay(seq);
+    let later = bench.coordinator.add_to_txn(claimed, &parts, now(0)).unwrap();
+    assert!(later.first_ever.is_empty() && later.number > number);
+}
+
+/// Its one marker could not be written to a damaged partition; the id went on meanwhile.
+#[test]
+fn a_decision_that_its_id_has_left_behind_holds_no_offset_after_a_start() {
+    let mut bench = Bench::new();
+    let a = bench.init("a");
+    let one = bench.add("a", a, &[P, Q], &["g"]);
+    bench.stage("a", a, "g", (Q, 7));
+    let first = bench.decide("a", one, Outcome::Commit).unwrap();
+    bench.coordinator.set_marker_state(first, Q, MarkerState::Synced);
+    bench.coordinator.set_marker_state(first, P, MarkerState::Parked);
+    assert!(bench.coordinator.complete_if_ready(first, now(10_000)));
+    bench.coordinator.commit();
+    assert!(!bench.is_unstable("g", Q));
+    bench.ms = 10_000;
+    let two = bench.add("a", a, &[P], &[]);
+    let second = bench.decide("a", two, Outcome::Abort).unwrap();
+    let owed: Vec<_> = bench.coordinator.pending_decisions().map(|(seq, owed)| (seq, owed.clone())).collect();
+    let txn = bench.coordinator.txns.get(&TransactionalId::from("a")).unwrap().clone();
+    let offsets = bench.coordinator.offsets.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+    let loaded = LoadedRows { pending_markers: owed, txns: vec![("a".into(), txn)], offsets, ..LoadedRows::default() };
+    let mut again = CoordinatorState::load(loaded, &settings(), now(0));
+    for seq in [first, second] {
+        for part in [P, Q] {
+            again.set_marker_state(seq, part, MarkerState::Synced);
+        }
+        again.complete_if_ready(seq, now(0));
+        again.remove_pending_markers(seq);
+    }
+    again.commit();
+    assert_eq!(again.pending_decisions().count(), 0);
+    assert_eq!(again.pending_offsets(), 0, "nothing is owed, and the offset waits for ever");
+}

@@ -1,0 +1,67 @@
+//! When a change of ACLs is published and answered, and what a crash or a full disk leaves of it.
+
+use super::Harness;
+use super::build::HarnessOptions;
+use super::store::DbMode;
+use crate::engine::Refusal;
+use crate::engine::access::tests::acl;
+use crate::engine::access::{AclFilter, Principal};
+use crate::runtime::access::AccessChange;
+use crate::runtime::coordinator::FlushLevel;
+use crate::runtime::messages::{Command, CoordinatorMessage};
+use crate::store::mem_disk::PowerCut;
+
+fn create(topics: &[&str]) -> Command {
+    let acls = topics.iter().map(|topic| acl(&format!("deny a Read topic {topic}"))).collect();
+    Command::ChangeAccess(Principal::operator(), AccessChange::CreateAcls(acls))
+}
+
+fn topics(harness: &Harness) -> Vec<&str> {
+    harness.owner.as_ref().unwrap().state.access().acls().map(|acl| acl.name.as_str()).collect()
+}
+
+#[test]
+fn a_change_is_flushed_then_published_then_answered() {
+    let mut harness = Harness::new(HarnessOptions::default());
+    // The repeat writes nothing, but its answer rests on the first commit.
+    let asked = [(); 2].map(|()| {
+        let to = harness.send(create(&["t"]));
+        harness.turn_coordinator();
+        to
+    });
+    assert!(!harness.happened("access") && !harness.happened("answer"));
+    harness.write_queued();
+    for to in asked {
+        assert!(harness.when("access: 1 ACLs") < harness.when(&format!("answer {}", to.0)));
+    }
+    harness.send(create(&["unanswered"]));
+    harness.turn_coordinator();
+    harness.cut_and_restart(PowerCut::LoseAll, 0);
+    assert_eq!(topics(&harness), ["t"]);
+}
+
+#[test]
+fn a_change_needs_the_disk_whatever_the_durability() {
+    let mut harness = Harness::new(HarnessOptions::default());
+    let delete = Command::ChangeAccess(Principal::operator(), AccessChange::DeleteAcls(vec![AclFilter::default()]));
+    for (command, needs) in
+        [(create(&["t"]), FlushLevel::Disk), (delete.clone(), FlushLevel::Disk), (delete, FlushLevel::Configured)]
+    {
+        let request = CoordinatorMessage::Request(harness.next_reply_to(), command);
+        assert_eq!(harness.owner.as_mut().unwrap().turn(vec![request], harness.now).unwrap().needs, needs);
+    }
+}
+
+#[test]
+fn a_change_that_finds_no_room_leaves_no_trace() {
+    let mut harness = Harness::new(HarnessOptions::default());
+    harness.fake().set(DbMode::FullAbove(1));
+    let large = harness.send(create(&["a", "b"]));
+    harness.send(create(&["c"]));
+    harness.run_until_idle();
+    assert_eq!(harness.status(large), Err(Refusal::KafkaStorageError));
+    assert!(harness.happened("access: 1 ACLs"));
+    assert_eq!(topics(&harness), ["c"]);
+    harness.kill_and_restart();
+    assert_eq!(topics(&harness), ["c"]);
+}

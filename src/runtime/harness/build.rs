@@ -1,0 +1,361 @@
+//! Starts a harness: the first time, and after every end.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::store::{Buggy, FakeDb};
+use super::{Db, Harness, HarnessPartition};
+use crate::clock::Clock;
+use crate::config::{Config, Durability};
+use crate::engine::batch::check::TimestampType;
+use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, Replication, Topic};
+use crate::engine::coordinator::CoordinatorState;
+use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::log::{Incarnations, Retention, SegmentSettings};
+use crate::engine::{Now, PartitionId, TopicId, group};
+use crate::metrics::Metrics;
+use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
+use crate::runtime::events::Events;
+use crate::runtime::group_commit::{CommitStorage, FlushRows, GroupCommit};
+use crate::runtime::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMessage};
+use crate::runtime::partition::load::PartitionSource;
+use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
+use crate::runtime::partitions::Partitions;
+use crate::runtime::recovery::PartitionRecovery;
+use crate::store::StoreError;
+use crate::store::disk::Disk;
+use crate::store::journal::{self, Journal, JournaledRows, OpenedJournal};
+use crate::store::log::remove_leftovers;
+use crate::store::mem_disk::MemDisk;
+use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, WalFile};
+#[cfg(test)]
+use crate::store::os_disk::OsDisk;
+use crate::store::space::{Space, SpaceLimits};
+
+/// How a harness is made.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct HarnessOptions {
+    pub(crate) durability: Durability,
+    /// With 0 the journal has no files.
+    pub(crate) journal_bytes: u64,
+    pub(crate) id_expiration_ms: i64,
+    pub(crate) segment_bytes: u32,
+    pub(crate) checkpoint_bytes: u64,
+    pub(crate) limits: SpaceLimits,
+}
+
+impl Default for HarnessOptions {
+    fn default() -> Self {
+        Self {
+            durability: Durability::Strict,
+            journal_bytes: 1 << 20,
+            id_expiration_ms: 604_800_000,
+            segment_bytes: 1 << 20,
+            checkpoint_bytes: CHECKPOINT_BYTES,
+            limits: SpaceLimits::OFF,
+        }
+    }
+}
+
+impl Harness {
+    /// A harness whose coordinator writes into memory.
+    pub(crate) fn new(how: HarnessOptions) -> Self {
+        Self::on(how, Db::Fake(FakeDb::default()))
+    }
+
+    /// A harness whose coordinator writes into SQLite, in a directory of its own.
+    #[cfg(test)]
+    pub(crate) fn on_sqlite(how: HarnessOptions) -> Self {
+        let root = Arc::new(tempfile::tempdir().unwrap());
+        let (_, _, wal) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), 0).unwrap();
+        Self::on(how, Db::Real { root, wal })
+    }
+
+    pub(crate) fn on(how: HarnessOptions, db: Db) -> Self {
+        Self::on_disk(how, db, MemDisk::default())
+    }
+
+    /// A harness that starts from what is on a disk.
+    pub(crate) fn on_disk(how: HarnessOptions, db: Db, disk: MemDisk) -> Self {
+        let mut harness = Self {
+            now: Now { mono_ms: 0, wall_ms: 1_700_000_000_000 },
+            options: how,
+            incarnation: -1,
+            part_settings: part_settings(&how, &Incarnations::up_to(0), &disk),
+            disk,
+            db,
+            owner: None,
+            group: None,
+            written: 0,
+            parts: BTreeMap::new(),
+            catalog: Arc::new(Catalog::of(Vec::new())),
+            inbox: VecDeque::new(),
+            request_count: 0,
+            replies: BTreeMap::new(),
+            trace: Vec::new(),
+            tracing: true,
+            broken: None,
+            coordinator_turns: 0,
+            overdue_turns: 0,
+        };
+        harness.start(true);
+        harness
+    }
+
+    /// Starts from what the store and the disk hold, as the server does. A start that fails leaves the harness broken.
+    pub(crate) fn start(&mut self, clean: bool) {
+        self.incarnation += 1;
+        // The monotonic clock's zero is the process's start.
+        self.now.mono_ms = 0;
+        self.broken = None;
+        self.owner = None;
+        self.inbox.clear();
+        self.parts.clear();
+        self.group = None;
+        self.written = 0;
+        if let Err(error) = self.try_start(clean) {
+            self.fail(&error.to_string());
+        }
+        // A start goes on after a failed read, so it can return without noticing.
+        self.lost_power();
+    }
+
+    fn try_start(&mut self, clean: bool) -> Result<(), StoreError> {
+        let space = Arc::new(Space::new(Arc::new(self.disk.clone()), self.options.limits));
+        let (mut store, OpenedJournal { journal, rows, logs }, boot) = self.open_store(clean, &space)?;
+        let (starts, clean) = (boot.starts, boot.clean);
+        self.incarnation = starts.current();
+        let settings = coordinator_settings(&self.options, self.incarnation);
+        let mut coordinator = CoordinatorState::load(rows, &settings.groups, self.now);
+        let (disk, durability) = (Arc::new(self.disk.clone()), self.options.durability);
+        let storage = CommitStorage { disk, space, flush_rows: self.rows_flusher(), durability };
+        self.part_settings = settings_with(&self.options, &starts, journal, storage);
+        self.catalog = Arc::clone(coordinator.stored_catalog());
+        let dirs = |topic: &Arc<Topic>| {
+            let (name, id, count) = (topic.name.clone(), topic.id, topic.parts.len());
+            (0..count).map(move |index| (format!("{name}-{index}"), id))
+        };
+        let known: BTreeMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
+        remove_leftovers(&self.disk, &starts, &known)?;
+        let partitions = Partitions::new(self.part_settings.clone(), Clock::manual(self.now.wall_ms));
+        let (disk, how, catalog) = (self.disk.clone(), self.options, Arc::clone(&self.catalog));
+        let of = |_: PartitionId, row: &PartitionRow| {
+            source(&disk, &how, &catalog, row).map(|source| PartitionSource { clean, ..source })
+        };
+        PartitionRecovery {
+            coordinator: &mut coordinator,
+            settings: &self.part_settings,
+            clean,
+            source: &of,
+            replayed: &logs,
+            now: self.now,
+        }
+        .run(&partitions)?;
+        if !coordinator.rows().is_empty() {
+            store.commit(coordinator.rows())?;
+            self.sync_rows()?;
+        }
+        coordinator.commit();
+        self.written = store.written();
+        let part = |(part, (shared, place))| {
+            (part, HarnessPartition { lifecycle: place, shared, mailbox: VecDeque::new(), sync: None })
+        };
+        self.parts = partitions.into_lifecycles().into_iter().map(part).collect();
+        let events = self.part_settings.events.clone();
+        self.owner = Some(Coordinator::new(coordinator, store, settings, events));
+        Ok(())
+    }
+
+    /// The coordinator's store, what the replay found, and what is known of this start and the end before.
+    fn open_store(
+        &mut self,
+        clean: bool,
+        space: &Space,
+    ) -> Result<(Box<dyn CoordinatorStore>, OpenedJournal, Boot), StoreError> {
+        let starts = Incarnations::up_to(self.incarnation);
+        let boot =
+            Boot { starts, clean, found: DirContents::Data, cluster_id: String::new(), cache: CacheTrust::Verified };
+        let wall_ms = self.now.wall_ms;
+        let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
+        let bytes = if self.options.durability == Durability::Strict { self.options.journal_bytes } else { 0 };
+        let replay = |store: &mut dyn JournaledRows| journal::start(&disk, space, store, new_journal_id(), bytes);
+        Ok(match &mut self.db {
+            Db::Fake(db) => (Box::new(db.clone()), replay(db)?, boot),
+            #[cfg(test)]
+            Db::Real { root, wal } => {
+                let (mut meta, _, fresh) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), wall_ms)?;
+                *wal = fresh;
+                let started = replay(&mut meta)?;
+                (Box::new(meta), started, boot)
+            }
+            Db::Simulated { mount, wal } => {
+                let root = mount(&self.disk);
+                let (mut meta, boot, fresh) = open_meta(self.disk.clone(), &root, wall_ms)?;
+                *wal = Some(fresh);
+                let started = replay(&mut meta)?;
+                (Buggy::or_sound(Box::new(meta)), started, boot)
+            }
+        })
+    }
+
+    /// Debts in the store, as the next start would find them. For a harness that was stopped.
+    pub(crate) fn stored_decisions(&mut self) -> Result<usize, StoreError> {
+        let (_, started, _) = self.open_store(true, &Arc::clone(&self.part_settings.space))?;
+        Ok(started.rows.pending_markers.len())
+    }
+
+    /// The store's own files are flushed, and nobody is told.
+    pub(crate) fn sync_rows(&self) -> Result<(), StoreError> {
+        self.rows_flusher()()
+    }
+
+    fn rows_flusher(&self) -> FlushRows {
+        let wal = match &self.db {
+            Db::Fake(db) => {
+                let db = db.clone();
+                return Box::new(move || {
+                    db.flush();
+                    Ok(())
+                });
+            }
+            #[cfg(test)]
+            Db::Real { wal, .. } => wal.clone(),
+            Db::Simulated { wal, .. } => wal.clone().expect("an open store"),
+        };
+        Box::new(move || wal.sync())
+    }
+
+    /// Stops as the server does: whoever waits is sent away, logs are closed, the store is marked clean.
+    pub(crate) fn stop(&mut self) {
+        self.deliver(Outgoing::Coordinator(CoordinatorMessage::PrepareStop));
+        self.run_until_idle();
+        let parts: Vec<PartitionId> = self.parts.keys().copied().collect();
+        for part in parts {
+            if self.parts.get(&part).is_some_and(|entry| !entry.lifecycle.is_unloaded()) {
+                self.deliver(Outgoing::Partition(part, PartitionMessage::Close));
+            }
+        }
+        self.run_until_idle();
+        self.deliver(Outgoing::Coordinator(CoordinatorMessage::Stop));
+        self.run_until_idle();
+        self.write_queued();
+        self.settle();
+        if self.broken.is_some() {
+            return;
+        }
+        let closed = self.owner.take().map(|owner| owner.into_store().close());
+        // A store that is not on the harness's disk cannot remove the journal's files itself.
+        let remove =
+            |()| if matches!(self.db, Db::Simulated { .. }) { Ok(()) } else { journal::remove_files(&self.disk) };
+        if let Some(Err(error)) = closed.map(|closed| closed.and_then(remove)) {
+            self.fail(&error.to_string());
+        }
+    }
+}
+
+/// The number of a start would not do, because starts within one second share it. All ids take the same room in SQLite, so a
+/// run does not depend on which ones it gets.
+fn new_journal_id() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(1 << 62);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+fn open_meta(disk: impl Disk + 'static, root: &Path, wall_ms: i64) -> Result<(Meta, Boot, WalFile), StoreError> {
+    let disk: Arc<dyn Disk> = Arc::new(disk);
+    Meta::open(&disk, root, ("cluster", wall_ms))
+}
+
+fn log_settings(how: &HarnessOptions) -> SegmentSettings {
+    SegmentSettings {
+        segment_bytes: how.segment_bytes,
+        segment_index_bytes: 10 << 20,
+        index_interval_bytes: 4096,
+        segment_ms: i64::MAX,
+    }
+}
+
+/// As a topic keeps its logs that is set to this retention.
+pub(crate) fn log_config(how: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
+    PartitionConfig { log: log_settings(how), timestamp_type: TimestampType::CreateTime, retention }
+}
+
+pub(crate) fn source(
+    disk: &MemDisk,
+    how: &HarnessOptions,
+    catalog: &Catalog,
+    row: &PartitionRow,
+) -> Option<PartitionSource> {
+    let topic = catalog.topic_by_id(row.topic)?;
+    Some(PartitionSource {
+        disk: Arc::new(disk.clone()),
+        dir: PathBuf::from(format!("{}-{}", topic.name, row.index)),
+        topic: Arc::clone(topic),
+        row: *row,
+        log: log_settings(how),
+        clean: true,
+        timestamp_type: TimestampType::CreateTime,
+        retention: None,
+        durable_end: 0,
+        replay_error: None,
+    })
+}
+
+/// Settings for partitions that have neither a journal nor a coordinator.
+pub(crate) fn part_settings(how: &HarnessOptions, starts: &Incarnations, disk: &MemDisk) -> PartitionSettings {
+    let disk: Arc<dyn Disk> = Arc::new(disk.clone());
+    let space = Arc::new(Space::new(Arc::clone(&disk), how.limits));
+    let storage = CommitStorage { disk, space, flush_rows: Box::new(|| Ok(())), durability: how.durability };
+    settings_with(how, starts, Journal::default(), storage)
+}
+
+fn settings_with(
+    how: &HarnessOptions,
+    starts: &Incarnations,
+    journal: Journal,
+    storage: CommitStorage,
+) -> PartitionSettings {
+    let space = Arc::clone(&storage.space);
+    PartitionSettings {
+        incarnation: starts.current(),
+        starts: starts.clone(),
+        durability: how.durability,
+        producer_expiration_ms: 86_400_000,
+        max_producer_ids: 0,
+        checks_ownership: false,
+        checkpoint_bytes: how.checkpoint_bytes,
+        unverified: Arc::default(),
+        commits: Arc::new(GroupCommit::new(journal, storage, Clock::manual(0), METRICS.with(Arc::clone))),
+        events: Events::new(METRICS.with(Arc::clone)),
+        space,
+        backups: Arc::default(),
+    }
+}
+
+thread_local! {
+    /// Nobody reads them; to make them takes longer than to start a harness.
+    static METRICS: Arc<Metrics> = Arc::new(Metrics::new(&Config::builtin(), &[]).expect("no topic is named"));
+}
+
+pub(crate) fn coordinator_settings(how: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
+    CoordinatorSettings {
+        incarnation,
+        max_timeout_ms: 900_000,
+        id_expiration_ms: how.id_expiration_ms,
+        offsets_retention_ms: 604_800_000,
+        upkeep_ms: 60_000,
+        groups: group::GroupConfig {
+            min_session_timeout_ms: 6_000,
+            max_session_timeout_ms: 1_800_000,
+            initial_rebalance_delay_ms: 0,
+            max_size: 1_000,
+        },
+        topics: Defaults {
+            partitions: 1,
+            node_id: 1,
+            replication: Replication::Refuse,
+            levels: BrokerLevels::default(),
+        },
+    }
+}

@@ -1,0 +1,99 @@
+//! The steps that bring things to disk: what the journal's two threads and the pool's flushes do in the broker.
+
+use std::sync::Arc;
+
+use super::Harness;
+use crate::engine::PartitionId;
+use crate::runtime::group_commit::GroupCommit;
+use crate::store::StoreError;
+use crate::store::journal::FILES;
+
+impl Harness {
+    pub(crate) fn commits(&self) -> &GroupCommit {
+        &self.part_settings.commits
+    }
+
+    /// Whether the journal's writer has work that cannot wait.
+    pub(crate) fn is_group_due(&self) -> bool {
+        self.group.is_some() || self.commits().idle_at().is_none()
+    }
+
+    /// The writer takes a group unless it has one, so later entries go into the next. Says whether it has one now.
+    pub(crate) fn take_group(&mut self) -> bool {
+        if self.group.is_none() {
+            self.group = self.commits().next_group();
+        }
+        self.group.is_some()
+    }
+
+    /// The group that was taken, or else the next one, reaches the disk. A full journal is settled first.
+    pub(crate) fn write_group(&mut self) {
+        if !self.take_group() && self.commits().has_queued() {
+            self.settle();
+            assert!(self.take_group() || self.broken.is_some(), "the journal is settled and still takes no group");
+        }
+        let Some(group) = self.group.take().filter(|_| self.broken.is_none()) else { return };
+        let mut outbox = Vec::new();
+        let written = self.commits().write(&group, &mut Vec::new(), |left| outbox.extend(left));
+        if self.survives(written) {
+            self.record(|| format!("group {}", group.last_entry));
+            outbox.into_iter().for_each(|outgoing| self.deliver(outgoing));
+        }
+    }
+
+    /// All entries reach the disk, including those that nobody waits for.
+    pub(crate) fn write_queued(&mut self) {
+        while self.broken.is_none() && (self.group.is_some() || self.commits().has_queued()) {
+            self.write_group();
+        }
+    }
+
+    /// The files of all groups written so far are flushed.
+    pub(crate) fn settle(&mut self) {
+        if self.broken.is_none() && self.survives(self.commits().settle()) {
+            self.record(|| "settle".to_owned());
+        }
+    }
+
+    /// The idle half of the journal grows by one step, if it should.
+    pub(crate) fn extend(&mut self) {
+        if self.broken.is_some() {
+            return;
+        }
+        let tried = self.commits().extend();
+        let is_full = tried.as_ref().is_err_and(|error| is_journal_full(&error.to_string()));
+        assert!(!is_full, "a half that cannot grow must stay as it is: {tried:?}");
+        if !matches!(tried, Ok(false)) && self.survives(tried.map(drop)) {
+            self.record(|| "extend".to_owned());
+        }
+    }
+
+    /// A partition's own file is flushed, if it has an append that the journal did not take.
+    pub(crate) fn sync_part(&mut self, part: PartitionId) {
+        let Some(entry) = self.parts.get_mut(&part).filter(|_| self.broken.is_none()) else { return };
+        let Some(syncing) = entry.sync.take() else { return };
+        let (shared, mut outbox) = (Arc::clone(&entry.shared), Vec::new());
+        if !self.survives(syncing.job.run()) {
+            return;
+        }
+        let next = self.commits().flushed(&shared, &syncing, &mut outbox);
+        self.parts.get_mut(&part).expect("a partition").sync = next;
+        self.record(|| format!("sync {} published {:?}", part.0, shared.published()));
+        outbox.into_iter().for_each(|outgoing| self.deliver(outgoing));
+    }
+
+    /// Whether the process is still running after a step with this result.
+    fn survives(&mut self, result: Result<(), StoreError>) -> bool {
+        if let Err(error) = result {
+            self.fail(&error.to_string());
+            return false;
+        }
+        !self.lost_power()
+    }
+}
+
+/// Whether a process ended because a write to the journal found no room. Only a copy-on-write file system refuses an
+/// overwrite, and the entries cannot be taken back then.
+pub(crate) fn is_journal_full(why: &str) -> bool {
+    FILES.iter().any(|name| why.contains(name)) && why.to_lowercase().contains("space")
+}

@@ -1,0 +1,265 @@
+//! Files and the rows that speak of them: names that are given again, directories left behind, points that are old.
+
+use std::path::{Path, PathBuf};
+
+use super::build::{HarnessOptions, part_settings, source};
+use super::store::FakeDb;
+use super::{Db, Harness};
+use crate::clock::Clock;
+use crate::engine::batch::CodecBudget;
+use crate::engine::log::Incarnations;
+use crate::engine::log::epochs::partition_metadata;
+use crate::engine::{PartitionId, Refusal, TopicId};
+use crate::runtime::messages::{Outgoing, PartitionMessage};
+use crate::runtime::partition::published::Availability;
+use crate::runtime::partitions::Partitions;
+use crate::store::disk::Disk;
+use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::journal::FILES;
+use crate::store::mem_disk::PowerCut;
+
+/// Not the id that a harness gives a topic of its own accord.
+const AGAIN: TopicId = TopicId([9; 16]);
+
+fn harness_with(topics: &[&str]) -> (Harness, Vec<PartitionId>) {
+    let mut harness = Harness::new(HarnessOptions::default());
+    let parts = topics.iter().map(|name| harness.topic(name, 1)[0]).collect();
+    (harness, parts)
+}
+
+impl Harness {
+    pub(super) fn plain(&mut self, value: &str, part: PartitionId) -> Result<i64, Refusal> {
+        let to = self.send_plain(value, part);
+        self.run_until_idle();
+        self.produced(to).map(|produced| produced.base_offset)
+    }
+
+    pub(super) fn delete(&mut self, name: &str) {
+        self.send_delete(name);
+        self.run_until_idle();
+    }
+
+    /// The topic is deleted, and its directories stay.
+    fn delete_without_files(&mut self, name: &str) {
+        self.disk.faults().add(Rule::always(Operation::Rename, &format!("{name}-"), Fault::Io));
+        self.delete(name);
+        self.disk.faults().clear();
+    }
+
+    pub(super) fn close(&mut self, part: PartitionId) {
+        self.deliver(Outgoing::Partition(part, PartitionMessage::Close));
+        self.run_until_idle();
+    }
+
+    fn clean_restart(&mut self) {
+        self.start(true);
+    }
+
+    fn metadata(&self, dir: &str) -> Option<String> {
+        let content = self.disk.content(&Path::new(dir).join("partition.metadata")).ok()?;
+        String::from_utf8(content).ok()
+    }
+
+    fn has(&self, dir: &str) -> bool {
+        self.disk.exists(Path::new(dir)).unwrap()
+    }
+
+    pub(super) fn availability(&mut self, part: PartitionId) -> Availability {
+        self.load(part);
+        self.published(part).availability
+    }
+}
+
+#[test]
+fn a_topic_made_again_does_not_get_the_old_ones_records() {
+    for restart in [false, true] {
+        let (mut harness, parts) = harness_with(&["t"]);
+        assert_eq!(harness.plain("old", parts[0]), Ok(0));
+        harness.delete_without_files("t");
+        assert!(harness.has("t-0"));
+        let again = harness.topic_as(AGAIN, "t", 1)[0];
+        if restart {
+            harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
+        }
+        assert_eq!(harness.plain("new", again), Ok(0), "restart {restart}");
+        assert_eq!(harness.metadata("t-0"), Some(partition_metadata(AGAIN)));
+        harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
+        harness.load(again);
+        assert_eq!(harness.read(again, false).len(), 1);
+    }
+}
+
+#[test]
+fn a_drop_that_comes_late_leaves_the_new_topics_files_alone() {
+    for loaded in [false, true] {
+        let (mut harness, parts) = harness_with(&["t"]);
+        if loaded {
+            assert_eq!(harness.plain("old", parts[0]), Ok(0));
+        }
+        let mut old = harness.parts.remove(&parts[0]).unwrap();
+        harness.delete("t");
+        let again = harness.topic_as(AGAIN, "t", 1)[0];
+        assert_eq!(harness.plain("new", again), Ok(0), "loaded {loaded}");
+        old.lifecycle.turn(vec![PartitionMessage::Drop], harness.now).expect("dropped");
+        assert_eq!(harness.metadata("t-0"), Some(partition_metadata(AGAIN)), "loaded {loaded}");
+        assert_eq!(harness.plain("new", again), Ok(1));
+        harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
+        harness.load(again);
+        assert_eq!(harness.read(again, false).len(), 2, "loaded {loaded}");
+    }
+}
+
+#[test]
+fn a_partition_that_was_never_used_makes_no_files_when_its_topic_is_deleted() {
+    let (mut harness, _) = harness_with(&["t"]);
+    harness.delete("t");
+    assert!(!harness.has("t-0"));
+    assert_eq!(harness.disk.list(Path::new("")).unwrap(), FILES);
+}
+
+#[test]
+fn a_damaged_partitions_files_go_with_its_topic() {
+    let (mut harness, parts) = harness_with(&["t"]);
+    assert_eq!(harness.plain("old", parts[0]), Ok(0));
+    harness.close(parts[0]);
+    harness.disk.damage(Path::new("t-0/00000000000000000000.log"), |bytes| bytes.truncate(10)).unwrap();
+    harness.clean_restart();
+    assert_eq!(harness.availability(parts[0]), Availability::Damaged);
+    harness.delete("t");
+    assert!(!harness.has("t-0"));
+}
+
+#[test]
+fn a_log_with_a_point_that_names_another_topic_is_damaged_and_left_alone() {
+    let (mut harness, parts) = harness_with(&["t"]);
+    assert_eq!(harness.plain("a", parts[0]), Ok(0));
+    harness.close(parts[0]);
+    let path = Path::new("t-0/partition.metadata");
+    harness.disk.damage(path, |bytes| *bytes = partition_metadata(AGAIN).into_bytes()).unwrap();
+    for lost in [false, true] {
+        harness.start(true);
+        if lost {
+            harness.disk.damage(path, Vec::clear).unwrap();
+        }
+        let wanted = if lost { Availability::Open } else { Availability::Damaged };
+        assert_eq!(harness.availability(parts[0]), wanted, "lost {lost}");
+    }
+    assert_ne!(harness.metadata("t-0"), Some(partition_metadata(AGAIN)), "written anew");
+    assert_eq!(harness.read(parts[0], false).len(), 1);
+}
+
+#[test]
+fn a_start_removes_what_deleted_topics_left() {
+    let (mut harness, parts) = harness_with(&["t", "u"]);
+    for part in &parts {
+        assert_eq!(harness.plain("a", *part), Ok(0));
+    }
+    let condemned = format!("v-0.{:032x}-delete", 5);
+    for dir in [condemned.as_str(), "w-0", "x-delete", "y"] {
+        harness.disk.create_dir(Path::new(dir)).unwrap();
+    }
+    harness.delete_without_files("t");
+    harness.kill_and_restart();
+    for (dir, stays) in
+        [("t-0", false), ("u-0", true), (condemned.as_str(), false), ("w-0", true), ("x-delete", true), ("y", true)]
+    {
+        assert_eq!(harness.has(dir), stays, "{dir}");
+    }
+    harness.load(parts[1]);
+    assert_eq!(harness.read(parts[1], false).len(), 1);
+}
+
+#[test]
+fn rows_that_were_lost_take_no_logs_with_them() {
+    let (mut harness, parts) = harness_with(&["t", "u"]);
+    for part in &parts {
+        assert_eq!(harness.plain("a", *part), Ok(0));
+    }
+    harness.db = Db::Fake(FakeDb::default());
+    harness.kill_and_restart();
+    assert!(harness.has("t-0") && harness.has("u-0"), "no topic is known");
+    harness.topic("t", 1);
+    harness.incarnation = -1;
+    harness.kill_and_restart();
+    assert!(harness.has("u-0"), "written by this start or a later one");
+}
+
+#[test]
+fn rows_older_than_the_log_are_told() {
+    let (mut harness, parts) = harness_with(&["t"]);
+    let older = harness.fake().after_cut(harness.fake().may_keep().1);
+    harness.kill_and_restart();
+    assert_eq!(harness.plain("a", parts[0]), Ok(0));
+    (harness.db, harness.incarnation) = (super::Db::Fake(older), -1);
+    harness.kill_and_restart();
+    assert_eq!(harness.availability(parts[0]), Availability::Damaged);
+    let place = &harness.parts.get(&parts[0]).unwrap().lifecycle;
+    let why = "t-0: written by start 1, which meta.db does not know: meta.db is older than the logs; restore the newer \
+               one; nothing of it is served";
+    assert_eq!(place.why_damaged(), Some(why));
+}
+
+#[test]
+fn the_largest_timestamp_is_known_after_a_stop_in_order() {
+    let (mut harness, parts) = harness_with(&["t"]);
+    let p = parts[0];
+    for _ in 0..3 {
+        harness.plain("a", p).expect("produced");
+    }
+    let largest = |harness: &Harness| {
+        let reader = harness.parts.get(&p).unwrap().shared.reader().expect("loaded");
+        reader.max_timestamp(0..3, CodecBudget::MAX).unwrap().found()
+    };
+    let before = largest(&harness);
+    assert!(before.is_some());
+    harness.close(p);
+    harness.clean_restart();
+    harness.load(p);
+    assert_eq!(largest(&harness), before, "T-522");
+}
+
+#[test]
+fn a_reload_begins_at_the_latest_recovery_point() {
+    let (mut harness, parts) = harness_with(&["t"]);
+    let p = parts[0];
+    assert_eq!(harness.plain("a", p), Ok(0));
+    harness.close(p);
+    // Below the point nothing is verified again: a sum that is wrong there is not met.
+    harness.disk.damage(Path::new("t-0/00000000000000000000.log"), |bytes| bytes[20] ^= 0xff).unwrap();
+    harness.disk.faults().add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
+    assert_eq!(harness.plain("b", p), Err(Refusal::KafkaStorageError));
+    harness.disk.faults().clear();
+    assert_eq!(harness.plain("b", p), Ok(1));
+}
+
+#[test]
+fn reasons_are_listed_without_a_look_at_the_partitions() {
+    let (harness, parts) = harness_with(&["t"]);
+    let partitions =
+        Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
+    let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
+    let source = source(&harness.disk, &harness.options, &harness.catalog, &row).unwrap();
+    assert_eq!(source.dir, PathBuf::from("t-0"));
+    partitions.add_damaged(parts[0], "why".to_owned(), source);
+    assert_eq!((partitions.damaged(), partitions.damages()), (1, vec!["why; nothing of it is served".to_owned()]));
+    partitions.remove(&parts);
+    assert_eq!((partitions.damaged(), partitions.damages()), (0, Vec::new()));
+}
+
+#[test]
+fn a_partition_on_its_way_out_is_away_before_another_is_opened() {
+    let (mut harness, parts) = harness_with(&["t"]);
+    assert_eq!(harness.plain("a", parts[0]), Ok(0));
+    let partitions =
+        Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
+    let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
+    partitions.add(parts[0], source(&harness.disk, &harness.options, &harness.catalog, &row).unwrap());
+    partitions.finish_drops(Path::new("t-0")).unwrap();
+    assert!(harness.has("t-0"), "it is in service");
+    // The message waits: there are no threads here.
+    partitions.remove(&parts);
+    partitions.finish_drops(Path::new("t-1")).unwrap();
+    assert!(harness.has("t-0"), "nobody waits for it who does not want its place");
+    partitions.finish_drops(Path::new("t-0")).unwrap();
+    assert!(!harness.has("t-0"));
+}

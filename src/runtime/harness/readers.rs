@@ -1,0 +1,78 @@
+//! Readers who took a view, and come to the files when these have changed behind it.
+
+use std::sync::Arc;
+
+use super::Harness;
+use super::damaged::aborting;
+use super::retention::small;
+use crate::engine::{Offset, PartitionId, Refusal, TopicId};
+use crate::runtime::readable::{ReadFailure, Readable};
+use crate::store::StoreError;
+use crate::store::disk::Disk;
+use crate::store::log::{LogRead, ReadMode, ReadOutcome};
+
+impl Harness {
+    fn readable(&self, part: PartitionId) -> Readable {
+        Readable::of(part, Arc::clone(&self.parts[&part].shared))
+    }
+}
+
+impl Readable {
+    fn refused<T: std::fmt::Debug>(&self, from: Offset, done: Result<T, StoreError>) -> Refusal {
+        match self.validate_read(from, done) {
+            Err(ReadFailure::Refused(refusal)) => refusal,
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
+fn whoever_reads_what_retention_takes_finds_nothing_wrong_with_the_partition_t_526() {
+    let (mut harness, p) = aborting();
+    let then = harness.readable(p);
+    let (from, end) = (then.published.log_start, then.published.high_watermark);
+    let reader = then.reader().unwrap();
+    assert_eq!(reader.aborted(from, end, ReadMode::Block).unwrap().unwrap().len(), 8);
+    // A reader has looked up the first segment, and finds its files gone when it comes to them.
+    let dir = harness.log_dir(p);
+    for name in harness.disk.list(&dir).unwrap().iter().filter(|name| name.starts_with("00000000000000000000.")) {
+        harness.disk.remove(&dir.join(name)).unwrap();
+    }
+    let aborted = || reader.aborted(from, end, ReadMode::Block);
+    let first = aborted();
+    assert!(matches!(first, Err(StoreError::Damaged(_))), "the index is gone: {first:?}");
+    let second = aborted();
+    assert!(matches!(then.validate_read(from, first), Err(ReadFailure::Failed(_))), "and nobody has said that it goes");
+    assert_eq!(harness.delete_records(p, end - 1), Ok(end - 1));
+    assert_eq!(then.refused(from, second), Refusal::OffsetOutOfRange);
+    let here: Result<(), _> = Err(StoreError::Damaged("bits".to_owned()));
+    assert!(matches!(then.validate_read(end - 1, here), Err(ReadFailure::Failed(_))), "what still is to be there");
+}
+
+#[test]
+fn whoever_reads_a_deleted_topic_is_shown_nothing_of_its_successor() {
+    let mut harness = Harness::new(small());
+    let p = harness.topic("t", 1)[0];
+    for value in ["a", "b", "c", "d"] {
+        assert!(harness.plain(value, p).is_ok());
+    }
+    harness.close(p);
+    harness.load(p);
+    let then = harness.readable(p);
+    harness.delete("t");
+    let successor = harness.topic_as(TopicId([7; 16]), "t", 1)[0];
+    for value in ["A", "B", "C", "D"] {
+        assert!(harness.plain(value, successor).is_ok());
+    }
+    let wish = LogRead {
+        from: 0,
+        limit: then.published.high_watermark,
+        max_bytes: 10_000,
+        at_least_one: true,
+        memory_bytes: usize::MAX,
+        mode: ReadMode::Block,
+    };
+    let read = then.reader().unwrap().read(&wish);
+    assert!(matches!(read, Ok(ReadOutcome::Bytes { .. })), "the place is taken: {read:?}");
+    assert_eq!(then.refused(0, read), Refusal::UnknownTopicOrPartition);
+}

@@ -1,0 +1,476 @@
+//! What clients say to a harness, and what they find in it.
+
+#![expect(clippy::wildcard_enum_match_arm, reason = "any other answer fails the test")]
+
+use bytes::Bytes;
+
+use super::build::log_config;
+use super::{Db, FakeDb, Harness};
+use crate::engine::batch::check::TimestampType;
+use crate::engine::batch::samples::{Entry, assemble, encode, header};
+use crate::engine::batch::{Header, marker};
+use crate::engine::catalog::CreateTopic;
+use crate::engine::coordinator::describe::TxnDescription;
+use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
+use crate::engine::log::Retention;
+use crate::engine::txn::{Addition, ConsumerOffset};
+use crate::engine::{
+    GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
+    TransactionalId,
+};
+use crate::runtime::messages::{
+    Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Produced, Reply, StageOffsets,
+    StateQuery, TopicKey,
+};
+use crate::store::log::{LogRead, ReadMode, ReadOutcome};
+use crate::store::meta::CoordinatorStore;
+
+/// One batch, as a reader finds it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ReadBatch {
+    pub(crate) header: Header,
+    /// For a marker, how the transaction ended.
+    pub(crate) marker: Option<Outcome>,
+    /// The records' bytes.
+    pub(crate) payload: Vec<u8>,
+}
+
+pub(crate) fn id(name: &str) -> TransactionalId {
+    TransactionalId::from(name)
+}
+
+pub(crate) fn group(name: &str) -> GroupId {
+    GroupId::from(name)
+}
+
+pub(crate) fn no_member() -> MemberClaim {
+    MemberClaim { generation: -1, member: MemberId::from(""), instance: None }
+}
+
+pub(crate) fn at(offset: Offset) -> ConsumerOffset {
+    ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() }
+}
+
+impl Harness {
+    pub(crate) fn send(&mut self, command: Command) -> ReplyTo {
+        let to = self.next_reply_to();
+        self.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, command)));
+        to
+    }
+
+    pub(crate) fn next_reply_to(&mut self) -> ReplyTo {
+        self.request_count += 1;
+        ReplyTo(self.request_count)
+    }
+
+    pub(crate) fn fake(&self) -> FakeDb {
+        match &self.db {
+            Db::Fake(db) => db.clone(),
+            #[cfg(test)]
+            Db::Real { .. } => panic!("this world writes into SQLite"),
+            Db::Simulated { .. } => panic!("this world writes into SQLite"),
+        }
+    }
+
+    // ---- questions, not yet answered ----
+
+    pub(crate) fn send_init(&mut self, name: &str, timeout_ms: i32) -> ReplyTo {
+        self.send(Command::InitProducer { id: Some(id(name)), timeout_ms, expected: None, client: None })
+    }
+
+    pub(crate) fn send_add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) -> ReplyTo {
+        let addition = Addition::Parts(parts.iter().copied().collect());
+        self.send(Command::Add { id: id(name), producer, addition, client: None })
+    }
+
+    pub(crate) fn send_add_group(&mut self, name: &str, producer: Producer, of: &str) -> ReplyTo {
+        let addition = Addition::Group(group(of));
+        self.send(Command::Add { id: id(name), producer, addition, client: None })
+    }
+
+    pub(crate) fn send_stage(
+        &mut self,
+        name: &str,
+        producer: Producer,
+        of: &str,
+        offset: (PartitionId, Offset),
+    ) -> ReplyTo {
+        let offsets = vec![(offset.0, at(offset.1))];
+        let (id, group, claim) = (id(name), group(of), no_member());
+        self.send(Command::StageOffsets(StageOffsets { id, producer, group, claim, offsets, client: None }))
+    }
+
+    pub(crate) fn send_commit(&mut self, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
+        let (group, claim, offsets) = (group(of), no_member(), vec![(part, at(offset))]);
+        self.send(Command::CommitOffsets(CommitOffsets { group, claim, offsets, retention_ms: None }))
+    }
+
+    pub(crate) fn send_end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> ReplyTo {
+        self.send(Command::EndTxn { id: id(name), producer, outcome, client: None })
+    }
+
+    pub(crate) fn send_verify(&mut self, name: &str, producer: Producer, part: PartitionId) -> ReplyTo {
+        self.send(Command::Verify { id: id(name), producer, part })
+    }
+
+    pub(crate) fn send_delete(&mut self, topic: &str) -> ReplyTo {
+        self.send(Command::DeleteTopics(vec![TopicKey::Name(TopicName::from(topic))]))
+    }
+
+    /// A transactional batch of one record on its way to its partition.
+    pub(crate) fn send_produce(
+        &mut self,
+        name: &str,
+        (producer, sequence): (Producer, i32),
+        part: PartitionId,
+    ) -> ReplyTo {
+        let value = format!("{name} {} {} {sequence}", producer.id, producer.epoch);
+        let header = Header {
+            attributes: 0x10,
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            base_sequence: sequence,
+            ..header(1)
+        };
+        self.send_append(header, Some(name), &value, part)
+    }
+
+    /// A plain batch of one record.
+    pub(crate) fn send_plain(&mut self, value: &str, part: PartitionId) -> ReplyTo {
+        self.send_append(header(1), None, value, part)
+    }
+
+    pub(crate) fn send_append(
+        &mut self,
+        header: Header,
+        name: Option<&str>,
+        value: &str,
+        part: PartitionId,
+    ) -> ReplyTo {
+        let to = self.next_reply_to();
+        let batch = assemble(&header, &encode(&[Entry { value: Some(value.into()), ..Entry::default() }]));
+        let append = Append {
+            to: Some(to),
+            header: Header::read(&batch).expect("a batch"),
+            batch: Bytes::from(batch),
+            id: name.map(id),
+            durable: true,
+            timestamp_type: TimestampType::CreateTime,
+        };
+        self.deliver(Outgoing::Partition(part, PartitionMessage::Append(Box::new(append))));
+        to
+    }
+
+    // ---- answers ----
+
+    pub(crate) fn has_reply(&self, to: ReplyTo) -> bool {
+        self.replies.contains_key(&to)
+    }
+
+    /// The answer, taken away.
+    pub(crate) fn take_reply(&mut self, to: ReplyTo) -> Reply {
+        let answer = self.replies.remove(&to);
+        answer.unwrap_or_else(|| panic!("{to:?} is not answered: {:#?}", self.trace))
+    }
+
+    /// The answer of a request that has nothing to tell but yes or no.
+    pub(crate) fn status(&mut self, to: ReplyTo) -> Result<(), Refusal> {
+        match self.take_reply(to) {
+            Reply::Done => Ok(()),
+            Reply::Refused(refusal) => Err(refusal),
+            other @ (Reply::RefusedAt(..)
+            | Reply::Producer(_)
+            | Reply::Txns(_)
+            | Reply::Group(_)
+            | Reply::Offsets(_)
+            | Reply::Groups(_)
+            | Reply::GroupList(_)
+            | Reply::Progress(_)
+            | Reply::Each(_)
+            | Reply::Created(_)
+            | Reply::Deleted(_)
+            | Reply::Grown(_)
+            | Reply::Changed(_)
+            | Reply::AclsCreated(_)
+            | Reply::AclsDeleted(_)
+            | Reply::UsersAltered(_)
+            | Reply::Gauges(_)
+            | Reply::FoundTxns(..)
+            | Reply::VisibleOffsets(_)
+            | Reply::Reads(_)
+            | Reply::Produced(_)
+            | Reply::Unverified
+            | Reply::Producers(_)
+            | Reply::LogStart(_)
+            | Reply::Reset(_)) => panic!("{to:?}: {other:?}"),
+        }
+    }
+
+    /// The answer of a Produce; a batch whose permission the partition does not know asks the coordinator why, and comes
+    /// again, as at the edge.
+    pub(crate) fn produced(&mut self, to: ReplyTo) -> Result<Produced, Refusal> {
+        match self.take_reply(to) {
+            Reply::Produced(produced) => Ok(produced),
+            Reply::Refused(refusal) | Reply::RefusedAt(refusal, _) => Err(refusal),
+            other => panic!("{to:?}: {other:?}"),
+        }
+    }
+
+    // ---- questions with their answers, the harness coming to rest in between ----
+
+    pub(crate) fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
+        let mut topic_id = [7; 16];
+        topic_id.iter_mut().zip(name.bytes()).for_each(|(to, from)| *to = from);
+        self.topic_as(TopicId(topic_id), name, partitions)
+    }
+
+    pub(crate) fn topic_as(&mut self, topic_id: TopicId, name: &str, partitions: i32) -> Vec<PartitionId> {
+        let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
+        let to = self.send(Command::CreateTopics(vec![(spec, topic_id)]));
+        self.run_until_idle();
+        let Reply::Created(created) = self.take_reply(to) else { panic!("not created") };
+        assert!(created.iter().all(|(_, result)| result.is_ok()), "{created:?}");
+        let topic = self.catalog.topic(name).expect("made").clone();
+        topic.parts.clone()
+    }
+
+    pub(crate) fn init(&mut self, name: &str) -> Producer {
+        self.init_with(name, 60_000)
+    }
+
+    pub(crate) fn init_with(&mut self, name: &str, timeout_ms: i32) -> Producer {
+        let to = self.send_init(name, timeout_ms);
+        self.run_until_idle();
+        self.producer_reply(to).expect("an owner")
+    }
+
+    pub(crate) fn producer_reply(&mut self, to: ReplyTo) -> Result<Producer, Refusal> {
+        match self.take_reply(to) {
+            Reply::Producer(producer) => Ok(producer),
+            Reply::Refused(refusal) => Err(refusal),
+            other => panic!("{to:?}: {other:?}"),
+        }
+    }
+
+    pub(crate) fn add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) {
+        let to = self.send_add(name, producer, parts);
+        self.run_until_idle();
+        self.status(to).expect("added");
+    }
+
+    pub(crate) fn produce(&mut self, name: &str, batch: (Producer, i32), part: PartitionId) -> Offset {
+        let to = self.send_produce(name, batch, part);
+        self.run_until_idle();
+        self.produced(to).expect("produced").base_offset
+    }
+
+    pub(crate) fn stage(&mut self, name: &str, producer: Producer, of: &str, offset: (PartitionId, Offset)) {
+        let added = self.send_add_group(name, producer, of);
+        self.run_until_idle();
+        self.status(added).expect("added");
+        let staged = self.send_stage(name, producer, of, offset);
+        self.run_until_idle();
+        self.status(staged).expect("staged");
+    }
+
+    pub(crate) fn end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> Result<(), Refusal> {
+        let to = self.send_end(name, producer, outcome);
+        self.run_until_idle();
+        self.status(to)
+    }
+
+    pub(crate) fn offset(&mut self, of: &str, part: PartitionId, stable: bool) -> OffsetLookup {
+        let command = Command::FetchOffsets { group: group(of), parts: Some(vec![part]), require_stable: stable };
+        let to = self.send(command);
+        self.run_until_idle();
+        let Reply::Offsets(offsets) = self.take_reply(to) else { panic!("not offsets") };
+        offsets.into_iter().next().expect("one").1
+    }
+
+    pub(crate) fn described(&mut self, name: &str) -> TxnDescription {
+        let to = self.send(Command::Query(StateQuery::Txns(vec![id(name)])));
+        self.run_until_idle();
+        let Reply::Txns(txns) = self.take_reply(to) else { panic!("not transactions") };
+        txns.into_iter().next().expect("one").expect("known")
+    }
+
+    pub(crate) fn group_reply(&mut self, to: ReplyTo) -> GroupReply {
+        match self.take_reply(to) {
+            Reply::Group(answer) => *answer,
+            other => panic!("{to:?}: {other:?}"),
+        }
+    }
+
+    // ---- readers ----
+
+    /// Everything a reader may have, up to what it may have.
+    pub(crate) fn read(&self, part: PartitionId, committed: bool) -> Vec<ReadBatch> {
+        let entry = self.parts.get(&part).expect("a partition");
+        let view = entry.shared.published();
+        if view.high_watermark < 0 {
+            return Vec::new();
+        }
+        let limit = if committed { view.last_stable } else { view.high_watermark };
+        self.read_span(part, view.log_start, limit)
+    }
+
+    /// Every batch from the one that holds `from` on, up to `limit`.
+    pub(crate) fn read_span(&self, part: PartitionId, mut from: Offset, limit: Offset) -> Vec<ReadBatch> {
+        let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
+        let mut found = Vec::new();
+        while from < limit {
+            let wish = LogRead {
+                from,
+                limit,
+                max_bytes: 1 << 20,
+                at_least_one: true,
+                memory_bytes: usize::MAX,
+                mode: ReadMode::Block,
+            };
+            match reader.read(&wish).expect("readable") {
+                ReadOutcome::Bytes { bytes, next_offset } => {
+                    assert!(
+                        next_offset > from,
+                        "bytes missing at {from} below {limit} of {part:?}: {:#?}",
+                        self.tail()
+                    );
+                    split(&bytes, &mut found);
+                    from = next_offset;
+                }
+                ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_) => panic!("nothing at {from}"),
+            }
+        }
+        found
+    }
+
+    /// What a read_committed consumer delivers: no marker, nothing of an aborted transaction.
+    pub(crate) fn read_committed(&self, part: PartitionId) -> Vec<ReadBatch> {
+        let Some(entry) = self.parts.get(&part) else { return Vec::new() };
+        let view = entry.shared.published();
+        if view.high_watermark < 0 {
+            return Vec::new();
+        }
+        self.committed_span(part, view.log_start, view.last_stable)
+    }
+
+    /// As [`read_committed`](Self::read_committed), for one fetch of `from..limit`.
+    pub(crate) fn committed_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
+        let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
+        let aborted = reader.aborted(from, limit, ReadMode::Block).unwrap().expect("in memory");
+        let mut ends = std::collections::BTreeMap::new();
+        let mut delivered = Vec::new();
+        let mut waiting: std::collections::VecDeque<(i64, Offset)> = aborted.into();
+        for found in self.read_span(part, from, limit) {
+            while let Some((producer, first)) = waiting.front().copied()
+                && first <= found.header.base_offset
+            {
+                ends.insert(producer, first);
+                waiting.pop_front();
+            }
+            if found.header.is_control() {
+                if found.marker == Some(Outcome::Abort) {
+                    ends.remove(&found.header.producer_id);
+                }
+            } else if !(found.header.is_transactional() && ends.contains_key(&found.header.producer_id)) {
+                delivered.push(found);
+            }
+        }
+        delivered
+    }
+
+    /// The markers a reader meets: producer, outcome, offset.
+    pub(crate) fn markers(&self, part: PartitionId) -> Vec<(Producer, Outcome, Offset)> {
+        let found = self.read(part, false).into_iter();
+        found
+            .filter_map(|found| {
+                let producer = found.header.producer()?;
+                Some((producer, found.marker?, found.header.base_offset))
+            })
+            .collect()
+    }
+}
+
+pub(crate) fn split(mut bytes: &[u8], found: &mut Vec<ReadBatch>) {
+    while let Some(header) = Header::read(bytes) {
+        let (batch, rest) = bytes.split_at(header.size().expect("a whole batch"));
+        let marker = marker::read(batch).and_then(|marker| marker.outcome);
+        found.push(ReadBatch { header, marker, payload: batch[61..].to_vec() });
+        bytes = rest;
+    }
+}
+
+impl Harness {
+    /// Goes on until a request is answered.
+    pub(crate) fn run_until_reply(&mut self, to: ReplyTo) -> Result<(), Refusal> {
+        while !self.has_reply(to) {
+            assert!(self.step_anything(), "{to:?} is never answered: {:#?}", self.trace);
+        }
+        self.status(to)
+    }
+}
+
+impl Harness {
+    /// Makes `member` the only member of a group; gives its claim.
+    pub(crate) fn member(&mut self, of: &str, member: &str) -> MemberClaim {
+        let joined = self.send_join(of, member);
+        self.run_for(10);
+        let GroupReply::Joined(answer) = self.group_reply(joined) else { panic!("not joined") };
+        let claim = MemberClaim { generation: answer.generation, member: answer.member, instance: None };
+        let assignments = vec![(claim.member.clone(), Bytes::from_static(b"all"))];
+        let sync = SyncRequest { claim: claim.clone(), protocol_type: None, protocol: None, assignments };
+        let synced = self.send(Command::Sync(group(of), sync));
+        self.run_until_idle();
+        assert!(matches!(self.group_reply(synced), GroupReply::Synced(answer) if answer.refusal.is_none()));
+        claim
+    }
+
+    pub(crate) fn send_join(&mut self, of: &str, member: &str) -> ReplyTo {
+        let join = JoinRequest {
+            member: MemberId::from(""),
+            instance: None,
+            client_id: "client".to_owned(),
+            client_host: "/10.0.0.1".to_owned(),
+            session_timeout_ms: 10_000,
+            rebalance_timeout_ms: 60_000,
+            protocol_type: "consumer".to_owned(),
+            protocols: vec![("range".to_owned(), Bytes::new())],
+            version: JoinVersion::V0,
+            fresh_member: MemberId::from(member),
+        };
+        self.send(Command::Join(group(of), Box::new(join)))
+    }
+}
+
+impl Harness {
+    /// Makes it known, on disk, that partitions have been part of transactions.
+    pub(crate) fn warm(&mut self, parts: &[PartitionId]) {
+        let mut db = self.fake();
+        let coordinator = &mut self.owner.as_mut().expect("an owner").state;
+        for part in parts {
+            let row = *coordinator.part(*part).expect("a row");
+            coordinator.put_part(*part, PartitionRow { transactional: true, ..row });
+        }
+        db.commit(coordinator.rows()).expect("room");
+        coordinator.commit();
+        db.flush();
+    }
+}
+
+impl Harness {
+    /// The topic is set to this retention, and a sweep finds that something has expired.
+    pub(crate) fn retain(&mut self, part: PartitionId, retention: Retention) {
+        self.deliver(Outgoing::Partition(
+            part,
+            PartitionMessage::Configure(log_config(&self.options, Some(retention))),
+        ));
+        self.deliver(Outgoing::Partition(part, PartitionMessage::ApplyRetention));
+    }
+
+    /// Opens a partition that was not used since the start.
+    pub(crate) fn load(&mut self, part: PartitionId) {
+        self.deliver(Outgoing::Partition(part, PartitionMessage::Load));
+        self.run_until_idle();
+    }
+}

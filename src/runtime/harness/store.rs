@@ -1,0 +1,254 @@
+//! A coordinator store in memory: says no when it is told to, and loses at a power cut what was not flushed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::engine::catalog::Topic;
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
+use crate::engine::group::GroupRow;
+use crate::engine::txn::end::PendingMarkers;
+use crate::engine::txn::{Ongoing, Txn, TxnState};
+use crate::known_bugs::{Bug, is_in};
+use crate::store::StoreError;
+use crate::store::journal::{JournaledRows, StoredJournal};
+use crate::store::meta::CoordinatorStore;
+
+/// How commits go.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum DbMode {
+    /// They are taken.
+    #[default]
+    Healthy,
+    /// There is no room for any.
+    Full,
+    /// There is no room for commits of more than so many rows.
+    FullAbove(usize),
+    /// It is not known what became of one.
+    Broken,
+}
+
+/// The store; clones are the same one.
+#[derive(Clone, Default)]
+pub(crate) struct FakeDb(Arc<Mutex<Commits>>);
+
+#[derive(Default)]
+struct Commits {
+    /// What stood when the process started.
+    base: BTreeMap<RowKey, RowValue>,
+    /// Commits since.
+    commits: Vec<Rows>,
+    flushed: usize,
+    journal_id: Option<u64>,
+    mood: DbMode,
+    /// Commits that were tried, taken or not.
+    tried: usize,
+}
+
+impl FakeDb {
+    pub(crate) fn set(&self, mood: DbMode) {
+        self.0.lock().mood = mood;
+    }
+
+    pub(crate) fn tried(&self) -> usize {
+        self.0.lock().tried
+    }
+
+    pub(crate) fn flush(&self) {
+        let mut inner = self.0.lock();
+        inner.flushed = inner.commits.len();
+    }
+
+    /// How many of the commits a cut may keep: from the flushed ones to all that were written.
+    pub(crate) fn may_keep(&self) -> (usize, usize) {
+        let inner = self.0.lock();
+        (inner.flushed, inner.commits.len())
+    }
+
+    /// The store as it is found when only the first `kept` commits reached the disk.
+    pub(crate) fn after_cut(&self, kept: usize) -> Self {
+        let inner = self.0.lock();
+        assert!(kept >= inner.flushed, "a flushed commit cannot be lost");
+        let base = rows_after(&inner, kept);
+        Self(Arc::new(Mutex::new(Commits { base, journal_id: inner.journal_id, ..Commits::default() })))
+    }
+
+    /// Every row, as the next start reads it.
+    pub(crate) fn load(&self) -> LoadedRows {
+        let inner = self.0.lock();
+        let mut loaded = LoadedRows::default();
+        for (key, value) in rows_after(&inner, inner.commits.len()) {
+            take_row(&mut loaded, key, value);
+        }
+        loaded
+    }
+}
+
+fn rows_after(inner: &Commits, kept: usize) -> BTreeMap<RowKey, RowValue> {
+    let mut rows = inner.base.clone();
+    for commit in inner.commits.iter().take(kept) {
+        for gone in commit.unstaged() {
+            rows.retain(|key, _| !matches!(key, RowKey::Pending(txn, _, _) if txn == gone));
+        }
+        for (key, value) in commit.changes() {
+            match value {
+                Some(value) => rows.insert(key.clone(), value.clone()),
+                None => rows.remove(key),
+            };
+        }
+    }
+    rows
+}
+
+fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
+    match (key, value) {
+        (RowKey::IdCounters, RowValue::IdCounters(marks)) => {
+            loaded.id_counters = IdCounters { next_producer_id: marks.producer_ids_end, ..marks };
+        }
+        (RowKey::Topic(_), RowValue::Topic(body)) => loaded.topics.push(Topic::decode(&body).expect("a topic")),
+        (RowKey::Part(part), RowValue::Part(row)) => loaded.parts.push((part, row)),
+        (RowKey::Group(id), RowValue::Group(body)) => {
+            loaded.groups.push((id, GroupRow::decode(&body).expect("a group")));
+        }
+        (RowKey::Offset(group, part), RowValue::Offset(committed)) => loaded.offsets.push(((group, part), committed)),
+        (RowKey::Txn(id), RowValue::Txn(txn)) => loaded.txns.push((id, bare(txn))),
+        (RowKey::Client(id), RowValue::Client(client)) => loaded.clients.push((id, client)),
+        (RowKey::Pending(txn, group, part), RowValue::Pending(staged)) => {
+            loaded.pending.push((txn, (group, part), staged));
+        }
+        (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(owed)) => {
+            loaded.pending_markers.push((seq, PendingMarkers { offsets: Vec::new(), ..owed }))
+        }
+        (RowKey::Acl(acl), RowValue::Acl) => loaded.acls.push(Arc::unwrap_or_clone(acl)),
+        (RowKey::Credential(user, mechanism), RowValue::Credential(row)) => {
+            loaded.credentials.push((user, mechanism, row))
+        }
+        (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => loaded.salt_secret = Some(secret),
+        (key, _) => panic!("{key:?} holds another kind of row"),
+    }
+}
+
+/// The row's own body: staged offsets are rows of their own, and moments of the monotonic clock are not stored.
+fn bare(txn: Txn) -> Txn {
+    let state = match txn.state {
+        TxnState::Ongoing(ongoing) => {
+            TxnState::Ongoing(Ongoing { staged: Arc::default(), since_mono_ms: 0, ..ongoing })
+        }
+        state @ (TxnState::Empty | TxnState::Ended { .. }) => state,
+    };
+    Txn { state, ..txn }
+}
+
+/// A store with a bug in it.
+pub(crate) struct Buggy {
+    store: Box<dyn CoordinatorStore>,
+    bug: Bug,
+    late: Rows,
+}
+
+impl Buggy {
+    /// `store`, with the bug that was put back if it is one of stores.
+    pub(crate) fn or_sound(store: Box<dyn CoordinatorStore>) -> Box<dyn CoordinatorStore> {
+        let bug = [Bug::OffsetsOutsideDecision, Bug::PendingMarkersKeptAfterStart, Bug::PendingMarkersRemovedEarly]
+            .into_iter()
+            .find(|bug| is_in(*bug));
+        match bug {
+            Some(bug) => Box::new(Self { store, bug, late: Rows::default() }),
+            None => store,
+        }
+    }
+
+    /// What is stored in place of these rows.
+    fn instead(&mut self, rows: &Rows) -> Rows {
+        let first = self.store.written() == 0;
+        let decides = rows.changes().any(|(key, value)| matches!(key, RowKey::PendingMarkers(_)) && value.is_some());
+        let mut stored = std::mem::take(&mut self.late);
+        rows.unstaged().for_each(|id| stored.unstage(id));
+        for (key, value) in rows.changes() {
+            let late = self.bug == Bug::OffsetsOutsideDecision && decides && matches!(key, RowKey::Offset(..));
+            let kept = self.bug == Bug::PendingMarkersKeptAfterStart
+                && first
+                && matches!(key, RowKey::PendingMarkers(_))
+                && value.is_none();
+            if self.bug == Bug::PendingMarkersRemovedEarly && matches!(key, RowKey::PendingMarkers(_)) {
+                self.late.put(key.clone(), None);
+            }
+            match (late, kept) {
+                (true, _) => self.late.put(key.clone(), value.cloned()),
+                (false, true) => {}
+                (false, false) => stored.put(key.clone(), value.cloned()),
+            }
+        }
+        stored
+    }
+}
+
+impl CoordinatorStore for Buggy {
+    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+        let stored = self.instead(rows);
+        self.store.commit(&stored)
+    }
+
+    fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
+        self.store.checkpoint_if_due(idle)
+    }
+
+    fn take_redo(&mut self) -> Option<Vec<u8>> {
+        self.store.take_redo()
+    }
+
+    fn written(&self) -> u64 {
+        self.store.written()
+    }
+
+    fn close(self: Box<Self>) -> Result<(), StoreError> {
+        self.store.close()
+    }
+}
+
+impl CoordinatorStore for FakeDb {
+    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+        let mut inner = self.0.lock();
+        inner.tried += 1;
+        let many = rows.changes().count() + rows.unstaged().count();
+        match inner.mood {
+            DbMode::Full => return Err(StoreError::Full("as told".to_owned())),
+            DbMode::FullAbove(most) if many > most => return Err(StoreError::Full("as told".to_owned())),
+            DbMode::Broken => return Err(StoreError::Broken("as told".to_owned())),
+            DbMode::Healthy | DbMode::FullAbove(_) => {}
+        }
+        inner.commits.push(rows.clone());
+        Ok(u64::try_from(inner.commits.len()).unwrap())
+    }
+
+    fn checkpoint_if_due(&mut self, _idle: bool) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn written(&self) -> u64 {
+        u64::try_from(self.0.lock().commits.len()).unwrap()
+    }
+
+    fn close(mut self: Box<Self>) -> Result<(), StoreError> {
+        self.set_journal_id(None)
+    }
+}
+
+/// Its commits never enter the journal: the writer flushes them before it writes their group.
+impl JournaledRows for FakeDb {
+    fn journal_id(&self) -> Result<Option<u64>, StoreError> {
+        Ok(self.0.lock().journal_id)
+    }
+
+    fn catch_up(&mut self, _recorded: &StoredJournal) -> Result<LoadedRows, StoreError> {
+        Ok(self.load())
+    }
+
+    fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError> {
+        self.0.lock().journal_id = id;
+        self.flush();
+        Ok(())
+    }
+}

@@ -1,0 +1,239 @@
+//! Records leave, and something goes wrong on the way: the power, the disk, the topic.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::Harness;
+use super::build::HarnessOptions;
+use super::ordering::ready;
+use super::retention::{ALL_OLD, small};
+use super::store::DbMode;
+use crate::config::Durability;
+use crate::engine::log::segments::FileKind;
+use crate::engine::{Outcome, PartitionId, Refusal, TopicId};
+use crate::runtime::partition::published::Availability;
+use crate::store::disk::Disk;
+use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::mem_disk::PowerCut;
+
+/// What holds after any crash: one start or the other, all records from there on, the producer's sequence.
+fn check_after_a_crash(harness: &mut Harness, p: PartitionId, what: &str) {
+    harness.load(p);
+    assert_eq!(harness.published(p).availability, Availability::Open, "C-76 {what}: no damage: {:#?}", harness.tail());
+    let log_start = harness.log_start(p);
+    // 8 begins the active segment, which stays where there is no room for a new one.
+    assert!([0, 8, 10].contains(&log_start), "{what}: {log_start}");
+    assert_eq!(harness.offsets(p), (log_start..10).collect::<Vec<_>>(), "{what}");
+    harness.check_files(p, &format!("C-76 {what}"));
+    assert_eq!(harness.idempotent(7, p), Ok(7), "C-64 {what}");
+    harness.retain(p, ALL_OLD);
+    harness.run_until_idle();
+    assert_eq!((harness.log_start(p), harness.offsets(p)), (10, vec![]), "{what}");
+    harness.check_files(p, what);
+    assert_eq!(harness.idempotent(7, p), Ok(7), "C-64 {what}");
+    assert_eq!(harness.idempotent(10, p), Ok(10), "{what}");
+}
+
+#[test]
+fn a_crash_between_any_two_steps_loses_nothing_and_damages_nothing() {
+    let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain((0..12).map(PowerCut::Seed));
+    let mut moved = BTreeSet::new();
+    for cut in cuts {
+        for steps in 0..9 {
+            for extra in [0, usize::MAX] {
+                let (mut harness, p, ..) = ready(small());
+                harness.fill(p, 10);
+                harness.retain(p, ALL_OLD);
+                for _ in 0..steps {
+                    harness.step_anything();
+                }
+                let shown = harness.log_start(p);
+                harness.cut_and_restart(cut, extra);
+                harness.load(p);
+                assert!(harness.log_start(p) >= shown, "what was shown is on disk");
+                moved.insert((steps, harness.log_start(p)));
+                check_after_a_crash(&mut harness, p, &format!("{cut:?} after {steps} steps, commits kept {extra}"));
+            }
+        }
+    }
+    assert!(moved.contains(&(0, 0)) && moved.contains(&(8, 10)), "{moved:?}");
+}
+
+#[test]
+fn a_fault_at_any_write_of_it_loses_nothing_and_damages_nothing() {
+    let operations = [Operation::Write, Operation::Sync, Operation::Create, Operation::Rename, Operation::Remove];
+    let mut broke = 0;
+    for (operation, fault) in operations.iter().flat_map(|o| [Fault::NoSpace, Fault::Io].map(|fault| (*o, fault))) {
+        for after in 0..12 {
+            let (mut harness, p, ..) = ready(small());
+            harness.fill(p, 10);
+            let dir = harness.log_dir(p).display().to_string();
+            harness.disk.faults().add(Rule { after, ..Rule::once(operation, &dir, fault) });
+            harness.retain(p, ALL_OLD);
+            harness.run_until_idle();
+            let what = format!("{fault:?} at {operation:?} {after}");
+            if harness.broken.is_some() {
+                broke += 1;
+                assert!(fault == Fault::Io || operation == Operation::Sync, "{what}");
+            } else {
+                harness.disk.faults().clear();
+                assert_eq!(harness.idempotent(7, p), Ok(7), "C-64 {what}");
+                assert_eq!(harness.published(p).availability, Availability::Open, "{what}");
+            }
+            harness.cut_and_restart(if after % 2 == 0 { PowerCut::LoseAll } else { PowerCut::LoseNothing }, 0);
+            check_after_a_crash(&mut harness, p, &what);
+        }
+    }
+    assert!(broke > 3, "{broke}");
+}
+
+#[test]
+fn whoever_asks_too_often_is_not_heard_twice() {
+    let (mut harness, p, ..) = ready(small());
+    harness.fill(p, 10);
+    for _ in 0..5 {
+        harness.retain(p, ALL_OLD);
+        harness.turn_part(p);
+        harness.retain(p, ALL_OLD);
+    }
+    harness.run_until_idle();
+    let moves = harness.trace.iter().filter(|line| line.starts_with("to ledger MoveLogStart")).count();
+    assert_eq!((moves, harness.log_start(p)), (1, 10));
+    assert_eq!(harness.idempotent(10, p), Ok(10));
+    harness.advance(1_000);
+    harness.retain(p, ALL_OLD);
+    harness.run_until_idle();
+    assert_eq!(harness.log_start(p), 11, "and heard again afterwards");
+    // A log start at the end of the active segment, which is to go only now.
+    assert_eq!(harness.idempotent(11, p), Ok(11));
+    assert_eq!(harness.delete_records(p, -1), Ok(12));
+    harness.advance(1_000);
+    harness.retain(p, ALL_OLD);
+    harness.run_until_idle();
+    assert_eq!(harness.bases(p, |kind| kind == FileKind::Log), BTreeSet::from([12]));
+    harness.check_files(p, "in the end");
+}
+
+#[test]
+fn a_row_that_finds_no_room_moves_nothing() {
+    let (mut harness, p, ..) = ready(small());
+    harness.fill(p, 10);
+    let files = harness.bases(p, |kind| kind == FileKind::Log);
+    harness.fake().set(DbMode::Full);
+    harness.retain(p, ALL_OLD);
+    harness.run_until_idle();
+    assert_eq!(harness.delete_records(p, 8), Err(Refusal::KafkaStorageError));
+    assert_eq!((harness.log_start(p), harness.stored_log_start(p)), (0, 0));
+    assert!(harness.bases(p, |kind| kind == FileKind::Log).is_superset(&files));
+    harness.fake().set(DbMode::Healthy);
+    assert_eq!(harness.delete_records(p, 8), Ok(8));
+    harness.retain(p, ALL_OLD);
+    harness.run_until_idle();
+    assert_eq!(harness.log_start(p), 10);
+    harness.check_files(p, "with room");
+}
+
+#[test]
+fn a_turn_that_finds_no_room_moves_nothing() {
+    let (mut harness, p, ..) = ready(small());
+    harness.fill(p, 10);
+    let asked = harness.ask_delete_records(p, 8);
+    let refused = harness.ask_idempotent(10, p);
+    let dir = harness.log_dir(p).display().to_string();
+    harness.disk.faults().add(Rule::once(Operation::Write, &dir, Fault::NoSpace));
+    harness.run_until_idle();
+    assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError));
+    assert_eq!(harness.log_started(asked), Err(Refusal::KafkaStorageError), "its snapshot spoke of the batch");
+    assert_eq!((harness.log_start(p), harness.offsets(p).len()), (0, 10));
+    assert_eq!(harness.idempotent(10, p), Ok(10), "the sequence is free");
+    assert_eq!(harness.delete_records(p, 8), Ok(8));
+    assert_eq!(harness.offsets(p), (8..11).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_topic_deleted_on_the_way_takes_everything_along() {
+    for steps in 0..9 {
+        let mut harness = Harness::new(small());
+        let p = harness.topic("t", 1)[0];
+        harness.fill(p, 10);
+        harness.retain(p, ALL_OLD);
+        let asked = harness.ask_delete_records(p, 9);
+        for _ in 0..steps {
+            harness.step_anything();
+        }
+        harness.send_delete("t");
+        // A topic that is made again at once has the directory's name, and nothing of the old one's steps touches it.
+        let again = harness.topic_as(TopicId([9; 16]), "t", 1)[0];
+        harness.fill(again, 10);
+        harness.run_until_idle();
+        assert!(harness.broken.is_none(), "C-76 after {steps} steps: {:?}", harness.broken);
+        let answered = harness.log_started(asked);
+        assert!([Ok(9), Ok(10), Err(Refusal::UnknownTopicOrPartition)].contains(&answered), "{steps}: {answered:?}");
+        assert_eq!(harness.offsets(again), (0..10).collect::<Vec<_>>(), "C-76 after {steps} steps");
+        harness.kill_and_restart();
+        harness.load(again);
+        assert_eq!(harness.offsets(again), (0..10).collect::<Vec<_>>(), "C-76 after {steps} steps");
+        let left = harness.disk.list(Path::new("")).unwrap();
+        assert_eq!(left, ["journal-0", "journal-1", "t-0"], "C-76: no files of the old one");
+    }
+}
+
+/// A log start inside the last segment needs no snapshot. When more follows, that segment lies wholly below it, and its
+/// producers are still in no snapshot: it stays until there is one.
+#[test]
+fn a_segment_below_the_log_start_stays_until_a_snapshot_stands_for_its_producers() {
+    for early in [false, true] {
+        let (mut harness, p, ..) = ready(small());
+        assert_eq!(harness.idempotent(0, p), Ok(0));
+        harness.send_plain("fills the segment", p);
+        harness.run_until_idle();
+        let to = harness.ask_delete_records(p, 2);
+        if early {
+            harness.turn_part(p);
+        } else {
+            harness.run_until_idle();
+        }
+        // Another segment, before or after the start has been stored.
+        for n in 0..6 {
+            harness.send_plain(&format!("plain {n}"), p);
+            harness.turn_part(p);
+        }
+        harness.run_until_idle();
+        assert_eq!(harness.log_started(to), Ok(2));
+        assert!(harness.bases(p, |kind| kind == FileKind::Log).contains(&2), "the next segment begins at the start");
+        for life in 0..2 {
+            assert_eq!(harness.idempotent(0, p), Ok(0), "C-64: a duplicate, life {life}, early {early}");
+            assert_eq!(harness.idempotent(2, p), Err(Refusal::OutOfOrderSequence), "C-64 life {life}, early {early}");
+            harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
+            harness.load(p);
+            assert_eq!(harness.log_start(p), 2);
+        }
+        assert_eq!(harness.idempotent(1, p), Ok(8), "C-64: and it goes on, early {early}");
+    }
+}
+
+/// Readers are shown more than the log's file has on disk. A log start stored above that would be above the log's end
+/// after a power cut: damage, or a log that takes nothing any more.
+#[test]
+fn a_log_start_is_not_stored_above_what_is_on_disk() {
+    let (mut harness, p, ..) = ready(HarnessOptions { durability: Durability::Relaxed, ..HarnessOptions::default() });
+    for n in 0..3 {
+        assert_eq!(harness.plain(&format!("{n}"), p), Ok(n));
+    }
+    assert_eq!(harness.delete_records(p, -1), Ok(3));
+    harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
+    harness.load(p);
+    assert_eq!((harness.log_start(p), harness.high_watermark(p)), (3, 3), "relaxed");
+    assert_eq!(harness.plain("after", p), Ok(3), "relaxed");
+
+    let (mut harness, p, _, a) = ready(HarnessOptions::default());
+    harness.add("a", a, &[p]);
+    harness.produce("a", (a, 0), p);
+    harness.send_end("a", a, Outcome::Commit);
+    harness.run_until_idle();
+    assert_eq!(harness.delete_records(p, -1), Ok(2), "both batches are on disk only in the journal");
+    harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
+    harness.load(p);
+    assert_eq!(harness.published(p).availability, Availability::Open);
+    assert_eq!((harness.log_start(p), harness.plain("after", p)), (2, Ok(2)));
+}

@@ -1,0 +1,123 @@
+//! What a process that starts itself over tells the next one of its data directory, so that it is known again.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::engine::Now;
+use crate::engine::log::segments::{FileKind, parse_file_name};
+use crate::store::disk::Disk;
+use crate::store::journal::{FILES, is_journal_file};
+use crate::store::log::is_partition;
+
+/// The data directory of this process.
+pub(super) struct ServedDir {
+    cluster_id: String,
+    identity: String,
+    disk: Arc<dyn Disk>,
+}
+
+impl ServedDir {
+    /// The one behind `disk`, which holds the data of this cluster.
+    pub(super) fn new(cluster_id: &str, disk: &Arc<dyn Disk>) -> Self {
+        let identity = disk.identity().unwrap_or_default();
+        Self { cluster_id: cluster_id.to_owned(), identity, disk: Arc::clone(disk) }
+    }
+
+    /// What is known of it now. Only of one that went away is it read what it holds: a disk that failed may not answer.
+    pub(super) fn fingerprint(&self, now: Now) -> DirFingerprint {
+        let disk = &*self.disk;
+        let is_moved = disk.is_in_place().is_ok_and(|is_in_place| !is_in_place);
+        // One that was emptied does not say what it held.
+        let is_emptied = disk.exists(Path::new("meta.db")).is_ok_and(|exists| !exists);
+        let logs = if is_moved && !is_emptied { TreeDigest::of(disk).map(|tree| tree.logs) } else { None };
+        let (cluster_id, identity) = (self.cluster_id.clone(), self.identity.clone());
+        DirFingerprint { cluster_id, identity, went_away: is_moved || is_emptied, logs, left_ms: now.wall_ms }
+    }
+}
+
+/// A data directory that a process had.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DirFingerprint {
+    pub(super) cluster_id: String,
+    /// As [`Disk::identity`] gives it.
+    pub(super) identity: String,
+    /// Whether it went away. What lies in the place of one that did may be a copy, and half of one.
+    pub(super) went_away: bool,
+    /// What was in it, if it went away and that could be seen.
+    pub(super) logs: Option<LogsDigest>,
+    /// When the process had written its last.
+    pub(super) left_ms: i64,
+}
+
+/// How far the clock of file systems may be behind.
+const TICK_MS: i64 = 10;
+
+impl DirFingerprint {
+    /// Whether a copy was begun when nothing was written any more; its logs are held against ours by their bytes.
+    pub(super) fn is_older_than(&self, copy: &dyn Disk) -> bool {
+        ["meta.db", "meta.db-wal"].iter().chain(&FILES).all(|name| match copy.created_ns(Path::new(name)) {
+            Ok(Some(born_ns)) => born_ns / 1_000_000 >= self.left_ms.saturating_sub(TICK_MS),
+            Ok(None) | Err(_) => true,
+        })
+    }
+}
+
+/// The files that hold records: segments and the journal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct LogsDigest {
+    /// A checksum of their names: of ten thousand partitions they are too long to be passed on.
+    names: u32,
+    files: u64,
+    bytes: u64,
+}
+
+impl LogsDigest {
+    /// Whether a copy of these has all their files, and no fewer bytes.
+    pub(super) fn are_in(&self, copy: &Self) -> bool {
+        (self.names, self.files) == (copy.names, copy.files) && self.bytes <= copy.bytes
+    }
+}
+
+/// All files of a data directory at one moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct TreeDigest {
+    pub(super) logs: LogsDigest,
+    /// A checksum of all names, sizes and times.
+    state: u32,
+}
+
+impl TreeDigest {
+    /// What there is now; nothing if the directory cannot be read.
+    pub(super) fn of(disk: &dyn Disk) -> Option<Self> {
+        let mut tree = Self::default();
+        for name in disk.list(Path::new("")).ok()? {
+            let path = Path::new(&name);
+            tree.add(disk, path, is_journal_file(&name));
+            // What cannot be listed is a file.
+            for file in disk.list(path).unwrap_or_default() {
+                let is_log = is_partition(&name) && matches!(parse_file_name(&file), Some((_, FileKind::Log)));
+                tree.add(disk, &path.join(file), is_log);
+            }
+        }
+        Some(tree)
+    }
+
+    fn add(&mut self, disk: &dyn Disk, path: &Path, is_log: bool) {
+        let (size, modified_ms) = (disk.size(path).unwrap_or(0), disk.modified_ms(path).unwrap_or(0));
+        let name = path.as_os_str().as_encoded_bytes();
+        for part in [name, &[0], &size.to_be_bytes(), &modified_ms.to_be_bytes()] {
+            self.state = crc32c::crc32c_append(self.state, part);
+        }
+        // An empty one too: its name says where the partition goes on.
+        if is_log {
+            self.logs.names = crc32c::crc32c_append(crc32c::crc32c_append(self.logs.names, name), &[0]);
+            self.logs.files = self.logs.files.saturating_add(1);
+            self.logs.bytes = self.logs.bytes.saturating_add(size);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,101 @@
+//! The console's socket, and the TLS of both HTTP ports. A port that the user did not choose never keeps the broker from starting.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tokio::net::{TcpListener, TcpSocket};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::{StartError, bind, ops};
+use crate::auth::tls::Acceptor;
+use crate::config::{Config, Console, ConsoleBind, HostPort, Tls};
+use crate::http::console::SignIn;
+use crate::http::{self, Gate};
+use crate::net::Network;
+
+/// Bound, and not yet listened on.
+pub(super) struct ConsolePort {
+    socket: TcpSocket,
+    at: HostPort,
+    is_required: bool,
+}
+
+impl ConsolePort {
+    pub(super) fn bind(settings: &Console) -> Result<Option<Self>, StartError> {
+        let (at, is_required) = match &settings.bind {
+            ConsoleBind::Off => return Ok(None),
+            ConsoleBind::IfFree(at) => (at, false),
+            ConsoleBind::Required(at) => (at, true),
+        };
+        or_without(bind("console.bind", at).map(|socket| Self { socket, at: at.clone(), is_required }), is_required)
+    }
+
+    /// To be called after all other ports listen. Two sockets can be bound to one port, and the second to listen fails.
+    pub(super) fn listen(self) -> Result<Option<(TcpListener, SocketAddr)>, StartError> {
+        let Self { socket, at, is_required } = self;
+        let listening = socket.local_addr().and_then(|own| Ok((socket.listen(1024)?, own)));
+        or_without(
+            listening.map_err(|why| StartError(format!("console.bind = {at} cannot be bound: {why}"))),
+            is_required,
+        )
+    }
+}
+
+fn or_without<T>(opened: Result<T, StartError>, is_required: bool) -> Result<Option<T>, StartError> {
+    match opened {
+        Err(why) if !is_required => {
+            tracing::warn!("the broker runs without its console: {why}");
+            Ok(None)
+        }
+        opened => opened.map(Some),
+    }
+}
+
+/// The certificates of both HTTP ports. They are read before the recovery, so that a wrong path is reported at once.
+pub(super) struct HttpTls {
+    admin: Option<Arc<Acceptor>>,
+    console: Option<Arc<Acceptor>>,
+}
+
+impl HttpTls {
+    pub(super) fn open(config: &Config) -> Result<Self, StartError> {
+        let console = config.console.tls.as_ref().filter(|_| config.console.bind != ConsoleBind::Off);
+        Ok(Self { admin: http_tls("admin", config.admin.tls.as_ref())?, console: http_tls("console", console)? })
+    }
+
+    pub(super) fn serve(
+        self,
+        (admin, console): (TcpListener, Option<TcpListener>),
+        (operations, edge): (Arc<ops::Ops>, Arc<Network>),
+        tasks: &mut JoinSet<()>,
+        stopping: watch::Receiver<bool>,
+    ) {
+        let (config, broker) = (Arc::clone(&operations.config), Arc::clone(&operations.broker));
+        self.admin.iter().chain(&self.console).for_each(|tls| tls.report_to(broker.metrics()));
+        let gate = Gate::new(&config, self.admin, Some(Arc::clone(&broker)));
+        if let Some(listener) = console {
+            let backend = Arc::new(ops::Console::new(Arc::clone(&operations), edge));
+            tasks.spawn(http::console::serve(
+                listener,
+                backend,
+                SignIn::new(config, broker),
+                self.console,
+                stopping.clone(),
+            ));
+        }
+        tasks.spawn(http::serve(admin, operations, gate, stopping));
+    }
+}
+
+/// Reads the certificate of an HTTP port that has TLS.
+pub(super) fn http_tls(port: &str, settings: Option<&Tls>) -> Result<Option<Arc<Acceptor>>, StartError> {
+    settings.map(|tls| Acceptor::open(port, tls.clone()).map_err(StartError)).transpose()
+}
+
+/// Logs the address to open in a browser.
+pub(super) fn announce(at: SocketAddr, settings: &Console) {
+    let address = if at.ip().is_unspecified() { format!("localhost:{}", at.port()) } else { at.to_string() };
+    let scheme = if settings.tls.is_some() { "https" } else { "http" };
+    tracing::info!(read_only = settings.read_only, "the console is at {scheme}://{address}");
+}
