@@ -1,4 +1,4 @@
-//! Copying a file without being in anybody's way.
+//! Copies files without stalling a broker on the same file system.
 
 use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
@@ -8,24 +8,16 @@ use std::path::Path;
 use super::manifest::BackupFile;
 use crate::store::disk::{Disk, File};
 
-/// Bytes read at a time.
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
-/// Bytes that wait to be written to the disk, at most: a broker on the same file system waits behind them with its own.
+/// A copy is flushed after this many bytes, because the broker's own flushes wait behind it.
 const UNSYNCED_BYTES: u64 = 4 << 20;
 
-/// Files that are brought to disk at a time.
 const SYNC_THREADS: usize = 8;
 
-/// Whether the work goes on.
-///
-/// # Errors
-/// Why it does not, in one sentence.
+/// Returns an error with the reason if the work must stop.
 pub(super) type CancelCheck<'a> = &'a dyn Fn() -> Result<(), String>;
 
-/// Copies the first `bytes` of a file, or all of it, and gives what belongs into the manifest.
-///
-/// # Errors
-/// One sentence; a file that ends too early is one.
+/// Copies the first `bytes` of a file, or all of it, and returns its manifest entry. Fails if the file is too short.
 pub(super) fn copy(
     from: &dyn Disk,
     to: &dyn Disk,
@@ -59,11 +51,8 @@ pub(super) fn copy(
     Ok(BackupFile { path: path.display().to_string(), bytes, crc32c: Some(crc) })
 }
 
-/// Creates the file that `source` is going to be copied to, readable by no more users than `source` is: `meta.db` may hold
-/// credentials.
-///
-/// # Errors
-/// One sentence.
+/// Creates the file that `source` is going to be copied to, readable by no more users than `source` is: `meta.db` may
+/// hold credentials.
 pub(super) fn create_as_private(source: &Path, copy: &Path) -> Result<(), String> {
     let failed = |error: io::Error| format!("{} cannot be copied: {error}", source.display());
     let mode = std::fs::metadata(source).map_err(failed)?.permissions().mode();
@@ -72,17 +61,14 @@ pub(super) fn create_as_private(source: &Path, copy: &Path) -> Result<(), String
     std::fs::File::options().write(true).create(true).truncate(true).mode(mode).open(copy).map(drop).map_err(failed)
 }
 
-/// What is copied is not read again soon, and must not drive out of memory what a broker reads.
+/// Keeps the copy from pushing the broker's data out of the page cache.
 fn sync_and_evict(copy: &dyn File) -> io::Result<()> {
     copy.sync_data()?;
     copy.drop_cache()
 }
 
-/// Brings files and their names to disk, several at a time: a file system takes that many with one commit. Not all that the
-/// file system has: others may have written much, and a broker waits behind it.
-///
-/// # Errors
-/// One sentence.
+/// Flushes the files and their directories in parallel, so that the file system can batch them. `syncfs` would also
+/// flush the writes of other programs and stall the broker.
 pub(super) fn sync(disk: &dyn Disk, files: &[BackupFile]) -> Result<(), String> {
     let parents = files.iter().filter_map(|file| Path::new(&file.path).parent()).chain([Path::new("")]);
     let parents: Vec<&Path> = parents.collect::<BTreeSet<_>>().into_iter().collect();
@@ -103,10 +89,6 @@ pub(super) fn sync(disk: &dyn Disk, files: &[BackupFile]) -> Result<(), String> 
     each(&parents, &|path| disk.sync_dir(path))
 }
 
-/// Writes a small file.
-///
-/// # Errors
-/// One sentence.
 pub(super) fn write(to: &dyn Disk, path: &Path, content: &[u8]) -> Result<BackupFile, String> {
     let failed = |error: io::Error| format!("{} cannot be written: {error}", path.display());
     to.create(path).and_then(|file| file.write_at(&[IoSlice::new(content)], 0)).map_err(failed)?;
@@ -114,10 +96,7 @@ pub(super) fn write(to: &dyn Disk, path: &Path, content: &[u8]) -> Result<Backup
     Ok(BackupFile { path: path.display().to_string(), bytes, crc32c: Some(crc32c::crc32c(content)) })
 }
 
-/// What belongs into the manifest of a file that is in its place; `None` if there is no such file.
-///
-/// # Errors
-/// One sentence.
+/// Computes the manifest entry of a file, or returns `None` if the file does not exist.
 pub(super) fn describe(disk: &dyn Disk, path: &Path) -> Result<Option<BackupFile>, String> {
     let failed = |error: io::Error| format!("{} cannot be read: {error}", path.display());
     if !disk.exists(path).map_err(failed)? {
@@ -135,10 +114,7 @@ pub(super) fn describe(disk: &dyn Disk, path: &Path) -> Result<Option<BackupFile
     }
 }
 
-/// A small file's content; `None` if there is no such file.
-///
-/// # Errors
-/// One sentence.
+/// Reads a small file, or returns `None` if it does not exist.
 pub(super) fn read(from: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>, String> {
     let read = || {
         let file = from.open(path)?;

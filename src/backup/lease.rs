@@ -1,4 +1,4 @@
-//! The broker's word that nothing goes away, renewed while it is needed.
+//! The lease under which the broker keeps the files that a backup needs. A thread renews it until the copy is done.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,38 +13,31 @@ use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, AdminRespon
 use crate::http::backup::{BackupLease, BackupStart, BackupStep};
 use crate::http::v1::Problem;
 
-/// Between two renewals.
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the broker may take to find its moment.
+/// How long the broker may take to find a consistent point in time.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long it may take to remove what it kept.
+/// How long the broker may take to delete the files that it kept for the backup.
 const END_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The broker's admin port, and who asks there.
+/// How to reach the broker's admin port.
 #[derive(Clone)]
 pub struct AdminAccess {
-    /// How it is reached.
     pub port: AdminPort,
-    /// Who asks.
+    /// The name of the operator, which is sent with each request.
     pub operator: String,
 }
 
-/// A backup that the broker holds.
 pub(super) struct Lease {
     admin: AdminAccess,
     backup: i64,
-    /// Why it is over before its time.
+    /// The reason why a renewal failed.
     failure: Arc<Mutex<Option<String>>>,
-    /// Set by a signal.
     interrupted: Arc<AtomicBool>,
     renewing: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl Lease {
-    /// Has the broker begin. `interrupted` says that nobody wants the backup any more.
-    ///
-    /// # Errors
-    /// One sentence.
+    /// Asks the broker to begin a backup. A signal sets `interrupted` to cancel it.
     pub(super) fn begin(admin: &AdminAccess, interrupted: Arc<AtomicBool>) -> Result<(Self, BackupStart), String> {
         let begun: BackupStart = send_step(admin, BackupStep::Begin, BEGIN_TIMEOUT)?;
         let (backup, over) = (begun.backup, Arc::new(Mutex::new(None)));
@@ -64,10 +57,7 @@ impl Lease {
         Ok((Self { admin, backup, failure: over, interrupted, renewing: Some((end, renewing)) }, begun))
     }
 
-    /// Whether there still is something to copy.
-    ///
-    /// # Errors
-    /// Why not.
+    /// Fails if the backup was interrupted or the lease was lost.
     pub(super) fn check_active(&self) -> Result<(), String> {
         if self.interrupted.load(Ordering::Relaxed) {
             return Err("interrupted".to_owned());
@@ -78,19 +68,13 @@ impl Lease {
         })
     }
 
-    /// Says that `meta.db` is copied.
-    ///
-    /// # Errors
-    /// The backup is over.
+    /// Reports that `meta.db` is copied, so that the broker may checkpoint it again.
     pub(super) fn release_meta(&self) -> Result<(), String> {
         let step = BackupStep::Renew { backup: self.backup, meta_copied: true };
         send_step::<BackupLease>(&self.admin, step, RESPONSE_TIMEOUT).map(drop)
     }
 
-    /// Ends it. Only what was copied before is whole.
-    ///
-    /// # Errors
-    /// It was over before.
+    /// Ends the lease. The copy is valid only if this succeeds, which proves that the lease held throughout.
     pub(super) fn end(mut self) -> Result<BackupLease, String> {
         self.stop_renewing();
         send_step(&self.admin, BackupStep::End { backup: self.backup }, END_TIMEOUT)
@@ -99,14 +83,14 @@ impl Lease {
     fn stop_renewing(&mut self) {
         if let Some((end, renewing)) = self.renewing.take() {
             drop(end);
-            // It has nothing to say: what went wrong is in `over`.
+            // The thread reports its error through `failure`.
             drop(renewing.join());
         }
     }
 }
 
 impl Drop for Lease {
-    /// What was not ended is given up; the broker need not wait for that.
+    /// Ends an abandoned lease, so that the broker need not wait for it to expire.
     fn drop(&mut self) {
         if self.renewing.is_some() {
             self.stop_renewing();

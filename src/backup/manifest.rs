@@ -1,4 +1,4 @@
-//! `backup.json`: what a backup consists of. It is written last, so a directory that has one was whole.
+//! `backup.json` lists the files of a backup. It is written last, so its presence proves that the backup finished.
 
 use std::collections::BTreeSet;
 use std::io::IoSlice;
@@ -10,37 +10,29 @@ use super::META;
 use super::copy::describe;
 use crate::store::disk::Disk;
 
-/// Its name.
 pub(super) const NAME: &str = "backup.json";
 /// The version of the format that is written, and the newest that is read.
 const FORMAT: u32 = 1;
 
-/// A backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
-    /// The version of this file.
     pub(super) format: u32,
     /// The release of the broker.
     pub(super) release: String,
-    /// The broker's cluster id.
     pub(super) cluster_id: String,
-    /// The moment at which all was as it is here, wall clock.
+    /// The wall-clock time whose state the backup holds.
     pub(super) moment_unix_ms: i64,
-    /// How many partitions there are.
     pub(super) partitions: usize,
-    /// All files but this one.
+    /// All files except the manifest itself.
     pub(super) files: Vec<BackupFile>,
 }
 
-/// A file of the backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct BackupFile {
-    /// Below the backup's directory.
+    /// The path relative to the backup directory.
     pub(super) path: String,
-    /// Its length.
     pub(super) bytes: u64,
-    /// CRC-32C of its content; `null` of one that shares its blocks with the broker's and was not read. What is in those,
-    /// closed segments, has a checksum in each batch.
+    /// `None` for a closed segment that was linked and not read. Each of its batches has its own checksum.
     pub(super) crc32c: Option<u32>,
 }
 
@@ -53,13 +45,12 @@ impl Manifest {
         self.files.iter().map(|file| file.bytes).sum()
     }
 
-    /// The moment, to be read by people.
     pub(super) fn timestamp(&self) -> String {
         let moment = jiff::Timestamp::from_millisecond(self.moment_unix_ms);
         moment.map_or_else(|_| format!("{} ms", self.moment_unix_ms), |moment| format!("{moment:.0}"))
     }
 
-    /// Writes it into the backup, and brings it to disk.
+    /// Writes the manifest into the backup and flushes it.
     pub(super) fn write(&self, to: &dyn Disk) -> Result<(), String> {
         let failed = |error: std::io::Error| format!("{NAME} cannot be written: {error}");
         let mut text = serde_json::to_vec_pretty(self).map_err(|error| format!("{NAME} cannot be written: {error}"))?;
@@ -69,7 +60,6 @@ impl Manifest {
         to.sync_dir(Path::new("")).map_err(failed)
     }
 
-    /// Reads it from a backup.
     pub(super) fn read(from: &dyn Disk, shown: &Path) -> Result<Self, String> {
         let shown = shown.display();
         let read = || {
@@ -96,7 +86,7 @@ impl Manifest {
         Ok(found)
     }
 
-    /// No path may lead out of the directory, and nothing that a start needs may be left out.
+    /// Checks that no path leaves the directory and that no file that startup needs is left out.
     fn check(&self) -> Result<(), String> {
         if let Some(file) = self.files.iter().find(|file| !is_plain(&file.path)) {
             return Err(format!("{:?} is no file of a broker", file.path));
@@ -104,7 +94,7 @@ impl Manifest {
         if !self.files.iter().any(|file| file.path == META) {
             return Err(format!("{META} is not among the files"));
         }
-        // Each partition has at least the segment that it writes to.
+        // Each partition has at least its active segment.
         let dirs: BTreeSet<&str> = self.files.iter().filter_map(|file| Some(file.path.split_once('/')?.0)).collect();
         if dirs.len() != self.partitions {
             return Err(format!("it has files of {} partitions, and names {}", dirs.len(), self.partitions));
@@ -113,18 +103,16 @@ impl Manifest {
     }
 }
 
-/// A file's name, or a directory's and a file's.
+/// Whether the path has the form `file` or `directory/file`.
 fn is_plain(path: &str) -> bool {
     let is_name = |name: &str| !matches!(name, "" | "." | "..") && !name.contains('\0');
     path.split('/').count() <= 2 && path.split('/').all(is_name)
 }
 
-/// What a directory has otherwise than its `backup.json` says: files that are missing, of another length or of another
-/// checksum, each with its name in front. `None` where there is no `backup.json`. `shown` is the directory's name in errors.
-/// Of closed segments that were hard-linked only the length is known: their checksums are in their batches.
+/// Lists the files that are missing or differ from `backup.json` in length or checksum. Each message begins with the
+/// file's name. Linked segments are compared by length only. `label` names the directory in errors.
 ///
-/// # Errors
-/// One sentence, when `backup.json` cannot be read or understood.
+/// Returns `None` if there is no `backup.json`, and fails if it is unreadable or invalid.
 pub fn differences(disk: &dyn Disk, shown: &Path) -> Result<Option<Vec<String>>, String> {
     let is_there = disk.exists(Path::new(NAME)).map_err(|error| format!("{}/{NAME}: {error}", shown.display()))?;
     if !is_there {
@@ -134,7 +122,7 @@ pub fn differences(disk: &dyn Disk, shown: &Path) -> Result<Option<Vec<String>>,
     Ok(Some(files.iter().filter_map(|file| difference(disk, file)).collect()))
 }
 
-/// What is wrong with a file, as far as its length shows it.
+/// Describes the problem if the file is missing or has the wrong length.
 pub(super) fn length_mismatch(disk: &dyn Disk, BackupFile { path, bytes, .. }: &BackupFile) -> Option<String> {
     match disk.size(Path::new(path)) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Some(format!("{path} is missing")),
@@ -144,7 +132,7 @@ pub(super) fn length_mismatch(disk: &dyn Disk, BackupFile { path, bytes, .. }: &
     }
 }
 
-/// What is wrong with a file; one without a checksum is not read.
+/// Describes how a file differs from its manifest entry. A file without a checksum is not read.
 pub(super) fn difference(disk: &dyn Disk, file: &BackupFile) -> Option<String> {
     let found = length_mismatch(disk, file);
     if found.is_some() {

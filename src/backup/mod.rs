@@ -1,7 +1,8 @@
-//! `oncelog backup` and `oncelog restore`: a broker's data as they were at one moment, copied while it serves.
+//! `oncelog backup` and `oncelog restore`: a point-in-time copy of a running broker's data.
 //!
-//! The broker says what there was at the moment and keeps it; all files are read and written here, with the rights of whoever
-//! runs the command. The copy is what a SIGKILL at the moment would have left, and so a start on it is a start after one.
+//! The broker reports how long each file was at the *backup point* and keeps those files. This process does the
+//! copying, with the permissions of the user who runs the command. The copy equals what a SIGKILL at that point would
+//! have left, so ordinary crash recovery opens it. Every `String` error here is a message for the user.
 
 mod copy;
 mod lease;
@@ -36,14 +37,10 @@ use target::BackupDir;
 
 const META: &str = "meta.db";
 const META_WAL: &str = "meta.db-wal";
-/// Between two lines that say how far it is.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Copies the data directory of the broker at `admin` to `target`. `data_dir` is where it may lie, should the broker know it
-/// by another name. Gives the sentence to be printed.
-///
-/// # Errors
-/// One sentence; there is no backup then.
+/// Copies the data directory of the broker at `admin` to `target` and returns a summary to print. `data_dir` is tried
+/// if the broker's own path does not lead to its directory here. A failure leaves no backup.
 pub fn backup(target: &Path, admin: &AdminAccess, data_dir: Option<&Path>) -> Result<String, String> {
     let (clock, interrupted) = (Clock::system(), interruptible()?);
     let began = clock.exact();
@@ -81,7 +78,7 @@ pub fn backup(target: &Path, admin: &AdminAccess, data_dir: Option<&Path>) -> Re
     ))
 }
 
-/// The broker's directory as this process sees it.
+/// Returns the path under which this process sees the broker's data directory.
 fn find_data_dir(begun: &BackupStart, data_dir: Option<&Path>) -> Result<PathBuf, String> {
     let told = PathBuf::from(&begun.data_dir);
     let is_it = |root: &&Path| {
@@ -97,8 +94,8 @@ fn find_data_dir(begun: &BackupStart, data_dir: Option<&Path>) -> Result<PathBuf
     })
 }
 
-/// The database does not change until this is done, and of its log the front belongs to the moment. A start on the copy is told
-/// that it is of one moment, which it could not see.
+/// Copies `meta.db`, which the broker leaves unchanged meanwhile, and its write-ahead log up to the backup point. The
+/// copy is then accepted, because startup would otherwise refuse it as a file-by-file copy of a running broker.
 fn copy_meta(root: &Path, made: &BackupDir, begun: &BackupStart, lease: &Lease) -> Result<Vec<BackupFile>, String> {
     let from = OsDisk::read_only(root).map_err(|error| format!("{}: {error}", root.display()))?;
     let names = [META, META_WAL].map(Path::new);
@@ -113,8 +110,8 @@ fn copy_meta(root: &Path, made: &BackupDir, begun: &BackupStart, lease: &Lease) 
     names.into_iter().filter_map(|name| copy::describe(&made.disk, name).transpose()).collect()
 }
 
-/// The journal is not copied, because a running broker has written all of it to the other files too. The exception are
-/// entries kept for damaged partitions, and only a start changes those.
+/// Copies the journal entries that were kept for damaged partitions, which change only at startup. The journal itself
+/// is not needed, because a running broker has written its contents to the other files too.
 fn copy_kept(root: &Path, made: &BackupDir, lease: &Lease) -> Result<Vec<BackupFile>, String> {
     let failed = |error: io::Error| format!("{}: {error}", root.display());
     let from = OsDisk::read_only(root).map_err(failed)?;
@@ -123,7 +120,8 @@ fn copy_kept(root: &Path, made: &BackupDir, lease: &Lease) -> Result<Vec<BackupF
     kept.map(|name| copy::copy(&from, &made.disk, name, name, None, &|| lease.check_active())).collect()
 }
 
-/// Cuts what the broker has cut: behind it lies what came after the moment.
+/// Repeats the truncations that the broker made during the backup. The bytes after them are newer than the backup
+/// point.
 fn apply_truncations(held: &BackupLease, disk: &dyn Disk, manifest: &mut Manifest) -> Result<(), String> {
     for cut in &held.cut {
         let segment = file_name(cut.base, FileKind::Log);
@@ -139,7 +137,7 @@ fn apply_truncations(held: &BackupLease, disk: &dyn Disk, manifest: &mut Manifes
     Ok(())
 }
 
-/// Set when SIGINT or SIGTERM comes: what was begun is ended in order.
+/// Returns a flag that SIGINT and SIGTERM set, so that the command can clean up before it exits.
 fn interruptible() -> Result<Arc<AtomicBool>, String> {
     let interrupted = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
@@ -149,7 +147,6 @@ fn interruptible() -> Result<Arc<AtomicBool>, String> {
     Ok(interrupted)
 }
 
-/// How far it is, for whoever watches; nobody need.
 fn print_progress(text: &str) {
     drop(writeln!(io::stderr(), "oncelog: {text}"));
 }

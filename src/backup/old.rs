@@ -1,4 +1,4 @@
-//! What lies where a backup is to go: the broker's own files may be removed, anybody else's never.
+//! Prepares the destination of a restore. Only a broker's own files are ever removed.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,20 +15,17 @@ use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, is_partition};
 use crate::store::meta::STOPPED;
 use crate::store::os_disk::OsDisk;
 
-/// What may be in a directory that counts as empty.
+/// A directory that holds only these names counts as empty.
 const IGNORED_NAMES: &[&str] = &["lost+found", ".lock", STOPPED, CERTS_DIR];
-/// Files that a broker has beside its partitions.
+/// The broker's files outside its partition directories.
 const BROKER_FILES: &[&str] = &[META, META_WAL, "meta.db-shm", "meta.db-journal", "reserve.bin", STOPPED];
 
-/// Refuses a directory that is a backup, or lies in the one that is to be restored. Nothing is changed, not even made.
-///
-/// # Errors
-/// One sentence.
+/// Refuses a destination that is itself a backup or is inside the backup to restore. Changes nothing.
 pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String> {
     let shown = data_dir.display();
     let below = backup.canonicalize().map_err(|error| format!("{}: {error}", backup.display()))?;
     let place = std::path::absolute(data_dir).map_err(|error| format!("{shown}: {error}"))?;
-    // It need not exist yet.
+    // The destination may not exist yet.
     if place.ancestors().find_map(|dir| dir.canonicalize().ok()).is_some_and(|dir| dir.starts_with(&below)) {
         return Err(format!("{shown} is the backup itself, or lies in it: name another directory"));
     }
@@ -41,11 +38,8 @@ pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String
     Ok(())
 }
 
-/// Sees to it that no broker's data are there, and marks the directory. What an interrupted restore has left goes, and so does
-/// a broker's data if they are to be replaced. All else stays, such as backups that lie below the directory.
-///
-/// # Errors
-/// One sentence; nothing was removed if something is in the way.
+/// Marks the restore as unfinished, then removes the remains of an interrupted restore or the data to be replaced.
+/// Other files stay, such as backups inside the directory. If a file is in the way, nothing is removed.
 pub(super) fn clear(
     to: &OsDisk,
     data_dir: &Path,
@@ -89,7 +83,7 @@ pub(super) fn clear(
     Ok(())
 }
 
-/// Whether a broker made this, and everything in it.
+/// Whether a broker created this file, or this directory and everything in it.
 fn is_broker_data(path: &Path, name: &str) -> io::Result<bool> {
     let kind = std::fs::symlink_metadata(path)?.file_type();
     if !kind.is_dir() {

@@ -1,4 +1,4 @@
-//! A partition's files as they were at the moment, copied while its broker goes on writing them.
+//! Copies a partition's files as of the backup point while the broker keeps writing to them.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -14,7 +14,6 @@ use crate::store::disk::Disk;
 use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, TxnIndexCopies};
 use crate::store::os_disk::OsDisk;
 
-/// One partition, on its way from the broker's directory into the backup.
 pub(super) struct PartitionCopy<'a> {
     files: &'a PartitionFiles,
     from: OsDisk,
@@ -23,10 +22,7 @@ pub(super) struct PartitionCopy<'a> {
 }
 
 impl<'a> PartitionCopy<'a> {
-    /// Finds the partition below `root`, whatever it is called by now, and makes its place below `target`.
-    ///
-    /// # Errors
-    /// One sentence.
+    /// Finds the partition under `root`, even if a deletion has renamed it, and creates its directory under `target`.
     pub(super) fn new(root: &Path, target: &Path, files: &'a PartitionFiles) -> Result<Self, String> {
         let dir = &files.dir;
         let topic = read_topic_id(&files.topic_id).ok_or_else(|| format!("{dir}: {} is no id", files.topic_id))?;
@@ -40,11 +36,8 @@ impl<'a> PartitionCopy<'a> {
         Ok(Self { files, from, to, copied: Vec::new() })
     }
 
-    /// Copies everything. First what a start needs of the time before the moment: a later snapshot of producers is of no use
-    /// there, and a list of aborted transactions must hold all that lie below the snapshot, which it does if it is read after.
-    ///
-    /// # Errors
-    /// One sentence.
+    /// Copies all files except producer snapshots that are newer than the backup point. Snapshots are read before the
+    /// transaction indexes, so that the indexes hold every aborted transaction below each snapshot.
     pub(super) fn run(&mut self, goes_on: CancelCheck<'_>) -> Result<(), String> {
         let names = self.from.list(Path::new("")).map_err(|error| format!("{}: {error}", self.files.dir))?;
         let (first, active) = (self.files.first, self.files.active);
@@ -88,7 +81,7 @@ impl<'a> PartitionCopy<'a> {
         if lists.is_empty() { Ok(()) } else { self.put(COUNTS_FILE, lists.counts().as_bytes()) }
     }
 
-    /// A file that is read at once. One that is not there is not needed: whoever opens the log sees to that.
+    /// Copies a file with one read. A missing file is skipped, because opening the log can do without it.
     fn copy_small(&mut self, name: &str) -> Result<(), String> {
         read(&self.from, Path::new(name))?.map_or(Ok(()), |content| self.put(name, &content))
     }
@@ -99,7 +92,7 @@ impl<'a> PartitionCopy<'a> {
         Ok(())
     }
 
-    /// A closed segment is never written to again, so the copy may be the same file.
+    /// A closed segment never changes, so a hard link or a reflink is as good as a copy.
     fn link_or_copy(&mut self, name: &Path, goes_on: CancelCheck<'_>) -> Result<(), String> {
         let shared = self.from.link(name, &self.to, name).or_else(|_| self.from.reflink(name, &self.to, name));
         if shared.is_err() {
@@ -121,7 +114,7 @@ impl<'a> PartitionCopy<'a> {
     }
 }
 
-/// The directory, if it is there and that topic's. One that has lost the name of its topic is known by its own.
+/// Opens the directory unless it belongs to another topic. Without a topic id, the directory's name is trusted.
 fn open_topic_dir(dir: &Path, topic: TopicId) -> io::Result<OsDisk> {
     let found = OsDisk::read_only(dir)?;
     if let Err(error) = found.open(Path::new(METADATA_FILE))
@@ -134,7 +127,6 @@ fn open_topic_dir(dir: &Path, topic: TopicId) -> io::Result<OsDisk> {
     if named.is_none_or(|named| named == topic) { Ok(found) } else { Err(io::ErrorKind::NotFound.into()) }
 }
 
-/// Why a partition cannot be copied.
 pub(super) fn unreadable_message(dir: &str, why: io::ErrorKind) -> String {
     if why == io::ErrorKind::PermissionDenied {
         format!("{dir}: permission denied: run it as the broker's user")

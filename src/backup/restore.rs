@@ -1,4 +1,4 @@
-//! Puts a backup in place, for a broker to be started on.
+//! Restores a backup into a data directory.
 
 use std::io;
 use std::path::Path;
@@ -12,16 +12,13 @@ use crate::store::dir_lock::DirLock;
 use crate::store::disk::{Disk, File};
 use crate::store::os_disk::OsDisk;
 
-/// Is there while a directory is being restored, and stays if that is interrupted.
+/// This file exists during a restore and remains if the restore is interrupted.
 pub(super) const UNFINISHED_FILE: &str = "restore.unfinished";
 const LOCK: &str = ".lock";
-/// Where the part of a batch begins that its checksum is of.
+/// The position of the first byte that a batch's checksum covers.
 const CRC_START: u64 = 21;
 
-/// Refuses to begin with a part of what was to be restored.
-///
-/// # Errors
-/// One sentence that says what to do.
+/// Refuses to start a broker on a directory whose restore was interrupted.
 pub fn refuse_unfinished(data_dir: &Path) -> Result<(), String> {
     if data_dir.join(UNFINISHED_FILE).exists() {
         return Err(format!(
@@ -32,19 +29,17 @@ pub fn refuse_unfinished(data_dir: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// What becomes of the data that a broker has left where a backup is to go.
+/// What a restore does with a broker's existing data in the destination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OldData {
-    /// They are in the way.
+    /// The restore is refused.
     Keep,
-    /// They are removed, once the backup is known to be sound.
+    /// The data is removed after the backup has been verified.
     Replace,
 }
 
-/// Copies the backup to `data_dir`, which must be empty, or hold no more than what may go. Gives what is to be printed.
-///
-/// # Errors
-/// One sentence.
+/// Copies the backup to `data_dir` and returns a summary to print. The directory must be empty unless `old` allows its
+/// data to be replaced.
 pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, String> {
     let interrupted = interruptible()?;
     let from = OsDisk::read_only(backup).map_err(|error| format!("{}: {error}", backup.display()))?;
@@ -68,7 +63,7 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
     clear(&to, data_dir, backup, &manifest, old)?;
     let owner = to.owner(Path::new("")).map_err(failed)?;
     set_owner(&to, Path::new(LOCK), owner).map_err(failed)?;
-    // What belongs to the whole comes last: a broker does not begin beside logs without it.
+    // `meta.db` comes last, because a broker refuses to start on logs without it.
     let (meta, logs): (Vec<_>, Vec<_>) = manifest.files.iter().partition(|file| !file.path.contains('/'));
     for file in logs.into_iter().chain(meta) {
         if [META, META_WAL].contains(&file.path.as_str()) {
@@ -88,8 +83,8 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
     ))
 }
 
-/// Before anything is written or removed: a broker may have been started on the backup itself, or a part of it be lost. Old data
-/// go only for a backup that was read whole. Otherwise the copy compares the checksums.
+/// Checks the backup before anything is changed, since it may have lost files or a broker may have run on it. Checksums
+/// are verified here only if existing data will be removed. Otherwise the copy verifies them.
 fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, goes_on: CancelCheck<'_>) -> Result<(), String> {
     for file in &manifest.files {
         goes_on()?;
@@ -110,7 +105,7 @@ fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, goes_on: CancelChec
     Ok(())
 }
 
-/// What is wrong with the batches of a closed segment that has no checksum of its own.
+/// Verifies the batches of a linked segment, which has no checksum in the manifest. Returns the problem, if any.
 fn check_batches(from: &dyn Disk, file: &BackupFile) -> Option<String> {
     if file.crc32c.is_some() {
         return None;
@@ -123,7 +118,7 @@ fn check_batches(from: &dyn Disk, file: &BackupFile) -> Option<String> {
     }
 }
 
-/// Where the first batch is whose checksum is wrong, or that is not whole.
+/// Returns the position of the first batch that is incomplete or has a wrong checksum.
 fn first_invalid_batch(log: &dyn File, bytes: u64) -> io::Result<Option<u64>> {
     let (mut at, mut buffer) = (0_u64, vec![0; CHUNK_BYTES]);
     while at < bytes {
@@ -145,7 +140,7 @@ fn first_invalid_batch(log: &dyn File, bytes: u64) -> io::Result<Option<u64>> {
     Ok(None)
 }
 
-/// CRC-32C of a part of a file.
+/// Computes the CRC-32C of the bytes `at..end`.
 fn checksum(file: &dyn File, mut at: u64, end: u64, buffer: &mut [u8]) -> io::Result<u32> {
     let mut crc = 0;
     while at < end {
@@ -160,7 +155,7 @@ fn checksum(file: &dyn File, mut at: u64, end: u64, buffer: &mut [u8]) -> io::Re
     Ok(crc)
 }
 
-/// Copies one file, and looks whether it is what was saved.
+/// Copies one file and verifies its checksum.
 fn restore_file(
     from: &OsDisk,
     to: &OsDisk,
@@ -184,7 +179,7 @@ fn restore_file(
     set_owner(to, path, owner).map_err(failed)
 }
 
-/// Gives a file to whom the directory belongs. Only root may do that; whoever else restores will start the broker too.
+/// Only root can change a file's owner. Any other user who restores is assumed to run the broker too.
 fn set_owner(to: &OsDisk, path: &Path, owner: (u32, u32)) -> io::Result<()> {
     if !rustix::process::geteuid().is_root() || to.owner(path)? == owner { Ok(()) } else { to.set_owner(path, owner) }
 }

@@ -1,4 +1,4 @@
-//! The directory that becomes the backup: under another name until it is whole.
+//! The directory of a new backup. It has a temporary name until it is complete.
 
 use std::ffi::OsString;
 use std::io;
@@ -10,10 +10,9 @@ use super::manifest::Manifest;
 use crate::store::disk::Disk;
 use crate::store::os_disk::OsDisk;
 
-/// Says that a directory holds a part of a backup, and nothing of anybody else's.
+/// This file proves that a directory holds an unfinished backup and may be removed.
 const UNFINISHED_FILE: &str = "backup.unfinished";
 
-/// Where the backup is made.
 pub(super) struct BackupDir {
     path: PathBuf,
     partial: PathBuf,
@@ -28,16 +27,13 @@ enum State {
 }
 
 impl BackupDir {
-    /// Makes `TARGET.partial`. What an interrupted backup left there goes.
-    ///
-    /// # Errors
-    /// One sentence that says which directory would do.
+    /// Creates `TARGET.partial`, replacing the remains of an interrupted backup.
     pub(super) fn create(path: &Path) -> Result<Self, String> {
         let shown = path.display();
         let path = std::path::absolute(path).map_err(|error| format!("{shown}: {error}"))?;
         let path: PathBuf = path.components().collect();
         let failed = |error: io::Error| format!("{shown} cannot be made: {error}");
-        // A directory cannot take the name of a link: what the link leads to is the target.
+        // A directory cannot be renamed over a symbolic link, so the link is resolved.
         let path = match path.canonicalize() {
             Ok(found) => found,
             Err(_) if path.is_symlink() => return Err(format!("{shown} is a link that leads nowhere")),
@@ -63,15 +59,11 @@ impl BackupDir {
         Ok(Self { path, partial, disk, state: State::Partial })
     }
 
-    /// Where the files go.
     pub(super) fn root(&self) -> &Path {
         &self.partial
     }
 
-    /// Brings everything to disk, the manifest last, and gives the directory its name.
-    ///
-    /// # Errors
-    /// One sentence.
+    /// Flushes all files, then writes the manifest, then gives the directory its final name.
     pub(super) fn finish(mut self, manifest: &Manifest) -> Result<(), String> {
         let failed = |error: io::Error| format!("{} cannot be finished: {error}", self.path.display());
         self.disk.remove(Path::new(UNFINISHED_FILE)).map_err(failed)?;
@@ -87,7 +79,7 @@ impl BackupDir {
 }
 
 impl Drop for BackupDir {
-    /// A part of a backup is of no use.
+    /// Removes an unfinished backup.
     fn drop(&mut self) {
         if self.state == State::Partial {
             drop(std::fs::remove_dir_all(&self.partial));

@@ -15,7 +15,7 @@ fn what_the_broker_cut_is_cut_in_the_copy() {
     }
     let whole = manifest.files.clone();
     let cut_at = |dir: &str, base, bytes| CutSegment { dir: dir.to_owned(), topic_id: String::new(), base, bytes };
-    // The copy of the last one was made after the cut, and no longer than that.
+    // The last file was copied after the truncation, so it is already short enough.
     let held = BackupLease {
         cut: vec![cut_at("t-0", 7, 5), cut_at("t-0", 9, 1), cut_at("gone-0", 7, 1), cut_at("t-1", 7, 10)],
     };
@@ -46,7 +46,7 @@ fn a_copy_of_a_part_is_that_part_and_no_shorter() {
     assert_eq!(interrupted, Err("interrupted".to_owned()));
 }
 
-/// A backup of one partition, and the text of its `backup.json`.
+/// Creates a backup of one partition and returns it with the text of its `backup.json`.
 fn saved(root: &Path) -> (OsDisk, String) {
     let disk = OsDisk::new(root).unwrap();
     let mut manifest = Manifest::new(("1".to_owned(), "c".to_owned()), 0, 1);

@@ -1,25 +1,24 @@
-//! Whether what is read is what the device has. After a stop that was not in order the page cache may hold what a failed
-//! sync never brought to disk, and reads back as if it had (storage rule 3.5).
+//! Reads from the device instead of the page cache. After a failed flush, the cache still returns bytes that never
+//! reached the disk, so recovery must not trust it.
 
 use std::io::{self, IoSlice};
 use std::sync::Arc;
 
 use crate::store::disk::File;
 
-/// Bytes that are compared at a time.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// What a file is read through when the cache is not to be believed.
+/// The result of evicting a file from the page cache.
 pub(super) enum Eviction {
-    /// Its cache is dropped, which is proved: what is read next comes from the device.
+    /// The eviction is confirmed, so the next read comes from the device.
     Dropped,
-    /// Its cache stayed, or nothing can be proved of it; this reads past it.
+    /// The eviction is not confirmed, but this handle reads with direct I/O.
     Bypassed(Arc<dyn File>),
-    /// Its cache stayed, as far as is known, and there is no way past it on this file system.
+    /// The eviction is not confirmed, and the file system has no direct I/O.
     Cached,
 }
 
-/// Drops a file's cache and looks whether that was done. All of the file is synced before.
+/// Evicts a file from the page cache and checks the result. The caller must flush the file first.
 pub(super) fn drop_cache(file: &Arc<dyn File>) -> io::Result<Eviction> {
     file.drop_cache()?;
     let in_memory = || Ok::<_, io::Error>(file.read_at_nowait(&mut [0], 0)?.is_some_and(|read| read > 0));
@@ -27,7 +26,8 @@ pub(super) fn drop_cache(file: &Arc<dyn File>) -> io::Result<Eviction> {
         return Ok(Eviction::Dropped);
     }
     if !in_memory()? {
-        // A file system that cannot tell says the same. What was read just now is in memory: one that can tells so.
+        // A file system without `RWF_NOWAIT` always reports "not cached". Reading a byte and asking again rules that
+        // out.
         file.read_at(&mut [0], 0)?;
         if in_memory()? {
             return Ok(Eviction::Dropped);
@@ -39,7 +39,6 @@ pub(super) fn drop_cache(file: &Arc<dyn File>) -> io::Result<Eviction> {
     })
 }
 
-/// Whether two ways to read a file give the same.
 pub(super) fn reads_same(one: &dyn File, other: &dyn File) -> io::Result<bool> {
     let size = one.size()?;
     let (mut left, mut right) = (vec![0; CHUNK_BYTES], vec![0; CHUNK_BYTES]);
@@ -54,7 +53,7 @@ pub(super) fn reads_same(one: &dyn File, other: &dyn File) -> io::Result<bool> {
     Ok(true)
 }
 
-/// A file that is read from the device, whatever is in memory.
+/// A file whose reads bypass the page cache.
 struct DirectFile(Arc<dyn File>);
 
 impl File for DirectFile {

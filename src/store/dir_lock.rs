@@ -1,4 +1,4 @@
-//! One process per data directory.
+//! The lock that limits a data directory to one process.
 
 use std::fmt;
 use std::fs::File;
@@ -9,7 +9,7 @@ use rustix::fs::FlockOperation;
 use rustix::process::{Flock, FlockType, fcntl_getlk};
 
 const NAME: &str = ".lock";
-/// Longest command that a sentence repeats, in characters.
+/// Command lines in messages are truncated to this length.
 const COMMAND_CHARS: usize = 80;
 
 /// Holds the directory until dropped, or until the process ends, however it ends.
@@ -18,26 +18,21 @@ pub struct DirLock {
 }
 
 impl DirLock {
-    /// Locks `.lock` in the directory the way Apache Kafka does, so that neither opens what the other has open. Both
-    /// kinds of lock are taken: the POSIX one is what Kafka sees, the other one holds within one process too.
-    ///
-    /// # Errors
-    /// The system's; `WouldBlock` when another process has it, which [`holder`] names.
+    /// Locks `.lock` in the directory twice. The POSIX lock excludes Apache Kafka, which uses the same file, and
+    /// `flock` also works within one process. Fails with `WouldBlock` if the lock is taken, and [`holder`] then names
+    /// the process.
     pub fn take(root: &Path) -> io::Result<Self> {
         let mut file = File::options().create(true).truncate(false).read(true).write(true).open(root.join(NAME))?;
         rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive)?;
         rustix::fs::fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive)?;
-        // Only told to whoever finds the directory taken: a start on a full disk goes on without it.
+        // The note only improves an error message, so startup on a full disk continues without it.
         let host = rustix::system::uname();
         let note = format!("{} {}\n", std::process::id(), host.nodename().to_string_lossy());
         drop(file.set_len(0).and_then(|()| file.write_all(note.as_bytes())));
         Ok(Self { _file: file })
     }
 
-    /// Keeps brokers from beginning in the directory, and changes nothing there; `None` where none ever did.
-    ///
-    /// # Errors
-    /// As [`take`](Self::take).
+    /// Keeps brokers from starting in the directory without changing it. Returns `None` if there is no lock file.
     pub fn take_shared(root: &Path) -> io::Result<Option<Self>> {
         let file = match File::open(root.join(NAME)) {
             Ok(file) => file,
@@ -49,19 +44,17 @@ impl DirLock {
     }
 }
 
-/// Who has a data directory, as far as this process can see.
+/// The process that has locked a data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LockHolder {
     /// A process of this machine or container.
     Here(Process),
-    /// A process of another container. Its id means something there only; `.lock` says which one it is.
+    /// A process in another container, as recorded in `.lock`. Its id is valid only there.
     Elsewhere {
-        /// Its id there.
         pid: u32,
         /// The container's host name, which is the Pod's name in Kubernetes.
         host: String,
     },
-    /// Nothing is known of it.
     Unknown,
 }
 
@@ -75,8 +68,8 @@ impl fmt::Display for LockHolder {
     }
 }
 
-/// Who holds the lock of this data directory. Nothing is locked or changed. To be asked only where [`DirLock::take`] found it
-/// taken: a process that has the lock itself would lose it by this.
+/// Identifies the holder of the lock. Call this only after [`DirLock::take`] has failed: closing the file here would
+/// release a POSIX lock that this process holds.
 #[must_use]
 pub fn holder(root: &Path) -> LockHolder {
     let Ok(file) = File::open(root.join(NAME)) else { return LockHolder::Unknown };
@@ -84,13 +77,13 @@ pub fn holder(root: &Path) -> LockHolder {
         Ok(Some(Flock { pid: Some(pid), .. })) => {
             LockHolder::Here(Process::of(pid.as_raw_nonzero().get().unsigned_abs()))
         }
-        // The system does not translate ids from a container that this process does not see into.
+        // The kernel reports no id for a process in a PID namespace that is not visible from here.
         Ok(Some(Flock { pid: None, .. })) => read_holder(&file).unwrap_or(LockHolder::Unknown),
         Ok(None) | Err(_) => LockHolder::Unknown,
     }
 }
 
-/// What the holder wrote about itself. Apache Kafka writes nothing.
+/// Parses the note that the holder wrote into the lock file. Apache Kafka writes none.
 fn read_holder(file: &File) -> Option<LockHolder> {
     let text = io::read_to_string(io::Read::take(file, 512)).ok()?;
     let (pid, host) = text.trim_end().split_once(' ')?;
@@ -98,16 +91,14 @@ fn read_holder(file: &File) -> Option<LockHolder> {
     Some(LockHolder::Elsewhere { pid: pid.parse().ok()?, host })
 }
 
-/// A running process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Process {
     pid: u32,
-    /// Its command line, cut short; empty where the system does not show it.
+    /// The truncated command line, or an empty string if it is not readable.
     command: String,
 }
 
 impl Process {
-    /// The one that has this id now.
     #[must_use]
     pub fn of(pid: u32) -> Self {
         let line = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();

@@ -1,88 +1,55 @@
-//! The only door to files. Everything above says what it wants in these words, so that a simulated disk can stand in.
+//! The file system interface of the store. Tests and the simulator replace it with a simulated disk.
 //!
-//! Paths are relative to the data directory. Results are plain `io::Result`; the caller knows whether it wrote, synced
-//! or read and turns a failure into a [`StoreError`](crate::store::StoreError) accordingly.
+//! Paths are relative to the data directory. Methods return the system's errors. The caller converts them to a
+//! [`StoreError`](crate::store::StoreError), because the meaning depends on whether it wrote, flushed or read.
 
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::path::Path;
 use std::sync::Arc;
 
-/// One open file. Any thread may use it; positions are explicit.
+/// An open file. It has no cursor, so threads can share it.
 pub trait File: Send + Sync {
     /// Writes all of `parts` back to back from `pos` on. On an error any prefix may have been written.
-    ///
-    /// # Errors
-    /// The system's, `StorageFull` among them.
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()>;
 
-    /// Writes `blocks` so that they are on disk when it returns. It is fastest if address, length and `pos` are multiples
-    /// of 4,096.
-    ///
-    /// # Errors
-    /// The system's. A failed flush is never reported as `StorageFull`.
+    /// Writes `blocks` durably. This is fastest if address, length and `pos` are multiples of 4,096. A failed flush is
+    /// never reported as `StorageFull`.
     fn write_through(&self, blocks: &[u8], pos: u64) -> io::Result<()> {
         write_and_sync(self, blocks, pos)
     }
 
-    /// Reads from `pos` until `buf` is full or the file ends; gives the number of bytes read.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Reads from `pos` until `buf` is full or the file ends. Returns the number of bytes read.
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize>;
 
-    /// As [`read_at`](Self::read_at), but never waits for the device: `None` when nothing is in memory, and fewer bytes
-    /// than there are when only a part is.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Reads only from the page cache. Returns `None` if nothing is cached, and a short count if only a part is.
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>>;
 
-    /// As [`read_at`](Self::read_at), past the page cache: what the device has. `None` where that cannot be done.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Reads from the device, bypassing the page cache. Returns `None` if the file system cannot do that.
     fn read_direct(&self, _buf: &mut [u8], _pos: u64) -> io::Result<Option<usize>> {
         Ok(None)
     }
 
-    /// Sends up to `len` bytes from `pos` on to a socket without copying them (`sendfile`), and says how many. May wait
-    /// for the device. A closed socket raises SIGPIPE, which Rust programs ignore.
-    ///
-    /// # Errors
-    /// The system's, about the file or the socket; `WouldBlock` when the socket is full; `Unsupported`.
+    /// Sends up to `len` bytes to a socket with `sendfile` and returns the count. It may wait for the device, and fails
+    /// with `WouldBlock` if the socket is full. A closed socket raises SIGPIPE, which Rust programs ignore.
     fn send_to(&self, _socket: BorrowedFd<'_>, _pos: u64, _len: usize) -> io::Result<usize> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Bytes of the file.
-    ///
-    /// # Errors
-    /// The system's.
     fn size(&self) -> io::Result<u64>;
 
-    /// Cuts the file, or extends it with zeros.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Shortens the file, or extends it with zeros.
     fn truncate(&self, size: u64) -> io::Result<()>;
 
-    /// Makes all earlier writes of this file durable (`fdatasync`). Not its directory entry. After an error it is not
-    /// known what is on disk, and a second call proves nothing.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Makes earlier writes durable (`fdatasync`), but not the directory entry. After an error the state on disk is
+    /// unknown, and a successful retry proves nothing.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// Asks that nothing of the file stays in memory, so that the next read comes from the device. The whole file: a
-    /// partial drop leaves large folios behind.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Asks the kernel to evict the whole file from the page cache. Evicting a range would leave large folios behind.
     fn drop_cache(&self) -> io::Result<()>;
 }
 
-/// [`File::write_through`] by way of the page cache.
+/// Implements [`File::write_through`] without direct I/O.
 pub(super) fn write_and_sync(file: &(impl File + ?Sized), bytes: &[u8], pos: u64) -> io::Result<()> {
     file.write_at(&[IoSlice::new(bytes)], pos)?;
     file.sync_data().map_err(io::Error::other)
@@ -91,94 +58,49 @@ pub(super) fn write_and_sync(file: &(impl File + ?Sized), bytes: &[u8], pos: u64
 /// A data directory.
 pub trait Disk: Send + Sync {
     /// Opens an existing file for reading and writing.
-    ///
-    /// # Errors
-    /// The system's; `NotFound` when there is none.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>>;
 
     /// Creates a file, or empties the one that is there. Its directory entry is durable after
     /// [`sync_dir`](Self::sync_dir).
-    ///
-    /// # Errors
-    /// The system's.
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>>;
 
-    /// Bytes of the file at `path`.
-    ///
-    /// # Errors
-    /// The system's; `NotFound` when there is none.
     fn size(&self, path: &Path) -> io::Result<u64>;
 
-    /// When the file at `path` was last written, in milliseconds since 1970.
-    ///
-    /// # Errors
-    /// The system's; `NotFound` when there is none.
+    /// Returns the modification time in Unix milliseconds.
     fn modified_ms(&self, path: &Path) -> io::Result<i64>;
 
-    /// When the file at `path` was made, in nanoseconds since 1970. A copy was made when it was copied. `None` where the file
-    /// system does not tell.
-    ///
-    /// # Errors
-    /// The system's; `NotFound` when there is none.
+    /// Returns the birth time in Unix nanoseconds, if the file system records it. A copy has a new birth time.
     fn created_ns(&self, _path: &Path) -> io::Result<Option<i64>> {
         Ok(None)
     }
 
     /// Restricts a file that is open to all users to its owner. Its group keeps access if it may write, as on a volume
     /// that is shared through a group. A file that is already closed to other users keeps the mode that it was given.
-    ///
-    /// # Errors
-    /// The system's.
     fn make_private(&self, _path: &Path) -> io::Result<()> {
         Ok(())
     }
 
-    /// Whether there is a file or directory at `path`.
-    ///
-    /// # Errors
-    /// The system's.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
-    /// Renames a file or directory within its directory, over what is there.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Renames a file or directory within its directory, replacing `to`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Removes a file. Handles that are open keep its bytes.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Removes a file. Open handles can still read it.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Creates a directory; its parent must be there.
-    ///
-    /// # Errors
-    /// The system's; `AlreadyExists` when there is one.
+    /// Creates a directory whose parent exists. Fails with `AlreadyExists` if the name is taken.
     fn create_dir(&self, path: &Path) -> io::Result<()>;
 
     /// Removes an empty directory.
-    ///
-    /// # Errors
-    /// The system's.
     fn remove_dir(&self, path: &Path) -> io::Result<()>;
 
-    /// Names of the entries of a directory, in order.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Returns the sorted names in a directory.
     fn list(&self, path: &Path) -> io::Result<Vec<String>>;
 
-    /// Makes earlier creations, renames and removals in this directory durable.
-    ///
-    /// # Errors
-    /// The system's; as with a file's sync, nothing is known after one.
+    /// Makes earlier creations, renames and removals in this directory durable. After an error their state is unknown.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes everything of the file system durable (`syncfs`), names included. Errors are reported once only.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Flushes the whole file system (`syncfs`), including directories. Each error is reported only once.
     fn sync_all(&self) -> io::Result<()>;
 
     /// Whether [`sync_all`](Self::sync_all) is known to flush every file and to report every failure.
@@ -186,42 +108,27 @@ pub trait Disk: Send + Sync {
         false
     }
 
-    /// Whether the directory that was opened is still in its place. All of the above concerns that one, wherever it is now.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Whether the directory is still at the path where it was opened. The other methods follow it if it has moved.
     fn is_in_place(&self) -> io::Result<bool> {
         Ok(true)
     }
 
-    /// What this data directory has in common with no other, not even with a copy: it stays when the directory is moved or
-    /// mounted again.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Returns a value that distinguishes this data directory from all others, including its copies. The value survives
+    /// a move or a remount.
     fn identity(&self) -> io::Result<String> {
         Ok(String::new())
     }
 
-    /// Bytes that may still be written.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Returns how many more bytes can be written.
     fn free_bytes(&self) -> io::Result<u64>;
 
-    /// Bytes of the whole disk, used and free.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Returns the total size of the disk.
     fn capacity_bytes(&self) -> io::Result<u64> {
         Ok(u64::MAX)
     }
 }
 
-/// Replaces a small file whole and durably: after a crash the old content is there or the new, never a mix.
-///
-/// # Errors
-/// A failed write as such; a failed sync too, since the old file still stands and nothing was promised.
+/// Replaces a small file atomically and durably. A crash or an error leaves either the old content or the new.
 pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(TEMPORARY_SUFFIX);
@@ -233,16 +140,14 @@ pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> Result<(), 
     disk.sync_dir(path.parent().unwrap_or(Path::new(""))).map_err(ReplaceError::Sync)
 }
 
-/// What the temporary file of [`replace_file`] ends with; such files are worthless after a crash.
+/// Files with this suffix are unfinished and can be deleted after a crash.
 pub const TEMPORARY_SUFFIX: &str = ".tmp";
 
-/// Where replacing a file failed; the two are told apart because they mean different things for the process.
+/// The step at which [`replace_file`] failed. A write or rename may be retried, but a flush may not.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplaceError {
-    /// Writing or renaming.
     #[error("{0}")]
     Write(io::Error),
-    /// Syncing.
     #[error("{0}")]
     Sync(io::Error),
 }

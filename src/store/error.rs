@@ -1,29 +1,29 @@
-//! The disk's "no": refuse, or start over.
+//! Storage errors, classified by how the broker must react.
 
 use std::io;
 
 use rustix::io::Errno;
 
-/// What went wrong below us. Never dropped, never turned into a client's mistake.
+/// A storage failure. It is never ignored and never reported as the client's mistake.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// No room on the disk. Nothing changed; the same may succeed later. The caller refuses and tries again with back-off.
+    /// The disk is full and nothing changed. The caller refuses the request or retries with back-off.
     #[error("no space left: {0}")]
     Full(String),
-    /// Too many files are open, or there is no memory. As `Full`, but room on the disk is no help.
+    /// File descriptors or memory ran out. This is handled like `Full`, but freeing disk space does not help.
     #[error("{0}")]
     Busy(String),
-    /// Nothing changed and this request cannot be served: a read that failed, a partition found damaged. Names the
-    /// file and the place.
+    /// A read failed or found corrupt data, and nothing changed. The text names the file and the position.
     #[error("damaged: {0}")]
     Damaged(String),
-    /// It is not known what is on disk any more (a failed sync, an I/O error on write). The process starts over.
+    /// A flush or a write failed, so the state on disk is unknown. The process must restart.
     #[error("storage failed: {0}")]
     Broken(String),
 }
 
 impl StoreError {
-    /// Sorts a failed *write* or metadata operation (storage rule 3.5.5): no room is `Full` or `Busy`, anything else `Broken`.
+    /// Classifies a failed write or metadata operation. A lack of resources is `Full` or `Busy`, and the rest is
+    /// `Broken`.
     #[must_use]
     pub fn from_write(what: &str, error: &io::Error) -> Self {
         let full = error.kind() == io::ErrorKind::StorageFull || error.kind() == io::ErrorKind::QuotaExceeded;
@@ -33,21 +33,20 @@ impl StoreError {
         busy(what, error).unwrap_or_else(|| Self::Broken(format!("{what}: {error}")))
     }
 
-    /// A failed *sync* is always `Broken`, whatever the system calls it: the page cache lies from then on.
+    /// A failed flush is always `Broken`, even with `ENOSPC`, because the page cache no longer matches the disk.
     #[must_use]
     pub fn from_sync(what: &str, error: &io::Error) -> Self {
         Self::Broken(format!("{what}: {error}"))
     }
 
-    /// A failed *read* concerns one file; unless it says nothing of the file, but that this process or the system can
-    /// have no other one open now.
+    /// A failed read is `Damaged`, unless file descriptors or memory ran out.
     #[must_use]
     pub fn from_read(what: &str, error: &io::Error) -> Self {
         busy(what, error).unwrap_or_else(|| Self::Damaged(format!("{what}: {error}")))
     }
 }
 
-/// An error about what the process or the system has too much of just now, and not about a file.
+/// Recognizes the errors that report a resource limit and not a problem with the file.
 fn busy(what: &str, error: &io::Error) -> Option<StoreError> {
     let why = match Errno::from_io_error(error) {
         Some(Errno::MFILE) => "the limit of open files is reached: raise it for this process (ulimit -n, LimitNOFILE=)",

@@ -1,5 +1,4 @@
-//! Faults on demand, for tests of what must hold when the disk says no. No setting reaches this: a [`FaultyDisk`] has
-//! to be built by whoever builds the broker.
+//! Disk fault injection for tests. No setting enables it: the test passes a [`FaultyDisk`] to the broker.
 
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
@@ -10,41 +9,36 @@ use parking_lot::Mutex;
 
 use crate::store::disk::{Disk, File};
 
-/// What is about to be done to a file or directory.
+/// A kind of disk operation that can be made to fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operation {
-    /// Writing at a position.
     Write,
-    /// `fdatasync` of a file, sync of a directory or of everything.
+    /// Flushing a file, a directory or the file system.
     Sync,
-    /// Reading at a position.
     Read,
-    /// Cutting or extending.
     Truncate,
     /// Creating a file or directory.
     Create,
-    /// Renaming.
     Rename,
     /// Removing a file or directory.
     Remove,
 }
 
-/// A change that was asked for: what, and of which file or directory.
+/// An attempted change and the path that it applies to.
 pub type Change = (Operation, PathBuf);
 
-/// How it goes wrong.
+/// The way in which an operation fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// `ENOSPC`.
     NoSpace,
     /// `EIO`.
     Io,
-    /// A write that gets so many bytes down and then finds no space; any other operation fails as by `NoSpace`.
+    /// A write stores this many bytes and then fails with `ENOSPC`. Other operations fail at once.
     Short(usize),
 }
 
 impl Fault {
-    /// The error the caller sees.
     #[must_use]
     pub fn error(self) -> io::Error {
         match self {
@@ -54,66 +48,62 @@ impl Fault {
     }
 }
 
-/// One fault to come.
+/// A fault and the operations that trigger it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rule {
-    /// What it strikes.
     pub operation: Operation,
-    /// It strikes paths that contain this text; the empty text strikes all.
+    /// The rule matches paths that contain this text. An empty text matches all paths.
     pub path: String,
-    /// Matching operations that pass before it strikes.
+    /// The number of matching operations that succeed first.
     pub after: u32,
-    /// How often it strikes; `None` until it is lifted.
+    /// The number of operations that fail, or `None` for no limit.
     pub times: Option<u32>,
-    /// What it does.
     pub fault: Fault,
 }
 
 impl Rule {
-    /// Strikes every such operation on paths containing `path` until lifted.
+    /// Fails every matching operation until the rules are cleared.
     #[must_use]
     pub fn always(operation: Operation, path: &str, fault: Fault) -> Self {
         Self { operation, path: path.to_owned(), after: 0, times: None, fault }
     }
 
-    /// Strikes the next such operation only.
+    /// Fails only the next matching operation.
     #[must_use]
     pub fn once(operation: Operation, path: &str, fault: Fault) -> Self {
         Self { times: Some(1), ..Self::always(operation, path, fault) }
     }
 }
 
-/// The faults in force; clones share them.
+/// The active rules, shared between clones.
 #[derive(Debug, Clone, Default)]
 pub struct Faults {
     rules: Arc<Mutex<Vec<Rule>>>,
-    /// Every change asked for since somebody wanted to know.
+    /// The attempted changes, or `None` while recording is off.
     recorded: Arc<Mutex<Option<Vec<Change>>>>,
 }
 
 impl Faults {
-    /// Adds one.
     pub fn add(&self, rule: Rule) {
         self.rules.lock().push(rule);
     }
 
-    /// From here on notes every change that is asked for.
+    /// Starts a new record of attempted changes.
     pub fn start_recording(&self) {
         *self.recorded.lock() = Some(Vec::new());
     }
 
-    /// The changes noted so far, in order, whether or not they were made.
+    /// Returns the attempted changes in order, including those that failed.
     #[must_use]
     pub fn recorded(&self) -> Vec<Change> {
         self.recorded.lock().clone().unwrap_or_default()
     }
 
-    /// Lifts all.
     pub fn clear(&self) {
         self.rules.lock().clear();
     }
 
-    /// The fault that strikes this operation, if any; counts it.
+    /// Counts the operation against the rules and returns the fault that it triggers.
     #[must_use]
     pub fn trigger(&self, operation: Operation, path: &Path) -> Option<Fault> {
         if operation != Operation::Read
@@ -136,15 +126,12 @@ impl Faults {
         None
     }
 
-    /// Fails if a fault strikes this operation.
-    ///
-    /// # Errors
-    /// The fault's.
+    /// Fails if the operation triggers a fault.
     pub fn check(&self, operation: Operation, path: &Path) -> io::Result<()> {
         self.trigger(operation, path).map_or(Ok(()), |fault| Err(fault.error()))
     }
 
-    /// Writes through `write`, or as much of it as the fault allows.
+    /// Passes to `write` as many of the bytes as the rules allow.
     pub(crate) fn write(
         &self,
         path: &Path,
@@ -162,14 +149,13 @@ impl Faults {
     }
 }
 
-/// A disk that does as it is told by its [`Faults`] before it does anything else.
+/// A disk that checks its [`Faults`] before it passes an operation on.
 pub struct FaultyDisk {
     inner: Arc<dyn Disk>,
     faults: Faults,
 }
 
 impl FaultyDisk {
-    /// Puts `faults` before `inner`.
     #[must_use]
     pub fn new(inner: Arc<dyn Disk>, faults: Faults) -> Self {
         Self { inner, faults }

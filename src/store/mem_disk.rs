@@ -1,28 +1,26 @@
-//! A disk in memory that loses at a power cut what was never synced, and keeps what was.
+//! A simulated disk that can lose unflushed data in a power cut.
 //!
 //! # Fault model
 //!
-//! Every file has two images, the live one that reads see and the durable one. At a cut ([`MemDisk::crash`], which may
-//! come after any change a disk is asked for, [`Power::off_after`]), per file and independently:
+//! Every file has a live image, which reads see, and a durable image. [`Power::off_after`] cuts the power at any
+//! change, and [`MemDisk::crash`] then treats each file independently:
 //!
-//! * Bytes written since the file's last completed sync are kept or lost, sector by sector of [`SECTOR_BYTES`], in any
-//!   combination: so writes reach the disk torn and in any order. A lost sector has its old content, or zeros where
-//!   there was none. A sector is never half old, and bytes beside a write are left alone.
-//! * A size may be there without its data, data without its size, or any size in between. Bytes that were cut off
-//!   since the last sync may be back.
-//! * The write at which the power goes, and a sync under way then, count as not synced.
-//! * Names made, changed or removed since the directory's last sync are kept or lost, each on its own; a rename is
-//!   whole, and no name leads to another file's content.
-//! * What a sync that returned success covered is kept.
+//! * Each sector of [`SECTOR_BYTES`] that was written since the last flush is kept or lost, so writes can be torn and
+//!   reordered. A lost sector has its old content, or zeros. A sector is atomic, and bytes next to a write are
+//!   unaffected.
+//! * The file has its old size, its new size, or any size in between, regardless of its data. Truncated bytes may
+//!   return.
+//! * The write or flush during which the power fails counts as unflushed.
+//! * Each directory change since the directory's last flush is kept or lost. A rename is atomic, and no name leads to
+//!   another file's content.
+//! * With [`PowerCut::SeedAndFlips`], bits can flip in unflushed data.
+//! * Everything that a successful flush covered is kept.
 //!
-//! Before a cut, on demand ([`MemDisk::faults`]): no space or an error at a write, a truncation, a creation, a rename, a
-//! removal; a write that gets a part of its bytes down; a read that fails; a sync that fails. After a failed sync the
-//! pages count as clean: they read back as written, a later sync succeeds, and a cut, or dropping the cache, loses them.
-//! Behind everyone's back ([`MemDisk::damage`]): any change to what was synced. Bits that flip in what was not synced
-//! come with [`MemDisk::crash`] too, where [`PowerCut::SeedAndFlips`] asks for them.
+//! [`MemDisk::faults`] injects a full disk, I/O errors, short writes and failed flushes. [`MemDisk::damage`] corrupts
+//! flushed data.
 //!
-//! Not modelled: a disk that says it synced and did not, and sectors that change without being written, other than by
-//! `damage`. Against those nothing here is promised but that they are noticed.
+//! The model has no disk that falsely reports a flush, and sectors change without a write only through `damage`. The
+//! store promises only to detect such faults.
 
 mod capacity;
 mod choice;
@@ -43,23 +41,23 @@ use choice::Choice;
 pub use power::Power;
 use tree::{Node, Tree};
 
-/// Bytes that reach the disk whole or not at all.
+/// The unit of an atomic write.
 pub const SECTOR_BYTES: usize = 512;
 
-/// What a power cut takes.
+/// What a power cut does to unflushed data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PowerCut {
-    /// Everything that was not synced.
+    /// All of it is lost.
     LoseAll,
-    /// Nothing: the disk was quicker than we knew.
+    /// All of it has reached the disk.
     LoseNothing,
-    /// Any of it, chosen by this seed.
+    /// The seed chooses which parts are lost.
     Seed(u64),
-    /// As `Seed`, and what was kept of unsynced sectors may have a bit flipped.
+    /// Like `Seed`, but a surviving sector may also have a flipped bit.
     SeedAndFlips(u64),
 }
 
-/// Files in memory. Clones are the same disk.
+/// A disk in memory. Clones share the same files.
 #[derive(Default, Clone)]
 pub struct MemDisk {
     tree: Arc<Mutex<Tree>>,
@@ -69,21 +67,21 @@ pub struct MemDisk {
 }
 
 impl MemDisk {
-    /// The faults of this disk. Unlike those of a [`FaultyDisk`](crate::store::faults::FaultyDisk), a sync that fails
-    /// here behaves as measured on Linux: the pages count as clean from then on, read back as written, a later sync
-    /// succeeds, and the next cut, or dropping the cache, loses them.
+    /// The injected faults. Unlike on a [`FaultyDisk`](crate::store::faults::FaultyDisk), a failed flush behaves as
+    /// measured on Linux. The pages count as clean and read back as written, and a later flush succeeds. They are lost
+    /// at the next power cut or cache eviction.
     #[must_use]
     pub fn faults(&self) -> &Faults {
         &self.faults
     }
 
-    /// Its current: how many changes it has been asked for, and when it goes off.
+    /// The power supply, which counts changes and can be set to fail.
     #[must_use]
     pub fn power(&self) -> &Power {
         &self.power
     }
 
-    /// The disk as it is found after the power went. This one, and every handle to it, belongs to the past.
+    /// Returns the disk as it is after a power cut. This value and its handles do not affect the result.
     #[must_use]
     pub fn crash(&self, cut: PowerCut) -> Self {
         let mut choice = Choice::new(cut);
@@ -91,8 +89,8 @@ impl MemDisk {
         self.with_tree(tree)
     }
 
-    /// The disk as the next process finds it after this one was killed: the machine went on, so reads see what was
-    /// written, and a power cut may still take what was not synced. Handles to this one belong to the past.
+    /// Returns the disk as it is after the process was killed. Reads see all writes, but a later power cut can still
+    /// lose the unflushed ones. This value and its handles do not affect the result.
     #[must_use]
     pub fn killed(&self) -> Self {
         let tree = self.tree.lock().clone();
@@ -103,30 +101,23 @@ impl MemDisk {
         Self { tree: Arc::new(Mutex::new(tree)), capacity: self.capacity.clone(), ..Self::default() }
     }
 
-    /// Makes the disk hold no more than so many bytes of files; a write beyond it gets down what fits.
+    /// Limits the total size of all files. A write beyond the limit stores the bytes that fit and then fails.
     pub fn set_capacity(&self, bytes: u64) {
         self.capacity.set(bytes);
     }
 
-    /// Bytes of all files that have a name.
+    /// The total size of all files that have a name.
     #[must_use]
     pub fn used_bytes(&self) -> u64 {
         self.tree.lock().used_bytes()
     }
 
-    /// Bytes of a file as they are now.
-    ///
-    /// # Errors
-    /// `NotFound`.
+    /// Returns the live image of a file.
     pub fn content(&self, path: &Path) -> io::Result<Vec<u8>> {
         self.tree.lock().with_file(path, |file| file.live.clone())
     }
 
-    /// Changes a file behind everyone's back: what comes out different is so in both images, where the durable one has it.
-    /// What was not synced stays so.
-    ///
-    /// # Errors
-    /// `NotFound`.
+    /// Corrupts a file. The changed bytes are applied to both images, and unflushed data stays unflushed.
     pub fn damage(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) -> io::Result<()> {
         self.tree.lock().with_file(path, |file| {
             let before = file.live.clone();
@@ -135,10 +126,6 @@ impl MemDisk {
         })
     }
 
-    /// Says when a file was last written.
-    ///
-    /// # Errors
-    /// `NotFound`.
     pub fn set_modified(&self, path: &Path, wall_ms: i64) -> io::Result<()> {
         self.tree.lock().with_file(path, |file| file.modified_ms = Some(wall_ms))
     }
@@ -173,7 +160,7 @@ impl Disk for MemDisk {
         self.tree.lock().with_file(path, |file| size_of(&file.live))
     }
 
-    /// A disk in memory has no clock: what is never told counts as written just now.
+    /// This disk has no clock, so a file counts as just written unless `set_modified` was called.
     fn modified_ms(&self, path: &Path) -> io::Result<i64> {
         self.tree.lock().with_file(path, |file| file.modified_ms.unwrap_or(i64::MAX))
     }
@@ -259,7 +246,7 @@ struct MemFile {
 }
 
 impl MemFile {
-    /// Bytes that fit into the file from `at` on.
+    /// Returns how many bytes can be written at `at`.
     fn space_at(&self, at: usize) -> io::Result<usize> {
         let mut tree = self.tree.lock();
         let free = self.capacity.free(|| tree.used_bytes());
@@ -335,16 +322,16 @@ impl File for MemFile {
     }
 }
 
-/// A file's two images and what tells them apart.
+/// A file's two images and the sectors in which they differ.
 #[derive(Default, Clone)]
 struct FileNode {
     live: Vec<u8>,
     durable: Vec<u8>,
-    /// Sectors written since the last completed sync.
+    /// The sectors written since the last flush.
     dirty: BTreeSet<usize>,
-    /// Sectors whose sync failed: clean for the system, not on the disk.
+    /// The sectors whose flush failed. They count as clean but are not durable.
     doomed: BTreeSet<usize>,
-    /// Nothing of it is in memory.
+    /// Whether the file is absent from the simulated page cache.
     cold: bool,
     modified_ms: Option<i64>,
 }
@@ -387,13 +374,13 @@ impl FileNode {
 
     fn sync(&mut self) {
         self.durable.resize(self.live.len(), 0);
-        // A doomed sector is not dirty: a later sync says yes and keeps nothing.
+        // A doomed sector is not dirty, so a later flush succeeds without storing it.
         for sector in std::mem::take(&mut self.dirty) {
             restore(&mut self.durable, &self.live, sector);
         }
     }
 
-    /// Does to the durable image what was done to the live one, which was `before`.
+    /// Applies the difference between `before` and the live image to the durable image.
     fn damage_durable(&mut self, before: &[u8]) {
         if self.durable.len() == before.len() || self.durable.len() > self.live.len() {
             self.durable.resize(self.live.len(), 0);
@@ -418,7 +405,7 @@ impl FileNode {
         self.cold = true;
     }
 
-    /// The live image, but for the sectors that a failed sync lost.
+    /// Returns the live image without the writes that a failed flush lost.
     fn on_disk(&self) -> Vec<u8> {
         let mut image = self.live.clone();
         for sector in &self.doomed {
@@ -443,7 +430,7 @@ impl FileNode {
     }
 }
 
-/// Gives a sector of `image` its content in `from`, or zeros where there is none.
+/// Copies one sector of `from` into `image`, padded with zeros.
 fn restore(image: &mut [u8], from: &[u8], sector: usize) {
     let start = sector.saturating_mul(SECTOR_BYTES);
     let end = start.saturating_add(SECTOR_BYTES).min(image.len());
@@ -455,7 +442,7 @@ fn restore(image: &mut [u8], from: &[u8], sector: usize) {
     }
 }
 
-/// Flips one bit of a sector, where it belongs to no byte that was synced.
+/// Flips one bit of a sector, unless it is within the first `synced` bytes of the file.
 fn flip(image: &mut [u8], sector: usize, bit: u64, synced: usize) {
     let at = usize::try_from(bit / 8).unwrap_or(0).saturating_add(sector.saturating_mul(SECTOR_BYTES));
     if at >= synced

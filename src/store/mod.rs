@@ -1,4 +1,8 @@
-//! Remembers. Partition logs on files, everything else in SQLite. Synchronous: fails loudly or not at all.
+//! Storage: partition logs in files ([`log`]), all other state in SQLite ([`meta`]), and the [`journal`] that lets them
+//! share a flush. All calls are synchronous, and [`StoreError`] defines what each kind of failure means.
+//!
+//! Data that is *written* survives a kill of the process. Data that is *durable* also survives a power failure. A
+//! *flush*, called `sync` in method names, makes written data durable.
 
 mod cache;
 pub mod dir_lock;

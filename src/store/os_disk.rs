@@ -1,4 +1,4 @@
-//! The data directory as the operating system has it.
+//! The implementation of [`Disk`] on a real file system.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{BorrowedFd, OwnedFd};
@@ -10,59 +10,43 @@ use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 
 use crate::store::disk::{Disk, File, write_and_sync};
 
-/// Slices that one system call may carry (`IOV_MAX`).
+/// The limit on slices per system call (`IOV_MAX`).
 const MAX_SLICES: usize = 1024;
 
-/// Files under one directory.
 pub struct OsDisk {
-    /// Where it was opened. Nothing is reached by it: another directory may lie there by now.
+    /// The original path. Files are never opened through it, because it may name another directory by now.
     root: PathBuf,
-    // Open from the start: a file system reports a failed write-back once per descriptor that was open before it.
+    // This stays open, because `syncfs` reports a failed write-back only to descriptors that were opened before it.
     root_fd: Arc<OwnedFd>,
     /// How existing files are opened.
     access: OFlags,
 }
 
 impl OsDisk {
-    /// The directory at `root`, which is created if need be.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Opens the directory at `root`, creating it if necessary.
     pub fn new(root: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(root)?;
         Self::existing(root)
     }
 
-    /// The directory that is at `root`.
-    ///
-    /// # Errors
-    /// The system's; `NotFound` when there is none.
+    /// Opens an existing directory.
     pub fn existing(root: &Path) -> io::Result<Self> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let root_fd = rustix::fs::open(root, flags, Mode::empty())?;
         Ok(Self { root: root.to_path_buf(), root_fd: Arc::new(root_fd), access: OFlags::RDWR })
     }
 
-    /// The same, to be read only: its files need not be ours, nor its file system be writable.
-    ///
-    /// # Errors
-    /// As [`existing`](Self::existing).
+    /// Opens an existing directory without needing write permission or a writable file system.
     pub fn read_only(root: &Path) -> io::Result<Self> {
         Ok(Self { access: OFlags::RDONLY, ..Self::existing(root)? })
     }
 
-    /// Gives a file a second name, in another directory of the same file system.
-    ///
-    /// # Errors
-    /// The system's; `CrossesDevices` and others where that cannot be done.
+    /// Creates a hard link in `to`, which must be on the same file system.
     pub fn link(&self, path: &Path, to: &Self, name: &Path) -> io::Result<()> {
         Ok(rustix::fs::linkat(&self.root_fd, path, &to.root_fd, name, AtFlags::empty())?)
     }
 
-    /// Has a file share the blocks of another, until one of them is written to.
-    ///
-    /// # Errors
-    /// The system's; few file systems can do that.
+    /// Creates a copy-on-write clone of a file in `to`. Few file systems support this.
     pub fn reflink(&self, path: &Path, to: &Self, name: &Path) -> io::Result<()> {
         let (access, mode) = (OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR | Mode::RGRP);
         let from = rustix::fs::openat(&self.root_fd, path, OFlags::RDONLY | access, Mode::empty())?;
@@ -71,28 +55,19 @@ impl OsDisk {
         Ok(rustix::fs::ioctl_ficlone(to, from)?)
     }
 
-    /// Who owns a file, as the system numbers users and groups.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Returns the user id and group id of a file.
     pub fn owner(&self, path: &Path) -> io::Result<(u32, u32)> {
         let stat = self.stat(path)?;
         Ok((stat.st_uid, stat.st_gid))
     }
 
-    /// Gives a file, or the directory itself, to another user.
-    ///
-    /// # Errors
-    /// The system's; only root may.
+    /// Changes the owner of a file or directory, which requires root.
     pub fn set_owner(&self, path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
         let (user, group) = (rustix::fs::Uid::from_raw(user), rustix::fs::Gid::from_raw(group));
         Ok(rustix::fs::chownat(&self.root_fd, within(path), Some(user), Some(group), AtFlags::empty())?)
     }
 
     /// Whether the directory is a mount of its own, so that [`Disk::sync_all`] flushes our files and nothing else.
-    ///
-    /// # Errors
-    /// The system's.
     pub fn is_own_mount(&self) -> io::Result<bool> {
         let here = rustix::fs::fstat(&self.root_fd)?;
         let parent = rustix::fs::statat(&self.root_fd, "..", AtFlags::empty())?;
@@ -108,7 +83,7 @@ impl OsDisk {
         rustix::fs::openat(&self.root_fd, within(path), flags, Mode::empty())
     }
 
-    /// Device and number, which a later file may be given again, and the time when it was made, where that is known.
+    /// Combines device and inode number with the birth time, if known, because inode numbers are reused.
     fn identity_of(&self, path: &Path) -> io::Result<String> {
         let stat = self.stat(path)?;
         let born = rustix::fs::statx(&self.root_fd, within(path), AtFlags::empty(), StatxFlags::BTIME);
@@ -119,8 +94,8 @@ impl OsDisk {
     fn open_with(&self, path: &Path, flags: OFlags) -> io::Result<Arc<dyn File>> {
         let mode = Mode::RUSR | Mode::WUSR | Mode::RGRP;
         let open = |flags| retry_on_intr(|| rustix::fs::openat(&self.root_fd, path, flags | OFlags::CLOEXEC, mode));
-        // A read that has to note its time first waits for the file system's journal, and so for syncs. The system leaves the
-        // time out for a file's owner only.
+        // A read that updates the access time waits for the file system's journal, and therefore for flushes. Only a
+        // file's owner may use `O_NOATIME`.
         let fd = match open(flags | OFlags::NOATIME) {
             Err(Errno::PERM) => open(flags)?,
             opened => opened?,
@@ -196,7 +171,7 @@ impl Disk for OsDisk {
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in Dir::new(self.open_dir(path)?)? {
-            // A name that is not text is none of ours.
+            // The broker creates only UTF-8 names.
             match entry?.file_name().to_str() {
                 Ok("." | "..") | Err(_) => {}
                 Ok(name) => names.push(name.to_owned()),
@@ -209,7 +184,7 @@ impl Disk for OsDisk {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         match self.open_dir(path) {
             Ok(fd) => Ok(retry_on_intr(|| rustix::fs::fsync(&fd))?),
-            // No file can be opened just now. That is no failed sync, after which nothing would be known: another way.
+            // An error here would count as a failed flush and restart the broker. `syncfs` needs no new descriptor.
             Err(Errno::MFILE | Errno::NFILE | Errno::NOMEM) => self.sync_all(),
             Err(error) => Err(error.into()),
         }
@@ -240,7 +215,7 @@ impl Disk for OsDisk {
     }
 
     fn identity(&self) -> io::Result<String> {
-        // Of the file too: the directory may stay, and what was in it be copied back.
+        // `meta.db` is included because a restore may replace the files and keep the directory.
         Ok(format!("{}/{}", self.identity_of(Path::new(""))?, self.identity_of(Path::new("meta.db"))?))
     }
 
@@ -255,7 +230,7 @@ impl Disk for OsDisk {
     }
 }
 
-/// A path as the system wants it below a directory that is open.
+/// Maps the empty path to `.` for the `*at` system calls.
 fn within(path: &Path) -> &Path {
     if path.as_os_str().is_empty() { Path::new(".") } else { path }
 }
@@ -268,11 +243,11 @@ struct OsFile {
     path: PathBuf,
 }
 
-/// What positions, lengths and memory of reads past the cache are multiples of.
+/// Direct I/O needs positions, lengths and addresses that are multiples of this.
 const DIRECT_BYTES: usize = 4096;
 
 impl OsFile {
-    /// Reads the aligned bytes around a wish from another descriptor, past the cache.
+    /// Fills `buf` by reading the enclosing aligned blocks from the `O_DIRECT` descriptor `fd`.
     fn read_aligned(&self, fd: &OwnedFd, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         let step = u64::try_from(DIRECT_BYTES).unwrap_or(1);
         let front = usize::try_from(pos % step).unwrap_or(0);
@@ -281,7 +256,7 @@ impl OsFile {
         let skip = memory.as_ptr().align_offset(DIRECT_BYTES);
         let aligned = memory.get_mut(skip..skip.saturating_add(len)).unwrap_or_default();
         let mut filled = 0_usize;
-        // Only the end of the file makes a read stop between multiples.
+        // A read returns a partial block only at the end of the file.
         while filled.is_multiple_of(DIRECT_BYTES)
             && let Some(rest) = aligned.get_mut(filled..).filter(|rest| !rest.is_empty())
         {
@@ -351,7 +326,7 @@ impl File for OsFile {
             retry_on_intr(|| rustix::io::preadv2(&self.fd, &mut [IoSliceMut::new(buf)], pos, ReadWriteFlags::NOWAIT));
         match read {
             Ok(read) => Ok(Some(read)),
-            // A file system that knows no such flag is one that may wait.
+            // A file system that does not support the flag might block.
             Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => Ok(None),
             Err(error) => Err(error.into()),
         }
@@ -379,7 +354,7 @@ impl File for OsFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // Not repeated after a signal either: the first call may have taken the error along.
+        // This is not retried even after `EINTR`, because the first call may have consumed the error.
         Ok(rustix::fs::fdatasync(&self.fd)?)
     }
 

@@ -1,4 +1,4 @@
-//! Works on many logs side by side during a start, which mostly waits for the device.
+//! Processes many logs in parallel at startup, where most of the time is spent waiting for the device.
 
 use parking_lot::Mutex;
 

@@ -1,9 +1,9 @@
-//! Room on the disk: how much is left, and some that is set aside.
+//! Tracks free disk space and keeps a reserve.
 //!
-//! Below the low mark no more records are taken, above the high mark they are again; all else goes on all the while. A file
-//! of no use, `reserve.bin`, holds the room that decisions and markers need when nothing else has any: it is given up for
-//! the first of them that finds the disk full, and made again when there is plenty. Records are refused from that moment,
-//! or they would eat what was set aside for others.
+//! Records are refused below the low threshold and accepted again from the high one. Other writes continue. The filler
+//! file `reserve.bin` holds space for decisions and markers. It is deleted when one of them finds the disk full, and
+//! created again when there is plenty of space. Deleting it also refuses records, which would otherwise use up the
+//! freed space.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -19,28 +19,27 @@ use crate::store::meta::CoordinatorStore;
 
 const RESERVE: &str = "reserve.bin";
 
-/// Most of a disk that the low mark, unless it is set, keeps free: one part in twenty.
+/// The default low threshold is the disk's size divided by this.
 const LOW_DIVISOR: u64 = 20;
-/// Most bytes that the low mark, unless it is set, keeps free.
+/// The upper limit of the default low threshold.
 const LOW_MAX_BYTES: u64 = 256 << 20;
-/// The reserve is never more than one part in a hundred of a disk.
+/// The reserve is at most the disk's size divided by this.
 const RESERVE_DIVISOR: u64 = 100;
-/// Bytes of the reserve that are written at a time.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// What was set.
+/// The configured limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SpaceLimits {
-    /// Bytes to set aside; 0 for none.
+    /// The size of the reserve, or 0 for none.
     pub reserve_bytes: u64,
-    /// Free bytes below which records are refused; by the size of the disk if `None`, never if 0.
+    /// The low threshold. `None` derives it from the disk's size, and 0 disables it.
     pub low_bytes: Option<u64>,
-    /// Free bytes from which they are taken again; twice the low mark if `None`.
+    /// The high threshold. `None` means twice the low one.
     pub high_bytes: Option<u64>,
 }
 
 impl SpaceLimits {
-    /// Nothing is watched, and nothing set aside.
+    /// No thresholds and no reserve.
     pub const OFF: Self = Self { reserve_bytes: 0, low_bytes: Some(0), high_bytes: Some(0) };
 
     fn thresholds(&self, capacity: u64) -> SpaceThresholds {
@@ -50,70 +49,66 @@ impl SpaceLimits {
     }
 }
 
-/// What holds on this disk, in bytes.
+/// The limits in effect on this disk, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SpaceThresholds {
-    /// Below it records are refused.
+    /// Records are refused when less than this is free.
     pub low: u64,
-    /// From it on they are taken again.
+    /// Records are accepted again when this much is free.
     pub high: u64,
-    /// Set aside.
+    /// The size of the reserve.
     pub reserve: u64,
 }
 
 impl SpaceThresholds {
-    /// Free bytes from which room is set aside.
+    /// The free space that is required to create the reserve.
     fn renewal_bytes(&self) -> u64 {
         self.high.saturating_add(self.reserve.saturating_mul(2))
     }
 }
 
-/// Whether there is room for records.
+/// Whether there is enough disk space for records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum SpaceLevel {
-    /// There is.
     #[default]
     Ample,
-    /// They are refused.
+    /// Records are refused.
     Low,
 }
 
-/// What was set aside.
+/// The state of `reserve.bin`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum Reserve {
-    /// Not made yet, or not to be made.
+    /// The reserve is disabled or has not been created yet.
     #[default]
     Absent,
     Present {
         bytes: u64,
     },
-    /// Given up for something that found the disk full.
+    /// The reserve was deleted for a write that found the disk full.
     Spent,
 }
 
-/// What became of setting room aside.
+/// The result of [`Space::renew_reserve`].
 #[derive(Debug)]
 pub enum ReserveRenewal {
-    /// It was done.
     Created,
-    /// There is nothing to do, or too little room to do it.
+    /// No new reserve is needed, or there is too little free space for it.
     NotDue,
-    /// It could not be done; nothing is left of it.
+    /// The reserve could not be written. The partial file is removed if possible.
     Failed(io::Error),
 }
 
-/// One look at the disk.
+/// One measurement of the disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SpaceUsage {
-    /// Bytes of the whole disk.
+    /// The size of the disk in bytes.
     pub total: u64,
-    /// Bytes that may still be written.
+    /// The number of bytes that can still be written.
     pub free: u64,
-    /// What holds now.
     pub level: SpaceLevel,
-    /// What held before.
+    /// The level before this measurement.
     pub before: SpaceLevel,
-    /// The marks.
     pub thresholds: SpaceThresholds,
 }
 
@@ -125,20 +120,19 @@ struct State {
     times_spent: u64,
 }
 
-/// The disk's room, shared by all who write.
+/// The state of the disk's space, shared by all writers.
 pub struct Space {
     disk: Arc<dyn Disk>,
     limits: SpaceLimits,
     low: AtomicBool,
-    /// Never held while the disk is waited for: readiness asks for it.
+    /// This lock is never held during I/O, because the readiness probe takes it.
     state: Mutex<State>,
-    /// Held by whoever gives the file up or puts it in its place.
+    /// This lock is held while the reserve is deleted or renamed into place.
     placing: Mutex<()>,
 }
 
 impl Space {
-    /// The room of this disk; what an earlier process set aside counts, what it was at when it ended goes. Nothing is
-    /// measured yet.
+    /// Adopts an existing reserve and removes an unfinished one. It does not measure the disk yet.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, limits: SpaceLimits) -> Self {
         let reserve = disk.size(Path::new(RESERVE)).map_or(Reserve::Absent, |bytes| Reserve::Present { bytes });
@@ -150,16 +144,13 @@ impl Space {
         space
     }
 
-    /// Whether there is room for records, as of the last look. Does not wait.
+    /// Returns the last known level without blocking.
     #[must_use]
     pub fn level(&self) -> SpaceLevel {
         if self.low.load(Ordering::Relaxed) { SpaceLevel::Low } else { SpaceLevel::Ample }
     }
 
-    /// Looks at the disk. May wait for it.
-    ///
-    /// # Errors
-    /// The system's; what held before goes on to hold.
+    /// Measures the disk and updates the level. It may block. An error leaves the level unchanged.
     pub fn measure(&self) -> io::Result<SpaceUsage> {
         let (free, capacity) = (self.disk.free_bytes()?, self.disk.capacity_bytes()?);
         let marks = self.limits.thresholds(capacity);
@@ -175,34 +166,28 @@ impl Space {
         Ok(SpaceUsage { total: capacity, free, level: room, before, thresholds: marks })
     }
 
-    /// Whether the data directory is gone from its place, or emptied. It goes on taking what is written, and it may be that
-    /// nobody will ever find it.
+    /// Whether the data directory was moved, deleted or emptied. Writes still succeed then, but a restart may not find
+    /// them.
     #[must_use]
     pub fn is_dir_missing(&self) -> bool {
         let is_not = |found: io::Result<bool>| found.is_ok_and(|found| !found);
         is_not(self.disk.is_in_place()) || is_not(self.disk.exists(Path::new("meta.db")))
     }
 
-    /// Bytes of the whole disk, and those that may still be written, now. May wait for it.
-    ///
-    /// # Errors
-    /// The system's.
+    /// Returns the disk's current total and free bytes. It may block.
     pub fn disk_bytes(&self) -> io::Result<(u64, u64)> {
         Ok((self.disk.capacity_bytes()?, self.disk.free_bytes()?))
     }
 
-    /// Gives up what was set aside, for a write that found no room. True when there is room now that was not there; no
-    /// records are taken until there is more.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Deletes the reserve for a write that found the disk full, and returns whether that freed space. Records are then
+    /// refused until the high threshold is reached.
     pub fn spend_reserve(&self) -> Result<bool, StoreError> {
         let _placing = self.placing.lock();
         match self.state.lock().reserve {
             Reserve::Present { .. } => {}
             Reserve::Absent | Reserve::Spent => return Ok(false),
         }
-        // Before there is room: no record may be quicker.
+        // The flag is set first, so that no record can take the freed space.
         if self.limits.low_bytes != Some(0) {
             self.low.store(true, Ordering::Relaxed);
         }
@@ -211,22 +196,21 @@ impl Space {
         state.reserve = Reserve::Spent;
         state.times_spent = state.times_spent.saturating_add(1);
         drop(state);
-        // Some file systems free what was removed only when the removal is on disk.
+        // Some file systems free the blocks only when the removal is durable.
         self.disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("data directory", &error))?;
         Ok(true)
     }
 
-    /// How often what was set aside was given up.
+    /// The number of times that the reserve was used.
     #[must_use]
     pub fn times_spent(&self) -> u64 {
         self.state.lock().times_spent
     }
 
-    /// Sets room aside if it was not yet, or less than is wanted, or was given up, and there is plenty by the last look.
-    /// Written in full, and not with zeros: what a file system does not store it does not keep free. Takes a while.
+    /// Creates the reserve if it is missing or too small and the last measurement found enough space. This is slow,
+    /// because the file is filled with pseudo-random bytes. A file system might not allocate space for holes or zeros.
     ///
-    /// # Errors
-    /// `Broken`: the directory could not be synced.
+    /// Only a failed directory flush is returned as an error.
     pub fn renew_reserve(&self) -> Result<ReserveRenewal, StoreError> {
         let bytes = {
             let state = self.state.lock();
@@ -258,7 +242,7 @@ impl Space {
         }
     }
 
-    /// Under another name: a process that ends in the middle leaves nothing that looks like the whole.
+    /// Writes the reserve under a temporary name, so that a partial file is never mistaken for a complete one.
     fn fill(&self, bytes: u64) -> io::Result<()> {
         let file = self.disk.create(&unfinished())?;
         let mut chunk = vec![0_u8; CHUNK_BYTES];
@@ -283,7 +267,7 @@ impl Space {
         self.state.lock().marks
     }
 
-    /// What an operator must know of it.
+    /// Returns the warnings about disk space for the operator.
     #[must_use]
     pub fn alarms(&self) -> Vec<String> {
         let state = self.state.lock();
@@ -293,7 +277,7 @@ impl Space {
             Reserve::Spent => {
                 Some(format!("the disk was full, and the space reserved for commits and aborts ({RESERVE}) was used"))
             }
-            // An earlier process used it, or there has never been room for it. With plenty it is being made.
+            // An earlier process used the reserve, or it never fit. With more free space it is about to be created.
             Reserve::Absent if marks.reserve > 0 && free < marks.renewal_bytes() => {
                 Some(format!("no space is reserved for commits and aborts on a full disk ({RESERVE} is missing)"))
             }
@@ -310,7 +294,7 @@ fn unfinished() -> PathBuf {
     PathBuf::from(format!("{RESERVE}{TEMPORARY_SUFFIX}"))
 }
 
-/// Why records are refused, and what is to be done.
+/// Explains why records are refused and what the operator can do.
 #[must_use]
 pub fn low_space_message(free: u64, SpaceThresholds { low, high, .. }: &SpaceThresholds) -> String {
     format!(
@@ -319,8 +303,8 @@ pub fn low_space_message(free: u64, SpaceThresholds { low, high, .. }: &SpaceThr
     )
 }
 
-/// Whether rows must find room though the disk has none: they end or undo something, or let something go. A client whose
-/// offset or topic finds none asks again.
+/// Whether a commit may use the reserve. That is so for rows that can end a transaction, revoke access or delete data.
+/// A client whose offset or topic does not fit can retry.
 fn may_use_reserve(rows: &Rows) -> bool {
     let must = |key: &RowKey| match key {
         RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Part(_) => true,
@@ -336,10 +320,10 @@ fn may_use_reserve(rows: &Rows) -> bool {
     rows.unstaged().next().is_some() || rows.changes().any(|(key, row)| row.is_none() || must(key))
 }
 
-/// Whether the store's files must stay as they are just now, because they are being copied.
+/// Returns true while a backup is copying `meta.db`, which must not be checkpointed then.
 pub type IsPinned = Box<dyn Fn() -> bool + Send>;
 
-/// A store that finds room where there is none left: in its own write-ahead log, then in what was set aside.
+/// A store that retries a commit on a full disk, first by reusing the write-ahead log and then with the reserve.
 pub struct StoreWithReserve {
     store: Box<dyn CoordinatorStore>,
     space: Arc<Space>,
@@ -347,7 +331,6 @@ pub struct StoreWithReserve {
 }
 
 impl StoreWithReserve {
-    /// Puts the room set aside behind `store`.
     #[must_use]
     pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<Space>, kept: IsPinned) -> Self {
         Self { store, space, kept }

@@ -1,4 +1,4 @@
-//! Whether whoever runs the command may read the files: what they may not read is not damaged.
+//! Checks read permissions first, so that a forbidden file is not reported as damaged.
 
 use std::path::{Path, PathBuf};
 
@@ -8,10 +8,10 @@ use rustix::io::Errno;
 use crate::store::journal::is_journal_file;
 use crate::store::log::is_partition;
 
-/// What is read beside the partitions' directories.
+/// The files that are read besides the partitions and the journal.
 const FILES: [&str; 4] = [".lock", "meta.db", "meta.db-wal", "backup.json"];
 
-/// The first file or directory of the data at `root` that may not be read.
+/// Returns the first file or directory that the user may not read.
 pub(super) fn denied(root: &Path) -> Option<PathBuf> {
     let is_journal = |path: &PathBuf| path.file_name().is_some_and(|name| is_journal_file(&name.to_string_lossy()));
     let files = FILES.iter().map(|name| root.join(name)).chain(entries(root).filter(is_journal));
@@ -26,7 +26,7 @@ fn is_denied(path: &Path) -> bool {
     matches!(access(path, Access::READ_OK), Err(Errno::ACCESS | Errno::PERM))
 }
 
-/// Nothing for what cannot be listed: the reading says why.
+/// Errors are ignored here, because the verification reports them.
 fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path())
 }

@@ -1,4 +1,4 @@
-//! `oncelog verify`: reads a data directory whole, changes nothing in it, and says what is sound.
+//! `oncelog verify` reads a whole data directory and reports damage. Only `--accept-copy` changes the directory.
 
 mod access;
 mod overlay;
@@ -30,19 +30,18 @@ use overlay::Overlay;
 use report::{Progress, Report};
 use transactions::Transactions;
 
-/// Containers whose own files cannot be changed have it all the same.
+/// This directory is writable even in a container with a read-only root file system.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// Why the program ends with a code other than 0.
+/// The reason for a nonzero exit code.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
-    /// Something is damaged, or could not be read; one sentence.
+    /// The data is damaged or could not be read.
     #[error("{0}")]
     Failed(String),
-    /// Whoever runs the command may not read this file or directory. Nothing is known of the data then.
+    /// The user may not read this path, so nothing was verified.
     #[error("{} cannot be read: run it as the broker's user", .0.display())]
     Denied(PathBuf),
-    /// The report could not be written.
     #[error("the report cannot be written: {0}")]
     Output(#[from] io::Error),
 }
@@ -53,10 +52,7 @@ impl From<StoreError> for VerifyError {
     }
 }
 
-/// Reads the directory at `root`, and writes what was found.
-///
-/// # Errors
-/// What is wrong.
+/// Verifies the directory at `root` and writes the report to `out`.
 pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
     let shown = root.display();
     if let Some(path) = access::denied(root) {
@@ -107,7 +103,7 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Verif
     report.verdict(&shown.to_string()).map_err(VerifyError::Failed)
 }
 
-/// Where a partition lies, and what is known of it.
+/// A partition's directory, with its state in `meta.db` and the journal.
 struct StoredPartition<'a> {
     id: PartitionId,
     topic: &'a Topic,
@@ -116,7 +112,7 @@ struct StoredPartition<'a> {
     replayed: ReplayedLog,
 }
 
-/// Reads the logs as they will be when a start has replayed the journal.
+/// Verifies the logs as they will be after startup has replayed the journal.
 fn read(overlay: &Arc<Overlay>, found: &InspectedMeta, clock: &Clock, report: &mut Report) -> Result<(), VerifyError> {
     let disk = Arc::clone(overlay) as Arc<dyn Disk>;
     let mut replayed =
@@ -172,7 +168,7 @@ fn read_part(
     let Some(row) = part.row else { return damaged("meta.db does not know how far this partition had come") };
     let witness = transactions.reached(part.id).max(part.replayed.end);
     match dir_owner(&**disk, &part.dir)? {
-        // A partition has none until it is first used.
+        // A partition has no directory until it is first used.
         DirOwner::Absent if row.point.is_none() && witness.max(row.log_start) == 0 => {
             return Ok(VerifiedLog::default());
         }
@@ -190,7 +186,7 @@ fn read_part(
     Ok(verify(disk, &part.dir, &how, &mut |bytes| progress.read(bytes))?)
 }
 
-/// Directories with records that no partition has.
+/// Reports the directories that hold records but belong to no partition.
 fn unknown_dirs(
     disk: &dyn Disk,
     found: &InspectedMeta,
@@ -205,14 +201,14 @@ fn unknown_dirs(
     Ok(unknown.map(judge).collect())
 }
 
-/// Bytes of all segments of a partition, as far as they can be seen.
+/// Returns the total size of a partition's segments, ignoring errors.
 fn size_of(disk: &dyn Disk, dir: &Path) -> u64 {
     let names = disk.list(dir).unwrap_or_default();
     let logs = names.iter().filter(|name| name.ends_with(".log"));
     logs.map(|name| disk.size(&dir.join(name)).unwrap_or(0)).sum()
 }
 
-/// What a backup has otherwise than its list of files says. A broker that was started on the backup itself has changed the files.
+/// Compares a backup with its manifest, unless a broker was started on it and has changed the files.
 fn compare_manifest(root: &Path, started: bool) -> Result<Vec<Finding>, StoreError> {
     let list = PathBuf::from("backup.json");
     let disk = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
@@ -227,7 +223,7 @@ fn compare_manifest(root: &Path, started: bool) -> Result<Vec<Finding>, StoreErr
     })
 }
 
-/// Each difference begins with the file's name, in which there is no space.
+/// Each difference begins with the file's name, which contains no space.
 fn manifest_finding(found: &str) -> Finding {
     let (file, what) = found.split_once(' ').unwrap_or(("backup.json", found));
     Finding::damage(PathBuf::from(file), None, format!("{what}, according to backup.json"))

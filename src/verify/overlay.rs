@@ -1,4 +1,4 @@
-//! A data directory whose changes stay in memory, so that the start's own replay of the journal can run on it.
+//! A data directory whose changes stay in memory, so that the broker's own journal replay can run on it.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use crate::store::disk::{Disk, File};
 use crate::store::log::Finding;
 
-/// Files can be written, cut and removed. None can be created.
+/// Files can be written, truncated and removed, but not created.
 pub(super) struct Overlay {
     below: Box<dyn Disk>,
     changes: Changes,
@@ -37,7 +37,7 @@ impl Overlay {
         Self { below: Box::new(below), changes: Changes::default() }
     }
 
-    /// What the replay has changed.
+    /// Reports the changes that the replay made.
     pub(super) fn findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (path, change) in &*self.changes.lock() {
@@ -120,7 +120,7 @@ impl Disk for Overlay {
     }
 }
 
-/// How far `to` lies behind `from`, or 0.
+/// Returns `to - from`, or 0 if that is negative.
 fn distance(from: u64, to: u64) -> usize {
     usize::try_from(to.saturating_sub(from)).unwrap_or(usize::MAX)
 }

@@ -1,4 +1,4 @@
-//! What was found, for people and for programs.
+//! The report of `oncelog verify`, as text or JSON.
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -8,30 +8,28 @@ use serde::Serialize;
 use crate::clock::Clock;
 use crate::store::log::{Finding, FindingKind};
 
-/// Findings that are listed; the others are counted.
+/// Findings beyond this number are not listed, but damage is still counted.
 const MAX_LISTED: usize = 1_000;
-/// Between two lines that say how far it is.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The whole of it.
 #[derive(Debug, Default, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "a field of the JSON each")]
 pub(super) struct Report {
     pub(super) partitions: usize,
     pub(super) records: u64,
     pub(super) bytes: u64,
-    /// Whether the last broker on it ended in order.
+    /// Whether the last shutdown was clean.
     pub(super) stopped_in_order: bool,
-    /// Places that are damaged.
+    /// The number of findings that are damage.
     pub(super) damaged: usize,
-    /// Why a start refuses the directory.
+    /// The reason why startup refuses the directory.
     pub(super) refused: Option<String>,
-    /// Whether it does so no more.
+    /// Whether `--accept-copy` has lifted that refusal.
     pub(super) accepted: bool,
     found: Vec<FindingView>,
 }
 
-/// A finding as it is written.
+/// A finding as it appears in the report.
 #[derive(Debug, Serialize)]
 struct FindingView {
     file: String,
@@ -79,7 +77,7 @@ impl Report {
         text
     }
 
-    /// Nothing, if all is well.
+    /// Fails with a summary if the directory is damaged or refused.
     pub(super) fn verdict(&self, root: &str) -> Result<(), String> {
         match (self.damaged, &self.refused) {
             (0, Some(refused)) if !self.accepted => Err(refused.clone()),
@@ -107,7 +105,7 @@ impl Report {
     }
 }
 
-/// How far the reading is, said on standard error where it takes long.
+/// Prints the progress of a long run to standard error.
 pub(super) struct Progress<'a> {
     clock: &'a Clock,
     said: Duration,
@@ -125,13 +123,13 @@ impl<'a> Progress<'a> {
         let now = self.clock.exact();
         if now.saturating_sub(self.said) > PROGRESS_INTERVAL {
             self.said = now;
-            // The report does not depend on it.
+            // A failure to print progress does not affect the report.
             drop(writeln!(io::stderr(), "{} of {} read", size(self.read), size(self.total)));
         }
     }
 }
 
-/// Bytes in the largest unit that leaves a number before the point.
+/// Formats a size in the largest unit that it reaches.
 fn size(bytes: u64) -> String {
     let units = [(1_000_000_000_000, "TB"), (1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")];
     match units.iter().find(|(unit, _)| bytes >= *unit) {
@@ -140,7 +138,7 @@ fn size(bytes: u64) -> String {
     }
 }
 
-/// A number in groups of three digits.
+/// Formats a number with thousands separators.
 fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();

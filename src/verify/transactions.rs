@@ -1,4 +1,4 @@
-//! What transactions rest on: logs and the coordinator's rows must say the same.
+//! Checks that the logs and the coordinator's rows agree on which transactions are open.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,13 +10,13 @@ use crate::engine::{Offset, Outcome, PartitionId, TransactionalId};
 use crate::store::log::Finding;
 use crate::store::meta::InspectedMeta;
 
-/// The coordinator's rows, as they are asked here.
+/// The coordinator's rows, indexed for this check.
 pub(super) struct Transactions<'a> {
     by_producer: BTreeMap<i64, (&'a TransactionalId, &'a Txn)>,
     owed: Vec<&'a PendingMarkers>,
-    /// Log ends that decisions noted.
+    /// The log ends that commit decisions recorded.
     reached: BTreeMap<PartitionId, Offset>,
-    /// Whether a row may be missing that was on its way to the disk when the broker ended.
+    /// Whether a crash may have lost a row that was written but not yet durable.
     may_lack_rows: bool,
 }
 
@@ -43,7 +43,7 @@ impl<'a> Transactions<'a> {
         self.reached.get(&part).copied().unwrap_or(0)
     }
 
-    /// What is wrong with a transaction that no marker ends in the log of `part`; nothing if it is open.
+    /// Checks a transaction that has no marker in the log of `part`. Returns `None` if the coordinator has it open too.
     pub(super) fn check_open(&self, part: PartitionId, dir: &Path, open: &OpenTransaction) -> Option<Finding> {
         let (producer, first) = (open.producer.id, open.first_offset);
         let is_owed = |owed: &&PendingMarkers| owed.marker.id == producer && owed.parts.contains_key(&part);

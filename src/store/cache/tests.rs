@@ -4,11 +4,11 @@ use super::*;
 use crate::store::disk::Disk;
 use crate::store::os_disk::OsDisk;
 
-/// A file whose cache stays whatever is done, over what the device has.
+/// A file whose cache cannot be evicted and may differ from the device.
 struct Stubborn {
     cached: Vec<u8>,
     device: Option<Vec<u8>>,
-    /// It never tells what is in memory.
+    /// Whether non-blocking reads always report that nothing is cached.
     mute: bool,
 }
 
@@ -96,7 +96,7 @@ fn the_systems_files_are_dropped_or_read_past_the_cache() {
     let content: Vec<u8> = (0..1_000_003_u32).map(|n| (n % 251) as u8).collect();
     file.write_at(&[IoSlice::new(&content)], 0).unwrap();
     file.sync_data().unwrap();
-    // Past the cache at odd places and lengths, and beyond the end: as anyhow else.
+    // Direct reads match ordinary reads at unaligned positions and lengths, and beyond the end.
     for (pos, len) in [(0, 1), (0, 4096), (4095, 2), (5000, 70_000), (999_000, 4096), (1_000_003, 1), (2_000_000, 9)] {
         let mut direct = vec![0; len];
         let Some(count) = file.read_direct(&mut direct, pos).unwrap() else {

@@ -8,7 +8,7 @@ fn errors_are_sorted_by_what_they_are_about_3_5_5() {
         StoreError::Damaged(_) => 'D',
         StoreError::Broken(_) => 'B',
     };
-    // What a failed write, read and sync are.
+    // Each row has the expected kind of error for a write, a read and a flush.
     let table = [
         (Errno::NOSPC, "FDB"),
         (Errno::DQUOT, "FDB"),

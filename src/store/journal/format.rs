@@ -1,4 +1,4 @@
-//! Groups and entries as bytes.
+//! The encoding of groups and entries, as described in docs/format.md.
 
 use bytes::{Buf, BufMut};
 
@@ -8,7 +8,7 @@ use crate::store::log::LogPosition;
 /// Groups are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
 pub const BLOCK_BYTES: usize = if cfg!(simulator) { 512 } else { 4096 };
 pub(super) const HEADER_BYTES: usize = 44;
-/// Bytes of a log's entry without its batches.
+/// The size of a log entry without its batches.
 pub(super) const END_BYTES: usize = ENTRY_HEADER_BYTES + 32;
 
 const MAGIC: &[u8; 4] = b"OnJn";
@@ -21,23 +21,22 @@ const LOG: u8 = 2;
 pub enum Entry<B> {
     /// Commits of `meta.db`, in the store's own encoding.
     Rows(B),
-    /// A log is safe up to `end`.
+    /// A log is durable up to `end`.
     Log {
-        /// The log's partition.
         part: PartitionId,
-        /// The place after its last batch.
+        /// The position after the last batch.
         end: LogPosition,
-        /// The bytes right before `end`, unless their own file was flushed.
+        /// The bytes that precede `end`. They are left out if the segment itself was flushed.
         batches: B,
     },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct GroupHeader {
-    /// Drawn at each start and known only to `meta.db`. Neither a group of an earlier start, nor a record that a client
-    /// has shaped like a group, can have it.
+    /// A secret that is chosen at each startup and stored in `meta.db`. It keeps replay from accepting a group of an
+    /// earlier run, or a client's record that looks like a group.
     pub(super) id: u64,
-    /// Counts the groups of one start, from 1.
+    /// The group's sequence number, which begins at 1 after each startup.
     pub(super) number: u64,
     /// The number of the first group in this half.
     pub(super) first: u64,
@@ -88,7 +87,7 @@ pub(super) fn content_bytes<B: AsRef<[u8]>>(entries: &[Entry<B>]) -> usize {
     entries.iter().map(Entry::size).sum()
 }
 
-/// The bytes that a group with this much content takes in its file.
+/// Returns the size of a group in its file, including header and padding.
 pub(super) fn group_bytes(content_bytes: usize) -> usize {
     (HEADER_BYTES + content_bytes).next_multiple_of(BLOCK_BYTES)
 }
@@ -112,7 +111,7 @@ pub(super) fn encode<'a, B: AsRef<[u8]>>(
     buffer.split_at(start).1
 }
 
-/// Makes room for `bytes` and fills the buffer up to the first aligned address, whose index it returns.
+/// Reserves capacity for `bytes`, pads the buffer up to the first aligned address, and returns that index.
 pub(super) fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
     buffer.clear();
     buffer.reserve(bytes + BLOCK_BYTES);
@@ -120,14 +119,14 @@ pub(super) fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
     buffer.len()
 }
 
-/// The header at the front of `bytes` and the length of its content, neither of them verified yet.
+/// Returns the header at the front of `bytes` and the length of its content. Neither is verified yet.
 pub(super) fn decode_header(bytes: &[u8]) -> Option<(GroupHeader, usize)> {
     let mut fields = bytes.get(..HEADER_BYTES)?.strip_prefix(MAGIC)?.get(4..)?;
     let [id, number, first, settled] = std::array::from_fn(|_| fields.get_u64());
     Some((GroupHeader { id, number, first, settled }, fields.get_u32() as usize))
 }
 
-/// Whether a header and exactly its content match their checksum.
+/// `group` must be a header and its content, without padding.
 pub(super) fn checksum_matches(group: &[u8]) -> bool {
     group.split_at_checked(8).is_some_and(|(front, summed)| front.ends_with(&crc32c::crc32c(summed).to_be_bytes()))
 }

@@ -16,7 +16,7 @@ use crate::store::log::LogPosition;
 
 /// The names of the journal's files in the data directory.
 pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
-/// The size of a new half. It is small so that a start is quick.
+/// The size of a new half. It is small to keep startup fast.
 pub(super) const FIRST_BYTES: usize = if cfg!(simulator) { 4 << 10 } else { 128 << 10 };
 /// A half grows by at most this much with one write.
 const STEP_BYTES: usize = 4 * FIRST_BYTES;
@@ -38,28 +38,28 @@ pub(super) struct Halves {
     first_group: u64,
     pub(super) last_group: u64,
     pub(super) settled: u64,
-    /// What the newest header on disk says of `settled`. A start expects to find every group above it.
+    /// The value of `settled` in the newest header on disk. Replay expects to find every later group.
     settled_on_disk: u64,
     pub(super) unsettled_bytes: u64,
     /// The log ends that each half repeats at its beginning.
     pub(super) ends: BTreeMap<PartitionId, LogPosition>,
     limit_bytes: usize,
-    /// The size that the other half is to reach.
+    /// The size to which the other half should grow.
     target_bytes: usize,
-    /// The size that it reaches before it is settled. Otherwise slow flushes would leave it no time to grow.
+    /// The other half grows to this size before it is settled. Otherwise slow flushes would leave it no time to grow.
     least_bytes: usize,
     /// The other half is being extended. It is not used meanwhile, because only one of two flushes would see an error.
     is_extending: bool,
 }
 
-/// The place of one group.
+/// The position and header of the next group.
 pub(super) struct Slot {
     half: Half,
     position: usize,
     header: GroupHeader,
-    /// Bytes left for queued entries.
+    /// The number of bytes left for queued entries.
     pub(super) room: usize,
-    /// The group is written for its header alone.
+    /// The group must be written even if it is empty, because its header records that the other half is settled.
     pub(super) frees_other_half: bool,
 }
 
@@ -77,9 +77,6 @@ impl Slot {
 
 impl Extension {
     /// Writes the zeros.
-    ///
-    /// # Errors
-    /// As any write.
     pub fn write(&self) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
         let start = format::align(&mut buffer, self.bytes);
@@ -137,12 +134,14 @@ impl Halves {
         self.settled + 1 >= self.first_group
     }
 
-    /// The room for content in the active half. Its last block is kept for a header that frees the other half.
+    /// Returns the space for content in the active half. The last block is reserved for a header that frees the other
+    /// half.
     fn room(&self) -> usize {
         self.active.bytes.saturating_sub(self.position + HEADER_BYTES + BLOCK_BYTES)
     }
 
-    /// The place of a group whose first entry has `bytes`. If it begins a half, the log ends are put into `entries`.
+    /// Finds the slot for a group whose first entry has `bytes`, or returns `None` if the journal is full. If the group
+    /// begins a half, the log ends are added to `entries`.
     pub(super) fn next_slot(&mut self, bytes: usize, entries: &mut Vec<Entry<Vec<u8>>>) -> Option<Slot> {
         if bytes > self.room() {
             if !self.is_other_settled() || self.is_extending {
@@ -202,10 +201,7 @@ impl Halves {
     }
 }
 
-/// Removes the journal's files, once `meta.db` says on disk that no journal is in use.
-///
-/// # Errors
-/// As any write.
+/// Removes the journal's files. `meta.db` must already record durably that no journal is in use.
 pub fn remove_files(disk: &dyn Disk) -> Result<(), StoreError> {
     FILES.into_iter().try_for_each(|name| match disk.remove(Path::new(name)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StoreError::from_write(name, &error)),

@@ -1,11 +1,12 @@
-//! The journal: small appends of all partitions and the commits of `meta.db` reach the disk with one shared flush.
+//! The journal makes small appends to all partitions and the commits of `meta.db` durable with one shared flush.
 //!
-//! Bytes are first written to their own file without a flush, and then queued here as an *entry*. Entries are numbered and
-//! written in that order. A *group* is all entries that came while the write before ran. The journal has two files, the
-//! *halves*, which are written in turn. A half is reused only when it is *settled*: the files that its entries belong to
-//! have been flushed. docs/format.md has the bytes.
+//! Data is first written to its own file without a flush, and then queued here as an *entry*. Entries are numbered and
+//! written in that order. A *group* holds the entries that arrived during the previous write. The journal alternates
+//! between two files, the *halves*. A half is reused only when it is *settled*, which means that the files that its
+//! entries belong to have been flushed.
 //!
-//! [`Journal`] is a plain value that hands out jobs and never touches the disk, so its lock is never held during I/O.
+//! This file holds everything that runs while the broker serves. `format` encodes groups. `start` runs at startup,
+//! where it uses `stored` to read the old journal and `replay` to apply it.
 
 mod format;
 mod halves;
@@ -27,9 +28,9 @@ use crate::store::StoreError;
 use crate::store::log::{LogPosition, SyncJob};
 use halves::{Halves, Slot};
 
-/// The most bytes of one entry. Writing more twice costs more than a flush of their own file.
+/// The size limit of an entry. Writing more than this twice costs more than flushing its own file.
 pub const SMALL_BYTES: usize = if cfg!(simulator) { 600 } else { 64 << 10 };
-/// The most bytes that wait in memory. Beyond it files are flushed directly, so a slow disk cannot make the queue grow.
+/// The size limit of the queue. Beyond it, files are flushed directly, so a slow disk cannot exhaust memory.
 const QUEUE_BYTES: usize = 32 * SMALL_BYTES;
 /// Files are settled after this many bytes of journal, because a long flush delays the journal's own writes.
 const SETTLE_BYTES: u64 = if cfg!(simulator) { 8 << 10 } else { 4 << 20 };
@@ -42,21 +43,28 @@ pub fn is_journal_file(name: &str) -> bool {
     FILES.contains(&name) || is_kept_file(name)
 }
 
-/// The queue of entries and the state of the two files. The default has no files: it only orders flushes of other files.
+/// The queue of entries and the state of the two files. The default value has no files and only orders other flushes.
+///
+/// The methods hand out jobs and do no I/O, so the lock around the journal is never held during a write:
+///
+/// 1. Queue: `add_rows`, `add_batches` and `add_end` return the entry number to wait for.
+/// 2. Write: `next_group`, then [`Group::write`], then `written`. The entries are now durable.
+/// 3. Settle, in the background: `next_settlement`, then the flushes of the [`Settlement`], then `settled`.
+/// 4. Grow, in the background: `next_extension`, then [`Extension::write`], then `extended`.
 #[derive(Default)]
 pub struct Journal {
     halves: Option<Halves>,
     queue: VecDeque<Queued>,
     queued_bytes: usize,
     last_entry: u64,
-    /// The files with bytes that are safe only in the journal.
+    /// The logs that have bytes which are durable only in the journal.
     unsettled_logs: BTreeMap<PartitionId, SyncJob>,
     unsettled_rows: bool,
 }
 
 enum Queued {
     Entry(Entry<Vec<u8>>),
-    /// Stands for commits that are not copied into the journal.
+    /// A placeholder for commits that are not copied into the journal.
     FlushRows,
     /// The partition was deleted, so its end is no longer carried from half to half.
     Forget(PartitionId),
@@ -92,29 +100,31 @@ impl Queued {
 }
 
 impl Group {
-    /// Whether there is a file to write it to.
+    /// Whether [`write`](Self::write) has anything to do.
     #[must_use]
     pub fn has_file(&self) -> bool {
         self.slot.is_some()
     }
 
-    /// Writes the group, which is on disk when this returns. `buffer` is reused between calls.
+    /// Writes the group durably. `buffer` is reused between calls.
     ///
     /// # Errors
-    /// `Full` on a copy-on-write file system, and the same group may be written again. Otherwise `Broken`.
+    /// A copy-on-write file system can return `Full`, and the same group may then be written again. An I/O error is
+    /// `Broken`.
     pub fn write(&self, buffer: &mut Vec<u8>) -> Result<(), StoreError> {
         self.slot.as_ref().map_or(Ok(()), |slot| slot.write(&self.entries, buffer))
     }
 }
 
 impl Journal {
-    /// Whether an entry with this many bytes is taken now.
+    /// Whether an entry of this size can be queued now.
     #[must_use]
     pub fn accepts(&self, bytes: usize) -> bool {
         self.halves.is_some() && bytes <= SMALL_BYTES && self.queued_bytes < QUEUE_BYTES
     }
 
-    /// Queues commits that SQLite has written, and returns the entry's number. Without `redo` their own log is flushed.
+    /// Queues commits that SQLite has written. If `redo` is missing or does not fit, the write-ahead log is flushed
+    /// instead.
     pub fn add_rows(&mut self, redo: Option<Vec<u8>>) -> u64 {
         let redo = redo.filter(|redo| self.accepts(redo.len()));
         self.unsettled_rows |= redo.is_some();
@@ -134,7 +144,8 @@ impl Journal {
         self.push(Queued::Entry(Entry::Log { part, end, batches: Vec::new() }))
     }
 
-    /// Lets go of a partition whose deletion is on disk. The caller drops its file, which can take a while.
+    /// Forgets a partition whose deletion is durable. The caller drops the returned job, because closing a deleted file
+    /// can be slow.
     pub fn forget(&mut self, part: PartitionId) -> Option<SyncJob> {
         self.push(Queued::Forget(part));
         self.unsettled_logs.remove(&part)
@@ -147,7 +158,6 @@ impl Journal {
         self.last_entry
     }
 
-    /// The number of the newest entry.
     #[must_use]
     pub fn last_entry(&self) -> u64 {
         self.last_entry
@@ -159,14 +169,14 @@ impl Journal {
         self.last_entry - self.queue.len() as u64
     }
 
-    /// Whether a start would find the end of this log in the journal, and so would remove markers beyond it.
+    /// Whether replay would find this log's end in the journal, and would therefore remove markers beyond it.
     #[must_use]
     pub fn tracks_end(&self, part: PartitionId) -> bool {
         self.halves.as_ref().is_some_and(|halves| halves.ends.contains_key(&part))
     }
 
-    /// The next group; the one before must be [`written`](Self::written). `None` if the queue is empty, or if the journal
-    /// is full until more is settled.
+    /// Takes the next group from the queue. The previous one must be [`written`](Self::written). Returns `None` if the
+    /// queue is empty, or if the journal is full until more is settled.
     pub fn next_group(&mut self) -> Option<Group> {
         let first_bytes = self.queue.front()?.size();
         let mut entries = Vec::with_capacity(self.queue.len());
@@ -189,7 +199,7 @@ impl Journal {
         Some(Group { flushes_rows, last_entry: self.last_taken(), slot, entries, forgotten })
     }
 
-    /// Notes that the group is on disk.
+    /// Records that the group is durable.
     pub fn written(&mut self, group: &Group) {
         let Some(halves) = &mut self.halves else { return };
         if let Some(slot) = &group.slot {
@@ -207,7 +217,7 @@ impl Journal {
         self.halves.as_ref().is_some_and(|halves| halves.unsettled_bytes >= enough || !halves.is_other_settled())
     }
 
-    /// What there is to settle; the settlement before must be [`settled`](Self::settled).
+    /// Returns the files to flush. The previous settlement must be [`settled`](Self::settled).
     pub fn next_settlement(&mut self) -> Option<Settlement> {
         let halves = self.halves.as_mut().filter(|halves| halves.settled < halves.last_group)?;
         halves.unsettled_bytes = 0;
@@ -219,7 +229,7 @@ impl Journal {
         })
     }
 
-    /// Notes that all files of the settlement are flushed.
+    /// Records that all files of the settlement are flushed.
     pub fn settled(&mut self, settlement: &Settlement) {
         if let Some(halves) = &mut self.halves {
             halves.settled = settlement.last_group;
@@ -232,12 +242,12 @@ impl Journal {
         self.halves.as_ref().is_some_and(Halves::must_grow)
     }
 
-    /// The next step by which the idle half grows, if it should.
+    /// Returns the next write that grows the idle half, if it should grow.
     pub fn next_extension(&mut self) -> Option<Extension> {
         self.halves.as_mut()?.next_extension()
     }
 
-    /// Ends that step. With `None` there was no room for it, and the half stays shorter.
+    /// Completes an extension. `None` means that the disk was full, and the half stays at its size.
     pub fn extended(&mut self, written: Option<&Extension>) {
         if let Some(halves) = &mut self.halves {
             halves.extended(written);

@@ -1,4 +1,4 @@
-//! Finds the groups that an unclean stop left in the journal.
+//! Finds the groups that an unclean shutdown left in the journal.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,10 +12,9 @@ use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::{Disk, File};
 
-/// Bytes that are read at a time while groups are searched.
 const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
 
-/// The verified groups that a start needs. Their content is read again on demand, so memory stays small.
+/// The verified groups that replay needs. Their content is read again on demand to save memory.
 #[derive(Default)]
 pub struct StoredJournal {
     groups: Vec<StoredGroup>,
@@ -35,15 +34,14 @@ struct JournalFile {
     bytes: u64,
 }
 
-/// What [`StoredJournal::each`] calls.
 type Visitor<'a> = dyn FnMut(Entry<&[u8]>) -> Result<(), StoreError> + 'a;
 
 impl StoredJournal {
-    /// Reads the journal with this id from the device, and changes nothing.
+    /// Reads the journal with this id from the device, without changing it.
     ///
     /// # Errors
-    /// `Damaged` if a file is missing, or a group before the newest one. Only one write is ever in flight, so only the
-    /// last group can be torn.
+    /// Returns `Damaged` if a file or any group before the newest is missing. Only one write is ever in flight, so a
+    /// crash can tear only the last group.
     pub fn read(disk: &dyn Disk, id: u64) -> Result<Self, StoreError> {
         let mut halves = Vec::new();
         for name in FILES {
@@ -91,18 +89,12 @@ impl StoredJournal {
         self.groups.first().map_or(0, |group| group.header.id)
     }
 
-    /// Visits the entries in order. Of settled groups only the ends of logs are left.
-    ///
-    /// # Errors
-    /// `Damaged` if a group cannot be read, and what `visit` returns.
+    /// Visits the entries in order. Settled groups yield only their log ends.
     pub fn each(&self, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
         self.each_from(0, visit)
     }
 
     /// Visits the commits of `meta.db` that may be missing from its own files.
-    ///
-    /// # Errors
-    /// As [`each`](Self::each).
     pub fn each_redo(&self, mut visit: impl FnMut(&[u8]) -> Result<(), StoreError>) -> Result<(), StoreError> {
         self.each_from(self.settled, &mut |entry| match entry {
             Entry::Rows(redo) => visit(redo),
@@ -155,7 +147,7 @@ impl JournalFile {
         Ok(())
     }
 
-    /// All sound groups that begin before byte `end`.
+    /// Returns all valid groups that begin before byte `end`.
     fn groups(self: &Arc<Self>, id: u64, end: u64) -> Result<Vec<StoredGroup>, StoreError> {
         let (mut found, mut chunk, mut long) = (Vec::new(), Vec::new(), Vec::new());
         for start in (0..end).step_by(CHUNK_BYTES) {

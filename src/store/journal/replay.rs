@@ -1,7 +1,7 @@
-//! Brings the logs up to date with the journal, before anything else looks at them.
+//! Applies the journal to the logs before they are opened.
 //!
-//! Every step can be repeated, so a start that is interrupted does the same again. A partition whose files do not take
-//! their entries is out of service. Its entries move to a file of their own, which every later start tries again.
+//! Every step is idempotent, so an interrupted startup can repeat it. A partition whose entries cannot be applied is
+//! taken out of service. Its entries move to a *kept file*, which every later startup tries again.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
@@ -16,19 +16,17 @@ use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::store::log::Redo;
 
-/// What the journal says of one log.
+/// The result of replay for one log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplayedLog {
     /// The log was on disk up to this offset.
     pub end: Offset,
-    /// Why its entries could not be applied, if that is so.
+    /// The reason why the entries could not be applied.
     pub damage: Option<String>,
 }
 
-/// Applies the journal and the kept files to the logs. It creates no file.
-///
-/// # Errors
-/// As any write. A damaged log is no error.
+/// Applies the journal and the kept files to the logs, without creating a file. A damaged log is reported in the result
+/// and is not an error.
 pub fn apply_all(
     disk: &Arc<dyn Disk>,
     recorded: &StoredJournal,
@@ -44,7 +42,7 @@ pub fn apply_all(
             Err(error) => return Err(error),
         };
         if result.damage.is_none() {
-            // It must not come back once the log has grown: it would have later markers cut.
+            // The removal must be durable. Replaying the file after the log has grown would truncate later markers.
             disk.remove(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
         }
         sync_names(&**disk)?;
@@ -146,7 +144,7 @@ pub fn is_kept_file(name: &str) -> bool {
     parse_kept_name(name).is_some()
 }
 
-/// The partition and the journal's id that such a name holds.
+/// Returns the partition id and the journal id in the name of a kept file.
 fn parse_kept_name(name: &str) -> Option<(PartitionId, u64)> {
     let (part, id) = name.strip_prefix("journal-")?.strip_suffix(".kept")?.split_once('-')?;
     Some((PartitionId(part.parse().ok()?), u64::from_str_radix(id, 16).ok()?))

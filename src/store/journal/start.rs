@@ -1,4 +1,4 @@
-//! The journal's part of a start: replay the old one, then begin a new one.
+//! Replays the old journal at startup and then opens a new one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::space::Space;
 
-/// The journal takes at most one part in so many of the disk.
+/// The journal uses at most the disk's size divided by this.
 const DISK_DIVISOR: u64 = 50;
 
-/// What the journal needs of `meta.db`. Every method can fail as a commit does.
+/// The journal's interface to `meta.db`. Every method can fail in the same ways as a commit.
 pub trait JournaledRows {
     /// The id of the journal that was in use when the last process ended.
     fn journal_id(&self) -> Result<Option<u64>, StoreError>;
     /// Applies the commits that the store lacks, and returns all rows.
     fn catch_up(&mut self, recorded: &StoredJournal) -> Result<LoadedRows, StoreError>;
-    /// Stores on disk which journal is in use from now on. This retires the one before.
+    /// Records durably which journal is in use from now on. This retires the previous one.
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError>;
 }
 
@@ -31,15 +31,15 @@ pub struct OpenedJournal {
     pub journal: Journal,
     /// Every row of `meta.db`.
     pub rows: LoadedRows,
-    /// The logs that the old journal named.
+    /// The logs that had entries in the old journal.
     pub logs: BTreeMap<PartitionId, ReplayedLog>,
 }
 
-/// Replays what the last process left and begins a journal of up to `bytes`; with 0 it has no files. `id` must be new,
-/// and clients must not be able to guess it.
+/// Replays the old journal and opens a new one of up to `bytes`. With 0 bytes it has no files. `id` must be new, and
+/// clients must not be able to guess it.
 ///
 /// # Errors
-/// `Damaged` if the old journal is; `Full` if even the reserve leaves no room for what it holds; `Broken`.
+/// Returns `Damaged` if the old journal is damaged, and `Full` if replay lacks disk space even with the reserve.
 pub fn start(
     disk: &Arc<dyn Disk>,
     space: &Space,

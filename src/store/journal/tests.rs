@@ -17,14 +17,14 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// Each half may grow to so many times its first size.
+    /// Each half may grow to `growth` times its first size.
     fn new(growth: usize) -> Self {
         let disk = MemDisk::default();
         let halves = Halves::open(&disk, ID, (2 * growth * FIRST_BYTES) as u64, false).unwrap();
         Self { disk, journal: Journal { halves: Some(halves), ..Journal::default() } }
     }
 
-    /// Writes all groups that fit, and says whether the queue is empty then.
+    /// Writes all groups that fit, and returns whether the queue is then empty.
     fn drain(&mut self) -> bool {
         while let Some(group) = self.journal.next_group() {
             group.write(&mut Vec::new()).unwrap();

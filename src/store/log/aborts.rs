@@ -1,6 +1,8 @@
-//! Whether the lists of aborted transactions are whole. Unlike the other two indexes a shorter or an empty one looks like a
-//! right one, and what it lacks is shown to readers as if it had been committed. So a small file says how many entries each
-//! segment's list has; where it has less, or others, all lists are made again from the log.
+//! Checks and rebuilds the transaction indexes (`.txnindex`), which list each segment's aborted transactions.
+//!
+//! A truncated transaction index looks valid, and consumers would read the missing transactions as committed. A small
+//! file therefore stores the number of entries in each index. If an index has too few entries, or wrong ones, all of
+//! them are rebuilt from the log.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,14 +21,13 @@ use crate::store::log::segment::{LogDir, Segment, path_text};
 use crate::store::log::window::{Walked, as_u64};
 use crate::store::log::{FileState, Log, ReadMode};
 
-/// File of the counts, in the shape of Kafka's own checkpoint files: version, number of lines, a line a segment.
+/// The file of entry counts. Like Kafka's checkpoint files, it has a version, a line count, and then one line per item.
 pub const COUNTS_FILE: &str = "txnindex-checkpoint";
 
-/// Bytes of the buffer that markers are looked for with.
 const WALK_BYTES: usize = 16 * 1024;
 
 impl Log {
-    /// Writes how many entries each list has in its file. Before the snapshot that relies on them.
+    /// Stores the entry count of each index file. This must precede the snapshot that relies on the entries.
     pub(super) fn write_counts(&mut self) -> Result<(), StoreError> {
         if self.aborted_counts == FileState::Durable {
             return Ok(());
@@ -44,14 +45,14 @@ impl Log {
     }
 }
 
-/// What the file of the counts holds, given each segment's first offset and number of entries.
+/// Formats the counts file from each segment's base offset and entry count.
 pub(super) fn counts_text(counts: impl IntoIterator<Item = (Offset, u64)>) -> String {
     let some = counts.into_iter().filter(|(_, count)| *count > 0);
     let lines: Vec<String> = some.map(|(base, count)| format!("{base} {count}\n")).collect();
     format!("0\n{}\n{}", lines.len(), lines.concat())
 }
 
-/// Entries in a segment's file.
+/// Returns the number of entries in a segment's index file.
 fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
     let path = segment.place.path(segment.base, FileKind::TransactionIndex);
     match segment.disk().size(&path) {
@@ -61,8 +62,8 @@ fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
     }
 }
 
-/// Whether every list holds what it did when it was counted, and nothing below `end` that no marker stands for. Entries
-/// that were counted are looked at by the last of them only.
+/// Whether every index has at least its counted entries, and its entries below `end` match markers in the log. Only the
+/// last counted entry and those after it are compared with the log.
 pub(super) fn are_complete(place: &LogDir, segments: &[Arc<Segment>], end: Offset) -> Result<bool, StoreError> {
     let counts = read_counts(place)?;
     for segment in segments {
@@ -83,7 +84,7 @@ pub(super) fn are_complete(place: &LogDir, segments: &[Arc<Segment>], end: Offse
     Ok(true)
 }
 
-/// A log may have more segments than the process may have files open.
+/// Closes a sealed segment after a check, because a log may have more segments than the limit of open files.
 fn close_again(segment: &Segment, was_open: bool, segments: &[Arc<Segment>]) {
     if !was_open && segments.last().is_some_and(|last| segment.base < last.base) {
         segment.close_file();
@@ -114,8 +115,8 @@ fn is_plausible(segment: &Arc<Segment>, counted: u64, end: Offset) -> Result<boo
     Ok(true)
 }
 
-/// Whether the marker of an entry is where it says. Damage on the way there is told by whoever reads on; here it proves
-/// nothing.
+/// Whether the log has the entry's marker. A damaged segment does not count against the index, and a later read reports
+/// it.
 fn has_marker(segment: &Segment, entry: &Aborted) -> Result<bool, StoreError> {
     let mut pos = segment.start_for(entry.last_offset)?;
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
@@ -132,8 +133,7 @@ fn has_marker(segment: &Segment, entry: &Aborted) -> Result<bool, StoreError> {
     }
 }
 
-/// Makes all lists again from the log's batches; in memory until the next checkpoint, and nothing of the files changes
-/// before.
+/// Rebuilds all transaction indexes in memory from the log. Their files change only at the next checkpoint.
 pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
     let first = found.segments.first().map_or(0, |segment| segment.base);
     let mut collect = AbortCollector { engine: Partition::new(first, first), aborted: Vec::new() };
@@ -146,7 +146,7 @@ pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Follows transactions through the log, for what of them was aborted.
+/// Collects the aborted transactions during a replay of the log.
 struct AbortCollector {
     engine: Partition,
     aborted: Vec<Aborted>,
@@ -164,7 +164,7 @@ impl Replay for AbortCollector {
     }
 }
 
-/// What was counted, by first offset of the segment; nothing where the file is missing or not to be read.
+/// Returns the stored counts by base offset. A missing or malformed file yields none.
 fn read_counts(place: &LogDir) -> Result<BTreeMap<Offset, u64>, StoreError> {
     let path = place.dir.join(COUNTS_FILE);
     let read = || {

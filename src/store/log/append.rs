@@ -1,4 +1,5 @@
-//! Appending: all batches or none.
+//! The write path of a log: append batches atomically, hand out a [`SyncJob`] for them, and record that they are
+//! durable.
 
 use std::io::IoSlice;
 use std::ops::Range;
@@ -13,20 +14,18 @@ use crate::store::log::segment::{Segment, path_text};
 use crate::store::log::window::as_u64;
 use crate::store::log::{FileState, Log};
 
-/// What an append did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
     /// The offset after the last batch.
     pub next_offset: Offset,
-    /// Bytes written.
     pub bytes: u64,
-    /// Whether a segment was sealed on the way: a good moment for a checkpoint.
+    /// Whether a new segment was started, which is a good time for a checkpoint.
     pub rolled: bool,
 }
 
 /// Batches that go into one segment with one write.
 struct SegmentWrite {
-    /// Base of the segment they start, unless they go on in the one before.
+    /// The base offset of the new segment, or `None` if the batches continue the current one.
     starts: Option<Offset>,
     batches: Range<usize>,
     position: u64,
@@ -41,13 +40,13 @@ struct AppendPlan {
 }
 
 impl Log {
-    /// Writes `batches`, which have their offsets and leader epoch already, at the end of the log: one write for each
-    /// segment they touch, which is nearly always one. They are not durable before a [`SyncJob`](super::SyncJob) that
-    /// was taken afterwards is done. A roll on the way syncs the segment it seals, so that whatever lies in a segment
-    /// proves that those before it are whole.
+    /// Appends `batches`, whose offsets and leader epoch are already set, with one write per segment. They are durable
+    /// once a later [`SyncJob`] is done. A roll flushes the old segment first, so the existence of a segment proves
+    /// that all earlier ones are complete.
     ///
     /// # Errors
-    /// Any: nothing changed, and the files are as long as before. `Damaged` when the batches do not continue the log.
+    /// A failed append is rolled back, and the error is `Broken` if that fails too. It is `Damaged` if the batches do
+    /// not continue the log.
     pub fn append<B: Pieces>(&mut self, batches: &[B], now_ms: i64) -> Result<Appended, StoreError> {
         let growth = self.growth(now_ms)?;
         let plan = self.plan(growth, batches, now_ms)?;
@@ -106,7 +105,7 @@ impl Log {
     ) -> Result<(), StoreError> {
         if let Some(base) = run.starts {
             fresh.last().unwrap_or(&self.active).sync()?;
-            // Its name too: a successor whose predecessor's name was lost would look like damage.
+            // The old segment's directory entry must be durable too, because a gap between segments counts as damage.
             self.shared.place.sync_dir()?;
             fresh.push(Arc::new(Segment::create(&self.shared.place, base)?));
         }
@@ -119,8 +118,8 @@ impl Log {
             .map_err(|error| StoreError::from_write(&path_text(&segment.path()), &error))
     }
 
-    /// Takes back what a failed append left: new segments first, and durably, since one that came back after the older
-    /// one was cut would prove damage where there is none.
+    /// Rolls back a failed append. New segments are removed durably before the old one is truncated. Otherwise a crash
+    /// could bring one back, and the gap before it would count as damage.
     fn undo(&self, fresh: &[Arc<Segment>], bytes: u64) -> Result<(), StoreError> {
         for segment in fresh.iter().rev() {
             segment.remove().map_err(|error| StoreError::Broken(format!("taking back an append: {error}")))?;
@@ -135,7 +134,7 @@ impl Log {
             .map_err(|error| StoreError::Broken(format!("taking back an append: {path}: {error}")))
     }
 
-    /// From here on nothing can fail: memory follows what is written.
+    /// Updates the state in memory after all writes have succeeded.
     fn commit(&mut self, plan: AppendPlan, fresh: Vec<Arc<Segment>>) -> Appended {
         let before = self.shared.segments();
         let rolled = !fresh.is_empty();
@@ -175,8 +174,8 @@ impl Log {
         self.growth = Some(run.growth);
     }
 
-    /// Gives the active segment's time index its last entry: before the checkpoint of a stop in order, after which only
-    /// the index is asked for the largest timestamp. More may be appended.
+    /// Adds the closing entry to the active segment's time index. This must precede a roll and the checkpoint of a
+    /// clean shutdown, because the largest timestamp is then read from the index alone. Appends may continue.
     pub fn seal(&mut self) {
         let Some(growth) = self.growth else { return };
         let closing = growth.closing_entry();
@@ -186,8 +185,8 @@ impl Log {
         self.growth = Some(growth.with_time(closing));
     }
 
-    /// The active segment's growth. After a clean stop it is read off the file and its indexes, whose last entries were
-    /// written then.
+    /// Returns the active segment's size and index state. After a clean shutdown, the first call reads it from the
+    /// files.
     fn growth(&mut self, now_ms: i64) -> Result<SegmentStats, StoreError> {
         if let Some(growth) = self.growth {
             return Ok(growth);

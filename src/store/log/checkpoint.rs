@@ -1,4 +1,4 @@
-//! Checkpoints: indexes, leader epochs and a producer snapshot on disk, so that a recovery need not begin earlier.
+//! A checkpoint stores the indexes, the leader epochs and a producer snapshot, so that recovery can start from there.
 
 use crate::engine::Offset;
 use crate::engine::log::OffsetEntry;
@@ -10,18 +10,16 @@ use crate::store::log::open::EPOCHS_FILE;
 use crate::store::log::segment::{LogDir, Segment, path_text, remove_if_there};
 use crate::store::log::{FileState, KeepSnapshots, Log, RecoveryPoint};
 
-/// Snapshots that are kept: the newest, and one more should that be unreadable.
+/// The second snapshot is a fallback in case the newest is unreadable.
 const KEPT_SNAPSHOTS: usize = 2;
 
 impl Log {
-    /// Writes the producers' state as it was at offset `at`, and all index entries over synced bytes. `None` when `at`
-    /// is not synced yet: a snapshot must not speak of what a power cut can take; ask again after
-    /// [`record_synced`](Self::record_synced) reached it. Blocks for a few syncs of small files.
+    /// Stores the producer snapshot for offset `at` and the index entries of all durable batches. It blocks for a few
+    /// small flushes. The returned point is valid at once, and the previous one stays valid until the new one is
+    /// stored.
     ///
-    /// The point is true from the moment it is returned, and until it is stored the earlier one still is.
-    ///
-    /// # Errors
-    /// `Full`: nothing is lost, ask again later. `Broken` otherwise.
+    /// Returns `None` until [`record_synced`](Self::record_synced) has reached `at`, because a snapshot must not
+    /// describe batches that a power failure could lose. After `Full`, nothing is lost and the caller may retry.
     pub fn checkpoint(&mut self, snapshot: &[u8], at: Offset) -> Result<Option<RecoveryPoint>, StoreError> {
         if at > self.synced.offset {
             return Ok(None);
@@ -46,11 +44,8 @@ impl Log {
         }))
     }
 
-    /// Stops in order: syncs, writes the last index entries and a snapshot of the state at the log's end. Nothing may
-    /// be appended afterwards, and no job of this log may still be running.
-    ///
-    /// # Errors
-    /// As [`checkpoint`](Self::checkpoint); the log is then to be opened as after a crash.
+    /// Flushes the log and takes a final checkpoint at its end. No sync job of this log may still be running. After an
+    /// error, the log must be opened as after a crash.
     pub fn close(mut self, snapshot: &[u8]) -> Result<RecoveryPoint, StoreError> {
         if let Some(job) = self.take_unsynced() {
             job.run()?;
@@ -63,8 +58,8 @@ impl Log {
             .ok_or_else(|| StoreError::Broken(format!("{path}: closed at {end}, but not synced up to there")))
     }
 
-    /// Flushes the entries over synced bytes, and the aborted transactions below the snapshot that is to be written at
-    /// `at`: an opening takes those above it from their markers again. Nobody reads an index file beyond what is flushed.
+    /// Flushes the index entries of durable batches, and the aborted transactions below the snapshot at `at`. Recovery
+    /// rebuilds later ones from their markers. Readers use only the flushed part of an index file.
     fn flush_indexes(&mut self, at: Offset) -> Result<(), StoreError> {
         let synced = self.synced;
         let mut new_names = false;
@@ -75,12 +70,12 @@ impl Log {
             let covered = |relative: i32| segment.base.saturating_add(i64::from(relative)) < synced.offset;
             new_names |= segment.offsets.flush(disk, &|entry: &OffsetEntry| covered(entry.relative_offset))?;
             if segment.times.flush(disk, &|entry| covered(entry.relative_offset))? {
-                // Kafka's tools open the one index by way of the other.
+                // Kafka's tools need the offset index in order to open the time index.
                 segment.offsets.ensure_file(disk)?;
                 new_names = true;
             }
-            // Unlike the other two this index cannot be told from a wrong one, and a missing entry shows aborted
-            // records to readers: it is on disk before a recovery point relies on it.
+            // A missing entry here would expose aborted records, and a reader cannot detect it. The entries must
+            // therefore be durable before a recovery point relies on them.
             if segment.base == synced.base || !is_in(Bug::AbortedIndexLostAtRoll) {
                 new_names |= segment.aborted.flush(disk, &|entry| entry.last_offset < at)?;
             }
@@ -107,7 +102,7 @@ pub(super) fn replace(place: &LogDir, name: &str, content: &[u8]) -> Result<(), 
     })
 }
 
-/// Offsets of the snapshots that are there, newest first.
+/// Returns the offsets of the stored snapshots, newest first.
 pub(super) fn snapshots(place: &LogDir) -> Result<Vec<Offset>, StoreError> {
     let names = place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&path_text(&place.dir), &error))?;
     let mut offsets: Vec<Offset> = names

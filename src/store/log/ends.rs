@@ -1,5 +1,5 @@
-//! Whether the segments of a log adjoin, those that no scan looks at included: a file that is missing, shorter than it
-//! was, or another one's, must not be passed over by readers.
+//! Checks that the segments which recovery does not scan are contiguous. Otherwise readers would silently skip the
+//! records of a missing, truncated or replaced file.
 
 use std::sync::Arc;
 
@@ -10,15 +10,14 @@ use crate::store::log::recover::{ends_at, starting_point};
 use crate::store::log::segment::Segment;
 use crate::store::log::window::{Walked, Window, as_u64};
 
-/// Bytes of the buffer that the last headers are walked with.
 const WALK_BYTES: usize = 16 * 1024;
 
-/// An index without entries over more than this was lost.
+/// A segment larger than this must have index entries, so an empty index has been lost.
 const UNINDEXED_BYTES: u64 = 4 * 1024 * 1024;
 
-/// Checks that each segment below the one where a scan begins ends where the next begins; after a clean stop, which no
-/// scan follows, all of them, the last one too. Reads the last entry of each index and the few batches after it; an
-/// index that does not fit its segment is made again.
+/// Checks that each unscanned segment ends where the next begins. After a clean shutdown this covers all segments, and
+/// the last must end at `trusted`. Only the last entry of each index and the batches after it are read. An index that
+/// does not match its segment is rebuilt.
 pub(super) fn check_sealed(
     segments: &[Arc<Segment>],
     how: &LogFacts<'_>,
@@ -34,14 +33,14 @@ pub(super) fn check_sealed(
         let was_open = segment.is_open();
         check_end(segment, end)?;
         if !was_open && segment.base < segments.last().map_or(0, |last| last.base) {
-            // A log may have a thousand segments, and nobody may ever read this one.
+            // A log may have a thousand segments, and this one may never be read.
             segment.close_file();
         }
     }
     Ok(())
 }
 
-/// Checks that a segment's batches reach up to `end` exactly.
+/// Checks that a segment's batches end exactly at `end`.
 pub(super) fn check_end(segment: &Segment, end: Offset) -> Result<(), StoreError> {
     if segment.bytes() == 0 && segment.base == end {
         return Ok(());
@@ -73,12 +72,12 @@ pub(super) fn check_end(segment: &Segment, end: Offset) -> Result<(), StoreError
     Err(segment.damaged(pos, &why))
 }
 
-/// The position that the last entry of the offset index names, if both indexes fit the segment.
+/// Returns the position in the last offset index entry, or `None` if either index does not match the segment.
 fn last_indexed_position(segment: &Segment, window: &mut Window) -> Result<Option<u64>, StoreError> {
     let offsets = segment.offsets.last(segment.disk());
     let times = segment.times.last(segment.disk());
     let (Ok((_, last)), Ok((_, latest))) = (offsets, times) else {
-        // What cannot be read of an index is made again like anything else that is wrong with it.
+        // An unreadable index is rebuilt like a wrong one.
         return Ok(None);
     };
     let at = |relative: i32| segment.base.saturating_add(i64::from(relative));

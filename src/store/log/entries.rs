@@ -1,7 +1,7 @@
-//! One index file: entries that are written, and a tail of newer ones that so far are only in memory.
+//! An index file, with a tail of newer entries that are only in memory.
 //!
-//! The file only ever grows, or is replaced whole by a rename, and only at a flush, which is the owner's. What an opening
-//! takes off the list is taken off in memory: readers of the log before may look at the same file until they are told.
+//! The file changes only when the log's owner flushes it, and then it either grows or is replaced by a rename. Opening
+//! a log discards entries only in memory, because readers from before a reload may still be using the file.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;
@@ -15,14 +15,13 @@ use crate::store::disk::{Disk, File, ReplaceError, replace_file};
 use crate::store::log::ReadMode;
 use crate::store::log::window::as_u64;
 
-/// Entries read from a file at a time.
 const CHUNK_ENTRIES: u64 = 256;
 
-/// A sorted list of entries, the older ones in a file. The owner of the log adds and flushes; anyone reads.
+/// A sorted index. The log's owner adds and flushes entries, and any thread may read them.
 pub(super) struct IndexFile<E> {
     path: PathBuf,
     state: RwLock<State<E>>,
-    // Held while the file changes, so that two of those never meet.
+    // This lock serializes changes to the file.
     writing: Mutex<()>,
 }
 
@@ -32,17 +31,17 @@ struct State<E> {
     tail: Vec<E>,
 }
 
-/// What the file holds beside the entries that count as written.
+/// Whether the file has more bytes than its valid entries.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FileTail {
     Clean,
-    /// Bytes behind them that are none of the list: the next flush replaces the file.
+    /// Discarded bytes follow the valid entries, so the next flush replaces the file.
     Stale,
 }
 
 #[derive(Clone, Copy)]
 enum Written<E> {
-    /// The file was not looked at yet.
+    /// The file has not been read yet.
     Unknown,
     Known {
         count: u64,
@@ -50,7 +49,7 @@ enum Written<E> {
     },
 }
 
-/// An answer, unless it would have to wait for the device.
+/// The result of a lookup that may not be allowed to wait for the device.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Lookup<T> {
     Found(T),
@@ -60,16 +59,16 @@ pub(super) enum Lookup<T> {
 /// The two entries between which a condition turns from true to false.
 pub(super) type Around<E> = (Option<E>, Option<E>);
 
-/// Judges an entry, given the one before it.
+/// Validates an entry, given its predecessor.
 pub(super) type EntryCheck<'a, E> = dyn FnMut(Option<&E>, &E) -> Result<bool, StoreError> + 'a;
 
 impl<E: Entry> IndexFile<E> {
-    /// A list whose file does not exist.
+    /// Creates an index that has no file yet.
     pub(super) fn empty(path: PathBuf) -> Self {
         Self::with(path, Written::Known { count: 0, last: None })
     }
 
-    /// A list whose file is looked at when first needed.
+    /// Creates an index whose file is read on first use.
     pub(super) fn unread(path: PathBuf) -> Self {
         Self::with(path, Written::Unknown)
     }
@@ -86,14 +85,15 @@ impl<E: Entry> IndexFile<E> {
         self.state.write().tail.push(entry);
     }
 
-    /// Number of entries and the last one.
+    /// Returns the number of entries and the last entry.
     pub(super) fn last(&self, disk: &dyn Disk) -> Result<(u64, Option<E>), StoreError> {
         let (count, written_last) = self.written(disk)?;
         let state = self.state.read();
         Ok((count.saturating_add(as_u64(state.tail.len())), state.tail.last().copied().or(written_last)))
     }
 
-    /// The last entry that `holds` is true of and the first it is not; it must be true of a prefix only.
+    /// Returns the last entry that satisfies `holds` and the first that does not. The entries that satisfy it must form
+    /// a prefix.
     pub(super) fn around(
         &self,
         disk: &dyn Disk,
@@ -128,7 +128,7 @@ impl<E: Entry> IndexFile<E> {
         Ok(Lookup::Found((last, next)))
     }
 
-    /// Hands out the entries after those that `skips` is true of, in order, until `take` says no more.
+    /// Skips the prefix that satisfies `skips`, then passes entries to `take` until it returns false.
     pub(super) fn each_after(
         &self,
         disk: &dyn Disk,
@@ -161,7 +161,7 @@ impl<E: Entry> IndexFile<E> {
         Ok(Lookup::Found(()))
     }
 
-    /// As [`each_after`](Self::each_after) for what is in the file; true when it got to the end.
+    /// Runs [`each_after`](Self::each_after) over the file alone. Returns true if it reached the end.
     fn each_written(
         &self,
         disk: &dyn Disk,
@@ -186,9 +186,9 @@ impl<E: Entry> IndexFile<E> {
         Ok(true)
     }
 
-    /// Moves the front of the tail that `ready` is true of into the file, and makes it durable; rids the file of what is
-    /// none of the list. True when the file is new, so that its name has to be made durable too. A failure leaves all as
-    /// it was. For the owner of the log only.
+    /// Moves the entries that satisfy `ready` from the front of the tail into the file, drops stale bytes, and flushes.
+    /// Returns true if the file is new, in which case the caller must flush the directory. A failure leaves the index
+    /// unchanged. Only the log's owner may call this.
     pub(super) fn flush(&self, disk: &dyn Disk, ready: &dyn Fn(&E) -> bool) -> Result<bool, StoreError> {
         let _writing = self.writing.lock();
         let (file, moving) = {
@@ -217,8 +217,8 @@ impl<E: Entry> IndexFile<E> {
         Ok(created)
     }
 
-    /// Replaces the file by what counts as written of it and `moving`, the front of the tail. Whoever reads the entries
-    /// that are written meanwhile finds the same in either file.
+    /// Replaces the file with its valid entries followed by `moving`, the front of the tail. A concurrent reader finds
+    /// the same valid entries in either file.
     fn rewrite(&self, disk: &dyn Disk, moving: &[E]) -> Result<(), StoreError> {
         let (count, last) = self.written(disk)?;
         let mut bytes = Vec::new();
@@ -239,7 +239,7 @@ impl<E: Entry> IndexFile<E> {
         Ok(())
     }
 
-    /// Makes the file even if it has no entries yet.
+    /// Creates the file even if there are no entries yet.
     pub(super) fn ensure_file(&self, disk: &dyn Disk) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         if !disk.exists(&self.path).map_err(|error| self.read_error(&error))? {
@@ -248,9 +248,8 @@ impl<E: Entry> IndexFile<E> {
         Ok(())
     }
 
-    /// Keeps everything up to the last entry that `keeps` says yes to, seen with the one before it; for a log that is
-    /// being opened. Looks from the end backwards: what a crash left half written is there, and nowhere else. The file
-    /// stays as it is until the next flush.
+    /// Discards the entries after the last one that `keeps` accepts, while the log is being opened. It searches
+    /// backward, because a crash can tear only the end. The file is unchanged until the next flush.
     pub(super) fn cut(&self, disk: &dyn Disk, keeps: &mut EntryCheck<'_, E>) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         let size = self.size(disk)?;
@@ -277,18 +276,18 @@ impl<E: Entry> IndexFile<E> {
         Ok(())
     }
 
-    /// Whether the list has nothing to do with a file so far.
+    /// Whether the index is known to use no entries from its file.
     pub(super) fn is_new(&self) -> bool {
         matches!(self.state.read().written, Written::Known { count: 0, .. })
     }
 
-    /// Whether the file is not what the list is.
+    /// Whether the file differs from the index in memory.
     pub(super) fn is_pending(&self) -> bool {
         let state = self.state.read();
         !state.tail.is_empty() || state.file == FileTail::Stale
     }
 
-    /// Takes `entries` in place of all that was there, in memory until the next flush.
+    /// Replaces all entries. The file is unchanged until the next flush.
     pub(super) fn replace(&self, disk: &dyn Disk, entries: Vec<E>) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
         let file = if self.size(disk)? == 0 { FileTail::Clean } else { FileTail::Stale };
@@ -325,7 +324,7 @@ impl<E: Entry> IndexFile<E> {
         found.first().copied().ok_or_else(|| self.bad_entry(at))
     }
 
-    /// The entry at a place; `None` when the bytes there are none.
+    /// Returns entry number `at`, or `None` if it cannot be decoded.
     fn readable(&self, file: &dyn File, at: u64) -> Result<Option<E>, StoreError> {
         let mut bytes = vec![0; E::BYTES];
         let read = file.read_at(&mut bytes, Self::position(at)).map_err(|error| self.read_error(&error))?;

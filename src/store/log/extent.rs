@@ -1,4 +1,4 @@
-//! Batches that stay in their file until they are sent.
+//! Zero-copy reads: long runs of batches stay in their file until they are sent.
 
 use std::io;
 use std::os::fd::BorrowedFd;
@@ -17,10 +17,10 @@ const MIN_EXTENT_BYTES: usize = 256 << 10;
 /// From this size on, a system call for the next header costs less than reading through the batch.
 const SKIPPED_BYTES: usize = 4 << 10;
 
-/// The buffer of a walk over headers starts with room for a marker and the header behind it.
+/// The initial buffer of a header scan holds a marker and the header after it.
 const NARROW_BYTES: usize = 256;
 
-/// It grows to this size while batches are small.
+/// The buffer grows to this size while batches are small.
 const WIDE_BYTES: usize = 128 << 10;
 
 /// After a miss in the page cache, this many bytes are copied. Jumping from header to header would defeat read-ahead.
@@ -34,15 +34,15 @@ pub struct Extent {
     pos: u64,
     /// The length of the batches.
     pub bytes: usize,
-    /// The offset after the last of them.
+    /// The offset after the last batch.
     pub next_offset: Offset,
 }
 
 /// Batches in memory or in their file.
 pub enum Selection {
-    /// What [`LogReader::read`] gives.
+    /// The result of an ordinary [`LogReader::read`].
     Read(ReadOutcome),
-    /// They are worth sending from the file.
+    /// A run that is long enough to send from the file.
     Extent(Extent),
 }
 
@@ -53,10 +53,7 @@ impl From<ReadOutcome> for Selection {
 }
 
 impl LogReader {
-    /// As [`read`](Self::read), but a long run of batches is left in its file. The run must be in the page cache.
-    ///
-    /// # Errors
-    /// As [`read`](Self::read).
+    /// Works like [`read`](Self::read), but leaves a long run of batches in its file if the run is in the page cache.
     pub fn select(&self, wish: &LogRead) -> Result<Selection, StoreError> {
         self.at_first_batch(wish, |segment, pos| {
             match self.extent(segment, pos, wish).inspect_err(|error| self.record_failure(error))? {
@@ -109,8 +106,8 @@ impl LogReader {
     }
 }
 
-/// The length of the batches from `start` on that the wish allows, and the offset after them. They end before a flaw.
-/// `None` when a header is not in memory.
+/// Returns the length of the valid batches from `start` that fit the request, and the offset after them. Returns `None`
+/// if a header is not cached.
 fn whole_batches(window: &mut Window, start: u64, wish: &LogRead) -> Result<Option<(usize, Offset)>, StoreError> {
     let (mut bytes, mut next_offset, mut small_bytes) = (0_usize, wish.from, 0_usize);
     loop {
@@ -132,18 +129,13 @@ fn whole_batches(window: &mut Window, start: u64, wish: &LogRead) -> Result<Opti
 }
 
 impl Extent {
-    /// Sends what follows the first `skip` bytes, as much as the socket takes. May wait for the device.
-    ///
-    /// # Errors
-    /// As [`File::send_to`].
+    /// Sends as much as the socket accepts, after skipping `skip` bytes. It may wait for the device.
     pub fn send_to(&self, socket: BorrowedFd<'_>, skip: usize) -> io::Result<usize> {
         self.file.send_to(socket, self.pos.saturating_add(as_u64(skip)), self.bytes.saturating_sub(skip))
     }
 
-    /// Reads up to `most` of the bytes that follow the first `skip`. Gives none only where it may not wait for them.
-    ///
-    /// # Errors
-    /// `Damaged`: the file cannot be read, or has become shorter.
+    /// Reads up to `most` bytes after skipping `skip`. The result is empty only if a non-blocking read finds nothing
+    /// cached. Fails with `Damaged` if the file is unreadable or has shrunk.
     pub fn read(&self, skip: usize, most: usize, how: ReadMode) -> Result<Vec<u8>, StoreError> {
         let pos = self.pos.saturating_add(as_u64(skip));
         let mut bytes = vec![0; self.bytes.saturating_sub(skip).min(most)];

@@ -1,4 +1,7 @@
-//! Whose a directory is, and what is left over of topics that are no more.
+//! Partition directories: which topic owns one, and how those of deleted topics are removed.
+//!
+//! A directory is first *condemned*, which means durably renamed to a name that no partition can have. Its files are
+//! deleted afterward.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -16,33 +19,28 @@ use crate::store::log::checkpoint::replace;
 use crate::store::log::open::{EPOCHS_FILE, METADATA_FILE, condemn_dir, remove_condemned};
 use crate::store::log::segment::{LogDir, path_text};
 
-/// Between the look at whose a directory is and its new name nobody else may take it away and make another.
+/// Keeps a directory from being deleted and created again between the check of its owner and its rename.
 static DELETING: Mutex<()> = Mutex::new(());
 
-/// Whose a partition's directory is.
+/// The topic that a partition directory belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DirOwner {
     /// There is no such directory.
     Absent,
-    /// It does not say: its creation was interrupted, or the file is lost.
+    /// The directory has no topic id, because its creation was interrupted or the file was lost.
     Unknown,
-    /// A topic's.
     Topic(TopicId),
 }
 
-/// What a start did with directories that no partition has.
+/// What startup did with directories that belong to no partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Leftovers {
-    /// Directories that are gone.
     pub removed: Vec<String>,
-    /// Directories that look like a deleted topic's, but may be of one that the rows do not know any more.
+    /// Directories that could not be removed, or that may belong to a topic that `meta.db` has lost.
     pub kept: Vec<String>,
 }
 
-/// Whose a partition's directory is, as its `partition.metadata` says.
-///
-/// # Errors
-/// `Damaged` when the file cannot be read.
+/// Reads a directory's owner from its `partition.metadata`.
 pub fn dir_owner(disk: &dyn Disk, dir: &Path) -> Result<DirOwner, StoreError> {
     if !disk.exists(dir).map_err(|error| StoreError::from_read(&path_text(dir), &error))? {
         return Ok(DirOwner::Absent);
@@ -51,32 +49,22 @@ pub fn dir_owner(disk: &dyn Disk, dir: &Path) -> Result<DirOwner, StoreError> {
     Ok(read_partition_metadata(&text).map_or(DirOwner::Unknown, DirOwner::Topic))
 }
 
-/// Writes again which topic a directory is of. Durable when it returns.
-///
-/// # Errors
-/// As any write.
+/// Rewrites a directory's `partition.metadata` durably.
 pub fn write_topic_id(disk: std::sync::Arc<dyn Disk>, dir: &Path, topic: TopicId) -> Result<(), StoreError> {
     let place = LogDir { disk, dir: dir.to_path_buf() };
     replace(&place, METADATA_FILE, partition_metadata(topic).as_bytes())?;
     place.sync_dir()
 }
 
-/// Removes a partition's directory if it is that topic's. Another's, and one that does not say, is left as it is: the
-/// name may have been given to a new topic by now. True when it was removed.
-///
-/// # Errors
-/// As [`delete_dir`].
+/// Removes a partition directory if it belongs to `topic`, and returns whether it did. A directory with another or an
+/// unknown owner stays, because a new topic may have the same name by now.
 pub fn delete_dir_of(disk: &dyn Disk, dir: &Path, topic: TopicId) -> Result<bool, StoreError> {
     let Some(condemned) = condemn_dir_of(disk, dir, topic)? else { return Ok(false) };
     remove_condemned(disk, &condemned)?;
     Ok(true)
 }
 
-/// The first half of [`delete_dir_of`]: the directory has a name then that nobody wants, and its files are still there. Gives
-/// that name, for [`remove_condemned`].
-///
-/// # Errors
-/// As any write.
+/// Runs only the rename of [`delete_dir_of`]. Returns the new name for [`remove_condemned`].
 pub fn condemn_dir_of(disk: &dyn Disk, dir: &Path, topic: TopicId) -> Result<Option<PathBuf>, StoreError> {
     let _one_at_a_time = DELETING.lock();
     if dir_owner(disk, dir)? != DirOwner::Topic(topic) {
@@ -85,15 +73,12 @@ pub fn condemn_dir_of(disk: &dyn Disk, dir: &Path, topic: TopicId) -> Result<Opt
     condemn_dir(disk, dir, u128::from_be_bytes(topic.0))
 }
 
-/// Removes, at a start and before any partition is opened, what interrupted deletions left: directories on their way
-/// out, and those of topics that are not known. `known` are the directories of all partitions there are, whose own
-/// opening judges what is in them, and their topics.
+/// Finishes interrupted deletions at startup, before any partition is opened. It removes condemned directories and
+/// those of unknown topics. `known` maps each partition's directory to its topic, and those are checked when they are
+/// opened.
 ///
-/// Rows that were lost or are older than the logs know less topics than there are. So nothing of an unknown topic is
-/// removed when no topic is known at all, or when any such directory was written by none of the earlier `starts`.
-///
-/// # Errors
-/// When a directory cannot be renamed.
+/// A lost or outdated `meta.db` lacks topics that still exist. Unknown topics are therefore kept if no topic is known
+/// at all, or if any of their directories was written by an incarnation that is not in `starts`.
 pub fn remove_leftovers(
     disk: &dyn Disk,
     starts: &Incarnations,
@@ -103,7 +88,7 @@ pub fn remove_leftovers(
     let names = disk.list(root).map_err(|error| StoreError::from_read("data directory", &error))?;
     let mut leftovers = Leftovers::default();
     for name in names.iter().filter(|name| is_deleted_dir(name)) {
-        // Should that fail, the next start tries again: the name stands in nobody's way.
+        // A failure is harmless, because no partition needs this name and the next startup tries again.
         match remove_condemned(disk, Path::new(name)) {
             Ok(()) => leftovers.removed.push(name.clone()),
             Err(_) => leftovers.kept.push(name.clone()),
@@ -130,16 +115,14 @@ pub fn remove_leftovers(
     Ok(leftovers)
 }
 
-/// Whether a directory was written by a start that `starts` does not know: the rows that name them are older than the log.
+/// Whether the directory's last leader epoch is unreadable or not in `starts`. `meta.db` may then be older than the
+/// log.
 #[must_use]
 pub fn is_from_unknown_start(disk: &dyn Disk, dir: &Path, starts: &Incarnations) -> bool {
     latest_epoch(disk, dir).is_none_or(|epoch| !starts.is_earlier(epoch))
 }
 
-/// Partition directories that hold records, by name.
-///
-/// # Errors
-/// `Damaged` when a directory cannot be read.
+/// Returns the names of the partition directories that hold records.
 pub fn dirs_with_records(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
     let list = |dir: &Path| disk.list(dir).map_err(|error| StoreError::from_read(&path_text(dir), &error));
     let mut found = Vec::new();
@@ -154,7 +137,7 @@ pub fn dirs_with_records(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
     Ok(found)
 }
 
-/// Whether a name is a topic's and a number, as partitions' directories are called.
+/// Whether a name has the form `topic-index`.
 #[must_use]
 pub fn is_partition(name: &str) -> bool {
     let parts = name.rsplit_once('-');
@@ -166,7 +149,7 @@ fn latest_epoch(disk: &dyn Disk, dir: &Path) -> Option<i32> {
     text.map_or(None, |text| LeaderEpochs::from_text(&text)?.latest())
 }
 
-/// A small file's text; empty when there is no such file, or when it is no text.
+/// Reads a small text file. The result is empty if the file is missing or is not UTF-8.
 pub(super) fn read_text(disk: &dyn Disk, path: &Path) -> Result<String, StoreError> {
     let read = || {
         let file = disk.open(path)?;

@@ -1,9 +1,9 @@
-//! One partition's log: segments of Kafka's own batches, byte for byte, with Kafka's own files beside them.
+//! A partition's log: segments, indexes and snapshots in Kafka's own file formats.
 //!
-//! [`Log`] is the owner's end: it appends, says what has to be synced, takes checkpoints. [`LogReader`] is everyone
-//! else's: it sees what is written and is bounded by the offsets it is given, never by what is durable; that is for the
-//! caller to know. A *recovery point* says how far the log, its indexes and a producer snapshot are on disk; it is kept
-//! by the coordinator, and only what lies after it is looked at when the process did not stop in order.
+//! The partition's owner writes through [`Log`], and other threads read through [`LogReader`]. A *recovery point*
+//! records how far the log, its indexes and a producer snapshot are durable. The coordinator stores it in `meta.db`.
+//! After an unclean shutdown, only the bytes after that point are verified. A segment is *sealed* once it has a
+//! successor, which is unrelated to the seal of a transaction.
 
 mod aborts;
 mod append;
@@ -63,13 +63,12 @@ use segment::{LogDir, Segment};
 /// Whether a read may wait for the device.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadMode {
-    /// Only what is in memory; the answer may be that nothing is.
+    /// The read uses only cached data and may report that it would block.
     NoWait,
-    /// Waits.
     Block,
 }
 
-/// A place between two batches of a log.
+/// A position between two batches of a log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LogPosition {
     /// The first offset of the segment.
@@ -80,10 +79,10 @@ pub struct LogPosition {
     pub offset: Offset,
 }
 
-/// What owner and readers share.
+/// The state that the owner shares with the readers.
 struct SharedLog {
     place: LogDir,
-    /// Never empty; the last one is active.
+    /// The list is never empty, and its last segment is the active one.
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     epochs: RwLock<LeaderEpochs>,
     hints: Mutex<Hints>,
@@ -95,41 +94,51 @@ impl SharedLog {
     }
 }
 
-/// One partition's log, in the hands of its owner.
+/// The writing side of a partition's log. Its methods are grouped by job, in the order in which the owner calls them:
+///
+/// 1. Open (`open.rs`): `create` or `open`, after [`Redo`] has applied the journal. If the log is damaged,
+///    `open_damaged` (`salvage.rs`) returns a reader for its intact prefix.
+/// 2. Write (`append.rs`), in each turn: `append`, `record_aborted` for each abort marker, then `take_unsynced`.
+///    `record_synced` follows once that job's bytes are durable.
+/// 3. Checkpoint (`checkpoint.rs`), periodically: `checkpoint` returns a new recovery point. At shutdown, `seal`
+///    precedes the last one.
+/// 4. Delete old segments (`retention.rs`): `expired`, `roll` if the active segment has expired too, and a checkpoint.
+///    Once the new log start is durable, `drop_below` and then `unlink`.
+///
+/// A backup calls `span` and `keep_snapshots` (`span.rs`). This file has the accessors.
 pub struct Log {
     settings: SegmentSettings,
     shared: Arc<SharedLog>,
     active: Arc<Segment>,
-    /// The active segment's; read from disk at the first append.
+    /// The active segment's size and index state. After a clean shutdown, the first append reads it from disk.
     growth: Option<SegmentStats>,
     next_offset: Offset,
-    /// Up to here everything is on disk.
+    /// Everything before this position is durable, in its segment or in the journal.
     synced: LogPosition,
-    /// Ends of the jobs that are not reported done, oldest first.
+    /// The end positions of the outstanding sync jobs, oldest first.
     syncing: VecDeque<LogPosition>,
-    /// A segment was created since the last job.
+    /// `Changed` if a segment was created since the last sync job.
     dir: FileState,
     epochs_file: FileState,
-    /// The file that counts aborted transactions.
+    /// The state of [`COUNTS_FILE`].
     aborted_counts: FileState,
-    /// Bytes appended since the last checkpoint.
     unverified_bytes: u64,
-    /// Segments that have left the log and whose files are still there, oldest first.
+    /// Segments that have left the log but whose files are not deleted yet, oldest first.
     dropped: VecDeque<Arc<Segment>>,
     snapshots: KeepSnapshots,
 }
 
-/// Which snapshots of producers a checkpoint leaves.
+/// Which producer snapshots a checkpoint keeps.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum KeepSnapshots {
-    /// The newest, and one more should that be unreadable.
+    /// The newest one and one fallback.
     #[default]
     Newest,
-    /// All: somebody copies them.
+    /// All of them, because a backup is copying them.
     All,
 }
 
-/// Whether something small beside the batches differs from what is on disk.
+/// Whether a directory or a small file has changes that are not durable yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum FileState {
     Durable,
@@ -143,25 +152,25 @@ impl Log {
         self.next_offset
     }
 
-    /// Up to here everything is known to be on disk.
+    /// The offset below which the log is known to be durable.
     #[must_use]
     pub fn synced_offset(&self) -> Offset {
         self.synced.offset
     }
 
-    /// First offset of the oldest segment.
+    /// The base offset of the oldest segment.
     #[must_use]
     pub fn first_base(&self) -> Offset {
         self.shared.segments().first().map_or(self.active.base, |segment| segment.base)
     }
 
-    /// Bytes appended since the last checkpoint: what a recovery would have to read.
+    /// The number of bytes after the last checkpoint, which recovery would have to verify.
     #[must_use]
     pub fn unverified_bytes(&self) -> u64 {
         self.unverified_bytes
     }
 
-    /// A reader of this log; it sees what is appended later, too.
+    /// Returns a reader, which also sees later appends.
     #[must_use]
     pub fn reader(&self) -> LogReader {
         LogReader::new(Arc::clone(&self.shared))
@@ -172,14 +181,14 @@ impl Log {
         self.settings = settings;
     }
 
-    /// The highest leader epoch that wrote here.
+    /// The highest leader epoch in the log.
     #[must_use]
     pub fn leader_epoch(&self) -> Option<i32> {
         self.shared.epochs.read().latest()
     }
 
-    /// Notes an aborted transaction that left data here, in the segment that holds its marker (T-505). Readers see it at
-    /// once: to be called before a last stable offset beyond the marker is published. In order of markers.
+    /// Adds an aborted transaction to the index of the segment that holds its marker (T-505). Readers see it at once.
+    /// Call this in marker order, and before a last stable offset beyond the marker is published.
     pub fn record_aborted(&mut self, aborted: Aborted) {
         let segments = self.shared.segments();
         let holder = segments.iter().rev().find(|segment| segment.base <= aborted.last_offset);

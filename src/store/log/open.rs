@@ -1,4 +1,4 @@
-//! Making a log, opening one, and doing away with it.
+//! Creates and opens a log.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeSet, VecDeque};
@@ -25,71 +25,66 @@ use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text
 use crate::store::log::window::{Walked, as_u64};
 use crate::store::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog, witness};
 
-/// File of the leader epochs.
 pub const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
 
-/// File that names the topic's id to tools.
+/// The file that holds the topic's id.
 pub const METADATA_FILE: &str = "partition.metadata";
 
-/// What is known about a log before it is opened.
+/// What `meta.db` and the journal know about a log before it is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogFacts<'a> {
-    /// The last recovery point that was stored, if there ever was one.
+    /// The last stored recovery point.
     pub point: Option<RecoveryPoint>,
-    /// The log start as stored; segments wholly below it are removed.
+    /// The stored log start offset. Segments entirely below it are removed.
     pub log_start: Offset,
-    /// Whether the process stopped in order, so that sizes can be trusted and nothing need be scanned.
+    /// Whether the last shutdown was clean, so that file sizes can be trusted without a scan.
     pub clean: bool,
-    /// An offset that the log is durably known to have reached; 0 when nothing is known.
+    /// An offset up to which the log was durable, or 0. An invalid batch below it is damage and not a torn tail.
     pub proven_end: Offset,
-    /// The leader epochs there can be.
+    /// The leader epochs that this broker has used.
     pub starts: &'a Incarnations,
 }
 
-/// What a recovery cut off.
+/// The bytes that recovery removed from the end of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TruncatedTail {
     /// The segment's file.
     pub path: PathBuf,
-    /// Where it was cut.
+    /// The new length of the file.
     pub position: u64,
-    /// Bytes that were cut.
+    /// The number of bytes removed.
     pub bytes: u64,
-    /// `TornTail`, or `Hole` when sound batches followed.
+    /// `TornTail`, or `Hole` if valid batches followed the invalid one.
     pub verdict: Verdict,
-    /// Where the first 16 MiB of it are kept; `None` when there was no room.
+    /// The file that preserves the first 16 MiB of the removed bytes, or `None` if the disk was full.
     pub kept: Option<PathBuf>,
 }
 
-/// The lists of aborted transactions, as they were found.
+/// The state in which the transaction indexes were found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TxnIndexes {
-    /// As they were left.
     Intact,
-    /// They had lost something, or were others: made again from the whole log.
+    /// They had missing or wrong entries and were rebuilt from the whole log.
     Rebuilt,
 }
 
-/// How opening went: for the log line and the metrics.
+/// What happened while a log was opened, for logging and metrics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenReport {
-    /// The log's end.
     pub next_offset: Offset,
-    /// Offset of the snapshot that was loaded.
+    /// The offset of the snapshot that was loaded.
     pub snapshot_at: Option<Offset>,
-    /// Snapshots that were not valid, and are removed.
+    /// The number of invalid snapshots that were removed.
     pub rejected_snapshots: u32,
-    /// Bytes that were verified.
+    /// The number of bytes that recovery verified.
     pub scanned_bytes: u64,
     /// Whether the page cache could not be dropped, so that the scan may have read from it.
     pub cache_kept: bool,
-    /// How the lists of aborted transactions were found.
     pub aborted: TxnIndexes,
-    /// What was cut, if anything.
     pub torn: Option<TruncatedTail>,
 }
 
-/// A log's files as they are found, sorted out.
+/// The segments of a log that is being opened.
 pub(super) struct LogFiles {
     pub(super) place: LogDir,
     pub(super) segments: Vec<Arc<Segment>>,
@@ -97,10 +92,8 @@ pub(super) struct LogFiles {
 }
 
 impl Log {
-    /// Makes an empty log that begins at offset 0. Durable when it returns. Goes over what an interrupted creation left.
-    ///
-    /// # Errors
-    /// `Damaged` when there is a log with batches in it already; else as any write.
+    /// Durably creates an empty log at offset 0, overwriting the remains of an interrupted creation. Fails with
+    /// `Damaged` if the directory already holds batches.
     pub fn create(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -125,14 +118,15 @@ impl Log {
         Ok(Self::assemble(found, epochs, Some(SegmentStats::empty(0, 0)), settings))
     }
 
-    /// Opens a log and rebuilds, through `visitor`, what is remembered of its producers.
+    /// Opens a log and rebuilds its producer state through `visitor`.
     ///
-    /// After a clean stop no segment is read. Otherwise everything above the recovery point is synced, dropped from the
-    /// page cache, read back and verified; a torn tail is cut and what is accepted is on disk when this returns. A
-    /// crash in the middle does no harm: the same is done again.
+    /// After a clean shutdown, only the end of each segment is checked (`continuity.rs`). Otherwise everything after
+    /// the recovery point is flushed, evicted from the page cache, read back and verified, and a torn tail is truncated
+    /// (`recover.rs`). The accepted bytes are durable on return. A crash during recovery is harmless, because every
+    /// step can be repeated.
     ///
     /// # Errors
-    /// `Damaged` when something is missing or wrong that was known to be on disk; it names file and byte. Nothing is cut
+    /// Returns `Damaged`, with file and position, if data that was durable is missing or wrong. Nothing is truncated
     /// then.
     pub fn open(
         disk: Arc<dyn Disk>,
@@ -149,7 +143,7 @@ impl Log {
         let mut found = LogFiles { place: place.clone(), segments, next_offset: 0 };
         let trusted = trusted_end(&found, &how)?.filter(|end| *end >= listing.witness);
         if trusted.is_none() || how.point.is_none() {
-            // Its creation may have been interrupted, by a crash or for want of room, before its names were durable.
+            // A crash or a full disk may have interrupted the creation before the directory entries were durable.
             found.place.sync_dir()?;
             sync_parent(&*found.place.disk, dir)?;
         }
@@ -182,13 +176,13 @@ impl Log {
             torn: recovered.torn,
         };
         let mut log = Self::assemble(found, epochs, recovered.growth, settings);
-        // Until another point is made the next start has it all to do again.
+        // Until the next checkpoint, another startup would have to scan these bytes again.
         log.unverified_bytes = opened.scanned_bytes;
         if changed {
             log.epochs_file = FileState::Changed;
         }
         if opened.aborted == TxnIndexes::Rebuilt {
-            // Even where no list is left to be written: what was counted is not there.
+            // The stored counts are wrong even if no index has entries left to write.
             log.aborted_counts = FileState::Changed;
         }
         Ok((log, opened))
@@ -200,7 +194,7 @@ impl Log {
         growth: Option<SegmentStats>,
         settings: SegmentSettings,
     ) -> Self {
-        // The list is never empty: finding and creating both see to it.
+        // Both callers pass at least one segment.
         let active = match found.segments.last() {
             Some(segment) => Arc::clone(segment),
             None => Arc::new(Segment::new(&found.place, 0, 0, &Indexes::New)),
@@ -232,16 +226,14 @@ impl Log {
     }
 }
 
-/// Removes a partition's directory. Readers that have files open go on.
-///
-/// # Errors
-/// As any write; what is left over is removed by [`remove_condemned`] later.
+/// Removes a partition directory. Readers can finish with the files that they have open. After a failure,
+/// [`remove_condemned`] removes the rest later.
 pub fn delete_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<(), StoreError> {
     condemn_dir(disk, dir, unique)?.map_or(Ok(()), |condemned| remove_condemned(disk, &condemned))
 }
 
-/// Gives a partition's directory a name that no partition can have, durably, so that whatever happens it is not met again.
-/// `unique` tells it from an earlier one of the same name. `None` if there is no such directory.
+/// Durably renames a partition directory, so that it cannot reappear after a crash. `unique` distinguishes it from
+/// earlier directories of the same name. Returns `None` if the directory does not exist.
 pub(super) fn condemn_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<Option<PathBuf>, StoreError> {
     let name = dir.file_name().unwrap_or_default().to_string_lossy();
     let condemned = dir.with_file_name(deleted_dir(&name, unique));
@@ -254,10 +246,7 @@ pub(super) fn condemn_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<O
     Ok(Some(condemned))
 }
 
-/// Removes a directory that is on its way out, with all its files.
-///
-/// # Errors
-/// As any write.
+/// Removes a condemned directory and its files.
 pub fn remove_condemned(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
     let failed = |error: io::Error| StoreError::from_write(&path_text(dir), &error);
     for name in disk.list(dir).map_err(failed)? {
@@ -286,23 +275,23 @@ fn refuse_batches(place: &LogDir) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The names in a log's directory, sorted out.
+/// The files in a log's directory, by kind.
 #[derive(Default)]
 pub(super) struct DirListing {
-    /// First offsets of the segments that belong to the log.
+    /// The base offsets of the segments that belong to the log.
     pub(super) bases: BTreeSet<Offset>,
-    /// Index files, of whatever segments.
+    /// All index files, including those without a segment.
     others: Vec<(Offset, FileKind)>,
-    /// Segments wholly below the log start.
+    /// The segments entirely below the log start.
     below: Vec<Offset>,
     temporaries: Vec<String>,
-    /// The end that an earlier start knew of when it found damage.
+    /// The proven end that an earlier startup stored when it found damage.
     witness: Offset,
 }
 
 impl DirListing {
-    /// Looks, and changes nothing. A segment below the log start belongs to the log as long as no snapshot that is known
-    /// to be on disk stands for its producers (C-64).
+    /// Lists the directory without changing it. A segment below the log start still belongs to the log until a durable
+    /// snapshot covers its producers (C-64).
     pub(super) fn of(place: &LogDir, how: &LogFacts<'_>) -> Result<Self, StoreError> {
         let mut found = Self::default();
         for name in list(place)? {
@@ -330,7 +319,7 @@ impl DirListing {
         Ok(found)
     }
 
-    /// Refuses a log whose beginning is not there.
+    /// Fails if the segment that holds the log start is missing.
     pub(super) fn check_start(&self, place: &LogDir, log_start: Offset) -> Result<(), StoreError> {
         let gap = self.bases.first().is_some_and(|first| *first > log_start);
         if gap { Err(missing(place, log_start)) } else { Ok(()) }
@@ -340,8 +329,8 @@ impl DirListing {
         self.others.contains(&(base, kind))
     }
 
-    /// Removes what does not belong to the log. Only when the log is found to be whole: of a damaged one nothing goes
-    /// away, for what is missing may be put back.
+    /// Removes the files that do not belong to the log. A damaged log must keep them, because an operator may restore
+    /// what is missing.
     fn remove_obsolete(&self, place: &LogDir) -> Result<(), StoreError> {
         for name in &self.temporaries {
             remove_if_there(&*place.disk, &place.dir.join(name))?;
@@ -356,7 +345,6 @@ impl DirListing {
     }
 }
 
-/// The segments that belong to the log.
 fn find_segments(place: &LogDir, listing: &DirListing, how: &LogFacts<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
     if listing.bases.is_empty() {
         return create_first_segment(place, how);
@@ -375,7 +363,7 @@ pub(super) fn size_of_segment(place: &LogDir, base: Offset) -> Result<u64, Store
     place.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))
 }
 
-/// A directory without segments is a log whose creation was interrupted, unless anything speaks against it.
+/// Finishes an interrupted creation. Fails if the log is known to have held records.
 fn create_first_segment(place: &LogDir, how: &LogFacts<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
     let known_end = how.point.map_or(0, |point| point.synced_offset).max(how.proven_end).max(how.log_start);
     if known_end > 0 {
@@ -390,7 +378,7 @@ fn missing(place: &LogDir, offset: Offset) -> StoreError {
     StoreError::Damaged(format!("{} at byte 0: the segment with offset {offset} is missing", path_text(&place.dir)))
 }
 
-/// The log's end after a clean stop, when the files say the same; `None` when they have to be looked into.
+/// Returns the log's end if the shutdown was clean and the file size confirms it. `None` means that a scan is needed.
 fn trusted_end(found: &LogFiles, how: &LogFacts<'_>) -> Result<Option<Offset>, StoreError> {
     let Some(active) = found.segments.last().filter(|_| how.clean) else {
         return Ok(None);
@@ -399,8 +387,8 @@ fn trusted_end(found: &LogFiles, how: &LogFacts<'_>) -> Result<Option<Offset>, S
         let empty = found.segments.len() == 1 && active.bytes() == 0;
         return Ok(empty.then_some(active.base));
     };
-    // A stop in order gives a new point only to partitions that were in use, so the point may be older than a crash in
-    // a run before: then more was written behind it, and is looked into as after that crash.
+    // A clean shutdown checkpoints only the partitions that were in use. The point of any other may predate an earlier
+    // crash, and the bytes after it still need recovery.
     match (active.base, active.bytes()).cmp(&(point.active_base, point.synced_pos)) {
         Ordering::Equal => Ok(Some(point.synced_offset)),
         Ordering::Greater => Ok(None),
@@ -414,7 +402,7 @@ fn trusted_end(found: &LogFiles, how: &LogFacts<'_>) -> Result<Option<Offset>, S
     }
 }
 
-/// The stored leader epochs; read off all headers where the file is not whole.
+/// Loads the leader epochs. If their file is missing or invalid, they are rebuilt from all batch headers.
 pub(super) fn load_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
     let path = found.place.dir.join(EPOCHS_FILE);
     let read = || {

@@ -1,4 +1,4 @@
-//! Reading, by any thread, past the owner.
+//! Reads a log from any thread, without involving its owner.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,54 +17,60 @@ use crate::store::log::segment::{Handle, Segment, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
 use crate::store::log::{ReadMode, SharedLog};
 
-/// Bytes of the buffer that looks for the first batch of a read.
+/// The buffer size for finding the first batch of a read.
 const LOCATE_BYTES: usize = 8 * 1024;
 
-/// Bytes of the buffer that collects headers: small, because most of a large batch is skipped.
+/// The buffer size for collecting headers. It is small because most of a large batch is skipped.
 const HEADS_BYTES: usize = 2 * 1024;
 
-/// A walk longer than this through a sealed segment says that its index has lost entries.
+/// A longer search in a sealed segment means that its index has lost entries.
 const SUSPICIOUS_WALK_BYTES: u64 = 4 * 1024 * 1024;
 
-/// Places that are remembered, about one for each consumer that reads on where it stopped.
+/// The number of cached positions. Each sequential consumer needs about one.
 const HINTS: usize = 16;
 
-/// What to read.
+/// A request to read batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogRead {
-    /// The first offset wanted; the batch that holds it comes whole.
+    /// The first offset to read. The batch that holds it is returned whole.
     pub from: Offset,
-    /// Nothing at or above this offset.
+    /// No batch that reaches this offset is returned.
     pub limit: Offset,
-    /// Not more bytes than this.
     pub max_bytes: usize,
-    /// Whether the first batch comes even if it alone is larger.
+    /// Whether to return the first batch even if it exceeds `max_bytes`.
     pub at_least_one: bool,
-    /// Memory that may be taken for that.
+    /// The memory limit of the read, which also applies to an oversized first batch.
     pub memory_bytes: usize,
-    /// Whether to wait for the device.
     pub mode: ReadMode,
 }
 
-/// What was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReadOutcome {
-    /// Whole batches of one segment; none when there is nothing between the offset and the limit.
+    /// Whole batches from one segment, possibly none.
     Bytes {
-        /// The batches.
         bytes: Bytes,
-        /// The offset after the last of them, or the offset asked for when there are none.
+        /// The offset after the last batch, or the requested offset if there is none.
         next_offset: Offset,
     },
-    /// The first batch is wanted and larger than the room for it; only its header was read.
+    /// The first batch exceeds `memory_bytes`, so only its header is returned.
     TooLarge(Header),
-    /// The bytes are not in memory; nothing was read.
+    /// A non-blocking read did not find the bytes in the page cache.
     WouldBlock,
-    /// The offset lies below the oldest segment, or its segment was removed just now.
+    /// The offset is below the oldest segment, or its segment has just been removed.
     Gone,
 }
 
-/// Reads a partition's log. Clones read the same log.
+/// The reading side of a partition's log. It sees everything that is written, durable or not, so the caller passes the
+/// high watermark or the last stable offset as a limit. Its methods are grouped by job:
+///
+/// * Fetch: first `read` (this file) or its zero-copy form `select` (`extent.rs`). For `read_committed`, `aborted`
+///   (this file) follows with the range that was returned.
+/// * Offset lookup: `offset_for_timestamp`, `max_timestamp` and `epoch_at` (`timestamps.rs`), and `epoch_end` (this
+///   file).
+/// * Browsing in the console: `heads` and `aborted_entries` (this file).
+/// * Size and age: `bytes`, `segment_count` and `expired` (`retention.rs`).
+///
+/// The groups are independent of each other.
 #[derive(Clone)]
 pub struct LogReader {
     pub(super) shared: Arc<SharedLog>,
@@ -72,10 +78,10 @@ pub struct LogReader {
 
 enum Located {
     At(u64),
-    /// The segment ends before.
+    /// The segment ends before the offset.
     Beyond,
     WouldBlock,
-    /// Something led to a place that is not one.
+    /// The expected batch is not at this position, so the index is wrong or the segment is damaged.
     BadPosition(u64),
 }
 
@@ -84,33 +90,30 @@ impl LogReader {
         Self { shared }
     }
 
-    /// Whether both read the same opening of the same log.
+    /// Whether both readers come from the same `Log` value. A reload creates a new one.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
 
-    /// First offset of the oldest segment; the log start may lie higher.
+    /// The base offset of the oldest segment. The log start may be higher.
     #[must_use]
     pub fn first_base(&self) -> Offset {
         self.shared.segments().first().map_or(0, |segment| segment.base)
     }
 
-    /// Where `requested` ends (F-752): see [`LeaderEpochs::end_of`](crate::engine::log::LeaderEpochs::end_of).
+    /// Returns where the leader epoch `requested` ends (F-752).
     #[must_use]
     pub fn epoch_end(&self, requested: i32, current: i32, end: Offset) -> (i32, Offset) {
         self.shared.epochs.read().end_of(requested, current, end)
     }
 
     /// Reads whole batches, beginning with the one that holds `from`, from one segment.
-    ///
-    /// # Errors
-    /// `Damaged`: this place cannot be read.
     pub fn read(&self, wish: &LogRead) -> Result<ReadOutcome, StoreError> {
         self.at_first_batch(wish, |segment, pos| self.read_from(segment, pos, wish))
     }
 
-    /// Calls `take` with the place of the first batch that is wished for, if there is one.
+    /// Calls `take` with the position of the first requested batch, if there is one.
     pub(super) fn at_first_batch<T: From<ReadOutcome>>(
         &self,
         wish: &LogRead,
@@ -140,11 +143,9 @@ impl LogReader {
         Ok(T::from(if gone { ReadOutcome::Gone } else { empty_read(wish.from) }))
     }
 
-    /// Aborted transactions that a reader who was given `from..upper` must know of: producer id and first offset, in
-    /// order of first offset, each once (T-513, C-06). `None` when it would have to wait.
-    ///
-    /// # Errors
-    /// `Damaged`: an index cannot be read, so that no answer is right.
+    /// Returns the producer id and first offset of each aborted transaction that overlaps `from..upper`, sorted by
+    /// offset and without duplicates (T-513, C-06). Returns `None` if it would block. After an error, the records must
+    /// not be served either.
     pub fn aborted(
         &self,
         from: Offset,
@@ -158,10 +159,7 @@ impl LogReader {
         Ok(Some(found))
     }
 
-    /// The same transactions as the index has them, in the order of their markers.
-    ///
-    /// # Errors
-    /// As [`aborted`](Self::aborted).
+    /// Returns the index entries behind [`aborted`](Self::aborted), in marker order.
     pub fn aborted_entries(
         &self,
         from: Offset,
@@ -190,11 +188,8 @@ impl LogReader {
         Ok(Some(found))
     }
 
-    /// The first `most` batches that have an offset in `range`, without their records. Waits for the device. Segments that
-    /// are removed meanwhile are left out, so the caller has to look at the log start afterwards.
-    ///
-    /// # Errors
-    /// `Damaged`: a place on the way cannot be read.
+    /// Returns the headers of the first `most` batches that overlap `range`. It blocks. Segments that are removed
+    /// meanwhile are skipped, so the caller must check the log start afterward.
     pub fn heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
         let (from, limit) = (range.start, range.end);
         let wish = LogRead { from, limit, max_bytes: 0, at_least_one: false, memory_bytes: 0, mode: ReadMode::Block };
@@ -233,7 +228,7 @@ impl LogReader {
         self.shared.segments().first().is_none_or(|first| first.base > segment.base)
     }
 
-    /// The position of the batch that holds `from`, or of the first one after it.
+    /// Finds the batch that holds the requested offset, or the first one after it.
     fn locate(&self, segment: &Arc<Segment>, wish: &LogRead, sealed: bool) -> Result<Located, StoreError> {
         if let Some(pos) = self.shared.hints.lock().find(segment.base, wish.from) {
             return Ok(if pos < segment.bytes() { Located::At(pos) } else { Located::Beyond });
@@ -246,7 +241,8 @@ impl LogReader {
         match located {
             Located::At(_) | Located::Beyond | Located::WouldBlock => Ok(located),
             Located::BadPosition(_) if wish.mode == ReadMode::NoWait => Ok(Located::WouldBlock),
-            // The index is a hint. Of the active segment's only what is in memory is used until it is sealed.
+            // The index is only a hint, so the search restarts at the front. The active segment's index is not rebuilt
+            // until the segment is sealed.
             Located::BadPosition(_) => {
                 if sealed {
                     segment.rebuild_indexes()?;
@@ -265,7 +261,7 @@ impl LogReader {
             Ok(Lookup::Found((Some(entry), _))) => Ok(Lookup::Found(u64::try_from(entry.position).unwrap_or(0))),
             Ok(Lookup::Found((None, _))) => Ok(Lookup::Found(0)),
             Ok(Lookup::WouldBlock) => Ok(Lookup::WouldBlock),
-            // An index that cannot be read misleads.
+            // An unreadable index only costs a search from the front.
             Err(StoreError::Damaged(_)) => Ok(Lookup::Found(0)),
             Err(error) => Err(error),
         }
@@ -341,7 +337,7 @@ impl LogReader {
             BatchPrefix::Whole { bytes: 0, .. } => Ok(empty_read(wish.from)),
             BatchPrefix::Whole { bytes, next_offset } => {
                 self.shared.hints.lock().record(segment.base, next_offset, pos.saturating_add(as_u64(bytes)));
-                // What was read in vain is given back at once: an answer may wait long for its client.
+                // The unused memory is released now, because a response may wait a long time for its client.
                 piece.bytes.truncate(bytes);
                 piece.bytes.shrink_to_fit();
                 Ok(ReadOutcome::Bytes { bytes: Bytes::from(piece.bytes), next_offset })
@@ -351,8 +347,8 @@ impl LogReader {
         }
     }
 
-    /// A position that no batch below the limit reaches beyond, as near as the index in memory tells; the file's index
-    /// is not asked, since this only saves reading what is then thrown away.
+    /// Returns an upper bound for the end of the batches below the limit. It only avoids reading too much, so it does
+    /// not read the index file.
     pub(super) fn end_of_limit(&self, segment: &Arc<Segment>, wish: &LogRead) -> Result<u64, StoreError> {
         if let Some(pos) = self.shared.hints.lock().find(segment.base, wish.limit) {
             return Ok(pos);
@@ -365,7 +361,7 @@ impl LogReader {
     }
 }
 
-/// Bytes being read from a position on.
+/// The bytes read from a segment, starting at `pos`.
 struct ReadBuffer<'a> {
     file: &'a dyn crate::store::disk::File,
     segment: &'a Segment,
@@ -375,7 +371,7 @@ struct ReadBuffer<'a> {
 }
 
 impl ReadBuffer<'_> {
-    /// Reads what follows the first `have` bytes; false when there is nothing to be had without waiting.
+    /// Fills the buffer after its first `have` bytes. Returns false if that would block.
     fn fill(&mut self, have: usize) -> Result<bool, StoreError> {
         let at = self.pos.saturating_add(as_u64(have));
         let rest = self.bytes.get_mut(have..).unwrap_or_default();
@@ -398,7 +394,7 @@ impl ReadBuffer<'_> {
 }
 
 enum BatchPrefix {
-    /// So many bytes are whole batches below the limit.
+    /// The first `bytes` are whole batches below the limit.
     Whole { bytes: usize, next_offset: Offset },
     /// The first batch is longer than what was read.
     Incomplete { size: usize },
@@ -437,12 +433,14 @@ fn empty_read(from: Offset) -> ReadOutcome {
     ReadOutcome::Bytes { bytes: Bytes::new(), next_offset: from }
 }
 
-/// Where batches begin, from reads that ended there: so that one who reads on needs no index. A batch never moves.
+/// Caches where recent reads ended, so that a sequential consumer needs no index. Batches never move, so entries stay
+/// valid.
 #[derive(Default)]
 pub(super) struct Hints {
     places: [Option<(Offset, Offset, u64)>; HINTS],
     next: usize,
-    /// A read of an extent failed. No more are given out: an answer can carry an error only until it has begun.
+    /// A read of an extent has failed. Later reads are copied, because a response cannot report an error once it is
+    /// being sent.
     pub(super) has_failed: bool,
     /// The base offset of a segment, and its bytes that were last found missing from the page cache.
     pub(super) cold: (Offset, std::ops::Range<u64>),

@@ -1,4 +1,4 @@
-//! What is left of a log after the process did not stop in order (storage rules 2.3 and 2.4).
+//! Crash recovery of a log: verifies the batches after the recovery point and truncates a torn tail.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;
@@ -18,13 +18,12 @@ use crate::store::log::open::{LogFacts, TruncatedTail};
 use crate::store::log::segment::{Segment, WALK_BYTES, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
 
-/// So much of a torn tail is kept for a look.
+/// At most this much of a torn tail is saved for inspection.
 const MAX_KEPT_BYTES: u64 = 16 * 1024 * 1024;
 
-/// What a recovery came to.
 pub(super) struct ScanOutcome {
     pub(super) next_offset: Offset,
-    /// The active segment's, when it was looked at.
+    /// The state of the active segment, if it was scanned.
     pub(super) growth: Option<SegmentStats>,
     pub(super) torn: Option<TruncatedTail>,
     pub(super) scanned_bytes: u64,
@@ -32,21 +31,20 @@ pub(super) struct ScanOutcome {
 }
 
 impl ScanOutcome {
-    /// Nothing was done.
+    /// The outcome for a log that needed no scan.
     pub(super) fn untouched(next_offset: Offset) -> Self {
         Self { next_offset, growth: None, torn: None, scanned_bytes: 0, cache_kept: false }
     }
 }
 
-/// How far a scan has come.
 pub(super) struct ScanCursor {
     pub(super) pos: u64,
     pub(super) expected: Expected,
     pub(super) growth: SegmentStats,
 }
 
-/// Verifies everything above the recovery point. A segment that has a successor was synced before that was created, so
-/// only the last one can have a torn tail.
+/// Verifies everything after the recovery point. A segment is flushed before its successor is created, so only the last
+/// one can have a torn tail.
 pub(super) fn recover(
     segments: &[Arc<Segment>],
     how: &LogFacts<'_>,
@@ -78,7 +76,7 @@ pub(super) fn recover(
     Ok(recovered)
 }
 
-/// The segment, byte and offset where verification begins.
+/// Returns the segment index, file position and offset at which verification begins.
 pub(super) fn starting_point(
     segments: &[Arc<Segment>],
     how: &LogFacts<'_>,
@@ -94,12 +92,14 @@ pub(super) fn starting_point(
                 }
             }
         }
-        // Retention removed the segment of the point; the log start vouches for the first that is there.
+        // There is no point, or retention removed its segment. The first segment was already checked against the log
+        // start.
         Some(_) | None => Ok((0, 0, first)),
     }
 }
 
-/// Makes sure that what is verified next is what the device has; gives the file's size, and what to read it through.
+/// Flushes and evicts a segment, so that the scan verifies what the device holds. Returns its size and the handle to
+/// read.
 fn open_uncached(
     segment: &Segment,
     synced_pos: u64,
@@ -134,9 +134,10 @@ fn check_contiguous(segment: &Segment, end: &ScanCursor, flaw: Option<Flaw>, nex
     }
 }
 
-/// Verifies batches from `start` on, and gives the indexes what they lack. The checksum does not cover the leader epoch: one
-/// that none of `starts` had says that rows are older than the log if a batch that follows says so too, and else that the
-/// batch did not reach the disk as it was.
+/// Verifies and indexes the batches from `start` on.
+///
+/// The checksum does not cover the leader epoch. An epoch that is not in `starts` counts as a torn write, unless a
+/// valid batch continues it. In that case `meta.db` is older than the log.
 fn scan(
     segment: &Segment,
     window: &mut Window,
@@ -145,7 +146,7 @@ fn scan(
     starts: Option<&Incarnations>,
 ) -> Result<(ScanCursor, Option<Flaw>), StoreError> {
     let mut at = start;
-    // 0 is also what is expected where nothing came before.
+    // Epoch 0 is also the expected value when no batch precedes.
     let can_be = |epoch: i32| epoch == 0 || starts.is_none_or(|starts| starts.contains(epoch));
     while at.pos < window.end() {
         let mut found = verify_batch(window, at.pos, Some(at.expected))?;
@@ -187,7 +188,7 @@ pub(super) fn index_batch(
     at.expected = Expected::after(header);
 }
 
-/// The whole batch at `pos`, verified; continuity too if it must continue something.
+/// Verifies the header and checksum of the batch at `pos`, and that it continues `expected` if that is given.
 pub(super) fn verify_batch(
     window: &mut Window,
     pos: u64,
@@ -212,7 +213,7 @@ pub(super) fn verify_batch(
     })
 }
 
-/// Judges the log's end, and cuts it where that is right.
+/// Decides whether the log's end is intact, torn or damaged, and truncates a torn one.
 fn resolve_tail(
     segment: &Segment,
     window: &mut Window,
@@ -241,7 +242,7 @@ fn resolve_tail(
     }
 }
 
-/// Where the next whole batch lies behind a flaw, if there is one.
+/// Returns the position of the next valid batch after a flaw.
 pub(super) fn next_valid_batch(window: &mut Window, flawed: u64, from: Offset) -> Result<Option<u64>, StoreError> {
     let mut pos = flawed.saturating_add(1);
     for _ in 0..MAX_CANDIDATES {
@@ -275,7 +276,7 @@ fn next_candidate(window: &mut Window, start: u64, from: Offset) -> Result<Optio
     }
 }
 
-/// Copies what will be cut to a file beside it. Having no room for that is no reason to fail.
+/// Saves the bytes that will be truncated in a separate file. A full disk is not an error here.
 fn keep_torn(segment: &Segment, window: &mut Window, pos: u64) -> Result<Option<PathBuf>, StoreError> {
     let path = segment.place.dir.join(torn_name(segment.base, pos));
     let end = window.end().min(pos.saturating_add(MAX_KEPT_BYTES));
@@ -305,8 +306,8 @@ fn ignore_disk_full(error: &StoreError) -> Result<Option<PathBuf>, StoreError> {
     }
 }
 
-/// Brings a segment's offset and time index to what they are worth at `pos`, everything below which is synced, and
-/// walks the headers that the last entry leaves out.
+/// Restores a segment's offset and time indexes up to `pos`, below which all bytes are durable. It discards invalid
+/// entries and indexes the batches after the last valid one.
 fn restore_indexes(
     segment: &Segment,
     pos: u64,
@@ -330,11 +331,11 @@ fn restore_indexes(
         Ok(holder.is_some_and(|holder| holder.last_offset() == offset && holder.max_timestamp == entry.timestamp))
     })?;
     if segment.times.last(disk)?.0 == 0 {
-        // The largest timestamp below the last offset entry is not known then: the walk begins at the front.
+        // The largest timestamp before the last offset entry is unknown, so indexing restarts at the front.
         segment.offsets.cut(disk, &mut |_, _| Ok(false))?;
     }
     let growth = growth_at_last_entry(segment, &mut window)?;
-    // Nothing was walked yet: the first batch met need not continue anything.
+    // The first batch overwrites `expected` and is not checked against it.
     let mut at = ScanCursor { pos: growth.bytes, expected, growth };
     while at.pos < pos {
         match window.walk(at.pos)? {

@@ -1,8 +1,8 @@
 //! Applies the journal's entries to the files of a log that is not open yet.
 //!
-//! A marker is written to its file before its decision is on disk. So a marker beyond the end that the journal knows may
-//! belong to a decision that was lost, and the log is cut there. Nothing behind such a marker was acknowledged, and if
-//! the decision did survive, the start writes the marker again.
+//! A marker is written to its segment before its decision is durable. A marker beyond the log end in the journal may
+//! therefore belong to a lost decision, and the log is truncated there. Nothing after such a marker was acknowledged.
+//! If the decision did survive, startup writes the marker again.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;
@@ -21,21 +21,20 @@ use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::Disk;
 
-/// Bytes that are read at a time in the search for a marker.
 const WALK_BYTES: usize = 16 << 10;
 
-/// One log during a replay.
+/// The state of one log during journal replay.
 pub struct Redo {
     place: LogDir,
     row: PartitionRow,
-    /// Every marker below it has its decision on disk. A recovery point proves that too, being stored after them.
+    /// Every marker before this position has a durable decision. A recovery point proves that too, because it is stored
+    /// after those decisions.
     proven: LogPosition,
     /// The segment that has been written to and is not flushed yet.
     written: Option<Segment>,
 }
 
 impl Redo {
-    /// Begins the replay of the log in `dir`.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, row: PartitionRow) -> Self {
         let point =
@@ -43,10 +42,8 @@ impl Redo {
         Self { place: LogDir { disk, dir }, row, proven: point.unwrap_or_default(), written: None }
     }
 
-    /// Puts `batches` right before `end`, unless the recovery point covers them.
-    ///
-    /// # Errors
-    /// `Damaged` if the bytes before them are missing; otherwise as any write.
+    /// Writes `batches` so that they end at `end`, unless the recovery point covers them. Fails with `Damaged` if the
+    /// bytes before them are missing.
     pub fn write(&mut self, end: LogPosition, batches: &[u8]) -> Result<(), StoreError> {
         if end.offset <= self.proven.offset {
             return Ok(());
@@ -67,7 +64,7 @@ impl Redo {
         }
         let written = segment.file()?.write_at(&[IoSlice::new(batches)], position);
         match written.map_err(|error| StoreError::from_write(&path_text(&segment.path()), &error)) {
-            // A copy-on-write file system needs room even to overwrite.
+            // A copy-on-write file system needs free space even to overwrite.
             Err(StoreError::Full(_)) if is_on_disk(&segment, batches, position)? => {}
             written => written?,
         }
@@ -76,10 +73,7 @@ impl Redo {
         Ok(())
     }
 
-    /// Cuts the log at its first unproven marker and flushes it.
-    ///
-    /// # Errors
-    /// `Damaged` if the files cannot be read; otherwise as any write.
+    /// Truncates the log at its first unproven marker and flushes it.
     pub fn finish(self) -> Result<(), StoreError> {
         self.written.iter().try_for_each(Segment::sync)?;
         if !self.row.transactional || is_in(Bug::UnprovenTailBelieved) {
@@ -95,7 +89,7 @@ impl Redo {
             if let Some(position) = first_marker(&segment, from)? {
                 return self.cut(&segment, position, bases.rev());
             }
-            // An earlier start may have cut the file and died before its flush.
+            // An earlier startup may have truncated the file and crashed before the flush.
             if self.written.as_ref().is_none_or(|written| written.base != base) {
                 segment.sync()?;
             }
@@ -103,7 +97,8 @@ impl Redo {
         Ok(())
     }
 
-    /// Later segments go first, the newest first and durably, because a gap between segments means damage.
+    /// Later segments are removed first, durably and from newest to oldest, because a gap between segments counts as
+    /// damage.
     fn cut(&self, segment: &Segment, position: u64, later: impl Iterator<Item = Offset>) -> Result<(), StoreError> {
         self.place.sync_dir()?;
         for base in later {
@@ -135,7 +130,7 @@ impl Redo {
     }
 }
 
-/// The position of the first marker from `position` on. A flaw ends the search: opening the log judges it.
+/// Finds the first marker from `position` on. An invalid batch ends the search and is left to `Log::open`.
 fn first_marker(segment: &Segment, mut position: u64) -> Result<Option<u64>, StoreError> {
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
     while position < segment.bytes()

@@ -1,4 +1,4 @@
-//! Building up again what is remembered of producers: a snapshot, and every batch after it.
+//! Rebuilds the producer state from a snapshot and the batches after it.
 
 use std::sync::Arc;
 
@@ -13,18 +13,18 @@ use crate::store::log::open::LogFiles;
 use crate::store::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::store::log::window::{View, Walked, as_u64};
 
-/// Who rebuilds a partition's state from its log.
+/// A visitor that rebuilds a partition's state from its log.
 pub trait Replay {
-    /// Takes a snapshot file's bytes; false when they are not a valid one, and an older one or none is tried.
+    /// Loads a snapshot. Returns false if it is invalid, and the next older one is then tried.
     fn snapshot(&mut self, bytes: &[u8]) -> bool;
 
-    /// Takes the next batch after the snapshot; `control` is the whole batch where it is a control batch. What it returns is an aborted
-    /// transaction that this marker ends (T-505): it becomes known to readers.
+    /// Applies the next batch after the snapshot. `control` holds the bytes of a control batch. Returns the transaction
+    /// that the batch aborts, which is added to the transaction index (T-505).
     fn batch(&mut self, header: &Header, control: Option<&[u8]>) -> Option<Aborted>;
 }
 
-/// Loads the newest snapshot that `visitor` accepts and shows it every batch after that. Gives the snapshots' offset, if
-/// there was one, and how many were rejected.
+/// Loads the newest snapshot that `visitor` accepts and passes it every later batch. Returns that snapshot's offset and
+/// the number of rejected snapshots.
 pub(super) fn replay(
     found: &LogFiles,
     epochs: &mut LeaderEpochs,
@@ -40,7 +40,7 @@ pub(super) fn replay(
         if found.segments.get(at.saturating_add(1)).is_some_and(|next| next.base <= from) {
             continue;
         }
-        // Entries from here on come again, from the markers themselves.
+        // The entries from here on are rebuilt from their markers.
         segment.cut_aborted(from)?;
         visit(segment, from, epochs, visitor)?;
     }
@@ -52,7 +52,7 @@ fn load_snapshot(found: &LogFiles, visitor: &mut dyn Replay) -> Result<(Option<O
     let mut rejected = 0_u32;
     for offset in snapshots(place)? {
         if offset > found.next_offset {
-            // It speaks of a log that a cut took back.
+            // The snapshot describes batches that were truncated.
             remove_if_there(&*place.disk, &place.path(offset, FileKind::Snapshot))?;
             continue;
         }
@@ -77,7 +77,7 @@ pub(super) fn read_snapshot(place: &LogDir, offset: Offset) -> Result<Vec<u8>, S
     read().map_err(|error| StoreError::from_read(&path_text(&path), &error))
 }
 
-/// Shows one segment's batches from offset `from` on.
+/// Passes a segment's batches from offset `from` on to the visitor.
 pub(super) fn visit(
     segment: &Arc<Segment>,
     from: Offset,

@@ -1,4 +1,4 @@
-//! Retention's side of a log: which segments have expired, a new active one, segments that leave.
+//! Retention: finds expired segments, rolls the active one, and deletes the old ones.
 
 use std::io;
 use std::path::Path;
@@ -13,21 +13,17 @@ use crate::store::log::segment::{Segment, path_text};
 use crate::store::log::window::as_u64;
 use crate::store::log::{FileState, Log, LogReader, RecoveryPoint, SharedLog};
 
-/// Segments that left the log.
+/// The number and total size of the segments that left the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DroppedSegments {
-    /// How many.
     pub segments: u64,
-    /// Their bytes of batches.
     pub bytes: u64,
 }
 
-/// Whether files of segments that left the log are still there.
+/// Whether dropped segments still have files to delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FilesLeft {
-    /// No.
     Nothing,
-    /// There are more.
     More,
 }
 
@@ -40,7 +36,7 @@ impl SharedLog {
         segments.iter().zip(ends).map(extent).collect()
     }
 
-    /// The offset below which everything has expired, where that is at least one segment.
+    /// Returns the end offset of the last expired segment.
     fn expired(
         &self,
         retention: &Retention,
@@ -58,8 +54,8 @@ impl SharedLog {
 }
 
 impl Segment {
-    /// When its youngest record is from. Its file says it where no record does, or where one is dated in the future:
-    /// such a one would keep the segment, and all that follow, for ever (C-79).
+    /// Returns the segment's largest timestamp. If that is missing or in the future, the file's modification time is
+    /// used. A future timestamp would otherwise retain this segment and all later ones forever (C-79).
     fn written_ms(&self, now_ms: i64) -> Result<i64, StoreError> {
         match self.largest()? {
             Some((timestamp, _)) if (0..=now_ms).contains(&timestamp) => Ok(timestamp),
@@ -69,10 +65,7 @@ impl Segment {
 }
 
 impl LogReader {
-    /// As [`Log::expired`], for a first look past the owner. `end` is the log's end as far as it is known.
-    ///
-    /// # Errors
-    /// `Damaged`: it cannot be read how old a segment is.
+    /// Runs [`Log::expired`] as a preliminary check without the owner, using the log end that the caller knows.
     pub fn expired(
         &self,
         retention: &Retention,
@@ -82,13 +75,12 @@ impl LogReader {
         self.shared.expired(retention, bounds, now_ms)
     }
 
-    /// Bytes of batches in all segments.
+    /// The total size of all segments, without indexes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.shared.segments().iter().map(|segment| segment.bytes()).sum()
     }
 
-    /// How many segments there are.
     #[must_use]
     pub fn segment_count(&self) -> usize {
         self.shared.segments().len()
@@ -96,23 +88,18 @@ impl LogReader {
 }
 
 impl Log {
-    /// All segments, oldest first.
+    /// Describes all segments, oldest first.
     #[must_use]
     pub fn extents(&self) -> Vec<SegmentSpan> {
         self.shared.extents(self.next_offset)
     }
 
-    /// The offset below which everything has expired; `None` where that is not even one segment. It is the log's end
-    /// if the active segment has expired as well: that one leaves only after a [`roll`](Self::roll). Nothing at or
-    /// above `limit`.
-    ///
-    /// # Errors
-    /// `Damaged`: it cannot be read how old a segment is.
+    /// Returns the end offset of the last expired segment, which is at most `limit`. If that is the active segment, it
+    /// can be dropped only after a [`roll`](Self::roll).
     pub fn expired(&self, retention: &Retention, limit: Offset, now_ms: i64) -> Result<Option<Offset>, StoreError> {
         self.shared.expired(retention, (limit, self.next_offset), now_ms)
     }
 
-    /// First offset of the active segment.
     #[must_use]
     pub fn active_base(&self) -> Offset {
         self.active.base
@@ -124,16 +111,13 @@ impl Log {
         self.shared.segments().get(1).is_some_and(|second| second.base <= log_start)
     }
 
-    /// Seals the active segment and starts the next one, empty; both are durable when this returns. Nothing happens
-    /// where the active one is empty. Every job taken before must be done.
-    ///
-    /// # Errors
-    /// `Full`: nothing changed. `Broken`.
+    /// Seals the active segment, unless it is empty, and starts a new one. Both are durable on return. All earlier sync
+    /// jobs must be done. After `Full`, nothing has changed.
     pub fn roll(&mut self, now_ms: i64) -> Result<(), StoreError> {
         if self.active.bytes() == 0 {
             return Ok(());
         }
-        // As with an append that rolls: a successor proves that what is before it is whole.
+        // The old segment is flushed first, because recovery takes a successor as proof that it is complete.
         self.active.sync()?;
         self.shared.place.sync_dir()?;
         let next = Arc::new(Segment::create(&self.shared.place, self.next_offset)?);
@@ -150,9 +134,9 @@ impl Log {
         Ok(())
     }
 
-    /// Takes segments that lie wholly below `log_start` out of the log, never the active one. The log start must be
-    /// stored durably, and published, and a snapshot of the producers at or above it be on disk. Readers that hold
-    /// such a segment go on; its files stay until [`unlink`](Self::unlink).
+    /// Drops the sealed segments that are entirely below `log_start`. The log start must be durable and published, and
+    /// a producer snapshot at or above it must be durable. Readers can finish with a dropped segment, and its files
+    /// stay until [`unlink`](Self::unlink).
     pub fn drop_below(&mut self, log_start: Offset) -> DroppedSegments {
         let segments = self.shared.segments();
         let below = segments.iter().skip(1).take_while(|next| next.base <= log_start).count();
@@ -168,11 +152,8 @@ impl Log {
         DroppedSegments { segments: as_u64(gone.len()), bytes }
     }
 
-    /// Removes the files of up to `most` segments that left the log. The names go from the disk with the next sync of
-    /// the directory; until then a crash may bring any of them back, and [`Log::open`] removes them.
-    ///
-    /// # Errors
-    /// When a file cannot be removed: it is left to the next opening.
+    /// Deletes the files of up to `most` dropped segments without flushing the directory. [`Log::open`] removes any
+    /// that a crash brings back or that an error leaves behind.
     pub fn unlink(&mut self, most: usize) -> Result<FilesLeft, StoreError> {
         for _ in 0..most {
             let Some(segment) = self.dropped.pop_front() else { break };
@@ -182,11 +163,8 @@ impl Log {
     }
 }
 
-/// Whether it looks from outside as if segments of a log that is not open have expired: a few names, sizes and index
-/// entries are looked at. The log's owner judges again when it is opened.
-///
-/// # Errors
-/// `Damaged`: a name or a file cannot be read.
+/// Estimates whether an unopened log has expired segments, from file names, sizes and a few index entries. The owner
+/// decides after it has opened the log.
 pub fn may_expire(disk: &dyn Disk, dir: &Path, retention: &Retention, now_ms: i64) -> Result<bool, StoreError> {
     let extents = list_segments(disk, dir)?;
     let mut time_of = |at: usize| match extents.get(at) {
@@ -196,19 +174,13 @@ pub fn may_expire(disk: &dyn Disk, dir: &Path, retention: &Retention, now_ms: i6
     retention.expired(&extents, Offset::MAX, now_ms, &mut time_of).map(|count| count > 0)
 }
 
-/// Bytes of batches in the files of a log that is not open.
-///
-/// # Errors
-/// `Damaged`: a name or a file cannot be read.
+/// Returns the total segment size of an unopened log.
 pub fn bytes_of(disk: &dyn Disk, dir: &Path) -> Result<u64, StoreError> {
     Ok(list_segments(disk, dir)?.iter().map(|extent| extent.bytes).sum())
 }
 
-/// The end of a log that is not open, if nothing was written behind its recovery point, by names and sizes of its files.
-/// `None` for one that has to be looked into.
-///
-/// # Errors
-/// `Damaged`: a name or a file cannot be read.
+/// Returns the end of an unopened log if file names and sizes show that nothing follows its recovery point. `None`
+/// means that the log must be opened.
 pub fn end_of(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Result<Option<Offset>, StoreError> {
     let segments = list_segments(disk, dir)?;
     let end = match (segments.last(), point) {
@@ -222,7 +194,7 @@ pub fn end_of(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Resu
     Ok(end)
 }
 
-/// The segments of a log that is not open, by the names and sizes of their files.
+/// Describes the segments of an unopened log from file names and sizes.
 fn list_segments(disk: &dyn Disk, dir: &Path) -> Result<Vec<SegmentSpan>, StoreError> {
     let names = match disk.list(dir) {
         Ok(names) => names,
@@ -243,7 +215,7 @@ fn list_segments(disk: &dyn Disk, dir: &Path) -> Result<Vec<SegmentSpan>, StoreE
     bases.iter().zip(ends).map(extent).collect()
 }
 
-/// When a segment's youngest record seems to be from: the last entry of its time index, else its file.
+/// Estimates a segment's largest timestamp from its last time index entry, or else from its modification time.
 fn estimate_newest_ms(disk: &dyn Disk, dir: &Path, base: Offset, now_ms: i64) -> Result<i64, StoreError> {
     let index = dir.join(file_name(base, FileKind::TimeIndex));
     let last = || {

@@ -1,4 +1,5 @@
-//! A damaged log, as far as it can be read, and synced. Nothing of its files is changed: they may yet be put right.
+//! Opens the intact prefix of a damaged log for reading. The files are flushed but not changed, so they can still be
+//! repaired.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,23 +26,19 @@ use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES};
 use crate::store::log::window::Window;
 use crate::store::log::{Log, LogReader, ReadMode, SharedLog};
 
-/// What can be had of a damaged log: everything up to the damage.
+/// The part of a log before the damage.
 pub struct Salvaged {
-    /// Reads it.
     pub reader: LogReader,
-    /// The offset of the first batch that is not to be had.
+    /// The offset of the first unreadable batch.
     pub end: Offset,
-    /// The highest leader epoch that wrote here.
+    /// The highest leader epoch in that part.
     pub leader_epoch: Option<i32>,
 }
 
 impl Log {
-    /// Looks how far a log can be read that [`Log::open`] found damaged, and rebuilds, through `visitor`, what was known
-    /// of its producers there. Reads, and verifies, every segment from the recovery point's or the oldest snapshot's
-    /// on, up to the first flaw. What it keeps of indexes is in memory.
-    ///
-    /// # Errors
-    /// `Damaged` when nothing of it can be read.
+    /// Opens a log that [`Log::open`] found damaged, and rebuilds the producer state up to the damage through
+    /// `visitor`. Verification starts at the segment of the recovery point or of the oldest snapshot, whichever is
+    /// earlier. Rebuilt indexes stay in memory. Fails with `Damaged` if nothing is readable.
     pub fn open_damaged(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -55,7 +52,7 @@ impl Log {
         let kept = snapshots(&place)?;
         let (segments, next_offset) = readable_prefix(&place, &listing, &settings, verify_from(&how, &kept))?;
         let found = LogFiles { place, segments, next_offset };
-        // As an opening does: what is shown must not be gone after a power cut.
+        // Records that consumers can read must survive a power failure.
         found.place.sync_dir()?;
         let mut epochs = load_epochs(&found).unwrap_or_default();
         epochs.cut(next_offset.max(1));
@@ -72,7 +69,7 @@ impl Log {
         let ends = found.segments.iter().skip(1).map(|next| next.base).chain([next_offset]);
         for (segment, end) in found.segments.iter().zip(ends) {
             match from {
-                // No list is believed, or nothing says what one leaves open: all of it comes again, from the markers.
+                // Without complete indexes and a snapshot, all entries are rebuilt from the markers.
                 None => segment.aborted.replace(segment.disk(), Vec::new())?,
                 Some(from) if segment.aborted.is_new() => load_aborted(segment, from)?,
                 Some(_) => {}
@@ -93,13 +90,13 @@ impl Log {
     }
 }
 
-/// The offset from which on nothing is believed unseen.
+/// Returns the offset from which every batch must be verified.
 fn verify_from(how: &LogFacts<'_>, snapshots: &[Offset]) -> Offset {
     let oldest = snapshots.last().copied().unwrap_or(0);
     how.point.map_or(0, |point| point.active_base.min(oldest))
 }
 
-/// The segments up to the damage, the last one up to the byte before it, and the offset there.
+/// Returns the segments before the damage and their end offset. The last one is limited to its valid bytes.
 fn readable_prefix(
     place: &LogDir,
     listing: &DirListing,
@@ -134,13 +131,13 @@ fn readable_prefix(
     Ok((front, end))
 }
 
-/// Walks a segment from its front to the first flaw, or to the first byte that cannot be read.
+/// Scans a segment up to its first invalid batch or unreadable byte.
 fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<ScanCursor, StoreError> {
     let expected = Expected { next_offset: segment.base, leader_epoch: 0 };
     let mut at = ScanCursor { pos: 0, expected, growth: SegmentStats::empty(segment.base, 0) };
     segment.sync()?;
     let file = segment.file()?;
-    // A first byte that cannot be read is met again below, and then it is where the damage begins.
+    // If the first byte is unreadable, the loop below fails on it again and stops there.
     let source = match drop_cache(&file) {
         Ok(Eviction::Bypassed(past)) => past,
         Ok(Eviction::Dropped | Eviction::Cached) | Err(_) => Arc::clone(&file),
@@ -149,7 +146,7 @@ fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<Sc
     while at.pos < size {
         let batch = match verify_batch(&mut window, at.pos, Some(at.expected)) {
             Ok(batch) => batch,
-            // The buffer reaches beyond the batch, maybe over the place that cannot be read.
+            // The error may come from read-ahead beyond the batch, so the batch is read again alone.
             Err(_) => match verify_batch(
                 &mut Window::new(Arc::clone(&source), segment.path(), size, 1),
                 at.pos,
@@ -169,7 +166,7 @@ fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<Sc
     Ok(at)
 }
 
-/// Takes over, from the segment's own file, the aborted transactions whose markers lie below `from`.
+/// Loads the aborted transactions whose markers are below `from` from the segment's index file.
 fn load_aborted(segment: &Segment, from: Offset) -> Result<(), StoreError> {
     let file = IndexFile::<Aborted>::unread(segment.place.path(segment.base, FileKind::TransactionIndex));
     let mut entries = Vec::new();

@@ -1,4 +1,4 @@
-//! One segment: its batches, its three indexes, and the rule that a failed sync is never asked again.
+//! A segment: one file of batches and its three indexes.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,10 +19,10 @@ use crate::store::log::ReadMode;
 use crate::store::log::entries::{IndexFile, Lookup};
 use crate::store::log::window::{Walked, Window, as_u64};
 
-/// Bytes of the buffer that headers are walked with where whole files are read.
+/// The buffer size for scans of whole files.
 pub(super) const WALK_BYTES: usize = 256 * 1024;
 
-/// Where a log lives.
+/// A partition's directory and the disk that holds it.
 #[derive(Clone)]
 pub(super) struct LogDir {
     pub(super) disk: Arc<dyn Disk>,
@@ -43,13 +43,13 @@ impl LogDir {
 pub(super) struct Segment {
     pub(super) place: LogDir,
     pub(super) base: Offset,
-    /// Bytes that readers may look at: whole batches, index entries included.
+    /// The length that readers may use. It covers only whole batches whose index entries have been added.
     bytes: AtomicU64,
-    /// Opened when first needed. The active segment's stays open: a descriptor over unsynced bytes is never closed.
+    /// The file is opened on first use and is never closed while it has unflushed bytes.
     file: Mutex<Option<Arc<dyn File>>>,
     synced: Mutex<SyncState>,
     largest: Mutex<Largest>,
-    /// The indexes were made again once; whatever is wrong with them now is not to be cured by that.
+    /// Whether the indexes have been rebuilt. A second rebuild would not help.
     rebuilt: AtomicBool,
     pub(super) offsets: IndexFile<OffsetEntry>,
     pub(super) times: IndexFile<TimeEntry>,
@@ -59,7 +59,7 @@ pub(super) struct Segment {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SyncState {
     Trusted,
-    /// A sync failed: the page cache lies, and a second sync would say yes.
+    /// A flush failed. A retry would report success although the bytes are lost.
     Failed,
 }
 
@@ -69,19 +69,18 @@ enum Largest {
     Known(Option<(i64, Offset)>),
 }
 
-/// A segment's file, if it is to be had.
 pub(super) enum Handle {
     File(Arc<dyn File>),
     WouldBlock,
-    /// Retention removed it.
+    /// Retention has removed the file.
     Gone,
 }
 
-/// The indexes of a new segment, or of one found on disk.
+/// Whether a segment has index files.
 pub(super) enum Indexes {
-    /// There are none yet.
+    /// The indexes start empty.
     New,
-    /// They are there; whether the third one is too.
+    /// The indexes are read from their files. `aborted` is true if there is a transaction index.
     Found { aborted: bool },
 }
 
@@ -117,7 +116,7 @@ impl Segment {
         }
     }
 
-    /// Creates the file of an empty segment. Its name is not durable yet.
+    /// Creates the file of an empty segment. Its directory entry is not durable yet.
     pub(super) fn create(place: &LogDir, base: Offset) -> Result<Self, StoreError> {
         let segment = Self::new(place, base, 0, &Indexes::New);
         for kind in [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
@@ -142,7 +141,7 @@ impl Segment {
         self.bytes.load(Ordering::Acquire)
     }
 
-    /// Lets readers see up to here. Index entries come first.
+    /// Publishes a new length to readers. The index entries must be added first.
     pub(super) fn set_bytes(&self, bytes: u64) {
         self.bytes.store(bytes, Ordering::Release);
     }
@@ -169,7 +168,7 @@ impl Segment {
         }
     }
 
-    /// The file, for the log's owner: it must be there.
+    /// Returns the file for the log's owner, which treats a missing file as damage.
     pub(super) fn file(&self) -> Result<Arc<dyn File>, StoreError> {
         match self.handle(ReadMode::Block)? {
             Handle::File(file) => Ok(file),
@@ -177,7 +176,6 @@ impl Segment {
         }
     }
 
-    /// Whether the file is open.
     pub(super) fn is_open(&self) -> bool {
         self.file.lock().is_some()
     }
@@ -191,8 +189,8 @@ impl Segment {
         Ok(Window::new(self.file()?, self.path(), end, capacity))
     }
 
-    /// Makes all that was written durable. One at a time: an error is reported to one caller only, and whoever asks
-    /// after it must hear of it too.
+    /// Flushes the segment. The kernel reports an error to only one caller, so flushes are serialized and all calls
+    /// after a failure fail too.
     pub(super) fn sync(&self) -> Result<(), StoreError> {
         let file = self.file()?;
         let mut state = self.synced.lock();
@@ -209,8 +207,8 @@ impl Segment {
         })
     }
 
-    /// Largest timestamp and the last offset of the first batch that carries it, from the time index, whose last entry
-    /// says it of a sealed segment.
+    /// Returns the largest timestamp and the last offset of the first batch that has it. For a sealed segment, this is
+    /// the last time index entry.
     pub(super) fn largest(&self) -> Result<Option<(i64, Offset)>, StoreError> {
         if let Largest::Known(largest) = *self.largest.lock() {
             return Ok(largest);
@@ -221,7 +219,7 @@ impl Segment {
             None if count == 0 && self.bytes() > 0 => self.scan_headers()?.0.largest,
             None => None,
         };
-        // The owner may have appended meanwhile, and what it says holds.
+        // The owner may have appended meanwhile, and its value takes precedence.
         let mut slot = self.largest.lock();
         match *slot {
             Largest::Known(largest) => Ok(largest),
@@ -232,8 +230,8 @@ impl Segment {
         }
     }
 
-    /// Makes the indexes of a sealed segment again from all its headers; once only. In memory, for any reader may find out
-    /// that they are wrong, and only the owner writes: at its next checkpoint.
+    /// Rebuilds the indexes of a sealed segment from its headers, at most once. Any reader may call this, so the result
+    /// stays in memory until the owner's next checkpoint.
     pub(super) fn rebuild_indexes(&self) -> Result<(), StoreError> {
         if self.rebuilt.swap(true, Ordering::Relaxed) {
             return Ok(());
@@ -246,7 +244,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Where to begin looking for the batch with offset `from`: at or before it. Waits.
+    /// Returns a position at or before the batch with offset `from`. It blocks.
     pub(super) fn start_for(&self, from: Offset) -> Result<u64, StoreError> {
         let holds = |entry: &OffsetEntry| self.base.saturating_add(i64::from(entry.relative_offset)) <= from;
         let Lookup::Found((Some(entry), _)) = self.offsets.around(self.disk(), &holds, ReadMode::Block)? else {
@@ -259,7 +257,7 @@ impl Segment {
         }
     }
 
-    /// The batch below byte `end` that holds `offset`, if any. Waits.
+    /// Returns the header of the batch that holds `offset`, searching up to byte `end`. It blocks.
     pub(super) fn batch_with(&self, offset: Offset, end: u64) -> Result<Option<Header>, StoreError> {
         let mut pos = self.start_for(offset)?;
         let mut window = self.window(end, 4096)?;
@@ -272,7 +270,7 @@ impl Segment {
         Ok(None)
     }
 
-    /// Forgets the aborted transactions whose markers lie at or above `from`, and entries that no marker stands for.
+    /// Discards trailing transaction index entries that are at or above `from` or match no marker.
     pub(super) fn cut_aborted(&self, from: Offset) -> Result<(), StoreError> {
         let keeps = &mut |before: Option<&Aborted>, entry: &Aborted| {
             let rises = before.is_none_or(|before| before.last_offset < entry.last_offset);
@@ -311,7 +309,7 @@ impl Segment {
         StoreError::Damaged(format!("{} at byte {pos}: {why}", path_text(&self.path())))
     }
 
-    /// Removes the segment's files. Readers that have them open go on.
+    /// Removes the segment's files. Readers that have them open can finish.
     pub(super) fn remove(&self) -> Result<(), StoreError> {
         for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
             remove_if_there(self.disk(), &self.place.path(self.base, kind))?;
@@ -320,7 +318,7 @@ impl Segment {
     }
 }
 
-/// Interval of a rebuilt index; Kafka's default.
+/// The byte interval of a rebuilt index, which is Kafka's default.
 const REBUILD_INTERVAL: u32 = 4096;
 
 pub(super) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), StoreError> {

@@ -1,5 +1,4 @@
-//! What of a log's files holds it at one moment, for whoever copies them later: a log only grows, so its first bytes stay as
-//! they are.
+//! Describes a log's files for a backup. A log only grows, so the described bytes can be copied later.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,37 +13,33 @@ use crate::engine::partition::Aborted;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
-/// A log at one moment.
+/// The segments of a log at one point in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogSpan {
-    /// First offset of its oldest segment.
+    /// The base offset of the oldest segment.
     pub first: Offset,
-    /// First offset of the segment that is written to. Those before it never change.
+    /// The base offset of the active segment. Earlier segments never change.
     pub active: Offset,
-    /// Bytes of that one.
+    /// The length of the active segment.
     pub bytes: u64,
-    /// The log's end; `None` where the log has not been opened since the start.
+    /// The log end offset, or `None` if the log has not been opened since startup.
     pub end: Option<Offset>,
 }
 
 impl Log {
-    /// The log as it stands.
     #[must_use]
     pub fn span(&self) -> LogSpan {
         let (active, bytes) = (self.active.base, self.active.bytes());
         LogSpan { first: self.first_base(), active, bytes, end: Some(self.next_offset) }
     }
 
-    /// Says whether older snapshots stay where they are when a new one is written.
+    /// Sets which snapshots later checkpoints keep.
     pub fn keep_snapshots(&mut self, keeps: KeepSnapshots) {
         self.snapshots = keeps;
     }
 }
 
-/// A log that is not open; `None` where it has no files yet.
-///
-/// # Errors
-/// `Damaged`: a name or a file cannot be read.
+/// Returns the span of an unopened log, or `None` if it has no segments yet.
 pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, how: &LogFacts<'_>) -> Result<Option<LogSpan>, StoreError> {
     let place = LogDir { disk, dir: dir.to_path_buf() };
     let bases = DirListing::of(&place, how)?.bases;
@@ -52,13 +47,12 @@ pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, how: &LogFacts<'_>) -> Result<Op
     Ok(Some(LogSpan { first, active, bytes: size_of_segment(&place, active)?, end: None }))
 }
 
-/// Lists of aborted transactions as they belong beside a copy, which has no markers at or above `end`; and the file that
-/// counts them.
+/// Trims transaction indexes to the end of a copied log and builds the matching counts file.
 #[derive(Default)]
 pub struct TxnIndexCopies(Vec<(Offset, u64)>);
 
 impl TxnIndexCopies {
-    /// What of the file of the segment at `base` is true of the copy.
+    /// Returns the entries of `file`, the index of the segment at `base`, whose markers are below `end`.
     #[must_use]
     pub fn trim(&mut self, base: Offset, file: &[u8], end: Option<Offset>) -> Vec<u8> {
         let end = end.unwrap_or(Offset::MAX);
@@ -70,13 +64,12 @@ impl TxnIndexCopies {
         kept
     }
 
-    /// Whether there was none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The file that counts what was taken.
+    /// Returns the content of the counts file.
     #[must_use]
     pub fn counts(&self) -> String {
         counts_text(self.0.iter().copied())

@@ -8,7 +8,7 @@ use crate::store::StoreError;
 use crate::store::log::segment::{LogDir, Segment};
 use crate::store::log::{FileState, Log, LogPosition};
 
-/// What was written since the last job. Once it is done, everything below [`end`](Self::end) is on disk.
+/// The flush of everything written since the previous job. Any thread can run it.
 pub struct SyncJob {
     segment: Arc<Segment>,
     dir: Option<LogDir>,
@@ -16,38 +16,36 @@ pub struct SyncJob {
 }
 
 impl SyncJob {
-    /// Syncs. Blocks. Without it, where the whole file system was synced instead, nothing is missing.
-    ///
-    /// # Errors
-    /// [`StoreError::Broken`]: it is not known what is on disk; never to be tried again.
+    /// Flushes the segment, and the directory if needed. A flush of the whole file system can replace this call. A
+    /// failure is `Broken` and must never be retried.
     pub fn run(&self) -> Result<(), StoreError> {
-        // Only a segment that is on disk is ever closed, and retention may have removed it since.
+        // A closed segment is already durable, and retention may have removed it since.
         if self.segment.is_open() {
             self.segment.sync()?;
         }
         self.dir.as_ref().filter(|_| !is_in(Bug::HalfReusedBeforeNames)).map_or(Ok(()), LogDir::sync_dir)
     }
 
-    /// The offset below which all is on disk when this job is done.
+    /// The offset below which the log is durable when this job is done.
     #[must_use]
     pub fn end(&self) -> Offset {
         self.end.offset
     }
 
-    /// The same end with its place in the files.
+    /// The job's end as a position in the files.
     #[must_use]
     pub fn position(&self) -> LogPosition {
         self.end
     }
 
-    /// Whether a new segment's name has to be flushed too.
+    /// Whether the directory must be flushed too.
     #[must_use]
     pub fn has_new_segment(&self) -> bool {
         self.dir.is_some()
     }
 
-    /// One job for this one and the next of the same log. If they differ in their segment, the older one was flushed
-    /// when it was replaced.
+    /// Combines this job with the next one of the same log. If their segments differ, the roll has flushed the older
+    /// one.
     #[must_use]
     pub fn merge(self, later: Self) -> Self {
         Self { dir: later.dir.or(self.dir), ..later }
@@ -55,8 +53,8 @@ impl SyncJob {
 }
 
 impl Log {
-    /// What has been written and not been taken for syncing; `None` when that is nothing. Sealed segments are not among
-    /// it: a roll syncs them.
+    /// Returns a job for the bytes that no earlier job covers. It never includes sealed segments, because a roll
+    /// flushes them.
     pub fn take_unsynced(&mut self) -> Option<SyncJob> {
         let taken = self.syncing.back().map_or(self.synced.offset, |mark| mark.offset);
         if taken == self.next_offset && self.dir == FileState::Durable {
@@ -71,15 +69,12 @@ impl Log {
         Some(SyncJob { segment: Arc::clone(&self.active), dir, end: self.end_position() })
     }
 
-    /// Flushes the active segment, parts of which may be safe only in the journal.
-    ///
-    /// # Errors
-    /// As [`SyncJob::run`].
+    /// Flushes the active segment, parts of which may be durable only in the journal.
     pub fn sync_active(&self) -> Result<(), StoreError> {
         self.active.sync()
     }
 
-    /// Notes that the bytes of the job with this end, and of every earlier one, are on disk: in their file or in the journal.
+    /// Records that all jobs up to `end` are durable, in their segment or in the journal.
     pub fn record_synced(&mut self, end: Offset) {
         while let Some(mark) = self.syncing.pop_front_if(|mark| mark.offset <= end) {
             self.synced = mark;

@@ -1,4 +1,4 @@
-//! A log on a simulated disk, beside a plain list of what was appended.
+//! Tests that compare a log on a simulated disk with a plain list of the appended batches.
 
 mod again;
 mod append;
@@ -26,13 +26,13 @@ use crate::engine::{Now, Outcome, Producer, TopicId};
 use crate::store::StoreError;
 use crate::store::mem_disk::MemDisk;
 
-/// Any leader epoch can be.
+/// Accepts every leader epoch.
 static ANY: LazyLock<Incarnations> = LazyLock::new(|| Incarnations::up_to(i32::MAX));
 
 const DIR: &str = "t-0";
 const TOPIC: TopicId = TopicId([7; 16]);
 
-/// Small enough that every test rolls and every read meets index entries.
+/// The sizes are so small that every test rolls and every read uses index entries.
 const SETTINGS: SegmentSettings = SegmentSettings {
     segment_bytes: 4000,
     segment_index_bytes: 10 << 20,
@@ -40,7 +40,7 @@ const SETTINGS: SegmentSettings = SegmentSettings {
     segment_ms: i64::MAX,
 };
 
-/// A partition's state as it is rebuilt, wrapped so that it is a [`Replay`].
+/// Adapts a partition's state to [`Replay`].
 struct State(Partition);
 
 impl State {
@@ -63,11 +63,11 @@ struct Rig {
     disk: MemDisk,
     log: Log,
     state: State,
-    /// Everything appended.
+    /// All appended batches.
     batches: Vec<Vec<u8>>,
     aborted: Vec<Aborted>,
     point: Option<RecoveryPoint>,
-    /// Leader epoch of what is appended.
+    /// The leader epoch of new batches.
     epoch: i32,
     sequences: BTreeMap<i64, i32>,
 }
@@ -88,7 +88,7 @@ impl Rig {
         }
     }
 
-    /// A batch for the log's end: `records` records of `value_bytes` each, the timestamps rising by one from `at_ms`.
+    /// Builds the next batch, with `records` records of `value_bytes` each and consecutive timestamps from `at_ms`.
     fn data(&mut self, records: i32, value_bytes: usize, at_ms: i64, producer: Option<i64>) -> Vec<u8> {
         let entry = |at| Entry { delta_ms: at, value: Some(vec![b'v'; value_bytes]), ..Entry::default() };
         let payload = encode(&(0..i64::from(records)).map(entry).collect::<Vec<_>>());
@@ -147,7 +147,7 @@ impl Rig {
         assert!(self.point.is_some());
     }
 
-    /// What is there after the process is gone, opened as after a crash; the disk is as it is now.
+    /// Opens the log on `disk` as after an unclean shutdown.
     fn reopened(&self, disk: &MemDisk, witness: Offset) -> Result<(Log, OpenReport, State), StoreError> {
         open(disk, LogFacts { point: self.point, log_start: 0, clean: false, proven_end: witness, starts: &ANY })
     }
@@ -183,7 +183,7 @@ fn read_all(reader: &LogReader, end: Offset) -> Vec<u8> {
     all
 }
 
-/// The aborted list by looking at all of them.
+/// Computes the expected aborted transactions by brute force.
 fn aborted_oracle(aborted: &[Aborted], from: Offset, upper: Offset) -> Vec<(i64, Offset)> {
     let mut list: Vec<_> = aborted
         .iter()
@@ -206,7 +206,7 @@ fn split(mut bytes: &[u8]) -> Vec<Vec<u8>> {
     batches
 }
 
-/// Transactions of three producers, interleaved, some aborted, over several segments.
+/// Appends interleaved transactions of three producers over several segments, and aborts some.
 fn busy(rig: &mut Rig, rounds: usize, mut seed: u64) {
     let mut begun = [false; 4];
     for _ in 0..rounds {

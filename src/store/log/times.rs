@@ -1,4 +1,4 @@
-//! Offsets by timestamp (T-520 to T-526).
+//! Looks up offsets by timestamp (T-520 to T-526).
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,33 +15,26 @@ use crate::store::log::segment::{Handle, Segment};
 use crate::store::log::window::{View, Walked, Window, as_u64};
 use crate::store::log::{ReadMode, ReadOutcome};
 
-/// Bytes of the buffer that headers are walked with.
 const WALK_BYTES: usize = 32 * 1024;
 
 /// A record found by its timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimestampOffset {
-    /// The record's timestamp.
     pub timestamp: i64,
-    /// The record's offset.
     pub offset: Offset,
-    /// The leader epoch it was written in.
     pub leader_epoch: i32,
 }
 
-/// What came of looking for a record by its timestamp.
+/// The result of a lookup by timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimestampSearch {
-    /// There it is.
     Found(TimestampOffset),
-    /// There is none.
     Nothing,
-    /// A batch that may hold it has to be unpacked further than was allowed.
+    /// A batch that may hold the record exceeds the decompression limit.
     BeyondReach,
 }
 
 impl TimestampSearch {
-    /// The record, if it was found.
     #[must_use]
     pub fn found(self) -> Option<TimestampOffset> {
         match self {
@@ -52,12 +45,9 @@ impl TimestampSearch {
 }
 
 impl LogReader {
-    /// The first record, in order of offsets, whose timestamp is at least `wanted` (T-526, F-763); control records
-    /// count. `within` is log start to the limit of the reader: a record found beyond it is `None`. Waits for the
-    /// device. Only headers are read but for the batches that may hold it, each unpacked as far as `reach` says.
-    ///
-    /// # Errors
-    /// `Damaged`: a place on the way cannot be read.
+    /// Finds the first record whose timestamp is at least `wanted`, including control records (T-526, F-763). `within`
+    /// runs from the log start to the reader's limit. It blocks. Only batches that may hold the record are read and
+    /// decompressed, up to the limit in `reach`.
     pub fn offset_for_timestamp(
         &self,
         wanted: i64,
@@ -83,16 +73,12 @@ impl LogReader {
         Ok(TimestampSearch::Nothing)
     }
 
-    /// The earliest record that holds the log's largest timestamp (T-522); `None` when it lies outside of `within`, or
-    /// when there is none. Waits for the device.
-    ///
-    /// # Errors
-    /// `Damaged`: a place on the way cannot be read.
+    /// Finds the first record with the log's largest timestamp, if it is inside `within` (T-522). It blocks.
     pub fn max_timestamp(&self, within: Range<Offset>, reach: CodecBudget) -> Result<TimestampSearch, StoreError> {
         let mut largest: Option<i64> = None;
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
-            // One below the log start may have no files any more.
+            // The files of a segment below the log start may be deleted already.
             if is_below(&segments, at, within.start) {
                 continue;
             }
@@ -104,10 +90,7 @@ impl LogReader {
         }
     }
 
-    /// Leader epoch of the batch that holds `offset`, for answers that name an offset; `None` when nothing does. Waits.
-    ///
-    /// # Errors
-    /// `Damaged`: the place cannot be read.
+    /// Returns the leader epoch of the batch that holds `offset`. It blocks.
     pub fn epoch_at(&self, offset: Offset) -> Result<Option<i32>, StoreError> {
         let (limit, how) = (Offset::MAX, ReadMode::Block);
         let wish = LogRead { from: offset, limit, max_bytes: 0, at_least_one: true, memory_bytes: 0, mode: how };
@@ -119,7 +102,7 @@ impl LogReader {
     }
 }
 
-/// Whether all of a segment lies below an offset.
+/// Whether segment number `at` is entirely below `offset`.
 fn is_below(segments: &[Arc<Segment>], at: usize, offset: Offset) -> bool {
     segments.get(at.saturating_add(1)).is_some_and(|next| next.base <= offset)
 }
@@ -163,7 +146,7 @@ fn search(
     }
 }
 
-/// A position before which nothing in the segment is as young as `wanted`.
+/// Returns a position before which all timestamps are less than `wanted`.
 fn start_of_search(segment: &Segment, wanted: i64) -> Result<u64, StoreError> {
     let holds = |entry: &TimeEntry| entry.timestamp <= wanted;
     match segment.times.around(segment.disk(), &holds, ReadMode::Block)? {

@@ -1,4 +1,5 @@
-//! Reads a whole log without changing anything: every batch, and whether the files beside them fit.
+//! The log check of `oncelog verify`. It reads every batch and compares the other files with them, without changing
+//! anything.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,41 +25,36 @@ mod entries;
 
 use entries::{IndexCursor, IndexCursors};
 
-/// Batches after which producers without an open transaction are forgotten: there may be any number of them.
+/// Producers without an open transaction are forgotten after this many batches, to bound memory.
 const FORGET_EVERY: u64 = 4096;
 
-/// Whether something is wrong, or will be put right by the next start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FindingKind {
     /// Data are missing or wrong.
     Damage,
-    /// What a crash leaves, and the next start puts right.
+    /// A crash left this behind, and the next startup repairs it.
     Unfinished,
-    /// Worth knowing, and nothing is wrong.
+    /// The finding is only informational.
     Remark,
 }
 
-/// Something that is not as it should be.
+/// A problem or remark that concerns one file or directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// How bad it is.
     pub kind: FindingKind,
-    /// The file or directory, below the data directory.
+    /// The path relative to the data directory.
     pub path: PathBuf,
-    /// The byte in that file.
+    /// The position in the file.
     pub byte: Option<u64>,
-    /// What is wrong.
     pub what: String,
 }
 
 impl Finding {
-    /// Damage at a place.
     #[must_use]
     pub fn damage(path: PathBuf, byte: Option<u64>, what: impl Into<String>) -> Self {
         Self { kind: FindingKind::Damage, path, byte, what: what.into() }
     }
 
-    /// What a crash leaves.
     #[must_use]
     pub fn unfinished(path: PathBuf, byte: Option<u64>, what: impl Into<String>) -> Self {
         Self { kind: FindingKind::Unfinished, ..Self::damage(path, byte, what) }
@@ -68,22 +64,19 @@ impl Finding {
 /// A log that was read to its end.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VerifiedLog {
-    /// Records, markers not counted.
+    /// The number of records, not counting markers.
     pub records: u64,
-    /// Bytes of all segments.
+    /// The total size of the segments.
     pub bytes: u64,
     /// The offset after the last batch.
     pub end: Offset,
-    /// Transactions that no marker ends.
+    /// The transactions that have no marker.
     pub open: Vec<OpenTransaction>,
-    /// What is not as it should be.
     pub findings: Vec<Finding>,
 }
 
-/// Reads the log in `dir`. `told` hears of the bytes as they are read.
-///
-/// # Errors
-/// When the system cannot read a file, or has too many open.
+/// Verifies the log in `dir` and passes the size of each batch to `progress`. Invalid data is a finding, and only a
+/// failure to read is an error.
 pub fn verify(
     disk: &Arc<dyn Disk>,
     dir: &Path,
@@ -131,18 +124,18 @@ struct LogVerifier<'a> {
     expected: Expected,
     epochs: LeaderEpochs,
     found: VerifiedLog,
-    /// Whether all leader epochs so far are those of known starts; said once.
+    /// Whether all leader epochs so far are known. Only the first unknown one is reported.
     knows_epochs: bool,
     ending: TailState,
 }
 
-/// How the log was left. A clean stop alone does not say so: what was not used since an earlier crash is looked into when it is
-/// first used.
+/// Whether the log needs recovery. It may even after a clean shutdown, if it has not been opened since an earlier
+/// crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TailState {
-    /// Closed in order after its last batch.
+    /// The log was closed cleanly after its last batch.
     Closed,
-    /// There may be what a recovery will put right.
+    /// The log may have a torn tail.
     Open,
 }
 
@@ -219,7 +212,7 @@ impl LogVerifier<'_> {
             times: IndexCursor::open(&self.place, base, FileKind::TimeIndex)?,
             aborted: IndexCursor::open(&self.place, base, FileKind::TransactionIndex)?,
         };
-        // Lists that were not closed in order may hold what a recovery will take off them.
+        // Indexes that were not closed cleanly may have entries that recovery will discard.
         let is_fixed = !is_last || self.ending == TailState::Closed;
         let (mut pos, mut batches) = (0_u64, 0_u64);
         while pos < size {
@@ -262,7 +255,7 @@ impl LogVerifier<'_> {
         let aborted = self.engine.replay(header, control, Now::default());
         if let Some(beside) = beside {
             beside.pass(header, pos, &mut self.found.findings);
-            // Later ones are in memory only while a broker runs.
+            // A running broker keeps the entries after the snapshot only in memory.
             let is_listed = self.how.point.is_some_and(|point| header.base_offset < point.snapshot_at);
             if let Some(aborted) = aborted.filter(|_| is_listed) {
                 beside.require_aborted(&aborted, &mut self.found.findings);
@@ -282,7 +275,7 @@ impl LogVerifier<'_> {
         Ok(())
     }
 
-    /// Notes a flaw; gives the place of the next sound batch.
+    /// Records a flaw and returns the position of the next valid batch.
     fn flaw(
         &mut self,
         window: &mut Window,

@@ -1,4 +1,4 @@
-//! Looking at a segment's bytes through a buffer of bounded size.
+//! Reads a segment through a buffer of bounded size.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::store::StoreError;
 use crate::store::disk::File;
 use crate::store::log::ReadMode;
 
-/// A buffer over the bytes `..end` of a file. Grows beyond its capacity only for one batch, and shrinks again.
+/// A buffer over the bytes `..end` of a file. It exceeds its capacity only while it holds one large batch.
 pub(super) struct Window {
     file: Arc<dyn File>,
     path: PathBuf,
@@ -20,25 +20,22 @@ pub(super) struct Window {
     bytes: Vec<u8>,
 }
 
-/// What lies at a position.
 pub(super) enum View<'a> {
-    /// The bytes asked for.
     Bytes(&'a [u8]),
-    /// The file ends before.
+    /// The file ends before the requested range does.
     Short,
-    /// They are not in memory.
+    /// The bytes are not in the page cache.
     WouldBlock,
 }
 
-/// The batch at a position.
+/// The result of reading a batch header.
 pub(super) enum Walked {
-    /// Its header and its size; nothing but the header's shape was checked.
+    /// The batch's header and size. The checksum is not verified.
     Batch(Header, usize),
-    /// Exactly the end.
+    /// The position is at or after the end.
     End,
-    /// Not in memory.
+    /// The header is not in the page cache.
     WouldBlock,
-    /// No batch.
     Flawed(Flaw),
 }
 
@@ -65,7 +62,7 @@ impl Window {
         &self.path
     }
 
-    /// The `len` bytes at `pos`.
+    /// Returns the `len` bytes at `pos`.
     pub(super) fn view(&mut self, pos: u64, len: usize) -> Result<View<'_>, StoreError> {
         if self.end.saturating_sub(pos) < as_u64(len) {
             return Ok(View::Short);
@@ -77,7 +74,7 @@ impl Window {
         Ok(self.bytes.get(at..at.saturating_add(len)).map_or(View::Short, View::Bytes))
     }
 
-    /// The batch whose header starts at `pos`.
+    /// Reads the batch header at `pos`.
     pub(super) fn walk(&mut self, pos: u64) -> Result<Walked, StoreError> {
         if pos >= self.end {
             return Ok(Walked::End);
@@ -100,7 +97,7 @@ impl Window {
         pos >= self.start && pos.saturating_add(as_u64(len)) <= self.start.saturating_add(as_u64(self.bytes.len()))
     }
 
-    /// Fills the buffer from `pos` on, at least `len` bytes; false when that would have to wait.
+    /// Fills the buffer with at least `len` bytes from `pos`. Returns false if that would block.
     fn fill(&mut self, pos: u64, len: usize) -> Result<bool, StoreError> {
         let left = usize::try_from(self.end.saturating_sub(pos)).unwrap_or(usize::MAX);
         let want = self.capacity.max(len).min(left);

@@ -11,12 +11,16 @@ use crate::store::StoreError;
 
 const SUFFIX: &str = ".reached";
 
-/// The offset that a file of this name stands for.
+/// Returns the offset in the name of a file that [`store_proven_end`] wrote.
 pub(super) fn parse(name: &str) -> Option<Offset> {
     name.strip_suffix(SUFFIX)?.parse().ok()
 }
 
-/// Stores the witness if `error` is damage and the recovery point proves less. Returns the error to report.
+/// Stores the proven end of a damaged log as the name of an empty file, unless the recovery point already proves it.
+/// Returns the error to report.
+///
+/// The journal that proves the end is gone after one startup. Without this file, the next startup would mistake the
+/// same damage for a torn tail and truncate it.
 pub(super) fn keep(place: &LogDir, how: &LogFacts<'_>, error: StoreError) -> StoreError {
     if !matches!(error, StoreError::Damaged(_)) || how.proven_end <= how.point.map_or(0, |point| point.synced_offset) {
         return error;

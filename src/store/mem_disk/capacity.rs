@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Bytes of all files together; without a limit unless one is set. Clones are the same.
+/// The size of the disk, shared between clones. It is unlimited by default.
 #[derive(Debug, Clone)]
 pub(super) struct Capacity(Arc<AtomicU64>);
 
@@ -22,7 +22,6 @@ impl Capacity {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Bytes that are free while so many are used.
     pub(super) fn free(&self, used: impl FnOnce() -> u64) -> u64 {
         match self.bytes() {
             u64::MAX => u64::MAX,

@@ -2,7 +2,7 @@
 
 use super::PowerCut;
 
-/// Chooses what a cut takes.
+/// The random choices of one power cut.
 pub(super) struct Choice {
     cut: PowerCut,
     state: u64,
@@ -25,7 +25,7 @@ impl Choice {
         }
     }
 
-    /// Which bit of a sector that was kept is another one now, if any.
+    /// Chooses whether a surviving sector has a flipped bit, and which.
     pub(super) fn flips(&mut self) -> Option<u64> {
         let cut = self.cut;
         match cut {
@@ -34,7 +34,7 @@ impl Choice {
         }
     }
 
-    /// A size of a file that had one durably and got another.
+    /// Chooses the size of a file whose last change of size was not flushed.
     pub(super) fn between(&mut self, durable: usize, live: usize) -> usize {
         match self.cut {
             PowerCut::LoseAll => durable,

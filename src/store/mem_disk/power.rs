@@ -1,11 +1,11 @@
-//! The current of a simulated disk.
+//! Decides when a simulated disk loses power and which data survives.
 
 use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// Counts the changes a disk is asked for, and goes off after one of them. Clones are the same current.
+/// Counts the changes to a disk and fails at a chosen one. Clones share the count.
 #[derive(Debug, Clone, Default)]
 pub struct Power(Arc<Mutex<PowerState>>);
 
@@ -16,37 +16,36 @@ struct PowerState {
 }
 
 impl Power {
-    /// Changes so far.
+    /// The number of changes so far.
     #[must_use]
     pub fn spent(&self) -> u64 {
         self.0.lock().spent
     }
 
-    /// Goes off with the `more`th change from now; that one is under way then.
+    /// Cuts the power during the `more`th change from now.
     pub fn off_after(&self, more: u64) {
         let mut current = self.0.lock();
         current.off_at = Some(current.spent.saturating_add(more));
     }
 
-    /// Will not go off after all.
+    /// Cancels the power cut.
     pub fn on(&self) {
         self.0.lock().off_at = None;
     }
 
-    /// Whether it is off.
     #[must_use]
     pub fn is_off(&self) -> bool {
         let current = self.0.lock();
         current.off_at.is_some_and(|at| current.spent >= at)
     }
 
-    /// Whether it went off with the last change: that one may have reached the disk, or a part of it.
+    /// Whether the power failed during the last change, which may have reached the disk in part or in full.
     pub(super) fn just_went_off(&self) -> bool {
         let current = self.0.lock();
         current.off_at == Some(current.spent)
     }
 
-    /// For one change.
+    /// Counts one change, and fails if the power is off.
     pub(super) fn spend(&self) -> io::Result<()> {
         let mut current = self.0.lock();
         current.spent = current.spent.saturating_add(1);
@@ -54,7 +53,7 @@ impl Power {
         if off { Err(io::Error::other("the power is off")) } else { Ok(()) }
     }
 
-    /// For looking.
+    /// Fails a read if the power is off.
     pub(super) fn check(&self) -> io::Result<()> {
         if self.is_off() { Err(io::Error::other("the power is off")) } else { Ok(()) }
     }

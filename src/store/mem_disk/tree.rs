@@ -1,4 +1,4 @@
-//! Names of a disk in memory: directories with a live and a durable image, and the changes between them.
+//! The directories of a simulated disk. Each has a live image, a durable image, and the changes between them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -6,7 +6,7 @@ use std::path::{Component, Path};
 
 use super::{Choice, FileNode};
 
-/// Files and directories by number; number 0 is the root. What no name leads to is dead.
+/// Files and directories by inode number, with the root at 0. Nodes without a name stay in the list.
 #[derive(Clone)]
 pub(super) struct Tree(Vec<Node>);
 
@@ -23,7 +23,7 @@ pub(super) struct DirNode {
     pending: Vec<Change>,
 }
 
-/// A change of names since the directory's last sync. A cut keeps or loses each on its own.
+/// An unflushed change to a directory. A power cut keeps or loses each one independently.
 #[derive(Clone)]
 pub(super) enum Change {
     Put(String, usize),
@@ -143,7 +143,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Bytes of all files that a name leads to.
+    /// The total size of all files that have a name.
     pub(super) fn used_bytes(&self) -> u64 {
         let (mut used, mut open) = (0_u64, vec![0]);
         while let Some(node) = open.pop() {

@@ -24,7 +24,7 @@ const TABLES: &str = "
         stored_key BLOB NOT NULL, server_key BLOB NOT NULL, PRIMARY KEY (user, mechanism)) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS salt_secret (one INTEGER PRIMARY KEY CHECK (one = 1), secret BLOB NOT NULL);";
 
-/// Writes the ACLs and credentials among these rows, inside their transaction. True if there were any.
+/// Writes the ACLs and credentials among `rows` inside the caller's transaction. Returns whether there were any.
 pub(super) fn write(db: &Connection, disk: &dyn Disk, rows: &Rows) -> Result<bool, rusqlite::Error> {
     let is_secret = |key: &RowKey| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret);
     if !rows.changes().any(|(key, _)| is_secret(key) || matches!(key, RowKey::Acl(_))) {
@@ -92,7 +92,7 @@ fn upsert_credential(
 }
 
 impl Meta {
-    /// Reads ACLs and credentials. A row that cannot be read fails the start, because it may be a Deny.
+    /// Reads ACLs and credentials. An unreadable row fails startup, because it may be a Deny.
     pub(super) fn load_access(&self) -> Result<LoadedRows, StoreError> {
         let exists = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name IN ('acl', 'credential', 'salt_secret'))";
         if !self.db.query_row(exists, [], |row| row.get::<_, bool>(0)).map_err(|error| sql_error("acl", &error))? {

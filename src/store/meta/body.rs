@@ -1,4 +1,4 @@
-//! Rows' bodies, to bytes and back. docs/format.md has them field by field.
+//! Encodes and decodes the `body` columns. docs/format.md describes each field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ fn outcome(byte: u8) -> Option<Outcome> {
     }
 }
 
-/// A transactional id; its staged offsets are rows of their own.
+/// Encodes the state of a transactional id. Its staged offsets are separate rows.
 pub(super) fn txn_bytes(txn: &Txn) -> Vec<u8> {
     let mut out = BodyWriter::new(TXN);
     out.long(txn.producer.id).short(txn.producer.epoch).short(txn.last_epoch).long(txn.previous_producer_id);
@@ -129,7 +129,7 @@ pub(super) fn pending_markers_bytes(owed: &PendingMarkers) -> Vec<u8> {
     for (part, state) in &owed.parts {
         out.long(part.0).long(state.sealed_end);
     }
-    // Releases before this field read no further than the list.
+    // This field comes last because older releases stop reading after the list.
     out.long(owed.decided_wall_ms);
     out.finish()
 }

@@ -1,4 +1,4 @@
-//! What a start reads and writes of itself, before anything else is read.
+//! Opens `meta.db` and records the new incarnation.
 
 use std::path::Path;
 
@@ -13,26 +13,20 @@ use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::dirs_with_records;
 
-/// Releases that counted their starts have no such table, pass over it, and go on from the number in `boot`: so it is no
-/// migration, and they can still open the file.
+/// This table is not a migration, so older releases can still open the file. They ignore it and count on from the
+/// number in `boot`.
 const STARTS: &str = "CREATE TABLE IF NOT EXISTS start (first INTEGER PRIMARY KEY, last INTEGER NOT NULL)";
-/// The client that last spoke for a transactional id, under the same rule.
+/// The last client of each transactional id. Older releases ignore this table too.
 const CLIENTS: &str = "CREATE TABLE IF NOT EXISTS client (txn TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID";
 
-/// The cluster id in the `meta.db` of a directory, if there is one. Changes nothing.
-///
-/// # Errors
-/// As [`sql_error`].
+/// Reads the cluster id from a directory's `meta.db`, if there is one, without changing it.
 pub fn read_cluster_id(root: &Path) -> Result<Option<String>, StoreError> {
     let Some(db) = open_existing(root)? else { return Ok(None) };
     let found = db.query_row("SELECT cluster FROM boot", [], |row| row.get(0)).optional();
     found.map_err(|error| sql_error("cluster id", &error))
 }
 
-/// The `meta.db` of a directory, if there is one, without doing what a start does. Reading from it changes nothing.
-///
-/// # Errors
-/// As [`sql_error`].
+/// Opens `meta.db`, if it exists, without the steps of startup. Reading through the connection changes nothing.
 pub(super) fn open_existing(root: &Path) -> Result<Option<Connection>, StoreError> {
     let path = root.join("meta.db");
     if !std::fs::exists(&path).map_err(|error| StoreError::from_read("meta.db", &error))? {
@@ -42,15 +36,13 @@ pub(super) fn open_existing(root: &Path) -> Result<Option<Connection>, StoreErro
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let db = Connection::open_with_flags(path, flags).map_err(failed)?;
     db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).map_err(failed)?;
-    // Without it SQLite makes a file for the memory that processes share.
+    // Without this, SQLite creates a shared-memory file.
     db.execute_batch("PRAGMA locking_mode = EXCLUSIVE").map_err(failed)?;
     Ok(Some(db))
 }
 
-/// Begins a start: its number, and the mark that a process runs here, in one commit.
-///
-/// # Errors
-/// `Damaged` when logs with records have lost their `meta.db`; as [`sql_error`] otherwise.
+/// Stores the new incarnation and clears the clean-shutdown flag in one commit. Fails with `Damaged` if there are logs
+/// with records but `meta.db` is new.
 pub(super) fn begin(
     db: &mut Connection,
     (fresh_cluster_id, wall_ms): (&str, i64),
@@ -98,8 +90,7 @@ fn store(db: &Connection, starts: &Incarnations, cluster_id: &str) -> Result<(),
     Ok(())
 }
 
-/// A file without a start in it is new. Beside logs with records it stands in for one that was lost, and would know nothing
-/// of their topics, or of who may write to them.
+/// A new `meta.db` next to existing records means that the real one was lost, along with their topics and producers.
 fn refuse_orphaned_logs(disk: &dyn Disk) -> Result<(), StoreError> {
     let found = dirs_with_records(disk)?;
     let Some(first) = found.first() else { return Ok(()) };

@@ -1,6 +1,6 @@
-//! Row bodies as bytes: big-endian, lengths before texts, one version byte in front of every body.
+//! The primitives of row bodies. A body begins with a version byte, integers are big-endian, and strings have a length
+//! prefix.
 
-/// Builds a body.
 pub(super) struct BodyWriter(Vec<u8>);
 
 impl BodyWriter {
@@ -54,17 +54,17 @@ impl BodyWriter {
     }
 }
 
-/// Takes a body apart; `None` as soon as it is shorter than it should be.
+/// Decodes a body. Every read returns `None` if the body is too short.
 pub(super) struct BodyReader<'a>(&'a [u8]);
 
 impl<'a> BodyReader<'a> {
-    /// The body behind its version byte, if that version is one of ours.
+    /// Returns `None` unless the body has the given version.
     pub(super) fn new(body: &'a [u8], version: u8) -> Option<Self> {
         let (first, rest) = body.split_first()?;
         (*first == version).then_some(Self(rest))
     }
 
-    /// Whether nothing is left: an earlier release ended its bodies here.
+    /// Whether all bytes are consumed. A body from an older release lacks the newer fields.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -1,12 +1,12 @@
-//! Recognises a directory that was copied file by file while a broker used it.
+//! Detects a data directory that was copied file by file while a broker used it.
 //!
-//! Each file of such a copy is of another moment, and what they hold does not always show it: an older log looks like one to
-//! which nothing was written since. What no copy takes along is the time at which its files were made, so a start notes that
-//! of `meta.db` in `meta.db`. Snapshots of a volume keep the time, and are of one moment.
+//! The files of such a copy are from different times, and their content does not always show it, since an outdated log
+//! looks like an idle one. A copied file has a new birth time, so startup records the birth time of `meta.db` inside
+//! `meta.db`. A volume snapshot keeps birth times and is consistent.
 //!
-//! A copy that is put back over the old files takes their place in the same inodes, and the time fits. What it does not replace
-//! is a file that it does not have: a clean stop makes one, and the next start removes it. Beside a `meta.db` that knows
-//! nothing of that stop it tells that files of an earlier moment were put back.
+//! A copy that is written back over the original files keeps their inodes and birth times. To detect that, a clean
+//! shutdown creates the file [`STOPPED`], and the next startup removes it. If the file exists but `meta.db` has no
+//! record of that shutdown, older files were written back.
 
 use std::io;
 use std::path::Path;
@@ -20,24 +20,25 @@ use crate::store::StoreError;
 use crate::store::disk::{Disk, replace_file};
 use crate::store::os_disk::OsDisk;
 
-/// Releases that know nothing of it pass over the table, and leave another incarnation in `boot` than is noted here.
+/// Older releases ignore this table. After one has run, the incarnation here differs from that in `boot` and the row is
+/// not used.
 const BIRTH: &str =
     "CREATE TABLE IF NOT EXISTS birth (one INTEGER PRIMARY KEY CHECK (one = 1), incarnation INTEGER NOT NULL,
                                                         born_ns INTEGER NOT NULL)";
 
 const META: &str = "meta.db";
 
-/// Holds the number of the start that ended in order. It is there only between a clean stop and the next start.
+/// This file holds the incarnation that shut down cleanly. It exists only until the next startup.
 pub const STOPPED: &str = "stopped";
 
-/// What the directory shows of itself before `meta.db` is opened.
+/// The facts that are read from the directory before `meta.db` is opened.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct DirEvidence {
-    /// When `meta.db` was made.
+    /// The birth time of `meta.db`.
     born_ns: Option<i64>,
-    /// Whether a write-ahead log lies beside it, as never after a clean stop.
+    /// Whether the write-ahead log has content, which it never has after a clean shutdown.
     pub(super) has_log: bool,
-    /// The start that [`STOPPED`] names.
+    /// The incarnation in [`STOPPED`].
     stopped: Option<i32>,
 }
 
@@ -61,19 +62,16 @@ fn stopped(disk: &dyn Disk) -> Option<i32> {
     std::str::from_utf8(bytes.get(..count)?).ok()?.trim_end().parse().ok()
 }
 
-/// Notes that the start with this number has ended in order, when `meta.db` says so on disk. Without the note, as on a full disk,
-/// a copy that is put back over the files is not recognised, and all else is as with it.
+/// Writes [`STOPPED`] after the clean shutdown is durable in `meta.db`. A failure, such as a full disk, only disables
+/// the detection of files that are written back.
 pub(super) fn write_stop_file(incarnation: i32, disk: &dyn Disk) {
-    // Where the file system does not tell when a file was made, no copy is recognised.
+    // Copy detection is off on a file system without birth times.
     if disk.created_ns(Path::new(META)).ok().flatten().is_some() {
         drop(replace_file(disk, Path::new(STOPPED), format!("{incarnation}\n").as_bytes()));
     }
 }
 
-/// Removes the note of the last stop, before `meta.db` says that a process runs here.
-///
-/// # Errors
-/// As any write.
+/// Removes [`STOPPED`] durably. This must precede the commit that clears the clean-shutdown flag.
 pub(super) fn remove_stop_file(disk: &dyn Disk) -> Result<(), StoreError> {
     match disk.remove(Path::new(STOPPED)) {
         Ok(()) => disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("data directory", &error)),
@@ -82,10 +80,7 @@ pub(super) fn remove_stop_file(disk: &dyn Disk) -> Result<(), StoreError> {
     }
 }
 
-/// Refuses a copy of a directory that was in use, before anything in it is changed.
-///
-/// # Errors
-/// `Damaged`, with the way out.
+/// Fails with `Damaged` and advice if the directory is a copy of one that was in use. This must run before any change.
 pub(super) fn refuse(db: &Connection, root: &Path, seen: DirEvidence) -> Result<(), StoreError> {
     let last = db.query_row("SELECT incarnation, clean FROM boot", [], |row| {
         Ok((row.get::<_, i32>(0)?, row.get::<_, bool>(1)?))
@@ -104,7 +99,7 @@ pub(super) fn refuse(db: &Connection, root: &Path, seen: DirEvidence) -> Result<
     let noted = db.query_row("SELECT born_ns, clean FROM birth JOIN boot USING (incarnation)", [], |row| {
         Ok((row.get::<_, i64>(0)?, row.get::<_, bool>(1)?))
     });
-    // Without the table nothing is known. What else may be wrong with the file is for the rest of the start to say.
+    // A missing table proves nothing, and the later steps of startup report any other problem with the file.
     match (noted, seen.born_ns) {
         (Ok((noted, clean)), Some(found)) if noted != found && (seen.has_log || !clean) => {
             Err(StoreError::Damaged(format!(
@@ -118,7 +113,7 @@ pub(super) fn refuse(db: &Connection, root: &Path, seen: DirEvidence) -> Result<
     }
 }
 
-/// Notes when the file was made, in the commit that begins a start.
+/// Records the birth time of `meta.db` as part of the startup commit.
 pub(super) fn record_birth(step: &Connection, incarnation: i32, disk: &dyn Disk) -> Result<(), rusqlite::Error> {
     step.execute_batch(BIRTH)?;
     match disk.created_ns(Path::new(META)) {
@@ -130,35 +125,29 @@ pub(super) fn record_birth(step: &Connection, incarnation: i32, disk: &dyn Disk)
     .map(drop)
 }
 
-/// Moves what the start has noted into the database itself, before anybody is served: the write-ahead log is written over
-/// from its beginning now and then, and a copy may have a newer one than its database.
-///
-/// # Errors
-/// As [`write_error`].
+/// Checkpoints the startup commit before clients are served. The birth time must be in the database file itself,
+/// because the write-ahead log is reused and a copy may have a newer log than its database.
 pub(super) fn checkpoint_birth(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
     checkpoint(db, disk, "PASSIVE")?;
     let failed = |error: rusqlite::Error| write_error(disk, "birth", &error);
     let noted = db.query_row("SELECT born_ns FROM birth", [], |row| row.get(0)).optional().map_err(failed)?;
-    // The file has been written to since. A file system that calls that its birth would have every start after a kill refused.
+    // Some file systems change the birth time on a write. There, every startup after a kill would be refused.
     if noted.is_some() && disk.created_ns(Path::new(META)).ok().flatten() != noted {
         db.execute("DELETE FROM birth", []).map_err(failed)?;
     }
     Ok(())
 }
 
-/// Whether a start has noted itself in this very file. In a backup whose log is damaged the note of the broker that was copied
-/// may show again.
+/// Whether a broker was started on this very file. The mere presence of the row is not enough, because a backup with a
+/// damaged write-ahead log may expose the original broker's row.
 pub(super) fn birth_matches(db: &Connection, seen: DirEvidence) -> bool {
-    // Without the table none has.
+    // A missing table means that no broker was.
     let noted = db.query_row("SELECT born_ns FROM birth", [], |row| row.get::<_, i64>(0));
     noted.is_ok_and(|noted| seen.born_ns == Some(noted))
 }
 
-/// Accepts the directory at `root` as it is, also where it is a copy of one that was in use: the next start does not refuse
-/// it. Nothing may have it open.
-///
-/// # Errors
-/// As [`sql_error`].
+/// Lets the next startup accept the directory at `root` even if it was copied while in use. No process may have it
+/// open.
 pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     let failed = |error: rusqlite::Error| sql_error("accept a copy", &error);
     let has_log = std::fs::metadata(root.join("meta.db-wal")).is_ok_and(|log| log.len() > 0);
@@ -175,7 +164,7 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     }
     db.execute("DELETE FROM birth", []).map_err(failed)?;
     if !has_log {
-        // After a clean stop there is none, and it is to stay like that.
+        // The write-ahead log must stay empty, as the clean shutdown left it.
         db.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(())).map_err(failed)?;
     }
     db.close().map_err(|(_, error)| failed(error))

@@ -1,4 +1,4 @@
-//! SQLite's errors as ours.
+//! Converts SQLite's errors to [`StoreError`].
 
 use std::io::{self, IoSlice};
 use std::path::Path;
@@ -8,12 +8,12 @@ use rusqlite::{Error, ErrorCode, ffi};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
-/// A file of no use, which is there for a moment.
+/// A temporary file that tests for free space.
 const PROBE: &str = "room.tmp";
-/// More than SQLite writes at a time.
+/// The probe is larger than any single write of SQLite.
 const PROBE_BYTES: usize = 64 << 10;
 
-/// No room is `Full` (SQLite has rolled back), a corrupt file is `Damaged`, anything else leaves unknown what is stored.
+/// A full disk is `Full`, since SQLite has rolled back. A corrupt file is `Damaged`, and anything else is `Broken`.
 pub(crate) fn sql_error(what: &str, error: &Error) -> StoreError {
     let text = format!("meta.db: {what}: {error}");
     match error.sqlite_error_code() {
@@ -23,8 +23,8 @@ pub(crate) fn sql_error(what: &str, error: &Error) -> StoreError {
     }
 }
 
-/// The same of an error that a write may have met. SQLite knows a full disk, but calls a reached quota an I/O error; it has
-/// rolled back in both cases. A write of our own tells which it was.
+/// Classifies the error of a write. SQLite rolls back on an exceeded quota too, but reports it as an I/O error. A probe
+/// write tells the two apart.
 pub(super) fn write_error(disk: &dyn Disk, what: &str, error: &Error) -> StoreError {
     let failed_write = error.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_WRITE);
     let full = failed_write.then(|| probe(disk).err()).flatten();

@@ -1,4 +1,4 @@
-//! `meta.db` of a directory that must stay as it is: a copy of it is read.
+//! Reads `meta.db` for `oncelog verify`. It works on a temporary copy, so that the original stays unchanged.
 
 use std::fs::DirBuilder;
 use std::io;
@@ -14,30 +14,26 @@ use crate::store::disk::Disk;
 use crate::store::journal::{FILES, JournaledRows, StoredJournal};
 use crate::store::os_disk::OsDisk;
 
-/// Lines of SQLite's own report that are read.
+/// The limit on the lines of SQLite's integrity report.
 const MAX_LINES: u32 = 20;
 
-/// What was found.
 pub struct InspectedMeta {
     /// Every row, including those that are only in the journal.
     pub rows: LoadedRows,
-    /// The journal that the next start replays, or why it cannot.
+    /// The journal that the next startup replays, or the reason why it cannot.
     pub journal: Result<StoredJournal, String>,
-    /// What the next start will find of the last one.
+    /// What the next startup will learn about the previous run.
     pub boot: Boot,
-    /// Why the next start refuses the directory, if it was copied while it was in use.
+    /// The reason why startup refuses the directory, if it was copied while in use.
     pub refused: Option<String>,
     /// If this is a backup, whether a broker was started on it.
     pub started: bool,
-    /// What SQLite finds wrong with the file.
+    /// The findings of SQLite's integrity check.
     pub flaws: Vec<String>,
 }
 
-/// Reads `meta.db` and its write-ahead log in `root` from a copy, which is made in the first of the `scratch`
-/// directories that can be written to, and removed again. The journal is read from `data`.
-///
-/// # Errors
-/// `Damaged` where the file cannot be read at all, or is not ours.
+/// Copies `meta.db` and its write-ahead log from `root` to the first writable `scratch` directory and reads them there.
+/// The journal is read from `data`. Fails with `Damaged` if the file is unreadable or belongs to another program.
 pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) -> Result<InspectedMeta, StoreError> {
     let copy = Scratch::create(scratch, wall_ms)?;
     for name in ["meta.db", "meta.db-wal"] {
@@ -63,7 +59,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         Arc::new(OsDisk::existing(&copy.0).map_err(|error| StoreError::from_read("copy of meta.db", &error))?);
     let (mut meta, boot, _) = Meta::open(&disk, &copy.0, ("", wall_ms))?;
     let flaws = meta.flaws()?;
-    // A backup is of a broker that runs.
+    // A backup is taken from a running broker, so a clean shutdown must have happened later.
     let started = is_noted || boot.clean;
     let recorded = meta.journal_id()?.map_or_else(|| Ok(StoredJournal::default()), |id| StoredJournal::read(data, id));
     let (rows, journal) = match recorded.and_then(|recorded| Ok((meta.catch_up(&recorded)?, Ok(recorded)))) {
@@ -74,7 +70,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
 }
 
 impl Meta {
-    /// All that SQLite finds wrong, with a look at every page.
+    /// Runs SQLite's integrity check, which reads every page.
     fn flaws(&self) -> Result<Vec<String>, StoreError> {
         let failed = |error: rusqlite::Error| sql_error("integrity_check", &error);
         let mut check = self.db.prepare(&format!("PRAGMA integrity_check({MAX_LINES})")).map_err(failed)?;
@@ -84,7 +80,7 @@ impl Meta {
     }
 }
 
-/// A directory of our own that goes when it is dropped.
+/// A temporary directory that is removed on drop.
 struct Scratch(PathBuf);
 
 impl Scratch {
@@ -112,7 +108,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // What cannot be removed is in a directory for such things.
+        // A failure only leaves files in a temporary directory.
         drop(std::fs::remove_dir_all(&self.0));
     }
 }

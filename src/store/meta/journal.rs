@@ -1,6 +1,7 @@
-//! What `meta.db` knows of the journal: which one is in use, and the number of the last commit that it has itself.
+//! Replays the journal into `meta.db`, which stores the id of the journal in use and the number of the last applied
+//! commit.
 //!
-//! While a journal is in use `user_version` is 2, so that a release that cannot replay it refuses the directory.
+//! While a journal is in use, `user_version` is 2, so that a release that cannot replay it refuses the directory.
 
 use rusqlite::{Connection, ErrorCode};
 
@@ -62,7 +63,7 @@ impl JournaledRows for Meta {
         let applied = step.query_row("SELECT applied FROM journal", [], |row| row.get::<_, i64>(0));
         let mut applied = applied.map_err(failed)?.cast_unsigned();
         recorded.each_redo(|commit| match redo::number(commit) {
-            // SQLite may be ahead of the journal, and an older row over a newer one would take back a decision.
+            // SQLite may be ahead of the journal, and writing an older row over a newer one could undo a decision.
             Some(number) if number <= applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
             Some(number) if number <= applied.saturating_add(1) => {
                 applied = applied.max(number);

@@ -1,4 +1,4 @@
-//! Every row of `meta.db`, read once at a start.
+//! Reads all rows of `meta.db` at startup.
 
 use rusqlite::Row;
 
@@ -11,10 +11,7 @@ use crate::engine::{GroupId, PartitionId, TopicId, TransactionalId};
 use crate::store::StoreError;
 
 impl Meta {
-    /// Reads everything.
-    ///
-    /// # Errors
-    /// `Damaged` if a row cannot be read; it names the table.
+    /// Reads all rows. Fails with `Damaged` and the table's name if a row cannot be decoded.
     pub fn load(&self) -> Result<LoadedRows, StoreError> {
         let marks = self.rows("mark", "SELECT producer_ids_end, next_part FROM mark", |row| {
             let (producer_ids_end, next_part) = (row.get(0)?, row.get(1)?);

@@ -1,8 +1,8 @@
-//! `meta.db`: transactions, offsets, groups and the catalog in SQLite.
+//! `meta.db` stores transactions, offsets, groups and the catalog in SQLite.
 //!
-//! One connection writes, one commit a turn. While it serves it runs with `synchronous=NORMAL`, so a commit only writes to
-//! SQLite's write-ahead log. It is on disk when its copy in the journal is, or after [`WalFile::sync`]. Opening
-//! and closing flush what they write.
+//! One connection writes, with one commit per turn. While the broker serves, SQLite runs with `synchronous=NORMAL`, so
+//! a commit writes to the write-ahead log without flushing it. The commit is durable once its copy in the journal is,
+//! or after [`WalFile::sync`]. Opening and closing flush what they write.
 
 mod access;
 mod body;
@@ -35,44 +35,37 @@ use crate::engine::coordinator::rows::Rows;
 use crate::engine::log::Incarnations;
 use crate::store::StoreError;
 
-/// Commits in the write-ahead log from which a checkpoint is made when nothing else is to do; few in the simulator, whose
-/// histories are short.
+/// An idle store checkpoints after this many commits. The simulator uses fewer because its runs are short.
 const CHECKPOINT_IDLE_COMMITS: u64 = if cfg!(simulator) { 8 } else { 64 };
-/// The length of the write-ahead log from which a checkpoint is made even under load. All requests wait a few milliseconds
-/// for a checkpoint, but a longer log takes more space and slows a start after a crash.
+/// A write-ahead log of this length is checkpointed even under load. All requests wait a few milliseconds for a
+/// checkpoint, but a longer log takes more space and slows startup after a crash.
 const CHECKPOINT_FORCED_BYTES: u64 = 12 << 20;
 /// Asking SQLite for that length costs about as much as a commit, so it is done once in this many commits.
 const MEASURE_COMMITS: u64 = 32;
 
-/// Bytes before the first frame of the write-ahead log, and before the page in each, by SQLite's file format.
+/// The sizes of the file header and of each frame header in SQLite's write-ahead log.
 const WAL_HEADER: i64 = 32;
 const WAL_FRAME_HEADER: i64 = 24;
 
-/// What the coordinator's owner needs of its store.
+/// The coordinator's interface to its storage.
 pub trait CoordinatorStore: Send {
-    /// Writes one turn's rows, all or none. The number given rises by one with every commit; the rows survive a kill
-    /// now, and a power cut once the write-ahead log is flushed.
+    /// Writes one turn's rows atomically and returns the commit's number, which increases by one each time. The rows
+    /// survive a kill at once, and a power failure after the journal or the write-ahead log is flushed.
     ///
     /// # Errors
-    /// `Full`: nothing changed. `Broken`: it is not known what is stored.
+    /// After `Full`, nothing has changed. After `Broken`, the stored state is unknown.
     fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError>;
 
-    /// Moves the write-ahead log into the database when that is worth it: when `idle`, or when the log is long.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Checkpoints the write-ahead log if it is long, or sooner if the coordinator is `idle`.
     fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError>;
 
-    /// Moves the write-ahead log into the database after a commit that found the disk full, so that the next one is written
-    /// over it and needs no new room. False if that gains nothing. A store without such a log has nothing to gain.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Checkpoints after a commit found the disk full, so that the next commit overwrites the write-ahead log and needs
+    /// no new space. Returns false if that frees nothing.
     fn reuse_wal(&mut self) -> Result<bool, StoreError> {
         Ok(false)
     }
 
-    /// The last commit, encoded for the journal. With `None` the write-ahead log itself has to be flushed.
+    /// Takes the last commit, encoded for the journal. `None` means that the write-ahead log itself must be flushed.
     fn take_redo(&mut self) -> Option<Vec<u8>> {
         None
     }
@@ -80,56 +73,57 @@ pub trait CoordinatorStore: Send {
     /// The last commit's number.
     fn written(&self) -> u64;
 
-    /// Bytes at the front of the write-ahead log that hold what is not in the database yet. Until the next
-    /// [`checkpoint_if_due`](Self::checkpoint_if_due) neither they nor the database change. A store without such a log has none.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Returns the length of the write-ahead log's prefix that holds the commits since the last checkpoint. Neither
+    /// that prefix nor the database changes before the next checkpoint.
     fn wal_bytes(&self) -> Result<u64, StoreError> {
         Ok(0)
     }
 
-    /// Marks the directory as cleanly stopped and closes the file. The journal must be settled; its files are removed.
-    ///
-    /// # Errors
-    /// As `commit`.
+    /// Records a clean shutdown, removes the journal's files and closes the database. The journal must be settled.
     fn close(self: Box<Self>) -> Result<(), StoreError>;
 }
 
-/// What a start found.
+/// What startup learned from opening `meta.db`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Boot {
-    /// The number of this start, which is the leader epoch of every batch and marker from now on, and the earlier ones.
+    /// This incarnation and the earlier ones. The incarnation is the leader epoch of every new batch and marker.
     pub starts: Incarnations,
-    /// Whether the stop before was clean.
+    /// Whether the previous shutdown was clean.
     pub clean: bool,
-    /// What was in the directory.
     pub found: DirContents,
-    /// The cluster's id, made at the first start.
+    /// The cluster id, which is chosen at the first startup.
     pub cluster_id: String,
-    /// What the file was read through.
     pub cache: CacheTrust,
 }
 
-/// What a start finds in its directory.
+/// What the data directory held at startup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DirContents {
-    /// Nothing: it is the first start.
+    /// This is the first startup.
     Empty,
-    /// What earlier starts left.
+    /// A broker has run here before.
     Data,
 }
 
-/// Whether what was read of the database is what the device has.
+/// Whether the database as read is known to match the device.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CacheTrust {
-    /// It is; or the stop before was clean, and nothing speaks against it.
+    /// The page cache was evicted or compared with the device, or the previous shutdown was clean.
     Verified,
-    /// The file system neither dropped its cache nor gave a way past it: it was believed.
+    /// The file system can neither evict nor bypass its cache, so the cache was trusted.
     Assumed,
 }
 
-/// The open database.
+/// The open database. Its methods are grouped by job, in the order in which they are called:
+///
+/// 1. Open (`boot.rs`): `open` refuses an inconsistent copy, migrates the schema and stores the new incarnation.
+/// 2. Recover (`journal.rs`): `journal_id`, `catch_up`, then `set_journal_id`. `catch_up` replays lost commits and ends
+///    with `load` (`load.rs`), which reads all rows.
+/// 3. Commit (this file), in each turn: `commit`, called through [`StoreWithReserve`], then `take_redo` for the
+///    journal. `redo.rs` and `access.rs` turn the rows into SQL.
+/// 4. Checkpoint (this file): `checkpoint_if_due` between turns, and `reuse_wal` on a full disk. A backup reads
+///    `wal_bytes`.
+/// 5. Shut down (this file): `close`.
 pub struct Meta {
     db: Connection,
     disk: Arc<dyn Disk>,
@@ -143,7 +137,7 @@ pub struct Meta {
     redo: Option<Vec<u8>>,
 }
 
-/// The write-ahead log's file, to flush it from another thread.
+/// A handle through which another thread flushes the write-ahead log.
 #[derive(Clone)]
 pub struct WalFile {
     file: Arc<dyn File>,
@@ -152,10 +146,7 @@ pub struct WalFile {
 }
 
 impl WalFile {
-    /// Flushes every commit written so far.
-    ///
-    /// # Errors
-    /// `Broken`: never try again (storage rule 3.5).
+    /// Flushes every commit written so far. A failure is `Broken` and permanent.
     pub fn sync(&self) -> Result<(), StoreError> {
         let mut has_failed = self.has_failed.lock();
         let synced =
@@ -166,18 +157,19 @@ impl WalFile {
 }
 
 impl Meta {
-    /// Opens or makes `meta.db` in `root`, which is `disk`'s own directory; stores the number of this start, which the wall
-    /// time gives, and marks the directory as running, all on disk. `fresh_cluster_id` is used at the first start only.
+    /// Opens or creates `meta.db` in `root`, which must be the directory of `disk`. It durably stores a new
+    /// incarnation, derived from `wall_ms`, and marks the directory as in use. `fresh_cluster_id` is used only at the
+    /// first startup.
     ///
     /// # Errors
-    /// `Damaged` for a file that cannot be ours or is corrupt, and for a copy of a directory in use; `Broken`, `Full`.
+    /// Returns `Damaged` for a corrupt or foreign file, and for a copy of a directory that was in use.
     pub fn open(
         disk: &Arc<dyn Disk>,
         root: &Path,
         (fresh_cluster_id, wall_ms): (&str, i64),
     ) -> Result<(Self, Boot, WalFile), StoreError> {
         let (path, wal) = (PathBuf::from("meta.db"), PathBuf::from("meta.db-wal"));
-        // Before it is opened: where files lie in layers, the first to write to one makes it again.
+        // This must precede the open, because an overlay file system gives a file a new birth time on the first write.
         let seen = copied::DirEvidence::of(&**disk);
         let left_running = seen.has_log;
         let mut cache = CacheTrust::Verified;
@@ -206,7 +198,7 @@ impl Meta {
                 return Err(StoreError::Damaged(format!("meta.db: {verdict}")));
             }
         }
-        // The checkpoint in `settle` flushes the commits before it.
+        // `checkpoint_birth` below flushes the commits before it.
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
         schema::migrate(&mut db)?;
         if seen.was_stopped() {
@@ -227,7 +219,7 @@ impl Meta {
         ))
     }
 
-    /// Leaves the transaction open if it fails.
+    /// Writes the rows in one SQLite transaction, which may still be open after a failure.
     fn apply(&mut self, rows: &Rows) -> Result<(), rusqlite::Error> {
         let number = self.written.saturating_add(1);
         let commit = redo::encode(number, rows)?;
@@ -282,7 +274,7 @@ impl CoordinatorStore for Meta {
                 self.moved = self.written;
                 Ok(true)
             }
-            // The database itself has to grow: the log stays as it is.
+            // The database file itself would have to grow, so the log cannot be reused.
             Err(StoreError::Full(_)) => Ok(false),
             Err(error) => Err(error),
         }
@@ -295,7 +287,7 @@ impl CoordinatorStore for Meta {
     fn wal_bytes(&self) -> Result<u64, StoreError> {
         let failed = |error| sql_error("length of the log", &error);
         let frames = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(1)?, row.get::<_, i64>(2)?));
-        // Does nothing but count: frames in the log, and those of them that a checkpoint has moved.
+        // `NOOP` only counts the frames in the log and those that are already checkpointed.
         let (frames, moved) = self.db.query_row("PRAGMA wal_checkpoint(NOOP)", [], frames).map_err(failed)?;
         if frames <= moved {
             // The next commit writes over them.
@@ -321,8 +313,8 @@ impl CoordinatorStore for Meta {
     }
 }
 
-/// After a stop that was not clean the page cache may hold what the disk does not (storage rule 3.5): flush, drop,
-/// and let SQLite read from the device. A cache that stays must hold what the device has.
+/// Flushes and evicts a file after an unclean shutdown, because the page cache may hold bytes that a failed flush lost.
+/// If the cache cannot be evicted, it must match the device.
 fn verify_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, StoreError> {
     let name = path.display();
     let failed = |error: std::io::Error| StoreError::from_read(&name.to_string(), &error);
@@ -345,7 +337,7 @@ fn truncate_wal(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
     checkpoint(db, disk, "RESTART")?;
     let erased = disk.open(Path::new("meta.db-wal")).and_then(|log| write_and_sync(&*log, &[0; 32], 0));
     match erased.map_err(|error| StoreError::from_write("meta.db-wal", &error)) {
-        // On a full copy-on-write file system only the truncation makes room, and there it is atomic.
+        // On a full copy-on-write file system only the truncation frees space, and there it is atomic.
         Ok(()) | Err(StoreError::Full(_)) => checkpoint(db, disk, "TRUNCATE"),
         Err(error) => Err(error),
     }

@@ -1,5 +1,5 @@
-//! A commit as a list of numbered statements. It is encoded once; SQLite runs it now, and again from the journal if its own
-//! log has lost it.
+//! Encodes a commit as a list of numbered statements. SQLite runs the list at once, and again from the journal if its
+//! write-ahead log has lost the commit.
 
 use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};

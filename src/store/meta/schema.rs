@@ -1,4 +1,4 @@
-//! Numbered migrations of `meta.db`, each one transaction. `user_version` says how many have run.
+//! The migrations of `meta.db`. Each is one transaction, and `user_version` counts those that have run.
 
 use rusqlite::Connection;
 
@@ -8,7 +8,7 @@ use crate::store::StoreError;
 /// "oncelog" as SQLite's application id: `OnCe`.
 const APPLICATION_ID: i64 = 0x4F6E_4365;
 
-/// One script a version, in order. A script that was ever released is never edited.
+/// One script per version, in order. A released script must never be edited.
 const MIGRATIONS: &[&str] = &[
     "CREATE TABLE format (component TEXT PRIMARY KEY, writes INTEGER NOT NULL, reads_from INTEGER NOT NULL) WITHOUT ROWID;
      INSERT INTO format VALUES ('meta', 1, 1), ('log', 2, 2), ('snapshot', 1, 1);
@@ -29,10 +29,7 @@ const MIGRATIONS: &[&str] = &[
      CREATE TABLE owed (seq INTEGER PRIMARY KEY, body BLOB NOT NULL);",
 ];
 
-/// Brings the file to the newest version.
-///
-/// # Errors
-/// `Damaged` if the file is another program's or a newer release's; as [`sql_error`] otherwise.
+/// Migrates the file to the newest version. Fails with `Damaged` if it belongs to another program or a newer release.
 pub(super) fn migrate(db: &mut Connection) -> Result<(), StoreError> {
     let version: i64 =
         db.query_row("PRAGMA user_version", [], |row| row.get(0)).map_err(|e| sql_error("version", &e))?;

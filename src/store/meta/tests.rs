@@ -19,7 +19,7 @@ use crate::store::journal::{FILES, Journal, OpenedJournal};
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Space, SpaceLimits};
 
-/// The beginning of 2026, and the number of a start in its first second.
+/// The beginning of 2026, and the incarnation of a startup in that second.
 const WALL_MS: i64 = 1_767_225_600_000;
 const NUMBER: i32 = 189_388_800;
 
@@ -161,7 +161,7 @@ fn put(rows: impl IntoIterator<Item = (RowKey, RowValue)>) -> Rows {
     put
 }
 
-/// What was loaded, as rows again.
+/// Converts the loaded state back into rows.
 fn rows_of(loaded: LoadedRows) -> BTreeMap<RowKey, RowValue> {
     let mut rows = BTreeMap::new();
     rows.insert(RowKey::IdCounters, RowValue::IdCounters(loaded.id_counters));
@@ -197,7 +197,7 @@ fn every_kind_of_row_comes_back_as_it_was_and_goes_when_it_is_removed() {
     drop(meta);
     let (mut meta, _, _) = open(root.path()).unwrap();
     assert_eq!(rows_of(meta.load().unwrap()), every_row(), "over a restart");
-    // Written over, each by itself, then removed.
+    // Each row is overwritten separately and then removed.
     for (key, value) in every_row() {
         meta.commit(&put([(key, value)])).unwrap();
     }
@@ -263,7 +263,7 @@ fn starts_have_numbers_that_rise_and_only_a_closed_directory_is_clean() {
     assert_eq!(known, [0, 1, 60, 61, 90]);
 }
 
-/// The release that counted its starts opens the file after this one, and this one opens it again.
+/// An older release, which numbers incarnations consecutively, runs between two runs of this one.
 #[test]
 fn starts_that_were_counted_are_known() {
     let root = tempfile::tempdir().unwrap();
@@ -309,7 +309,7 @@ fn the_front_of_the_log_holds_what_was_committed_by_then() {
         let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
         put([(RowKey::Offset("g".into(), PartitionId(n)), RowValue::Offset(committed))])
     };
-    // A longer log is written over from the front after a checkpoint: what is behind is of no worth, and looks like more.
+    // After a checkpoint the log is overwritten from the front, and stale frames follow the valid ones.
     for (commits, moved) in [(40, false), (0, true), (3, false), (0, false), (1, true), (9, true)] {
         if moved {
             checkpoint(&meta.db, &*meta.disk, "RESTART").unwrap();
@@ -330,7 +330,7 @@ fn the_front_of_the_log_holds_what_was_committed_by_then() {
             assert_eq!(file.read_at(&mut content, 0).unwrap(), content.len());
             to.create(Path::new(name)).unwrap().write_at(&[std::io::IoSlice::new(&content)], 0).unwrap();
         }
-        // It is of one moment, which its files do not show.
+        // The copy is consistent, but startup cannot tell that from its files.
         accept_copy(copy.path()).unwrap();
         let (meta, _, _) = open(copy.path()).unwrap();
         assert_eq!(u64::try_from(meta.load().unwrap().offsets.len()).unwrap(), written);
@@ -541,7 +541,7 @@ fn an_unreadable_acl_or_credential_is_never_skipped() {
     }
 }
 
-/// A store with a journal of `bytes`, after the replay of the one before.
+/// Opens a store, replays its old journal and starts a new one of `bytes`.
 fn start(root: &Path, bytes: u64) -> Result<(Meta, OpenedJournal), StoreError> {
     let (mut meta, boot, _) = open(root)?;
     let (disk, id) = (Arc::clone(&meta.disk), u64::try_from(boot.starts.current()).unwrap());
@@ -550,7 +550,7 @@ fn start(root: &Path, bytes: u64) -> Result<(Meta, OpenedJournal), StoreError> {
     Ok((meta, started))
 }
 
-/// Commits through the journal, and says whether the write-ahead log has to be flushed instead.
+/// Commits through the journal, and returns whether the write-ahead log must be flushed instead.
 fn commit_through(journal: &mut Journal, meta: &mut Meta, rows: &Rows) -> bool {
     meta.commit(rows).unwrap();
     journal.add_rows(meta.take_redo());

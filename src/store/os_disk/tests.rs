@@ -11,7 +11,7 @@ fn files_do_what_the_trait_says() {
     let not_there = disk.open(path).err().map(|error| error.kind());
     assert_eq!(not_there, Some(io::ErrorKind::NotFound));
     let file = disk.create(path).unwrap();
-    // More slices than one call takes, empty ones among them.
+    // There are more slices than one system call accepts, and some are empty.
     let pieces: Vec<Vec<u8>> = (0..3000_u16).map(|at| at.to_be_bytes()[usize::from(at % 3 / 2)..].to_vec()).collect();
     let whole = pieces.concat();
     let mut slices: Vec<IoSlice<'_>> = pieces.iter().map(|piece| IoSlice::new(piece)).collect();
@@ -23,7 +23,7 @@ fn files_do_what_the_trait_says() {
     assert_eq!(file.read_at(&mut read, 5).unwrap(), whole.len());
     assert_eq!(read[..whole.len()], whole);
     assert_eq!((file.size().unwrap(), disk.size(path).unwrap()), (size, size));
-    // Whether anything is cached is the system's business; if it is, it is right.
+    // The bytes may not be cached. If they are, they must be correct.
     if let Some(count) = file.read_at_nowait(&mut read, 5).unwrap() {
         assert_eq!(read[..count], whole[..count]);
     }
@@ -43,7 +43,7 @@ fn files_do_what_the_trait_says() {
     disk.is_own_mount().unwrap();
 }
 
-/// Another directory has come to the place of the one that was opened.
+/// Another directory has taken the path of the one that was opened.
 #[test]
 fn nothing_is_done_to_a_directory_that_was_not_opened() {
     let root = tempfile::tempdir().unwrap();

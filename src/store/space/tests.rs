@@ -22,7 +22,7 @@ fn marks_go_by_the_disk_unless_they_are_set() {
     let by_disk = SpaceLimits { reserve_bytes: 64 * MIB, ..SpaceLimits::default() };
     let set = SpaceLimits { reserve_bytes: 0, low_bytes: Some(5), high_bytes: None };
     let crossed = SpaceLimits { reserve_bytes: 1, low_bytes: Some(9), high_bytes: Some(3) };
-    // Limits, size of the disk; low and high mark, reserve.
+    // The columns are the limits, the disk's size, and the expected low threshold, high threshold and reserve.
     let table = [
         (by_disk, 1000 * GIB, (256 * MIB, 512 * MIB, 64 * MIB)),
         (by_disk, 6 * GIB, (256 * MIB, 512 * MIB, 6 * GIB / 100)),
@@ -91,7 +91,7 @@ fn what_is_set_aside_is_written_in_full_given_up_once_and_made_again_when_there_
     space.measure().unwrap();
     assert!(renewed(&space));
     assert!(space.alarms().is_empty());
-    // The next process finds it.
+    // The next process finds the reserve.
     let next = Space::new(Arc::new(disk), limits);
     assert!(next.spend_reserve().unwrap());
 }
@@ -138,7 +138,7 @@ fn what_could_not_be_set_aside_in_full_is_taken_back() {
         assert!(matches!(space.renew_reserve(), Ok(ReserveRenewal::Failed(_))));
         assert_eq!(disk.used_bytes(), 0, "{operation:?}");
         assert!(renewed(&space));
-        // A directory is everybody's: that one ends the process.
+        // A failed directory flush affects all files, so it is fatal.
         assert!(space.spend_reserve().unwrap());
         disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Sync, "", Fault::Io) });
         assert!(matches!(space.renew_reserve(), Err(StoreError::Broken(_))));
@@ -157,7 +157,7 @@ fn what_an_earlier_process_left_half_made_or_too_small_is_made_again() {
     assert_eq!(disk.used_bytes(), 4 * KIB);
 }
 
-/// A store that writes so many bytes to a disk for each commit.
+/// A store that writes a fixed number of bytes for each commit.
 struct Writing(MemDisk, u64, u64);
 
 impl CoordinatorStore for Writing {
@@ -224,7 +224,7 @@ fn access_can_be_revoked_on_a_full_disk() {
     }
 }
 
-/// A store whose log holds so many commits on a full disk until it is used again.
+/// A store on a full disk whose write-ahead log holds `length` commits until it is reused.
 struct Looping {
     written: u64,
     room: u64,

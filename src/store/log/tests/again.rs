@@ -1,10 +1,10 @@
-//! A recovery that is itself cut short, at every point; and what is done a second time, which changes nothing.
+//! Recovery can be interrupted at any point, and repeating it changes nothing.
 
 use super::*;
 use crate::store::disk::Disk;
 use crate::store::mem_disk::PowerCut;
 
-/// What a start finds of a log, whatever happened before.
+/// The recovered state, which must not depend on interruptions.
 #[derive(Debug, PartialEq, Eq)]
 struct Recovered {
     next_offset: Offset,
@@ -25,8 +25,8 @@ fn recovered(log: &Log, state: &State) -> Recovered {
     }
 }
 
-/// A log as a power cut left it: a point in the middle, a torn tail, an index with entries too many, a snapshot that is
-/// not whole, leftovers of replaced files.
+/// Builds a crashed log with a recovery point in the middle, a torn tail, surplus index entries, an incomplete snapshot
+/// and temporary files.
 fn torn(seed: u64) -> (Rig, MemDisk) {
     let mut rig = Rig::new();
     busy(&mut rig, 60, seed);
@@ -68,7 +68,7 @@ fn a_recovery_cut_short_at_every_point_is_done_again_with_the_same_end_c_71() {
                 let after = cut_short.crash(cut);
                 let (log, _, state) = rig.reopened(&after, 0).unwrap_or_else(|error| panic!("{at} {cut:?}: {error}"));
                 assert_eq!(recovered(&log, &state), right, "7.2.11: seed {seed}, after {at} of {changes}, {cut:?}");
-                // Once more: nothing is left to be done.
+                // Another recovery finds nothing to do.
                 let again = after.crash(cut);
                 let (log, opened, state) = rig.reopened(&again, right.next_offset).unwrap();
                 assert_eq!(opened.torn, None, "7.2.12: seed {seed}, after {at}, {cut:?}");
@@ -84,7 +84,7 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
     use crate::engine::{Producer, Refusal};
     let mut rig = Rig::new();
     rig.append_data(2, 100, Some(3));
-    // The marker raises the epoch, as for a producer that was fenced; it lies in a later segment than the data.
+    // The marker raises the epoch, as for a fenced producer, and is in a later segment than the data.
     while rig.log.extents().len() < 2 {
         rig.append_data(1, 500, None);
     }

@@ -11,7 +11,7 @@ fn files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
 
 #[test]
 fn a_failed_append_changes_nothing() {
-    // The second append needs three segments; whatever fails on the way, it is as if it had not been.
+    // The second append spans three segments. A failure at any step must leave no trace.
     for (operation, after, fault, full) in [
         (Operation::Write, 0, Fault::NoSpace, true),
         (Operation::Write, 0, Fault::Short(100), true),

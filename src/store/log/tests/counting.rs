@@ -1,4 +1,4 @@
-//! A disk that counts what is read, and whose cache can be made to lie.
+//! Measures how many bytes opening a log reads.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::*;
 use crate::store::disk::{Disk, File};
 
-/// A disk in memory with a counter before it.
+/// A simulated disk that counts the bytes read.
 #[derive(Clone)]
 pub(super) struct Counting {
     disk: MemDisk,
@@ -19,7 +19,7 @@ impl Counting {
         Self { disk: disk.clone(), read: Arc::default() }
     }
 
-    /// Bytes of logs read so far.
+    /// The number of segment bytes read so far.
     pub(super) fn read(&self) -> u64 {
         self.read.load(Ordering::Relaxed)
     }
@@ -124,7 +124,7 @@ impl Disk for Counting {
     }
 }
 
-/// Opens the log of a rig over a counter.
+/// Opens the log and also returns the number of bytes read.
 fn open_counted(disk: &MemDisk, settings: SegmentSettings, how: LogFacts<'_>) -> (OpenReport, u64) {
     let counting = Counting::new(disk);
     let mut state = State::new();
@@ -134,8 +134,8 @@ fn open_counted(disk: &MemDisk, settings: SegmentSettings, how: LogFacts<'_>) ->
     (opened, counting.read())
 }
 
-/// What an open may read beside the debt: the last batches of each segment, whole buffers, and the headers after the
-/// last index entry.
+/// The allowance per segment on top of the unverified bytes. It covers the last batches, read-ahead, and the headers
+/// after the last index entry.
 const SPARE_BYTES: u64 = 128 * 1024;
 
 #[test]
@@ -166,7 +166,7 @@ fn a_start_reads_no_more_than_the_debt() {
         let (opened, read) = open_counted(&disk, settings, how);
         assert_eq!(opened.next_offset, rig.log.next_offset());
         assert_eq!(opened.scanned_bytes, debt, "2.2");
-        // Once to verify, once to rebuild what is known of producers.
+        // The bytes are read once to verify them and once to rebuild the producer state.
         let most = 2 * debt + segments * SPARE_BYTES;
         assert!(read <= most, "C-70, 2.6: {read} of at most {most}, {debt_batches} batches, clean {clean}");
     }

@@ -2,14 +2,14 @@ use super::*;
 use crate::store::faults::{Fault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
-/// The point does not reach the coordinator's disk; the earlier one must still do.
+/// The new recovery point is never stored, so the previous one must still work.
 fn checkpoint_without_point(rig: &mut Rig) {
     let stored = rig.point;
     rig.checkpoint();
     rig.point = stored;
 }
 
-/// The power goes in the middle of a checkpoint.
+/// The power fails in the middle of a checkpoint.
 fn fail_checkpoint(rig: &mut Rig, seed: u64) {
     rig.sync();
     let after = u32::try_from(seed / 3 % 9).unwrap();
@@ -20,7 +20,7 @@ fn fail_checkpoint(rig: &mut Rig, seed: u64) {
     }
 }
 
-/// One life of a log up to a power cut, then what is found. Returns what the next life starts from.
+/// Uses a log until a power cut and checks what recovery finds.
 fn live_and_crash(seed: u64) {
     let mut rig = Rig::new();
     let steps = seed % 7 + 3;
@@ -63,7 +63,7 @@ fn live_and_crash(seed: u64) {
     live_on(Rig { state: right, batches: kept, aborted, epoch: 2, ..rig }, &disk, seed);
 }
 
-/// A second cut right after loses nothing of what was accepted (rule S); and life goes on.
+/// A second power cut loses nothing that recovery accepted, and the log remains usable.
 fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
     let disk = disk.crash(PowerCut::Seed(seed + 1));
     let end = rig.batches.last().map_or(0, |batch| Header::read(batch).unwrap().next_offset());
@@ -80,7 +80,7 @@ fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
     assert_eq!(list, aborted_oracle(&rig.aborted, 0, end), "seed {seed}");
 }
 
-/// C-72, and C-76 for the roll: the segments are so small that many a cut falls into one.
+/// C-72, and C-76 for the roll. The segments are so small that many power cuts hit a roll.
 #[test]
 fn nothing_synced_is_lost() {
     let seeds = std::env::var("ONCELOG_TEST_SEEDS").map_or(300, |seeds| seeds.parse().unwrap());

@@ -1,4 +1,4 @@
-//! Damage in what was synced: told, read up to, never cut; and what is missing is not passed over.
+//! Damage to durable data is reported and never truncated or skipped. The log stays readable up to it.
 
 use super::*;
 use crate::store::disk::Disk;
@@ -23,7 +23,7 @@ fn salvage(disk: &MemDisk, how: LogFacts<'_>) -> Result<(Salvaged, State), Store
     Ok((salvaged, state))
 }
 
-/// Transactions over several segments, half of them behind the recovery point.
+/// Appends transactions over several segments, half of them after the recovery point.
 fn grown(seed: u64) -> Rig {
     let mut rig = Rig::new();
     busy(&mut rig, 80, seed);
@@ -33,8 +33,7 @@ fn grown(seed: u64) -> Rig {
     rig
 }
 
-/// The front of the log up to `end` reads as it was appended, and its producers and aborted transactions are as they
-/// were at that place.
+/// Checks the batches, producer state and aborted transactions of the log up to `end`.
 fn check_front(rig: &Rig, (salvaged, state): &(Salvaged, State), end: Offset, what: &str) {
     assert_eq!(salvaged.end, end, "{what}");
     let kept: Vec<Vec<u8>> =
@@ -65,13 +64,13 @@ fn every_batch_may_be_the_damaged_one_c_70_d() {
             .filter(|before| Header::read(before).unwrap().base_offset >= base)
             .map(Vec::len)
             .sum();
-        // In the header, which any walk sees; and in the payload, which only the checksum tells.
+        // Any header scan detects a change of byte 16, but only the checksum detects one of byte 40.
         for byte in [16, 40] {
             let disk = crashed(&rig);
             disk.damage(Path::new(&log_name(base)), |bytes| bytes[position + byte] ^= 0x10).unwrap();
             let what = format!("batch {at} at offset {offset}, byte {byte}");
             let Err(error) = rig.reopened(&disk, rig.log.next_offset()) else {
-                // Below the recovery point nothing is read again at a start.
+                // Startup does not verify batches below the recovery point.
                 assert!(offset < rig.point.unwrap().synced_offset, "{what}");
                 continue;
             };
@@ -80,7 +79,7 @@ fn every_batch_may_be_the_damaged_one_c_70_d() {
             let before = files(&disk);
             check_front(&rig, &salvage(&disk, how).unwrap(), offset, &what);
             assert_eq!(files(&disk), before, "nothing is changed: {what}");
-            // Put right, and opened again.
+            // The log opens again after a repair.
             disk.damage(Path::new(&log_name(base)), |bytes| bytes[position + byte] ^= 0x10).unwrap();
             let (log, opened, _) = rig.reopened(&disk, rig.log.next_offset()).unwrap();
             assert_eq!((opened.next_offset, opened.torn), (rig.log.next_offset(), None), "{what}");

@@ -1,8 +1,8 @@
 use super::*;
 use crate::store::os_disk::OsDisk;
 
-/// On real files, and where `ONCELOG_DUMPLOG_DIR` says so, for Kafka's own tools to read: transactions of several
-/// producers, all kinds of index, a segment that a recovery went over, leader epochs, a clean stop.
+/// Writes real files for Kafka's tools to read, into `ONCELOG_DUMPLOG_DIR` if that is set. They cover several
+/// producers, all kinds of index, a recovered segment, leader epochs and a clean shutdown.
 #[test]
 fn a_directory_for_kafkas_tools() {
     let temporary = tempfile::tempdir().unwrap();
@@ -15,7 +15,7 @@ fn a_directory_for_kafkas_tools() {
     busy(&mut rig, 100, 12);
     rig.sync();
 
-    // The process is gone; the last write was torn.
+    // The process crashes and its last write is torn.
     let (how, kept) =
         (LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 0, starts: &ANY }, rig.log.next_offset());
     rig.append_data(3, 100, None);

@@ -1,4 +1,4 @@
-//! Everything beside the batches may be lost or wrong: what readers are told stays the same.
+//! Readers get the same results if any file other than a segment is lost or wrong.
 
 use super::*;
 use crate::engine::log::Entry as EntryBytes;
@@ -8,7 +8,7 @@ use crate::store::mem_disk::PowerCut;
 
 type Change<'a> = &'a dyn Fn(&mut Vec<u8>);
 
-/// What readers can learn of a log.
+/// Everything that a reader can observe.
 #[derive(Debug, PartialEq, Eq)]
 struct Answers {
     bytes: Vec<u8>,
@@ -64,7 +64,7 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
     let mut rig = Rig::new();
     busy(&mut rig, 250, 31);
     rig.checkpoint();
-    // What is in the active segment behind the point is found again by scanning; behind a clean stop there is nothing.
+    // A scan recovers the entries after the recovery point. After a clean shutdown there are none.
     let (disk, _, aborted, point) = rig.close();
     assert!(aborted.len() > 8);
     let names = disk.list(Path::new(DIR)).unwrap();
@@ -106,7 +106,7 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
                 let what = format!("{kind} {what}, clean {clean}");
                 let (log, _, state) = open(&disk, how).unwrap_or_else(|error| panic!("{what}: {error}"));
                 assert_eq!(answers(&log, &state), right, "{what}");
-                // And so after another start, with what was made again on disk.
+                // The same holds after another startup, which reads the rebuilt files.
                 let point = log.close(&state.0.snapshot()).unwrap();
                 let (log, opened, state) = open(&disk, LogFacts { point: Some(point), ..how }).unwrap();
                 assert_eq!(answers(&log, &state), right, "again: {what}");
@@ -116,7 +116,7 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
     }
 }
 
-/// Files beside the batches that are copied later know of what came since.
+/// Indexes that are copied after their segments have entries for newer batches.
 #[test]
 fn a_copy_made_later_opens_as_the_log_was_at_its_moment() {
     for seed in 0..12 {
@@ -187,7 +187,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
     }
 }
 
-/// A log with two segments behind its last snapshot but one, whose point speaks of a snapshot older than its end.
+/// Builds a log with two segments after its second newest snapshot. Its recovery point names a snapshot before its end.
 fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
     let mut rig = Rig::new();
     busy(&mut rig, 200, seed);
@@ -208,7 +208,7 @@ fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
 #[test]
 fn reading_a_log_again_changes_nothing_under_the_readers_it_has_t_513() {
     for seed in 1..40 {
-        // The newest snapshot is lost, so an opening has entries in its files that come again from their markers.
+        // The newest snapshot is lost, so replay produces entries that the index files already have.
         let (mut rig, how) = behind_its_snapshot(seed);
         let end = rig.log.next_offset();
         rig.checkpoint();
@@ -271,7 +271,7 @@ fn a_damaged_log_whose_lists_are_short_shows_nothing_that_was_aborted_c_70_t_513
         let names = disk.list(Path::new(DIR)).unwrap();
         let list = names.iter().rfind(|name| name.ends_with(".txnindex")).unwrap();
         let log = names.iter().rfind(|name| name.ends_with(".log")).unwrap();
-        // The last list is lost, and the last batch's bytes are wrong below the witness.
+        // The last transaction index is lost, and the last batch is corrupt below the proven end.
         disk.remove(&Path::new(DIR).join(list)).unwrap();
         let flip = |bytes: &mut Vec<u8>| *bytes.last_mut().unwrap() ^= 1;
         disk.damage(&Path::new(DIR).join(log), flip).unwrap();

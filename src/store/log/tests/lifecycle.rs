@@ -53,7 +53,7 @@ fn a_clean_start_verifies_nothing_and_goes_on() {
     let next = log.append(&[&bytes], 0).unwrap().next_offset;
     assert_eq!(split(&read_all(&log.reader(), next)).len(), batches.len() + 1);
     assert_eq!(log.reader().epoch_end(1, 3, next), (1, end), "F-752");
-    // Less than the clean stop said is damage.
+    // A segment that is shorter than at the clean shutdown is damaged.
     let active = format!("{DIR}/{:020}.log", point.active_base);
     let short = disk.crash(PowerCut::LoseNothing);
     short.damage(Path::new(&active), |bytes| bytes.truncate(usize::try_from(point.synced_pos).unwrap() - 1)).unwrap();
@@ -68,7 +68,7 @@ fn a_clean_stop_that_did_not_touch_the_log_says_nothing_of_what_a_crash_before_i
         let mut rig = Rig::new();
         busy(&mut rig, 20, seed);
         let (disk, _, _, point) = rig.close();
-        // A run that writes and is killed: no new point. The one after it stops in order and never opens the log.
+        // One run writes and is killed before a checkpoint. The next shuts down cleanly without opening the log.
         let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
         let (mut log, ..) = open(&disk, how).unwrap();
         for _ in 0..batches {
@@ -87,7 +87,7 @@ fn a_clean_stop_that_did_not_touch_the_log_says_nothing_of_what_a_crash_before_i
     }
 }
 
-/// Drops and unlinks; gives the bytes.
+/// Drops and deletes segments, and returns their size.
 fn remove_below(rig: &mut Rig, log_start: Offset) -> u64 {
     let segments = rig.log.extents();
     let below = segments.iter().skip(1).take_while(|next| next.base <= log_start).count();
@@ -116,7 +116,7 @@ fn retention_removes_whole_segments() {
         segments[2..segments.len() - 1].iter().map(|s| s.bytes).sum::<u64>()
     );
     assert_eq!(rig.log.extents().len(), 1, "T-543: never the active one");
-    // The names were not synced: any of the files may be back after a cut, and with a gap between them.
+    // The directory was not flushed, so a power cut may bring back any of the files, even with gaps.
     let end = rig.log.next_offset();
     let log_start = rig.log.extents()[0].base;
     for seed in 0..50 {

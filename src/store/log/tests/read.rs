@@ -1,6 +1,6 @@
 use super::*;
 
-/// Reads at every offset by the list of what was appended.
+/// Returns the batch that a read at `from` should find.
 fn oracle(batches: &[Vec<u8>], from: Offset, limit: Offset) -> Option<&Vec<u8>> {
     batches
         .iter()

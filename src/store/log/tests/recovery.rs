@@ -18,7 +18,7 @@ fn grown(seed: u64) -> Rig {
     rig
 }
 
-/// Opens what is left, which must be all but the last batch.
+/// Checks that recovery keeps all but the last batch.
 fn check_cut(rig: &Rig, disk: &MemDisk, what: &str) {
     let kept = &rig.batches[..rig.batches.len() - 1];
     let end = Header::read(&rig.batches[kept.len()]).unwrap().base_offset;
@@ -71,7 +71,7 @@ fn every_flipped_bit_of_the_last_batch() {
     for bit in 0..last.len() * 8 {
         let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes[start + bit / 8] ^= 1 << (bit % 8)).unwrap();
-        // A leader epoch that rises is not to be told from the truth.
+        // A flip that raises the leader epoch cannot be detected.
         if (12..16).contains(&(bit / 8)) && bit / 8 * 8 + 7 - bit % 8 != 15 * 8 + 7 {
             continue;
         }
@@ -153,14 +153,14 @@ fn the_cache_is_not_believed() {
     let job = rig.log.take_unsynced().unwrap();
     rig.disk.faults().add(Rule::once(Operation::Sync, ".log", Fault::Io));
     assert!(job.run().is_err());
-    // The process starts over; the machine does not. The file still reads back as written.
+    // Only the process restarts, so the page cache still returns what was written.
     let (log, opened, _) = rig.reopened(&rig.disk, 1).unwrap();
     assert_eq!(opened.next_offset, 1, "3.5.2");
     assert_eq!(read_all(&log.reader(), 1), rig.batches[0]);
 }
 
-/// The checksum does not cover the leader epoch, so a flipped bit may make it any other. One that no start has had is a torn
-/// tail, unless the batch behind it has one as well: then the rows are older than the log, which is for others to judge.
+/// The checksum does not cover the leader epoch. An unknown epoch is a torn tail unless the next batch has one too. In
+/// that case `meta.db` is older than the log, which the caller handles.
 #[test]
 fn an_epoch_of_no_start_is_a_torn_tail_and_two_are_not() {
     for (epochs, kept) in

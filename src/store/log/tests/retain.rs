@@ -42,7 +42,7 @@ fn a_new_active_segment_is_durable_and_the_old_one_whole() {
         let (log, opened, _) = rig.reopened(&cut, end).unwrap();
         assert_eq!((log.next_offset(), log.active_base(), opened.torn), (end, end, None), "6.3, seed {seed}");
         assert_eq!(read_all(&log.reader(), end), rig.batches.concat());
-        // It goes on, and a recovery point may lie in it.
+        // The new segment accepts appends and can hold a recovery point.
         rig.append_data(2, 10, None);
         rig.checkpoint();
         assert_eq!(rig.point.unwrap().active_base, end);
@@ -104,7 +104,7 @@ fn what_has_expired_is_told_from_time_indexes() {
     assert!(!may_expire(&rig.disk, Path::new("no-0"), &by_age(0), now).unwrap(), "a log that was never made");
 }
 
-/// C-79: a record dated in the future, or none with a timestamp: the file says when it was written.
+/// C-79: the file's modification time is used if a timestamp is in the future or there is none.
 #[test]
 fn a_date_in_the_future_does_not_keep_a_segment_for_ever() {
     for timestamp in [i64::MAX / 2, -1] {
@@ -125,7 +125,7 @@ fn a_date_in_the_future_does_not_keep_a_segment_for_ever() {
         rig.disk.set_modified(&path(0, ".log"), 9_900).unwrap();
         assert_eq!(rig.log.expired(&by_age(100), end, 10_000).unwrap(), None);
         assert!(!may_expire(&rig.disk, Path::new(DIR), &by_age(100), 10_000).unwrap());
-        // A clock that is behind everything lets nothing go.
+        // Nothing expires while the clock is earlier than all timestamps.
         rig.disk.set_modified(&path(0, ".log"), 20_000).unwrap();
         assert_eq!(rig.log.expired(&by_age(0), end, 10_000).unwrap(), None, "C-23");
     }

@@ -1,4 +1,4 @@
-//! The three lists beside a segment, held against its batches as those pass by.
+//! Compares a segment's three indexes with its batches during a scan.
 
 use std::cmp::Ordering;
 use std::io;
@@ -16,20 +16,19 @@ use crate::store::disk::File;
 use crate::store::log::segment::LogDir;
 use crate::store::log::window::as_u64;
 
-/// Entries that are read at a time.
 const CHUNK_ENTRIES: usize = 1024;
 
-/// One list, from its first entry to its last.
+/// A sequential reader of one index file.
 pub(super) struct IndexCursor<E> {
     file: Option<Arc<dyn File>>,
     path: PathBuf,
     base: Offset,
-    /// Where the next entry lies in the file.
+    /// The file position of `next`.
     at: u64,
     chunk: Vec<u8>,
     chunk_at: u64,
     next: Option<E>,
-    /// The entry before that.
+    /// The entry before `next`.
     last: Option<E>,
     given_up: bool,
 }
@@ -39,7 +38,7 @@ impl<E: Entry> IndexCursor<E> {
         let path = place.path(base, kind);
         let file = match place.disk.open(&path) {
             Ok(file) => Some(file),
-            // All three can be made from the log; where one must be there it is missed later.
+            // Indexes can be rebuilt from the log. `require_aborted` reports the entries that must exist.
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(StoreError::from_read(&path.display().to_string(), &error)),
         };
@@ -49,7 +48,7 @@ impl<E: Entry> IndexCursor<E> {
         Ok(entries)
     }
 
-    /// Reads the entry at `at`; none where the file ends, or cannot be read on.
+    /// Reads the entry at `at` into `next`, which is `None` at the end of the file or after an error.
     fn read(&mut self) {
         let within = usize::try_from(self.at.saturating_sub(self.chunk_at)).unwrap_or(usize::MAX);
         if self.chunk.len() < within.saturating_add(E::BYTES)
@@ -79,7 +78,7 @@ impl<E: Entry> IndexCursor<E> {
         findings.push(Finding::damage(self.path.clone(), Some(self.at), what));
     }
 
-    /// Takes the entries of a batch. `place` says where an entry lies beside it, and `fits` whether one of it is right.
+    /// Consumes the entries of one batch. `order` compares an entry's position with the batch, and `fits` validates it.
     fn pass(&mut self, place: impl Fn(&E) -> Ordering, fits: impl Fn(&E) -> bool, findings: &mut Vec<Finding>) {
         while let Some(entry) = self.next {
             match place(&entry) {
@@ -87,7 +86,7 @@ impl<E: Entry> IndexCursor<E> {
                 Ordering::Equal if fits(&entry) => self.step(),
                 Ordering::Equal | Ordering::Less => {
                     self.report_mismatch(findings);
-                    // One line a file: those that follow a wrong one often are wrong too.
+                    // Only the first mismatch in a file is reported, because the later entries are often wrong too.
                     self.give_up();
                 }
             }
@@ -95,7 +94,7 @@ impl<E: Entry> IndexCursor<E> {
     }
 }
 
-/// The lists of one segment.
+/// The cursors over one segment's indexes.
 pub(super) struct IndexCursors {
     pub(super) offsets: IndexCursor<OffsetEntry>,
     pub(super) times: IndexCursor<TimeEntry>,
@@ -103,7 +102,7 @@ pub(super) struct IndexCursors {
 }
 
 impl IndexCursors {
-    /// Holds the lists against the next batch, which lies at `pos`.
+    /// Checks the indexes against the next batch, which is at `pos`.
     pub(super) fn pass(&mut self, header: &Header, pos: u64, findings: &mut Vec<Finding>) {
         let (base, last) = (self.offsets.base, header.last_offset());
         let at = |relative: i32| base.saturating_add(i64::from(relative));
@@ -124,7 +123,7 @@ impl IndexCursors {
         );
     }
 
-    /// Has the list of aborted transactions hold one whose marker has just passed.
+    /// Checks that the transaction index has an entry for the abort marker that was just passed.
     pub(super) fn require_aborted(&mut self, aborted: &Aborted, findings: &mut Vec<Finding>) {
         let list = &mut self.aborted;
         if !list.given_up && list.last.is_none_or(|last| last.last_offset != aborted.last_offset) {
@@ -134,14 +133,14 @@ impl IndexCursors {
         }
     }
 
-    /// Behind damage in the segment nothing can be said of the lists any more.
+    /// Stops the checks, because indexes cannot be compared with a damaged segment.
     pub(super) fn give_up(&mut self) {
         self.offsets.give_up();
         self.times.give_up();
         self.aborted.give_up();
     }
 
-    /// Nothing may be left where all batches have passed.
+    /// Reports the entries that remain after the last batch.
     pub(super) fn finish(&self, findings: &mut Vec<Finding>) {
         if self.offsets.next.is_some() {
             self.offsets.report_mismatch(findings);

@@ -13,7 +13,7 @@ fn open(root: &Path) -> Result<Meta, StoreError> {
     Ok(Meta::open(&disk, root, ("cluster", WALL_MS))?.0)
 }
 
-/// Each file by itself, as a copy of a directory comes to them one after the other.
+/// Copies the named files one after the other.
 fn copy(from: &Path, to: &Path, names: &[&str]) {
     std::fs::create_dir_all(to).unwrap();
     for name in names {
@@ -38,7 +38,7 @@ fn a_copy_is_refused_until_it_is_accepted_unless_its_broker_had_stopped() {
     let data = place("data");
     let meta = open(&data).unwrap();
     copy(&data, &place("running"), BOTH);
-    // All that a start has noted must be in the database itself: the other file may be of a later moment.
+    // The birth time must be in the database file itself, because the copy's write-ahead log may be newer.
     copy(&data, &place("without log"), &["meta.db"]);
     drop(meta);
     assert!(is_refused(&place("running")) && is_refused(&place("running")), "it is left as it is");
@@ -51,7 +51,7 @@ fn a_copy_is_refused_until_it_is_accepted_unless_its_broker_had_stopped() {
     Box::new(open(&data).unwrap()).close().unwrap();
     copy(&data, &place("stopped"), BOTH);
     assert!(!is_refused(&place("stopped")));
-    // Begun while the broker ran, ended after its stop: an older log beside a newer database.
+    // This copy began before the shutdown and ended after it, so its log is older than its database.
     copy(&place("killed"), &place("both"), &["meta.db-wal"]);
     copy(&data, &place("both"), &["meta.db"]);
     assert!(is_refused(&place("both")));
@@ -62,7 +62,7 @@ fn a_copy_is_refused_until_it_is_accepted_unless_its_broker_had_stopped() {
     assert!(!is_refused(&moved));
 }
 
-/// As `cp -a copy/. data/` does: the files stay, and have the copy's content.
+/// Like `cp -a copy/. data/`, this replaces the content of the files and keeps their inodes.
 #[test]
 fn a_copy_put_back_over_the_old_files_is_refused_if_its_broker_ran() {
     let rows = [
@@ -108,7 +108,7 @@ fn nothing_is_refused_where_nothing_is_known() {
     }
 }
 
-/// Some file systems give the time of the last change for it.
+/// Some file systems report the modification time as the birth time.
 #[test]
 fn a_birth_that_moves_is_not_noted() {
     let root = tempfile::tempdir().unwrap();
