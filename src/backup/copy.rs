@@ -6,7 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use super::manifest::BackupFile;
-use crate::store::disk::{Disk, File};
+use crate::store::disk::{Disk, File, read_file};
 
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
 /// A copy is flushed after this many bytes, because the broker's own flushes wait behind it.
@@ -24,7 +24,7 @@ pub(super) fn copy(
     source: &Path,
     path: &Path,
     bytes: Option<u64>,
-    goes_on: CancelCheck<'_>,
+    check_active: CancelCheck<'_>,
 ) -> Result<BackupFile, String> {
     let failed = |error: io::Error| format!("{} cannot be copied: {error}", path.display());
     let file = from.open(source).map_err(failed)?;
@@ -33,11 +33,11 @@ pub(super) fn copy(
     let (mut at, mut crc, mut unsynced) = (0_u64, 0_u32, 0_u64);
     let mut buffer = vec![0; usize::try_from(bytes).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES)];
     while at < bytes {
-        goes_on()?;
+        check_active()?;
         let wanted = usize::try_from(bytes - at).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
         let chunk = buffer.get_mut(..wanted).unwrap_or_default();
         if file.read_at(chunk, at).map_err(failed)? < wanted {
-            return Err(format!("{} is shorter than it was: {bytes} bytes are wanted", path.display()));
+            return Err(format!("{} is shorter than it was: expected {bytes} bytes", path.display()));
         }
         crc = crc32c::crc32c_append(crc, chunk);
         copy.write_at(&[IoSlice::new(chunk)], at).map_err(failed)?;
@@ -77,11 +77,11 @@ pub(super) fn sync(disk: &dyn Disk, files: &[BackupFile]) -> Result<(), String> 
         std::thread::scope(|scope| {
             let share = paths.len().div_ceil(SYNC_THREADS).max(1);
             let some = |paths: &[&Path]| {
-                let failed = |path: &Path, error| format!("{} cannot be brought to disk: {error}", path.display());
+                let failed = |path: &Path, error| format!("{} cannot be flushed: {error}", path.display());
                 paths.iter().try_for_each(|path| sync(path).map_err(|error| failed(path, error)))
             };
             let working: Vec<_> = paths.chunks(share).map(|paths| scope.spawn(move || some(paths))).collect();
-            let panicked = |_| Err("a thread ended with a panic".to_owned());
+            let panicked = |_| Err("a thread panicked".to_owned());
             working.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(panicked))
         })
     };
@@ -116,14 +116,7 @@ pub(super) fn describe(disk: &dyn Disk, path: &Path) -> Result<Option<BackupFile
 
 /// Reads a small file, or returns `None` if it does not exist.
 pub(super) fn read(from: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>, String> {
-    let read = || {
-        let file = from.open(path)?;
-        let mut bytes = vec![0; usize::try_from(file.size()?).unwrap_or(0)];
-        let count = file.read_at(&mut bytes, 0)?;
-        bytes.truncate(count);
-        Ok::<_, io::Error>(bytes)
-    };
-    match read() {
+    match read_file(from, path, u64::MAX) {
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("{} cannot be read: {error}", path.display())),

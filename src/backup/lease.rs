@@ -40,21 +40,24 @@ impl Lease {
     /// Asks the broker to begin a backup. A signal sets `interrupted` to cancel it.
     pub(super) fn begin(admin: &AdminAccess, interrupted: Arc<AtomicBool>) -> Result<(Self, BackupStart), String> {
         let begun: BackupStart = send_step(admin, BackupStep::Begin, BEGIN_TIMEOUT)?;
-        let (backup, over) = (begun.backup, Arc::new(Mutex::new(None)));
+        let (backup, failure) = (begun.backup, Arc::new(Mutex::new(None)));
         let (end, ended) = channel::<()>();
-        let (own, told) = (admin.clone(), Arc::clone(&over));
+        let (thread_admin, thread_failure) = (admin.clone(), Arc::clone(&failure));
         let renewing = std::thread::spawn(move || {
             while ended.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let renewed =
-                    send_step::<BackupLease>(&own, BackupStep::Renew { backup, meta_copied: false }, RESPONSE_TIMEOUT);
+                let renewed = send_step::<BackupLease>(
+                    &thread_admin,
+                    BackupStep::Renew { backup, meta_copied: false },
+                    RESPONSE_TIMEOUT,
+                );
                 if let Err(why) = renewed {
-                    *told.lock() = Some(why);
+                    *thread_failure.lock() = Some(why);
                     return;
                 }
             }
         });
         let admin = admin.clone();
-        Ok((Self { admin, backup, failure: over, interrupted, renewing: Some((end, renewing)) }, begun))
+        Ok((Self { admin, backup, failure, interrupted, renewing: Some((end, renewing)) }, begun))
     }
 
     /// Fails if the backup was interrupted or the lease was lost.
@@ -62,10 +65,9 @@ impl Lease {
         if self.interrupted.load(Ordering::Relaxed) {
             return Err("interrupted".to_owned());
         }
-        let over = self.failure.lock().clone();
-        over.map_or(Ok(()), |why| {
-            Err(format!("the broker does not hold the backup any more, and it is removed: {why}"))
-        })
+        let failure = self.failure.lock().clone();
+        failure
+            .map_or(Ok(()), |why| Err(format!("the broker no longer holds the backup, so the copy is removed: {why}")))
     }
 
     /// Reports that `meta.db` is copied, so that the broker may checkpoint it again.
@@ -99,13 +101,12 @@ impl Drop for Lease {
     }
 }
 
-fn send_step<T: DeserializeOwned>(admin: &AdminAccess, step: BackupStep, patience: Duration) -> Result<T, String> {
+fn send_step<T: DeserializeOwned>(admin: &AdminAccess, step: BackupStep, timeout: Duration) -> Result<T, String> {
     let request = AdminRequest { method: "POST", path: &step.path(), operator: Some(&admin.operator) };
-    let AdminResponse { status, body } =
-        call_admin(&admin.port, &request, patience).map_err(AdminError::with_advice)?;
+    let AdminResponse { status, body } = call_admin(&admin.port, &request, timeout).map_err(AdminError::with_advice)?;
     if status != 200 {
         let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
         return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));
     }
-    serde_json::from_str(&body).map_err(|error| format!("the broker's answer is not understood: {error}"))
+    serde_json::from_str(&body).map_err(|error| format!("the broker's response is invalid: {error}"))
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::META;
 use super::copy::describe;
-use crate::store::disk::Disk;
+use crate::store::disk::{Disk, read_file};
 
 pub(super) const NAME: &str = "backup.json";
 /// The version of the format that is written, and the newest that is read.
@@ -37,7 +37,7 @@ pub(super) struct BackupFile {
 }
 
 impl Manifest {
-    pub(super) fn new((release, cluster_id): (String, String), moment_unix_ms: i64, partitions: usize) -> Self {
+    pub(super) fn new(release: String, cluster_id: String, moment_unix_ms: i64, partitions: usize) -> Self {
         Self { format: FORMAT, release, cluster_id, moment_unix_ms, partitions, files: Vec::new() }
     }
 
@@ -46,8 +46,8 @@ impl Manifest {
     }
 
     pub(super) fn timestamp(&self) -> String {
-        let moment = jiff::Timestamp::from_millisecond(self.moment_unix_ms);
-        moment.map_or_else(|_| format!("{} ms", self.moment_unix_ms), |moment| format!("{moment:.0}"))
+        let time = jiff::Timestamp::from_millisecond(self.moment_unix_ms);
+        time.map_or_else(|_| format!("{} ms", self.moment_unix_ms), |time| format!("{time:.0}"))
     }
 
     /// Writes the manifest into the backup and flushes it.
@@ -60,36 +60,29 @@ impl Manifest {
         to.sync_dir(Path::new("")).map_err(failed)
     }
 
-    pub(super) fn read(from: &dyn Disk, shown: &Path) -> Result<Self, String> {
-        let shown = shown.display();
-        let read = || {
-            let file = from.open(Path::new(NAME))?;
-            let mut bytes = vec![0; usize::try_from(file.size()?).unwrap_or(0)];
-            let count = file.read_at(&mut bytes, 0)?;
-            bytes.truncate(count);
-            Ok::<_, std::io::Error>(bytes)
-        };
-        let bytes = read().map_err(|error| {
+    pub(super) fn read(from: &dyn Disk, label: &Path) -> Result<Self, String> {
+        let label = label.display();
+        let bytes = read_file(from, Path::new(NAME), u64::MAX).map_err(|error| {
             if error.kind() == std::io::ErrorKind::NotFound {
-                format!("{shown} has no {NAME}: it is no backup, or one that was never finished")
+                format!("{label} has no {NAME}: it is not a backup, or the backup was never finished")
             } else {
-                format!("{shown}/{NAME} cannot be read: {error}")
+                format!("{label}/{NAME} cannot be read: {error}")
             }
         })?;
         let found: Self =
-            serde_json::from_slice(&bytes).map_err(|error| format!("{shown}/{NAME} is not understood: {error}"))?;
+            serde_json::from_slice(&bytes).map_err(|error| format!("{label}/{NAME} is not understood: {error}"))?;
         if found.format > FORMAT {
             let release = &found.release;
-            return Err(format!("{shown} was made by a newer release: restore it with that one ({release})"));
+            return Err(format!("{label} was made by a newer release: restore it with that one ({release})"));
         }
-        found.check().map_err(|why| format!("{shown}/{NAME} is not what oncelog backup wrote: {why}"))?;
+        found.check().map_err(|why| format!("{label}/{NAME} is not what oncelog backup wrote: {why}"))?;
         Ok(found)
     }
 
     /// Checks that no path leaves the directory and that no file that startup needs is left out.
     fn check(&self) -> Result<(), String> {
         if let Some(file) = self.files.iter().find(|file| !is_plain(&file.path)) {
-            return Err(format!("{:?} is no file of a broker", file.path));
+            return Err(format!("{:?} is not a broker's file", file.path));
         }
         if !self.files.iter().any(|file| file.path == META) {
             return Err(format!("{META} is not among the files"));
@@ -113,12 +106,12 @@ fn is_plain(path: &str) -> bool {
 /// file's name. Linked segments are compared by length only. `label` names the directory in errors.
 ///
 /// Returns `None` if there is no `backup.json`, and fails if it is unreadable or invalid.
-pub fn differences(disk: &dyn Disk, shown: &Path) -> Result<Option<Vec<String>>, String> {
-    let is_there = disk.exists(Path::new(NAME)).map_err(|error| format!("{}/{NAME}: {error}", shown.display()))?;
+pub fn differences(disk: &dyn Disk, label: &Path) -> Result<Option<Vec<String>>, String> {
+    let is_there = disk.exists(Path::new(NAME)).map_err(|error| format!("{}/{NAME}: {error}", label.display()))?;
     if !is_there {
         return Ok(None);
     }
-    let files = Manifest::read(disk, shown)?.files;
+    let files = Manifest::read(disk, label)?.files;
     Ok(Some(files.iter().filter_map(|file| difference(disk, file)).collect()))
 }
 

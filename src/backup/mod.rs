@@ -5,9 +5,9 @@
 //! have left, so ordinary crash recovery opens it. Every `String` error here is a message for the user.
 
 mod copy;
+mod destination;
 mod lease;
 mod manifest;
-mod old;
 mod partition;
 mod restore;
 mod target;
@@ -44,30 +44,30 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub fn backup(target: &Path, admin: &AdminAccess, data_dir: Option<&Path>) -> Result<String, String> {
     let (clock, interrupted) = (Clock::system(), interruptible()?);
     let began = clock.exact();
-    let made = BackupDir::create(target)?;
+    let backup_dir = BackupDir::create(target)?;
     let (lease, begun) = Lease::begin(admin, interrupted)?;
     let root = find_data_dir(&begun, data_dir)?;
-    let whose = (begun.release.clone(), begun.cluster_id.clone());
-    let mut manifest = Manifest::new(whose, begun.moment_unix_ms, begun.partitions.len());
-    manifest.files = copy_meta(&root, &made, &begun, &lease)?;
-    manifest.files.append(&mut copy_kept(&root, &made, &lease)?);
-    let mut said = clock.exact();
+    let mut manifest =
+        Manifest::new(begun.release.clone(), begun.cluster_id.clone(), begun.moment_unix_ms, begun.partitions.len());
+    manifest.files = copy_meta(&root, &backup_dir, &begun, &lease)?;
+    manifest.files.append(&mut copy_kept(&root, &backup_dir, &lease)?);
+    let mut last_progress = clock.exact();
     for (done, files) in begun.partitions.iter().enumerate() {
-        let mut journey = PartitionCopy::new(&root, made.root(), files)?;
-        journey.run(&|| lease.check_active())?;
-        manifest.files.append(&mut journey.copied);
-        if clock.exact().saturating_sub(said) > PROGRESS_INTERVAL {
-            said = clock.exact();
+        let mut partition = PartitionCopy::new(&root, backup_dir.root(), files)?;
+        partition.run(&|| lease.check_active())?;
+        manifest.files.append(&mut partition.copied);
+        if clock.exact().saturating_sub(last_progress) > PROGRESS_INTERVAL {
+            last_progress = clock.exact();
             print_progress(&format!("{done} of {} partitions, {}", begun.partitions.len(), size(manifest.bytes())));
         }
     }
-    let held = lease.end().map_err(|why| format!("the copy is not whole, and is removed: {why}"))?;
-    apply_truncations(&held, &made.disk, &mut manifest)?;
-    made.finish(&manifest)?;
+    let held = lease.end().map_err(|why| format!("the copy is incomplete and is removed: {why}"))?;
+    apply_truncations(&held, &backup_dir.disk, &mut manifest)?;
+    backup_dir.finish(&manifest)?;
     let shared = manifest.files.iter().filter(|file| file.crc32c.is_none()).map(|file| file.bytes).sum();
     Ok(format!(
         "{}: {} partitions and {} as of {}, {} of it shared with the broker's own files; made in {:.1} s, in which the broker \
-         stood still for {:.1} ms\n",
+         paused for {:.1} ms\n",
         target.display(),
         manifest.partitions,
         size(manifest.bytes()),
@@ -80,44 +80,49 @@ pub fn backup(target: &Path, admin: &AdminAccess, data_dir: Option<&Path>) -> Re
 
 /// Returns the path under which this process sees the broker's data directory.
 fn find_data_dir(begun: &BackupStart, data_dir: Option<&Path>) -> Result<PathBuf, String> {
-    let told = PathBuf::from(&begun.data_dir);
-    let is_it = |root: &&Path| {
+    let reported = PathBuf::from(&begun.data_dir);
+    let is_data_dir = |root: &&Path| {
         OsDisk::read_only(root).and_then(|disk| disk.identity()).is_ok_and(|identity| identity == begun.identity)
     };
-    let found = [Some(told.as_path()), data_dir].into_iter().flatten().find(is_it);
+    let found = [Some(reported.as_path()), data_dir].into_iter().flatten().find(is_data_dir);
     found.map(Path::to_path_buf).ok_or_else(|| {
         format!(
             "the broker's data directory, {}, cannot be read from here: run this command where the broker runs, as its user \
              (docker exec, kubectl exec)",
-            told.display()
+            reported.display()
         )
     })
 }
 
 /// Copies `meta.db`, which the broker leaves unchanged meanwhile, and its write-ahead log up to the backup point. The
 /// copy is then accepted, because startup would otherwise refuse it as a file-by-file copy of a running broker.
-fn copy_meta(root: &Path, made: &BackupDir, begun: &BackupStart, lease: &Lease) -> Result<Vec<BackupFile>, String> {
+fn copy_meta(
+    root: &Path,
+    backup_dir: &BackupDir,
+    begun: &BackupStart,
+    lease: &Lease,
+) -> Result<Vec<BackupFile>, String> {
     let from = OsDisk::read_only(root).map_err(|error| format!("{}: {error}", root.display()))?;
     let names = [META, META_WAL].map(Path::new);
     for (name, bytes) in names.into_iter().zip([None, Some(begun.meta_log_bytes)]) {
         if bytes != Some(0) {
-            copy::create_as_private(&root.join(name), &made.root().join(name))?;
-            copy::copy(&from, &made.disk, name, name, bytes, &|| lease.check_active())?;
+            copy::create_as_private(&root.join(name), &backup_dir.root().join(name))?;
+            copy::copy(&from, &backup_dir.disk, name, name, bytes, &|| lease.check_active())?;
         }
     }
     lease.release_meta()?;
-    accept_copy(made.root()).map_err(|error| format!("the copy of {META} cannot be opened: {error}"))?;
-    names.into_iter().filter_map(|name| copy::describe(&made.disk, name).transpose()).collect()
+    accept_copy(backup_dir.root()).map_err(|error| format!("the copy of {META} cannot be opened: {error}"))?;
+    names.into_iter().filter_map(|name| copy::describe(&backup_dir.disk, name).transpose()).collect()
 }
 
 /// Copies the journal entries that were kept for damaged partitions, which change only at startup. The journal itself
 /// is not needed, because a running broker has written its contents to the other files too.
-fn copy_kept(root: &Path, made: &BackupDir, lease: &Lease) -> Result<Vec<BackupFile>, String> {
+fn copy_kept(root: &Path, backup_dir: &BackupDir, lease: &Lease) -> Result<Vec<BackupFile>, String> {
     let failed = |error: io::Error| format!("{}: {error}", root.display());
     let from = OsDisk::read_only(root).map_err(failed)?;
     let names = from.list(Path::new("")).map_err(failed)?;
     let kept = names.iter().filter(|name| is_kept_file(name)).map(Path::new);
-    kept.map(|name| copy::copy(&from, &made.disk, name, name, None, &|| lease.check_active())).collect()
+    kept.map(|name| copy::copy(&from, &backup_dir.disk, name, name, None, &|| lease.check_active())).collect()
 }
 
 /// Repeats the truncations that the broker made during the backup. The bytes after them are newer than the backup
@@ -129,7 +134,7 @@ fn apply_truncations(held: &BackupLease, disk: &dyn Disk, manifest: &mut Manifes
         let Some(file) = manifest.files.iter_mut().find(|file| file.path == path && file.bytes > cut.bytes) else {
             continue;
         };
-        let failed = |error: io::Error| format!("{path} cannot be cut: {error}");
+        let failed = |error: io::Error| format!("{path} cannot be truncated: {error}");
         disk.open(Path::new(&path)).and_then(|copy| copy.truncate(cut.bytes)).map_err(failed)?;
         file.crc32c = copy::describe(disk, Path::new(&path))?.and_then(|cut| cut.crc32c);
         file.bytes = cut.bytes;
@@ -142,7 +147,7 @@ fn interruptible() -> Result<Arc<AtomicBool>, String> {
     let interrupted = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
         signal_hook::flag::register(signal, Arc::clone(&interrupted))
-            .map_err(|error| format!("the system's signals cannot be listened to: {error}"))?;
+            .map_err(|error| format!("cannot install signal handlers: {error}"))?;
     }
     Ok(interrupted)
 }

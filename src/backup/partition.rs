@@ -25,20 +25,21 @@ impl<'a> PartitionCopy<'a> {
     /// Finds the partition under `root`, even if a deletion has renamed it, and creates its directory under `target`.
     pub(super) fn new(root: &Path, target: &Path, files: &'a PartitionFiles) -> Result<Self, String> {
         let dir = &files.dir;
-        let topic = read_topic_id(&files.topic_id).ok_or_else(|| format!("{dir}: {} is no id", files.topic_id))?;
+        let topic =
+            read_topic_id(&files.topic_id).ok_or_else(|| format!("{dir}: {} is not a topic id", files.topic_id))?;
         let condemned = deleted_dir(dir, u128::from_be_bytes(topic.0));
         let from = open_topic_dir(&root.join(dir), topic).or_else(|error| {
             let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
             if is_denied { Err(error) } else { open_topic_dir(&root.join(&condemned), topic) }
         });
         let from = from.map_err(|error| unreadable_message(dir, error.kind()))?;
-        let to = OsDisk::new(&target.join(dir)).map_err(|error| format!("{dir} cannot be made: {error}"))?;
+        let to = OsDisk::new(&target.join(dir)).map_err(|error| format!("{dir} cannot be created: {error}"))?;
         Ok(Self { files, from, to, copied: Vec::new() })
     }
 
     /// Copies all files except producer snapshots that are newer than the backup point. Snapshots are read before the
     /// transaction indexes, so that the indexes hold every aborted transaction below each snapshot.
-    pub(super) fn run(&mut self, goes_on: CancelCheck<'_>) -> Result<(), String> {
+    pub(super) fn run(&mut self, check_active: CancelCheck<'_>) -> Result<(), String> {
         let names = self.from.list(Path::new("")).map_err(|error| format!("{}: {error}", self.files.dir))?;
         let (first, active) = (self.files.first, self.files.active);
         let found: Vec<(i64, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
@@ -46,8 +47,8 @@ impl<'a> PartitionCopy<'a> {
         for offset in of(FileKind::Snapshot).filter(|offset| self.files.end.is_none_or(|end| *offset <= end)) {
             self.copy_small(&file_name(offset, FileKind::Snapshot))?;
         }
-        let witnesses = names.iter().map(String::as_str).filter(|name| name.ends_with(".reached"));
-        for name in [METADATA_FILE, EPOCHS_FILE].into_iter().chain(witnesses) {
+        let proven_ends = names.iter().map(String::as_str).filter(|name| name.ends_with(".reached"));
+        for name in [METADATA_FILE, EPOCHS_FILE].into_iter().chain(proven_ends) {
             self.copy_small(name)?;
         }
         let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();
@@ -56,29 +57,29 @@ impl<'a> PartitionCopy<'a> {
         }
         self.copy_txn_indexes(&segments)?;
         for base in segments {
-            goes_on()?;
+            check_active()?;
             self.copy_small(&file_name(base, FileKind::OffsetIndex))?;
             self.copy_small(&file_name(base, FileKind::TimeIndex))?;
             let name = PathBuf::from(file_name(base, FileKind::Log));
             if base < active {
-                self.link_or_copy(&name, goes_on)?
+                self.link_or_copy(&name, check_active)?
             } else {
-                self.copy_file(&name, Some(self.files.bytes), goes_on)?
+                self.copy_file(&name, Some(self.files.bytes), check_active)?
             }
         }
         Ok(())
     }
 
     fn copy_txn_indexes(&mut self, segments: &BTreeSet<i64>) -> Result<(), String> {
-        let mut lists = TxnIndexCopies::default();
+        let mut indexes = TxnIndexCopies::default();
         for base in segments {
             let name = file_name(*base, FileKind::TransactionIndex);
             if let Some(list) = read(&self.from, Path::new(&name))? {
-                let kept = lists.trim(*base, &list, self.files.end);
+                let kept = indexes.trim(*base, &list, self.files.end);
                 self.put(&name, &kept)?;
             }
         }
-        if lists.is_empty() { Ok(()) } else { self.put(COUNTS_FILE, lists.counts().as_bytes()) }
+        if indexes.is_empty() { Ok(()) } else { self.put(COUNTS_FILE, indexes.counts().as_bytes()) }
     }
 
     /// Copies a file with one read. A missing file is skipped, because opening the log can do without it.
@@ -93,18 +94,18 @@ impl<'a> PartitionCopy<'a> {
     }
 
     /// A closed segment never changes, so a hard link or a reflink is as good as a copy.
-    fn link_or_copy(&mut self, name: &Path, goes_on: CancelCheck<'_>) -> Result<(), String> {
+    fn link_or_copy(&mut self, name: &Path, check_active: CancelCheck<'_>) -> Result<(), String> {
         let shared = self.from.link(name, &self.to, name).or_else(|_| self.from.reflink(name, &self.to, name));
         if shared.is_err() {
-            return self.copy_file(name, None, goes_on);
+            return self.copy_file(name, None, check_active);
         }
         let bytes = self.to.size(name).map_err(|error| format!("{}: {error}", name.display()))?;
         self.record(BackupFile { path: name.display().to_string(), bytes, crc32c: None });
         Ok(())
     }
 
-    fn copy_file(&mut self, name: &Path, bytes: Option<u64>, goes_on: CancelCheck<'_>) -> Result<(), String> {
-        let copied = copy(&self.from, &self.to, name, name, bytes, goes_on)?;
+    fn copy_file(&mut self, name: &Path, bytes: Option<u64>, check_active: CancelCheck<'_>) -> Result<(), String> {
+        let copied = copy(&self.from, &self.to, name, name, bytes, check_active)?;
         self.record(copied);
         Ok(())
     }

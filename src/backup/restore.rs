@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 
 use super::copy::{CHUNK_BYTES, CancelCheck, copy, create_as_private, sync};
+use super::destination::{clear, refuse_backup};
 use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
-use super::old::{clear, refuse_backup};
 use super::{META, META_WAL, interruptible, size};
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::store::dir_lock::DirLock;
@@ -22,7 +22,7 @@ const CRC_START: u64 = 21;
 pub fn refuse_unfinished(data_dir: &Path) -> Result<(), String> {
     if data_dir.join(UNFINISHED_FILE).exists() {
         return Err(format!(
-            "data_dir = {0} holds a part of a backup, for its restore was interrupted: run oncelog restore BACKUP {0} again",
+            "data_dir = {0} holds a part of a backup, because its restore was interrupted: run oncelog restore BACKUP {0} again",
             data_dir.display()
         ));
     }
@@ -46,16 +46,16 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
     let manifest = Manifest::read(&from, backup)?;
     refuse_backup(backup, data_dir)?;
     let stop = || match interrupted.load(std::sync::atomic::Ordering::Relaxed) {
-        true => Err("interrupted: run it again to begin anew".to_owned()),
+        true => Err("interrupted: run the restore again".to_owned()),
         false => Ok(()),
     };
     check(&from, &manifest, old, &stop)?;
-    let shown = data_dir.display();
-    let failed = |error: io::Error| format!("{shown}: {error}");
+    let label = data_dir.display();
+    let failed = |error: io::Error| format!("{label}: {error}");
     let to = OsDisk::new(data_dir).map_err(failed)?;
     let _lock = DirLock::take(data_dir).map_err(|error| {
         if error.kind() == io::ErrorKind::WouldBlock {
-            format!("{shown} is in use by a broker: stop it, and move its data away")
+            format!("{label} is in use by a broker: stop it, and move its data away")
         } else {
             failed(error)
         }
@@ -74,7 +74,7 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
     sync(&to, &manifest.files)?;
     to.remove(Path::new(UNFINISHED_FILE)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
     Ok(format!(
-        "{shown}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. Clients that have \
+        "{label}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. Clients that have \
          run since may have seen more than is there now: docs/backup.md says which to restart.\n",
         manifest.partitions,
         size(manifest.bytes()),
@@ -85,9 +85,9 @@ pub fn restore(backup: &Path, data_dir: &Path, old: OldData) -> Result<String, S
 
 /// Checks the backup before anything is changed, since it may have lost files or a broker may have run on it. Checksums
 /// are verified here only if existing data will be removed. Otherwise the copy verifies them.
-fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, goes_on: CancelCheck<'_>) -> Result<(), String> {
+fn check(from: &dyn Disk, manifest: &Manifest, old: OldData, check_active: CancelCheck<'_>) -> Result<(), String> {
     for file in &manifest.files {
-        goes_on()?;
+        check_active()?;
         if let Some(found) = length_mismatch(from, file) {
             return Err(format!(
                 "{found}: the backup was changed since. If a broker has run on it, stop that broker and copy the directory without \
@@ -112,7 +112,7 @@ fn check_batches(from: &dyn Disk, file: &BackupFile) -> Option<String> {
     }
     match from.open(Path::new(&file.path)).and_then(|log| first_invalid_batch(&*log, file.bytes)) {
         Ok(at) => at.map(|at| {
-            format!("{} has no sound batch at byte {at}, which only a restore without --replace accepts", file.path)
+            format!("{} has no valid batch at byte {at}, which only a restore without --replace accepts", file.path)
         }),
         Err(error) => Some(format!("{} cannot be read: {error}", file.path)),
     }
@@ -161,7 +161,7 @@ fn restore_file(
     to: &OsDisk,
     file: &BackupFile,
     owner: (u32, u32),
-    goes_on: &dyn Fn() -> Result<(), String>,
+    check_active: &dyn Fn() -> Result<(), String>,
 ) -> Result<(), String> {
     let path = Path::new(&file.path);
     let failed = |error: io::Error| format!("{}: {error}", file.path);
@@ -172,7 +172,7 @@ fn restore_file(
             Err(error) => return Err(failed(error)),
         }
     }
-    let copied = copy(from, to, path, path, None, goes_on)?;
+    let copied = copy(from, to, path, path, None, check_active)?;
     if file.crc32c.is_some_and(|crc| copied.crc32c != Some(crc)) {
         return Err(format!("{} is not what was saved: its checksum differs", file.path));
     }

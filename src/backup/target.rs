@@ -29,28 +29,29 @@ enum State {
 impl BackupDir {
     /// Creates `TARGET.partial`, replacing the remains of an interrupted backup.
     pub(super) fn create(path: &Path) -> Result<Self, String> {
-        let shown = path.display();
-        let path = std::path::absolute(path).map_err(|error| format!("{shown}: {error}"))?;
+        let label = path.display();
+        let path = std::path::absolute(path).map_err(|error| format!("{label}: {error}"))?;
         let path: PathBuf = path.components().collect();
-        let failed = |error: io::Error| format!("{shown} cannot be made: {error}");
+        let failed = |error: io::Error| format!("{label} cannot be created: {error}");
         // A directory cannot be renamed over a symbolic link, so the link is resolved.
         let path = match path.canonicalize() {
             Ok(found) => found,
-            Err(_) if path.is_symlink() => return Err(format!("{shown} is a link that leads nowhere")),
+            Err(_) if path.is_symlink() => return Err(format!("{label} is a link that leads nowhere")),
             Err(_) => path,
         };
         match std::fs::read_dir(&path).map(|mut entries| entries.next().is_some()) {
             Ok(_) if is_mounted(&path).map_err(failed)? => {
                 return Err(format!(
-                    "{shown} is where a volume is mounted: name a new directory in it, such as {shown}/1"
+                    "{label} is where a volume is mounted: name a new directory in it, such as {label}/1"
                 ));
             }
-            Ok(true) => return Err(format!("{shown} is not empty: name a directory that does not exist yet")),
+            Ok(true) => return Err(format!("{label} is not empty: name a directory that does not exist yet")),
             Ok(false) => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(failed(error)),
         }
-        let mut name = path.file_name().map(OsString::from).ok_or_else(|| format!("{shown} is no new directory"))?;
+        let mut name =
+            path.file_name().map(OsString::from).ok_or_else(|| format!("{label} does not name a new directory"))?;
         name.push(".partial");
         let partial = path.with_file_name(name);
         clear(&partial)?;
@@ -89,14 +90,14 @@ impl Drop for BackupDir {
 
 /// Removes what an interrupted backup left, and refuses anything else.
 fn clear(partial: &Path) -> Result<(), String> {
-    let shown = partial.display();
-    let failed = |error: io::Error| format!("{shown} is in the way and cannot be removed: {error}");
+    let label = partial.display();
+    let failed = |error: io::Error| format!("{label} is in the way and cannot be removed: {error}");
     match std::fs::read_dir(partial) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(failed(error)),
         Ok(mut entries) => {
             if entries.next().is_some() && !partial.join(UNFINISHED_FILE).exists() {
-                return Err(format!("{shown} is in the way: it is no unfinished backup, so it is left as it is"));
+                return Err(format!("{label} is in the way: it is not an unfinished backup, so it is left as it is"));
             }
             std::fs::remove_dir_all(partial).map_err(failed)
         }

@@ -4,10 +4,10 @@ use super::*;
 use crate::http::backup::CutSegment;
 
 #[test]
-fn what_the_broker_cut_is_cut_in_the_copy() {
+fn the_brokers_truncations_are_repeated_in_the_copy() {
     let root = tempfile::tempdir().unwrap();
     let disk = OsDisk::new(root.path()).unwrap();
-    let mut manifest = Manifest::new(("1".to_owned(), "c".to_owned()), 0, 2);
+    let mut manifest = Manifest::new("1".to_owned(), "c".to_owned(), 0, 2);
     let segment = "00000000000000000007.log";
     for dir in ["t-0", "t-1"] {
         disk.create_dir(Path::new(dir)).unwrap();
@@ -29,7 +29,7 @@ fn what_the_broker_cut_is_cut_in_the_copy() {
 }
 
 #[test]
-fn a_copy_of_a_part_is_that_part_and_no_shorter() {
+fn a_prefix_is_copied_exactly_or_fails() {
     let root = tempfile::tempdir().unwrap();
     let disk = OsDisk::new(root.path()).unwrap();
     let (log, copied) = (Path::new("log"), Path::new("copied"));
@@ -49,7 +49,7 @@ fn a_copy_of_a_part_is_that_part_and_no_shorter() {
 /// Creates a backup of one partition and returns it with the text of its `backup.json`.
 fn saved(root: &Path) -> (OsDisk, String) {
     let disk = OsDisk::new(root).unwrap();
-    let mut manifest = Manifest::new(("1".to_owned(), "c".to_owned()), 0, 1);
+    let mut manifest = Manifest::new("1".to_owned(), "c".to_owned(), 0, 1);
     disk.create_dir(Path::new("t-0")).unwrap();
     for path in [META, "t-0/00000000000000000000.log"] {
         manifest.files.push(copy::write(&disk, Path::new(path), b"content").unwrap());
@@ -89,12 +89,12 @@ fn a_list_of_files_that_no_backup_wrote_is_refused() {
     let (disk, text) = saved(root.path());
     let segment = "t-0/00000000000000000000.log";
     for (old, new, why) in [
-        (segment, "../x", "\"../x\" is no file of a broker"),
-        (segment, "t-0/../x", "is no file of a broker"),
-        (segment, "/x", "is no file of a broker"),
-        (segment, "", "is no file of a broker"),
-        (segment, "t-0//x", "is no file of a broker"),
-        (segment, "t-0/.", "is no file of a broker"),
+        (segment, "../x", "\"../x\" is not a broker's file"),
+        (segment, "t-0/../x", "is not a broker's file"),
+        (segment, "/x", "is not a broker's file"),
+        (segment, "", "is not a broker's file"),
+        (segment, "t-0//x", "is not a broker's file"),
+        (segment, "t-0/.", "is not a broker's file"),
         (META, "meta", "meta.db is not among the files"),
         (segment, "x", "it has files of 0 partitions, and names 1"),
         ("\"partitions\": 1", "\"partitions\": 2", "it has files of 1 partitions, and names 2"),
@@ -108,7 +108,7 @@ fn a_list_of_files_that_no_backup_wrote_is_refused() {
 }
 
 #[test]
-fn a_partition_that_may_not_be_read_is_not_called_lost() {
+fn a_forbidden_partition_is_not_reported_as_missing() {
     for (why, expected) in [
         (io::ErrorKind::PermissionDenied, "a-0: permission denied: run it as the broker's user"),
         (io::ErrorKind::NotFound, "a-0 is not there any more"),

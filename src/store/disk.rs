@@ -128,6 +128,15 @@ pub trait Disk: Send + Sync {
     }
 }
 
+/// Reads a small file into memory, up to `max_bytes`.
+pub fn read_file(disk: &dyn Disk, path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
+    let file = disk.open(path)?;
+    let mut bytes = vec![0; usize::try_from(file.size()?.min(max_bytes)).unwrap_or(0)];
+    let count = file.read_at(&mut bytes, 0)?;
+    bytes.truncate(count);
+    Ok(bytes)
+}
+
 /// Replaces a small file atomically and durably. A crash or an error leaves either the old content or the new.
 pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();

@@ -107,9 +107,9 @@ impl Faults {
     #[must_use]
     pub fn trigger(&self, operation: Operation, path: &Path) -> Option<Fault> {
         if operation != Operation::Read
-            && let Some(asked) = self.recorded.lock().as_mut()
+            && let Some(recorded) = self.recorded.lock().as_mut()
         {
-            asked.push((operation, path.to_path_buf()));
+            recorded.push((operation, path.to_path_buf()));
         }
         let path = path.to_string_lossy();
         for rule in self.rules.lock().iter_mut() {

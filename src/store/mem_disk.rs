@@ -22,8 +22,6 @@
 //! The model has no disk that falsely reports a flush, and sectors change without a write only through `damage`. The
 //! store promises only to detect such faults.
 
-mod capacity;
-mod choice;
 mod power;
 mod tree;
 
@@ -31,13 +29,13 @@ use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
 use crate::store::disk::{Disk, File};
 use crate::store::faults::{Faults, Operation};
-use capacity::Capacity;
-use choice::Choice;
+use power::Choice;
 pub use power::Power;
 use tree::{Node, Tree};
 
@@ -236,6 +234,33 @@ impl Disk for MemDisk {
     }
 }
 
+/// The size of the disk, shared between clones. It is unlimited by default.
+#[derive(Debug, Clone)]
+struct Capacity(Arc<AtomicU64>);
+
+impl Default for Capacity {
+    fn default() -> Self {
+        Self(Arc::new(AtomicU64::new(u64::MAX)))
+    }
+}
+
+impl Capacity {
+    fn set(&self, bytes: u64) {
+        self.0.store(bytes, Ordering::Relaxed);
+    }
+
+    fn bytes(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    fn free(&self, used: impl FnOnce() -> u64) -> u64 {
+        match self.bytes() {
+            u64::MAX => u64::MAX,
+            capacity => capacity.saturating_sub(used()),
+        }
+    }
+}
+
 struct MemFile {
     tree: Arc<Mutex<Tree>>,
     node: usize,
@@ -267,14 +292,14 @@ impl File for MemFile {
         }
         self.faults.write(&self.path, parts, |parts| {
             let mut at = usize::try_from(pos).map_err(|_| io::ErrorKind::FileTooLarge)?;
-            let mut room = self.space_at(at)?;
-            let fits = parts.iter().map(|part| part.len()).sum::<usize>() <= room;
+            let mut space = self.space_at(at)?;
+            let fits = parts.iter().map(|part| part.len()).sum::<usize>() <= space;
             self.with(|file| {
                 for part in parts {
-                    let fits = part.get(..part.len().min(room)).unwrap_or_default();
+                    let fits = part.get(..part.len().min(space)).unwrap_or_default();
                     file.write(fits, at);
                     at = at.saturating_add(part.len());
-                    room = room.saturating_sub(part.len());
+                    space = space.saturating_sub(part.len());
                 }
             })?;
             if fits { Ok(()) } else { Err(io::ErrorKind::StorageFull.into()) }
@@ -344,8 +369,8 @@ impl FileNode {
             self.live.resize(end, 0);
             self.touch(from, end);
         }
-        if let Some(place) = self.live.get_mut(at..end) {
-            place.copy_from_slice(bytes);
+        if let Some(target) = self.live.get_mut(at..end) {
+            target.copy_from_slice(bytes);
         }
         self.touch(at, end);
     }
@@ -387,9 +412,9 @@ impl FileNode {
         }
         for (at, byte) in self.live.iter().enumerate() {
             if before.get(at) != Some(byte)
-                && let Some(place) = self.durable.get_mut(at)
+                && let Some(target) = self.durable.get_mut(at)
             {
-                *place = *byte;
+                *target = *byte;
             }
         }
     }
@@ -434,10 +459,10 @@ impl FileNode {
 fn restore(image: &mut [u8], from: &[u8], sector: usize) {
     let start = sector.saturating_mul(SECTOR_BYTES);
     let end = start.saturating_add(SECTOR_BYTES).min(image.len());
-    let Some(place) = image.get_mut(start..end) else { return };
+    let Some(target) = image.get_mut(start..end) else { return };
     let there = from.get(start..end.min(from.len())).unwrap_or_default();
-    place.fill(0);
-    if let Some(front) = place.get_mut(..there.len()) {
+    target.fill(0);
+    if let Some(front) = target.get_mut(..there.len()) {
         front.copy_from_slice(there);
     }
 }

@@ -9,7 +9,6 @@ pub mod dir_lock;
 pub mod disk;
 pub mod error;
 pub mod faults;
-pub mod flush_queue;
 pub mod journal;
 pub mod log;
 pub mod mem_disk;

@@ -194,8 +194,8 @@ impl Disk for OsDisk {
         Ok(rustix::fs::syncfs(&self.root_fd)?)
     }
 
-    /// Linux reports a failed write-back to `syncfs` since 5.8, and a failure of the file system since 5.17. FUSE and others may
-    /// ignore the call.
+    /// Linux reports a failed write-back to `syncfs` since 5.8, and a failure of the file system since 5.17. FUSE and
+    /// others may ignore the call.
     fn trusts_sync_all(&self) -> bool {
         const EXT4_AND_XFS: [i128; 2] = [0xEF53, 0x5846_5342];
         let system = rustix::system::uname();

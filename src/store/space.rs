@@ -12,10 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::engine::coordinator::rows::{RowKey, Rows};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-use crate::store::meta::CoordinatorStore;
 
 const RESERVE: &str = "reserve.bin";
 
@@ -115,7 +113,7 @@ pub struct SpaceUsage {
 #[derive(Default)]
 struct State {
     free: u64,
-    marks: SpaceThresholds,
+    thresholds: SpaceThresholds,
     reserve: Reserve,
     times_spent: u64,
 }
@@ -128,7 +126,7 @@ pub struct Space {
     /// This lock is never held during I/O, because the readiness probe takes it.
     state: Mutex<State>,
     /// This lock is held while the reserve is deleted or renamed into place.
-    placing: Mutex<()>,
+    reserve_lock: Mutex<()>,
 }
 
 impl Space {
@@ -137,9 +135,9 @@ impl Space {
     pub fn new(disk: Arc<dyn Disk>, limits: SpaceLimits) -> Self {
         let reserve = disk.size(Path::new(RESERVE)).map_or(Reserve::Absent, |bytes| Reserve::Present { bytes });
         let state = Mutex::new(State { reserve, ..State::default() });
-        let space = Self { disk, limits, low: AtomicBool::new(false), state, placing: Mutex::new(()) };
+        let space = Self { disk, limits, low: AtomicBool::new(false), state, reserve_lock: Mutex::new(()) };
         if let Err(error) = space.remove_unfinished() {
-            tracing::warn!(%error, "a half-made {RESERVE} is left behind");
+            tracing::warn!(%error, "an unfinished {RESERVE} could not be removed");
         }
         space
     }
@@ -153,17 +151,17 @@ impl Space {
     /// Measures the disk and updates the level. It may block. An error leaves the level unchanged.
     pub fn measure(&self) -> io::Result<SpaceUsage> {
         let (free, capacity) = (self.disk.free_bytes()?, self.disk.capacity_bytes()?);
-        let marks = self.limits.thresholds(capacity);
+        let thresholds = self.limits.thresholds(capacity);
         let mut state = self.state.lock();
         let before = self.level();
-        let room = match before {
-            SpaceLevel::Ample if free < marks.low => SpaceLevel::Low,
-            SpaceLevel::Low if free >= marks.high => SpaceLevel::Ample,
+        let level = match before {
+            SpaceLevel::Ample if free < thresholds.low => SpaceLevel::Low,
+            SpaceLevel::Low if free >= thresholds.high => SpaceLevel::Ample,
             SpaceLevel::Ample | SpaceLevel::Low => before,
         };
-        (state.free, state.marks) = (free, marks);
-        self.low.store(room == SpaceLevel::Low, Ordering::Relaxed);
-        Ok(SpaceUsage { total: capacity, free, level: room, before, thresholds: marks })
+        (state.free, state.thresholds) = (free, thresholds);
+        self.low.store(level == SpaceLevel::Low, Ordering::Relaxed);
+        Ok(SpaceUsage { total: capacity, free, level, before, thresholds })
     }
 
     /// Whether the data directory was moved, deleted or emptied. Writes still succeed then, but a restart may not find
@@ -182,7 +180,7 @@ impl Space {
     /// Deletes the reserve for a write that found the disk full, and returns whether that freed space. Records are then
     /// refused until the high threshold is reached.
     pub fn spend_reserve(&self) -> Result<bool, StoreError> {
-        let _placing = self.placing.lock();
+        let _reserve_lock = self.reserve_lock.lock();
         match self.state.lock().reserve {
             Reserve::Present { .. } => {}
             Reserve::Absent | Reserve::Spent => return Ok(false),
@@ -215,18 +213,18 @@ impl Space {
         let bytes = {
             let state = self.state.lock();
             let is_there = match state.reserve {
-                Reserve::Present { bytes } => bytes >= state.marks.reserve,
-                Reserve::Absent | Reserve::Spent => state.marks.reserve == 0,
+                Reserve::Present { bytes } => bytes >= state.thresholds.reserve,
+                Reserve::Absent | Reserve::Spent => state.thresholds.reserve == 0,
             };
-            if is_there || state.free < state.marks.renewal_bytes() {
+            if is_there || state.free < state.thresholds.renewal_bytes() {
                 return Ok(ReserveRenewal::NotDue);
             }
-            state.marks.reserve
+            state.thresholds.reserve
         };
         if let Err(error) = self.fill(bytes) {
             return Ok(ReserveRenewal::Failed(self.remove_unfinished().err().unwrap_or(error)));
         }
-        let _placing = self.placing.lock();
+        let _reserve_lock = self.reserve_lock.lock();
         if let Err(error) = self.disk.rename(&unfinished(), Path::new(RESERVE)) {
             return Ok(ReserveRenewal::Failed(self.remove_unfinished().err().unwrap_or(error)));
         }
@@ -264,27 +262,30 @@ impl Space {
     /// The thresholds as of the last measurement.
     #[must_use]
     pub fn thresholds(&self) -> SpaceThresholds {
-        self.state.lock().marks
+        self.state.lock().thresholds
     }
 
     /// Returns the warnings about disk space for the operator.
     #[must_use]
     pub fn alarms(&self) -> Vec<String> {
         let state = self.state.lock();
-        let (free, marks) = (state.free, state.marks);
-        let low = (self.level() == SpaceLevel::Low).then(|| low_space_message(free, &marks));
+        let (free, thresholds) = (state.free, state.thresholds);
+        let low = (self.level() == SpaceLevel::Low).then(|| low_space_message(free, &thresholds));
         let missing = match state.reserve {
             Reserve::Spent => {
                 Some(format!("the disk was full, and the space reserved for commits and aborts ({RESERVE}) was used"))
             }
             // An earlier process used the reserve, or it never fit. With more free space it is about to be created.
-            Reserve::Absent if marks.reserve > 0 && free < marks.renewal_bytes() => {
+            Reserve::Absent if thresholds.reserve > 0 && free < thresholds.renewal_bytes() => {
                 Some(format!("no space is reserved for commits and aborts on a full disk ({RESERVE} is missing)"))
             }
             Reserve::Absent | Reserve::Present { .. } => None,
         };
         let missing = missing.map(|what| {
-            format!("{what}: free some disk space, it is reserved again when {} bytes are free", marks.renewal_bytes())
+            format!(
+                "{what}: free some disk space, it is reserved again when {} bytes are free",
+                thresholds.renewal_bytes()
+            )
         });
         low.into_iter().chain(missing).collect()
     }
@@ -299,79 +300,8 @@ fn unfinished() -> PathBuf {
 pub fn low_space_message(free: u64, SpaceThresholds { low, high, .. }: &SpaceThresholds) -> String {
     format!(
         "{free} bytes free on the disk: below {low} (storage.low_free_bytes) records and new topics are refused, until \
-         {high} (storage.high_free_bytes) are free again: remove files or topics, shorten retention, or set the marks lower"
+         {high} (storage.high_free_bytes) are free again: remove files or topics, shorten retention, or lower these settings"
     )
-}
-
-/// Whether a commit may use the reserve. That is so for rows that can end a transaction, revoke access or delete data.
-/// A client whose offset or topic does not fit can retry.
-fn may_use_reserve(rows: &Rows) -> bool {
-    let must = |key: &RowKey| match key {
-        RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Part(_) => true,
-        // A Deny or a new password revokes access, which has to work on a full disk too.
-        RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
-        RowKey::IdCounters
-        | RowKey::Topic(_)
-        | RowKey::Group(_)
-        | RowKey::Offset(..)
-        | RowKey::Client(_)
-        | RowKey::Pending(..) => false,
-    };
-    rows.unstaged().next().is_some() || rows.changes().any(|(key, row)| row.is_none() || must(key))
-}
-
-/// Returns true while a backup is copying `meta.db`, which must not be checkpointed then.
-pub type IsPinned = Box<dyn Fn() -> bool + Send>;
-
-/// A store that retries a commit on a full disk, first by reusing the write-ahead log and then with the reserve.
-pub struct StoreWithReserve {
-    store: Box<dyn CoordinatorStore>,
-    space: Arc<Space>,
-    kept: IsPinned,
-}
-
-impl StoreWithReserve {
-    #[must_use]
-    pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<Space>, kept: IsPinned) -> Self {
-        Self { store, space, kept }
-    }
-}
-
-impl CoordinatorStore for StoreWithReserve {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
-        let mut stored = self.store.commit(rows);
-        if matches!(stored, Err(StoreError::Full(_))) && !(self.kept)() && self.store.reuse_wal()? {
-            stored = self.store.commit(rows);
-        }
-        match stored {
-            Err(StoreError::Full(_)) if may_use_reserve(rows) && self.space.spend_reserve()? => self.store.commit(rows),
-            stored => stored,
-        }
-    }
-
-    fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
-        self.store.checkpoint_if_due(idle)
-    }
-
-    fn reuse_wal(&mut self) -> Result<bool, StoreError> {
-        self.store.reuse_wal()
-    }
-
-    fn take_redo(&mut self) -> Option<Vec<u8>> {
-        self.store.take_redo()
-    }
-
-    fn written(&self) -> u64 {
-        self.store.written()
-    }
-
-    fn wal_bytes(&self) -> Result<u64, StoreError> {
-        self.store.wal_bytes()
-    }
-
-    fn close(self: Box<Self>) -> Result<(), StoreError> {
-        self.store.close()
-    }
 }
 
 #[cfg(test)]

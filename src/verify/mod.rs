@@ -54,18 +54,18 @@ impl From<StoreError> for VerifyError {
 
 /// Verifies the directory at `root` and writes the report to `out`.
 pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), VerifyError> {
-    let shown = root.display();
+    let label = root.display();
     if let Some(path) = access::denied(root) {
         return Err(VerifyError::Denied(path));
     }
     if !root.join("meta.db").exists() {
-        return Err(VerifyError::Failed(format!("{shown} holds no data of oncelog: there is no meta.db")));
+        return Err(VerifyError::Failed(format!("{label} holds no data of oncelog: there is no meta.db")));
     }
     let _lock = DirLock::take_shared(root).map_err(|error| {
         VerifyError::Failed(if error.kind() == io::ErrorKind::WouldBlock {
-            format!("{shown} is in use by {}: stop it first, or verify a backup", dir_lock::holder(root))
+            format!("{label} is in use by {}: stop it first, or verify a backup", dir_lock::holder(root))
         } else {
-            format!("{shown}: {error}")
+            format!("{label}: {error}")
         })
     })?;
     let clock = Clock::system();
@@ -100,7 +100,7 @@ pub fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<(), Verif
         report.accepted = true;
     }
     out.write_all(if flags.json { report.json()? } else { report.text() }.as_bytes())?;
-    report.verdict(&shown.to_string()).map_err(VerifyError::Failed)
+    report.verdict(&label.to_string()).map_err(VerifyError::Failed)
 }
 
 /// A partition's directory, with its state in `meta.db` and the journal.
@@ -165,25 +165,25 @@ fn read_part(
         let findings = vec![Finding::damage(part.dir.clone(), None, what)];
         Ok(VerifiedLog { findings, ..VerifiedLog::default() })
     };
-    let Some(row) = part.row else { return damaged("meta.db does not know how far this partition had come") };
-    let witness = transactions.reached(part.id).max(part.replayed.end);
+    let Some(row) = part.row else { return damaged("meta.db has no row for this partition") };
+    let proven_end = transactions.reached(part.id).max(part.replayed.end);
     match dir_owner(&**disk, &part.dir)? {
         // A partition has no directory until it is first used.
-        DirOwner::Absent if row.point.is_none() && witness.max(row.log_start) == 0 => {
+        DirOwner::Absent if row.point.is_none() && proven_end.max(row.log_start) == 0 => {
             return Ok(VerifiedLog::default());
         }
         DirOwner::Absent => return damaged("the directory is missing"),
         DirOwner::Topic(topic) if topic != part.topic.id => return damaged("the files are those of another topic"),
         DirOwner::Topic(_) | DirOwner::Unknown => {}
     }
-    let how = LogFacts {
+    let facts = LogFacts {
         point: row.point,
         log_start: row.log_start,
         clean: found.boot.clean,
-        proven_end: witness,
+        proven_end,
         starts: &found.boot.starts,
     };
-    Ok(verify(disk, &part.dir, &how, &mut |bytes| progress.read(bytes))?)
+    Ok(verify(disk, &part.dir, &facts, &mut |bytes| progress.read(bytes))?)
 }
 
 /// Reports the directories that hold records but belong to no partition.
@@ -194,11 +194,11 @@ fn unknown_dirs(
 ) -> Result<Vec<Finding>, StoreError> {
     let known: BTreeSet<&Path> = parts.iter().map(|part| part.dir.as_path()).collect();
     let unknown = dirs_with_records(disk)?.into_iter().map(PathBuf::from).filter(|dir| !known.contains(dir.as_path()));
-    let judge = |dir: PathBuf| match known.is_empty() || is_from_unknown_start(disk, &dir, &found.boot.starts) {
+    let classify = |dir: PathBuf| match known.is_empty() || is_from_unknown_start(disk, &dir, &found.boot.starts) {
         true => Finding::damage(dir, None, "holds records of a topic that meta.db does not know"),
-        false => Finding::unfinished(dir, None, "is left of a deleted topic, and the next start removes it"),
+        false => Finding::unfinished(dir, None, "is left over from a deleted topic, and the next start removes it"),
     };
-    Ok(unknown.map(judge).collect())
+    Ok(unknown.map(classify).collect())
 }
 
 /// Returns the total size of a partition's segments, ignoring errors.

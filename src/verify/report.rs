@@ -13,7 +13,7 @@ const MAX_LISTED: usize = 1_000;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default, Serialize)]
-#[expect(clippy::struct_excessive_bools, reason = "a field of the JSON each")]
+#[expect(clippy::struct_excessive_bools, reason = "each one is a field of the JSON report")]
 pub(super) struct Report {
     pub(super) partitions: usize,
     pub(super) records: u64,
@@ -63,15 +63,15 @@ impl Report {
     pub(super) fn text(&self) -> String {
         let mut text = String::new();
         for FindingView { file, byte, kind, what, .. } in &self.found {
-            let place = byte.map_or_else(|| file.clone(), |byte| format!("{file} at byte {byte}"));
-            text.push_str(&format!("{kind}: {place}: {what}\n"));
+            let location = byte.map_or_else(|| file.clone(), |byte| format!("{file} at byte {byte}"));
+            text.push_str(&format!("{kind}: {location}: {what}\n"));
         }
         if self.is_sound() {
             text.push_str(&format!("{}: all sound\n", self.totals()));
         }
         if self.accepted {
             text.push_str(
-                "The copy is accepted, and a broker may start on it. Whether its files are of one moment cannot be seen in them.\n",
+                "The copy is accepted, and a broker may start on it. The files do not show whether they are from the same point in time.\n",
             );
         }
         text
@@ -108,21 +108,21 @@ impl Report {
 /// Prints the progress of a long run to standard error.
 pub(super) struct Progress<'a> {
     clock: &'a Clock,
-    said: Duration,
+    last_printed: Duration,
     read: u64,
     total: u64,
 }
 
 impl<'a> Progress<'a> {
     pub(super) fn new(clock: &'a Clock, total: u64) -> Self {
-        Self { clock, said: clock.exact(), read: 0, total }
+        Self { clock, last_printed: clock.exact(), read: 0, total }
     }
 
     pub(super) fn read(&mut self, bytes: u64) {
         self.read = self.read.saturating_add(bytes);
         let now = self.clock.exact();
-        if now.saturating_sub(self.said) > PROGRESS_INTERVAL {
-            self.said = now;
+        if now.saturating_sub(self.last_printed) > PROGRESS_INTERVAL {
+            self.last_printed = now;
             // A failure to print progress does not affect the report.
             drop(writeln!(io::stderr(), "{} of {} read", size(self.read), size(self.total)));
         }
@@ -156,9 +156,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_read_at_a_glance() {
-        let shown = [0, 999, 1_000, 1_234_567].map(grouped);
-        assert_eq!(shown, ["0", "999", "1,000", "1,234,567"]);
+    fn numbers_and_sizes_are_formatted() {
+        let numbers = [0, 999, 1_000, 1_234_567].map(grouped);
+        assert_eq!(numbers, ["0", "999", "1,000", "1,234,567"]);
         let sizes = [0, 999, 1_000, 3_249_000_000].map(size);
         assert_eq!(sizes, ["0 bytes", "999 bytes", "1.0 kB", "3.2 GB"]);
     }

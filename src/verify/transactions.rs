@@ -13,7 +13,7 @@ use crate::store::meta::InspectedMeta;
 /// The coordinator's rows, indexed for this check.
 pub(super) struct Transactions<'a> {
     by_producer: BTreeMap<i64, (&'a TransactionalId, &'a Txn)>,
-    owed: Vec<&'a PendingMarkers>,
+    pending: Vec<&'a PendingMarkers>,
     /// The log ends that commit decisions recorded.
     reached: BTreeMap<PartitionId, Offset>,
     /// Whether a crash may have lost a row that was written but not yet durable.
@@ -23,8 +23,10 @@ pub(super) struct Transactions<'a> {
 impl<'a> Transactions<'a> {
     pub(super) fn new(found: &'a InspectedMeta) -> Self {
         let mut reached: BTreeMap<PartitionId, Offset> = BTreeMap::new();
-        let owed: Vec<&PendingMarkers> = found.rows.pending_markers.iter().map(|(_, owed)| owed).collect();
-        for (part, state) in owed.iter().filter(|owed| owed.outcome == Outcome::Commit).flat_map(|owed| &owed.parts) {
+        let pending: Vec<&PendingMarkers> = found.rows.pending_markers.iter().map(|(_, pending)| pending).collect();
+        for (part, state) in
+            pending.iter().filter(|pending| pending.outcome == Outcome::Commit).flat_map(|pending| &pending.parts)
+        {
             if state.sealed_end < Offset::MAX {
                 let end = reached.entry(*part).or_default();
                 *end = (*end).max(state.sealed_end);
@@ -32,7 +34,7 @@ impl<'a> Transactions<'a> {
         }
         Self {
             by_producer: found.rows.txns.iter().map(|(id, txn)| (txn.producer.id, (id, txn))).collect(),
-            owed,
+            pending,
             reached,
             may_lack_rows: !found.boot.clean && found.refused.is_none() && found.journal.is_ok(),
         }
@@ -46,12 +48,12 @@ impl<'a> Transactions<'a> {
     /// Checks a transaction that has no marker in the log of `part`. Returns `None` if the coordinator has it open too.
     pub(super) fn check_open(&self, part: PartitionId, dir: &Path, open: &OpenTransaction) -> Option<Finding> {
         let (producer, first) = (open.producer.id, open.first_offset);
-        let is_owed = |owed: &&PendingMarkers| owed.marker.id == producer && owed.parts.contains_key(&part);
-        if let Some(owed) = self.owed.iter().find(|owed| is_owed(owed)) {
+        let is_pending = |pending: &&PendingMarkers| pending.marker.id == producer && pending.parts.contains_key(&part);
+        if let Some(pending) = self.pending.iter().find(|pending| is_pending(pending)) {
             let what = format!(
                 "the transaction of {:?} from offset {first} on is {}, and the next start writes its marker",
-                owed.id.as_str(),
-                word(owed.outcome)
+                pending.id.as_str(),
+                word(pending.outcome)
             );
             return Some(Finding::unfinished(dir.to_path_buf(), None, what));
         }

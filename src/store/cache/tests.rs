@@ -58,38 +58,38 @@ fn stubborn(cached: &[u8], device: Option<&[u8]>) -> Arc<dyn File> {
 }
 
 #[test]
-fn a_file_system_that_does_not_tell_what_is_in_memory_proves_nothing() {
+fn eviction_is_unconfirmed_without_non_blocking_reads() {
     let mute = |device: Option<&[u8]>| -> Arc<dyn File> {
         Arc::new(Stubborn { cached: vec![1, 2], device: device.map(<[u8]>::to_vec), mute: true })
     };
-    let Eviction::Bypassed(past) = drop_cache(&mute(Some(&[1, 9]))).unwrap() else { panic!("read past it, 3.5") };
+    let Eviction::Bypassed(past) = drop_cache(&mute(Some(&[1, 9]))).unwrap() else { panic!("the cache is bypassed") };
     let mut found = [0; 2];
     assert_eq!((past.read_at(&mut found, 0).unwrap(), found), (2, [1, 9]));
-    assert!(matches!(drop_cache(&mute(None)).unwrap(), Eviction::Cached), "and that is told");
+    assert!(matches!(drop_cache(&mute(None)).unwrap(), Eviction::Cached), "the failed eviction is reported");
 }
 
 #[test]
-fn a_cache_that_stays_is_read_past_or_told() {
+fn a_cache_that_cannot_be_evicted_is_bypassed_or_reported() {
     let mut long = vec![7; 3 * CHUNK_BYTES + 5];
     let same = stubborn(&long, Some(&long));
-    let Eviction::Bypassed(past) = drop_cache(&same).unwrap() else { panic!("read past it, 3.5") };
+    let Eviction::Bypassed(past) = drop_cache(&same).unwrap() else { panic!("the cache is bypassed") };
     assert!(reads_same(&*same, &*past).unwrap());
     let cached = long.clone();
     long[2 * CHUNK_BYTES + 9] = 0;
-    let lies = stubborn(&cached, Some(&long));
-    let Eviction::Bypassed(past) = drop_cache(&lies).unwrap() else { panic!("read past it, 3.5") };
-    assert!(!reads_same(&*lies, &*past).unwrap());
+    let stale = stubborn(&cached, Some(&long));
+    let Eviction::Bypassed(past) = drop_cache(&stale).unwrap() else { panic!("the cache is bypassed") };
+    assert!(!reads_same(&*stale, &*past).unwrap());
     let mut byte = [1];
     assert_eq!((past.read_at(&mut byte, 2 * CHUNK_BYTES as u64 + 9).unwrap(), byte), (1, [0]));
     let short = stubborn(&cached, Some(&cached[..CHUNK_BYTES]));
-    let Eviction::Bypassed(past) = drop_cache(&short).unwrap() else { panic!("read past it, 3.5") };
+    let Eviction::Bypassed(past) = drop_cache(&short).unwrap() else { panic!("the cache is bypassed") };
     assert!(!reads_same(&*short, &*past).unwrap());
     assert!(matches!(drop_cache(&stubborn(&cached, None)).unwrap(), Eviction::Cached));
-    assert!(matches!(drop_cache(&stubborn(&[], None)).unwrap(), Eviction::Dropped), "nothing to be believed");
+    assert!(matches!(drop_cache(&stubborn(&[], None)).unwrap(), Eviction::Dropped), "nothing is cached");
 }
 
 #[test]
-fn the_systems_files_are_dropped_or_read_past_the_cache() {
+fn real_files_are_evicted_or_read_directly() {
     let root = tempfile::tempdir().unwrap();
     let disk = OsDisk::new(root.path()).unwrap();
     let file = disk.create(Path::new("a")).unwrap();

@@ -35,9 +35,9 @@ fn the_lock_names_its_holder_and_no_former_one() {
 }
 
 #[test]
-fn a_command_is_shown_cut_short() {
-    let own = Process::of(std::process::id());
-    assert!(own.command.chars().count() <= COMMAND_CHARS + 1 && !own.command.is_empty(), "{own}");
+fn a_long_command_line_is_truncated() {
+    let process = Process::of(std::process::id());
+    assert!(process.command.chars().count() <= COMMAND_CHARS + 1 && !process.command.is_empty(), "{process}");
     assert_eq!(Process { pid: 7, command: String::new() }.to_string(), "process 7");
     assert_eq!(Process { pid: 7, command: "java kafka.Kafka".to_owned() }.to_string(), "process 7 (java kafka.Kafka)");
 }

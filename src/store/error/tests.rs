@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn errors_are_sorted_by_what_they_are_about_3_5_5() {
+fn errors_are_classified_by_cause_and_operation() {
     let sorted = |error: &StoreError| match error {
         StoreError::Full(_) => 'F',
         StoreError::Busy(_) => 'O',

@@ -9,25 +9,32 @@
 //! where it uses `stored` to read the old journal and `replay` to apply it.
 
 mod format;
-mod halves;
-mod recorded;
 mod replay;
 mod start;
+mod stored;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
+use std::sync::Arc;
 
 pub use format::{BLOCK_BYTES, Entry};
-pub use halves::{Extension, FILES, remove_files};
-pub use recorded::StoredJournal;
 pub use replay::{ReplayedLog, apply_all, is_kept_file};
-pub use start::{JournaledRows, OpenedJournal, start};
+pub use start::{JournaledRows, OpenedJournal, remove_files, start};
+pub use stored::StoredJournal;
 
 use crate::engine::PartitionId;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
+use crate::store::disk::{Disk, File};
 use crate::store::log::{LogPosition, SyncJob};
-use halves::{Halves, Slot};
+use format::{END_BYTES, GroupHeader, HEADER_BYTES};
 
+/// The names of the journal's files in the data directory.
+pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
+/// The size of a new half. It is small to keep startup fast.
+const FIRST_BYTES: usize = if cfg!(simulator) { 4 << 10 } else { 128 << 10 };
+/// A half grows by at most this much with one write.
+const STEP_BYTES: usize = 4 * FIRST_BYTES;
 /// The size limit of an entry. Writing more than this twice costs more than flushing its own file.
 pub const SMALL_BYTES: usize = if cfg!(simulator) { 600 } else { 64 << 10 };
 /// The size limit of the queue. Beyond it, files are flushed directly, so a slow disk cannot exhaust memory.
@@ -184,10 +191,10 @@ impl Journal {
             Some(halves) => Some(halves.next_slot(first_bytes, &mut entries)?),
             None => None,
         };
-        let mut room = slot.as_ref().map_or(usize::MAX, |slot| slot.room);
+        let mut free_bytes = slot.as_ref().map_or(usize::MAX, |slot| slot.free_bytes);
         let (mut flushes_rows, mut forgotten) = (false, Vec::new());
-        while let Some(queued) = self.queue.pop_front_if(|queued| queued.size() <= room) {
-            room -= queued.size();
+        while let Some(queued) = self.queue.pop_front_if(|queued| queued.size() <= free_bytes) {
+            free_bytes -= queued.size();
             self.queued_bytes -= queued.size();
             match queued {
                 Queued::Entry(entry) => entries.push(entry),
@@ -251,6 +258,190 @@ impl Journal {
     pub fn extended(&mut self, written: Option<&Extension>) {
         if let Some(halves) = &mut self.halves {
             halves.extended(written);
+        }
+    }
+}
+
+#[derive(Clone)]
+struct Half {
+    name: &'static str,
+    file: Arc<dyn File>,
+    bytes: usize,
+}
+
+/// The journal's two files. This type decides where the next group goes, when the halves swap, and how they grow.
+///
+/// Groups only overwrite bytes that are already on disk. Such a write needs no free space and no update of the file
+/// system's metadata, which makes it several times faster than an append.
+struct Halves {
+    id: u64,
+    active: Half,
+    other: Half,
+    /// Where the next group begins in the active half.
+    position: usize,
+    /// The number of the active half's first group.
+    first_group: u64,
+    last_group: u64,
+    settled: u64,
+    /// The value of `settled` in the newest header on disk. Replay expects to find every later group.
+    settled_on_disk: u64,
+    unsettled_bytes: u64,
+    /// The log ends that each half repeats at its beginning.
+    ends: BTreeMap<PartitionId, LogPosition>,
+    limit_bytes: usize,
+    /// The size to which the other half should grow.
+    target_bytes: usize,
+    /// The other half grows to this size before it is settled. Otherwise slow flushes would leave it no time to grow.
+    min_bytes: usize,
+    /// The other half is being extended. It is not used meanwhile, because only one of two flushes would see an error.
+    is_extending: bool,
+}
+
+/// The position and header of the next group.
+struct Slot {
+    half: Half,
+    position: usize,
+    header: GroupHeader,
+    /// The number of bytes left for queued entries.
+    free_bytes: usize,
+    /// The group must be written even if it is empty, because its header records that the other half is settled.
+    frees_other_half: bool,
+}
+
+/// Zeros to be added to a half.
+pub struct Extension {
+    half: Half,
+    bytes: usize,
+}
+
+impl Slot {
+    fn write(&self, entries: &[Entry<Vec<u8>>], buffer: &mut Vec<u8>) -> Result<(), StoreError> {
+        self.half.write(format::encode(self.header, entries, buffer), self.position)
+    }
+}
+
+impl Extension {
+    /// Writes the zeros.
+    pub fn write(&self) -> Result<(), StoreError> {
+        let mut buffer = Vec::new();
+        let start = format::align(&mut buffer, self.bytes);
+        buffer.resize(start + self.bytes, 0);
+        self.half.write(buffer.split_at(start).1, self.half.bytes)
+    }
+}
+
+impl Half {
+    fn create(disk: &dyn Disk, name: &'static str) -> Result<Self, StoreError> {
+        let file = disk.create(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
+        let extension = Extension { half: Self { name, file, bytes: 0 }, bytes: FIRST_BYTES };
+        extension.write()?;
+        Ok(Self { bytes: FIRST_BYTES, ..extension.half })
+    }
+
+    /// Only the front of an existing file is relied on: a crash may have left holes where it was growing.
+    fn reuse(disk: &dyn Disk, name: &'static str) -> Result<Self, StoreError> {
+        let file = disk.open(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
+        Ok(Self { name, file, bytes: FIRST_BYTES })
+    }
+
+    fn write(&self, blocks: &[u8], position: usize) -> Result<(), StoreError> {
+        self.file.write_through(blocks, position as u64).map_err(|error| StoreError::from_write(self.name, &error))
+    }
+}
+
+impl Halves {
+    /// Creates both files, or takes over those that have just been replayed without changing them.
+    fn open(disk: &dyn Disk, id: u64, total_bytes: u64, exist: bool) -> Result<Self, StoreError> {
+        let half = if exist { Half::reuse } else { Half::create };
+        let (active, other) = (half(disk, FILES[0])?, half(disk, FILES[1])?);
+        if !exist {
+            disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("data directory", &error))?;
+        }
+        Ok(Self {
+            id,
+            active,
+            other,
+            position: 0,
+            first_group: 1,
+            last_group: 0,
+            settled: 0,
+            settled_on_disk: 0,
+            unsettled_bytes: 0,
+            ends: BTreeMap::new(),
+            limit_bytes: usize::try_from(total_bytes / 2).unwrap_or(usize::MAX) / BLOCK_BYTES * BLOCK_BYTES,
+            target_bytes: 0,
+            min_bytes: 0,
+            is_extending: false,
+        })
+    }
+
+    fn is_other_settled(&self) -> bool {
+        self.settled + 1 >= self.first_group
+    }
+
+    /// Returns the space for content in the active half. The last block is reserved for a header that frees the other
+    /// half.
+    fn free_bytes(&self) -> usize {
+        self.active.bytes.saturating_sub(self.position + HEADER_BYTES + BLOCK_BYTES)
+    }
+
+    /// Finds the slot for a group whose first entry has `bytes`, or returns `None` if the journal is full. If the group
+    /// begins a half, the log ends are added to `entries`.
+    fn next_slot(&mut self, bytes: usize, entries: &mut Vec<Entry<Vec<u8>>>) -> Option<Slot> {
+        if bytes > self.free_bytes() {
+            if !self.is_other_settled() || self.is_extending {
+                return None;
+            }
+            if self.settled_on_disk + 1 < self.first_group {
+                return Some(Slot { frees_other_half: true, ..self.slot(0) });
+            }
+            std::mem::swap(&mut self.active, &mut self.other);
+            (self.position, self.first_group) = (0, self.last_group + 1);
+            self.target_bytes = self.active.bytes.saturating_mul(8).min(self.limit_bytes);
+            self.min_bytes = self.other.bytes.saturating_mul(4);
+            entries.extend(self.ends.iter().map(|(&part, &end)| Entry::Log { part, end, batches: Vec::new() }));
+        }
+        Some(self.slot(self.free_bytes() - format::content_bytes(entries)))
+    }
+
+    fn slot(&self, free_bytes: usize) -> Slot {
+        let header =
+            GroupHeader { id: self.id, number: self.last_group + 1, first: self.first_group, settled: self.settled };
+        Slot { half: self.active.clone(), position: self.position, header, free_bytes, frees_other_half: false }
+    }
+
+    fn written(&mut self, slot: &Slot, entries: &[Entry<Vec<u8>>]) {
+        let bytes = format::group_bytes(format::content_bytes(entries));
+        self.position += bytes;
+        self.unsettled_bytes += bytes as u64;
+        (self.last_group, self.settled_on_disk) = (slot.header.number, slot.header.settled);
+        // The ends take at most a quarter of a half. Markers of further partitions wait for their decision's flush.
+        let max_ends = self.active.bytes.min(self.other.bytes) / 4 / END_BYTES;
+        for entry in entries {
+            if let Entry::Log { part, end, .. } = entry
+                && (self.ends.len() < max_ends || self.ends.contains_key(part))
+            {
+                self.ends.insert(*part, *end);
+            }
+        }
+    }
+
+    fn must_grow(&self) -> bool {
+        self.other.bytes < self.min_bytes.min(self.target_bytes)
+    }
+
+    fn next_extension(&mut self) -> Option<Extension> {
+        let bytes = self.target_bytes.saturating_sub(self.other.bytes).min(STEP_BYTES);
+        // Optional growth stops once the next entry may not fit, because it would block the swap.
+        self.is_extending = bytes > 0 && (self.must_grow() || self.free_bytes() > SMALL_BYTES + END_BYTES);
+        self.is_extending.then(|| Extension { half: self.other.clone(), bytes })
+    }
+
+    fn extended(&mut self, written: Option<&Extension>) {
+        self.is_extending = false;
+        match written {
+            Some(extension) => self.other.bytes += extension.bytes,
+            None => self.target_bytes = 0,
         }
     }
 }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::format::{self, Entry, GroupHeader};
-use super::recorded::StoredJournal;
+use super::stored::StoredJournal;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::{Offset, PartitionId};
 use crate::store::StoreError;
@@ -29,10 +29,10 @@ pub struct ReplayedLog {
 /// and is not an error.
 pub fn apply_all(
     disk: &Arc<dyn Disk>,
-    recorded: &StoredJournal,
+    stored: &StoredJournal,
     rows: &LoadedRows,
 ) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
-    let mut logs = apply(disk, recorded, rows)?;
+    let mut logs = apply(disk, stored, rows)?;
     let names = names(&**disk)?;
     for (part, (name, id)) in names.iter().filter_map(|name| parse_kept_name(name).map(|(part, id)| (part, (name, id))))
     {
@@ -53,13 +53,13 @@ pub fn apply_all(
 
 pub(super) fn replay(
     disk: &Arc<dyn Disk>,
-    recorded: &StoredJournal,
+    stored: &StoredJournal,
     rows: &LoadedRows,
 ) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
-    let (logs, names) = (apply_all(disk, recorded, rows)?, names(&**disk)?);
+    let (logs, names) = (apply_all(disk, stored, rows)?, names(&**disk)?);
     for (part, _) in logs.iter().filter(|(_, log)| log.damage.is_some()) {
         if !names.iter().filter_map(|name| parse_kept_name(name)).any(|(kept, _)| kept == *part) {
-            keep(&**disk, recorded, *part)?;
+            keep(&**disk, stored, *part)?;
         }
     }
     Ok(logs)
@@ -67,13 +67,13 @@ pub(super) fn replay(
 
 fn apply(
     disk: &Arc<dyn Disk>,
-    recorded: &StoredJournal,
+    stored: &StoredJournal,
     rows: &LoadedRows,
 ) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
     let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
     let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
     let mut logs: BTreeMap<PartitionId, (Redo, ReplayedLog)> = BTreeMap::new();
-    recorded.each(&mut |entry| {
+    stored.each(&mut |entry| {
         let Entry::Log { part, end, batches } = entry else { return Ok(()) };
         // A partition's id is never used again, so one without a row has been deleted.
         let Some((row, topic)) = parts.get(&part).and_then(|row| Some((**row, topics.get(&row.topic)?))) else {
@@ -107,8 +107,8 @@ impl ReplayedLog {
 }
 
 /// Copies one partition's entries to a file of their own.
-fn keep(disk: &dyn Disk, recorded: &StoredJournal, kept: PartitionId) -> Result<(), StoreError> {
-    let id = recorded.id();
+fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<(), StoreError> {
+    let id = stored.id();
     let name = format!("journal-{}-{id:x}.kept", kept.0);
     let temporary = PathBuf::from(format!("{name}{TEMPORARY_SUFFIX}"));
     let failed = |error: io::Error| StoreError::from_write(&name, &error);
@@ -122,7 +122,7 @@ fn keep(disk: &dyn Disk, recorded: &StoredJournal, kept: PartitionId) -> Result<
         Ok(())
     };
     let mut entries = Vec::new();
-    recorded.each(&mut |entry| {
+    stored.each(&mut |entry| {
         if let Entry::Log { part, end, batches } = entry
             && part == kept
         {

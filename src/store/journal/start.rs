@@ -1,11 +1,12 @@
 //! Replays the old journal at startup and then opens a new one.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
-use super::halves::{Halves, remove_files};
 use super::replay::{ReplayedLog, replay};
-use super::{Journal, StoredJournal};
+use super::{FILES, Halves, Journal, StoredJournal};
 use crate::engine::PartitionId;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::store::StoreError;
@@ -20,7 +21,7 @@ pub trait JournaledRows {
     /// The id of the journal that was in use when the last process ended.
     fn journal_id(&self) -> Result<Option<u64>, StoreError>;
     /// Applies the commits that the store lacks, and returns all rows.
-    fn catch_up(&mut self, recorded: &StoredJournal) -> Result<LoadedRows, StoreError>;
+    fn catch_up(&mut self, stored: &StoredJournal) -> Result<LoadedRows, StoreError>;
     /// Records durably which journal is in use from now on. This retires the previous one.
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError>;
 }
@@ -60,13 +61,13 @@ fn attempt(
     bytes: u64,
 ) -> Result<OpenedJournal, StoreError> {
     let before = store.journal_id()?;
-    let recorded = before.map(|id| StoredJournal::read(&**disk, id)).transpose()?.unwrap_or_default();
-    let rows = store.catch_up(&recorded)?;
-    let logs = replay(disk, &recorded, &rows)?;
+    let stored = before.map(|id| StoredJournal::read(&**disk, id)).transpose()?.unwrap_or_default();
+    let rows = store.catch_up(&stored)?;
+    let logs = replay(disk, &stored, &rows)?;
     let limit = disk.capacity_bytes().map_or(bytes, |capacity| bytes.min(capacity / DISK_DIVISOR));
     let halves = match (bytes > 0).then(|| Halves::open(&**disk, id, limit, before.is_some())).transpose() {
         Err(StoreError::Full(why)) => {
-            tracing::warn!(why, "no room for the journal: commits are as safe but slower until the next start");
+            tracing::warn!(why, "no disk space for the journal: commits are as safe but slower until the next start");
             None
         }
         halves => halves?,
@@ -79,4 +80,12 @@ fn attempt(
         None => remove_files(&**disk)?,
     }
     Ok(OpenedJournal { journal: Journal { halves, ..Journal::default() }, rows, logs })
+}
+
+/// Removes the journal's files. `meta.db` must already record durably that no journal is in use.
+pub fn remove_files(disk: &dyn Disk) -> Result<(), StoreError> {
+    FILES.into_iter().try_for_each(|name| match disk.remove(Path::new(name)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StoreError::from_write(name, &error)),
+        Ok(()) | Err(_) => Ok(()),
+    })
 }

@@ -1,11 +1,6 @@
 //! The journal's files and queue on the simulated disk.
 
-use std::path::Path;
-
-use super::format::{END_BYTES, GroupHeader, HEADER_BYTES};
-use super::halves::FIRST_BYTES;
 use super::*;
-use crate::store::disk::Disk;
 use crate::store::mem_disk::{MemDisk, PowerCut, SECTOR_BYTES};
 
 const ID: u64 = 7;
@@ -115,8 +110,8 @@ fn a_damaged_earlier_group_is_refused_with_file_and_byte() {
             let disk =
                 fixture.damaged(FILES[group / per_half], |file| file[group % per_half * BLOCK_BYTES + byte] ^= 1);
             let (why, next) = (refusal(&disk), group + 1);
-            let place = format!("{} at byte {}: group {next},", FILES[next / per_half], next % per_half * BLOCK_BYTES);
-            assert!(why.starts_with(&place), "{place} {why}");
+            let prefix = format!("{} at byte {}: group {next},", FILES[next / per_half], next % per_half * BLOCK_BYTES);
+            assert!(why.starts_with(&prefix), "{prefix} {why}");
         }
     }
 }
@@ -161,11 +156,11 @@ fn a_full_journal_stalls_until_it_is_settled() {
 }
 
 #[test]
-fn halves_grow_to_the_limit_and_work_on_if_they_cannot() {
-    for (has_room, times) in [(true, 6), (false, 1)] {
+fn halves_grow_to_the_limit_and_still_work_if_they_cannot() {
+    for (has_space, times) in [(true, 6), (false, 1)] {
         let mut fixture = Fixture::new(6);
         assert!(fixture.journal.next_extension().is_none(), "an idle journal stays small");
-        if !has_room {
+        if !has_space {
             fixture.disk.set_capacity(fixture.disk.used_bytes());
         }
         for n in 0..80 {
@@ -194,7 +189,7 @@ fn a_half_is_not_used_while_it_grows() {
 }
 
 #[test]
-fn with_too_many_partitions_it_knows_exactly_the_ends_that_a_start_finds() {
+fn tracked_ends_match_replay_even_with_too_many_partitions() {
     let mut fixture = Fixture::new(1);
     let parts: Vec<PartitionId> = (0..).map(PartitionId).take(FIRST_BYTES / END_BYTES).collect();
     for part in &parts {

@@ -8,11 +8,13 @@ use std::sync::Arc;
 use crate::engine::batch::{Header, Pieces};
 use crate::engine::log::scan::{Expected, check_header};
 use crate::engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
+use crate::engine::partition::Aborted;
 use crate::engine::{Offset, batch};
+use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
-use crate::store::log::segment::{Segment, path_text};
+use crate::store::log::segment::{LogDir, Segment, path_text};
 use crate::store::log::window::as_u64;
-use crate::store::log::{FileState, Log};
+use crate::store::log::{FileState, Log, LogPosition};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
@@ -23,13 +25,20 @@ pub struct Appended {
     pub rolled: bool,
 }
 
+/// The flush of everything written since the previous job. Any thread can run it.
+pub struct SyncJob {
+    segment: Arc<Segment>,
+    dir: Option<LogDir>,
+    end: LogPosition,
+}
+
 /// Batches that go into one segment with one write.
 struct SegmentWrite {
     /// The base offset of the new segment, or `None` if the batches continue the current one.
     starts: Option<Offset>,
     batches: Range<usize>,
     position: u64,
-    growth: SegmentStats,
+    stats: SegmentStats,
     offsets: Vec<OffsetEntry>,
     times: Vec<TimeEntry>,
 }
@@ -48,34 +57,77 @@ impl Log {
     /// A failed append is rolled back, and the error is `Broken` if that fails too. It is `Damaged` if the batches do
     /// not continue the log.
     pub fn append<B: Pieces>(&mut self, batches: &[B], now_ms: i64) -> Result<Appended, StoreError> {
-        let growth = self.growth(now_ms)?;
-        let plan = self.plan(growth, batches, now_ms)?;
-        let mut fresh = Vec::new();
+        let stats = self.stats(now_ms)?;
+        let plan = self.plan(stats, batches, now_ms)?;
+        let mut created = Vec::new();
         for run in &plan.runs {
-            if let Err(error) = self.write_run(run, batches, &mut fresh) {
-                self.undo(&fresh, growth.bytes)?;
+            if let Err(error) = self.write_run(run, batches, &mut created) {
+                self.undo(&created, stats.bytes)?;
                 return Err(error);
             }
         }
-        Ok(self.commit(plan, fresh))
+        Ok(self.commit(plan, created))
     }
 
     /// Whether `bytes` that end with this batch can be appended without reading, creating or flushing a file.
     #[must_use]
     pub fn can_append_inline(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
-        self.growth.is_some_and(|growth| match last {
+        self.stats.is_some_and(|stats| match last {
             Some(last) => {
-                !growth.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
+                !stats.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
             }
-            None => growth.bytes.saturating_add(bytes) <= u64::from(self.settings.segment_bytes),
+            None => stats.bytes.saturating_add(bytes) <= u64::from(self.settings.segment_bytes),
         })
     }
 
-    fn plan<B: Pieces>(&self, growth: SegmentStats, batches: &[B], now_ms: i64) -> Result<AppendPlan, StoreError> {
+    /// Adds an aborted transaction to the index of the segment that holds its marker (T-505). Readers see it at once.
+    /// Call this in marker order, and before a last stable offset beyond the marker is published.
+    pub fn record_aborted(&mut self, aborted: Aborted) {
+        let segments = self.shared.segments();
+        let holder = segments.iter().rev().find(|segment| segment.base <= aborted.last_offset);
+        if let Some(segment) = holder.or(segments.first()) {
+            segment.aborted.push(aborted);
+            self.aborted_counts = FileState::Changed;
+        }
+    }
+
+    /// Returns a job for the bytes that no earlier job covers. It never includes sealed segments, because a roll
+    /// flushes them.
+    pub fn take_unsynced(&mut self) -> Option<SyncJob> {
+        let taken = self.syncing.back().map_or(self.synced.offset, |position| position.offset);
+        if taken == self.next_offset && self.dir == FileState::Durable {
+            return None;
+        }
+        self.syncing.push_back(self.end_position());
+        let dir = match self.dir {
+            FileState::Changed => Some(self.shared.location.clone()),
+            FileState::Durable => None,
+        };
+        self.dir = FileState::Durable;
+        Some(SyncJob { segment: Arc::clone(&self.active), dir, end: self.end_position() })
+    }
+
+    /// Flushes the active segment, parts of which may be durable only in the journal.
+    pub fn sync_active(&self) -> Result<(), StoreError> {
+        self.active.sync()
+    }
+
+    /// Records that all jobs up to `end` are durable, in their segment or in the journal.
+    pub fn record_synced(&mut self, end: Offset) {
+        while let Some(position) = self.syncing.pop_front_if(|position| position.offset <= end) {
+            self.synced = position;
+        }
+    }
+
+    pub(super) fn end_position(&self) -> LogPosition {
+        LogPosition { base: self.active.base, pos: self.active.bytes(), offset: self.next_offset }
+    }
+
+    fn plan<B: Pieces>(&self, stats: SegmentStats, batches: &[B], now_ms: i64) -> Result<AppendPlan, StoreError> {
         let epoch = self.leader_epoch().unwrap_or(0);
         let mut expected = Expected { next_offset: self.next_offset, leader_epoch: epoch };
         let mut plan = AppendPlan { runs: Vec::new(), headers: Vec::with_capacity(batches.len()) };
-        let mut run = SegmentWrite::at(growth, None, 0);
+        let mut run = SegmentWrite::at(stats, None, 0);
         for (at, batch) in batches.iter().enumerate() {
             let [head, rest] = batch.pieces();
             let length = head.len().saturating_add(rest.len());
@@ -85,7 +137,7 @@ impl Log {
             if size != length {
                 return Err(self.invalid_append("more than one batch in a piece"));
             }
-            if run.growth.must_roll(&header, as_u64(size), &self.settings, now_ms) {
+            if run.stats.must_roll(&header, as_u64(size), &self.settings, now_ms) {
                 plan.runs.push(run);
                 run = SegmentWrite::at(SegmentStats::empty(header.base_offset, now_ms), Some(header.base_offset), at);
             }
@@ -101,15 +153,15 @@ impl Log {
         &self,
         run: &SegmentWrite,
         batches: &[B],
-        fresh: &mut Vec<Arc<Segment>>,
+        created: &mut Vec<Arc<Segment>>,
     ) -> Result<(), StoreError> {
         if let Some(base) = run.starts {
-            fresh.last().unwrap_or(&self.active).sync()?;
+            created.last().unwrap_or(&self.active).sync()?;
             // The old segment's directory entry must be durable too, because a gap between segments counts as damage.
-            self.shared.place.sync_dir()?;
-            fresh.push(Arc::new(Segment::create(&self.shared.place, base)?));
+            self.shared.location.sync_dir()?;
+            created.push(Arc::new(Segment::create(&self.shared.location, base)?));
         }
-        let segment = fresh.last().unwrap_or(&self.active);
+        let segment = created.last().unwrap_or(&self.active);
         let pieces = batches.get(run.batches.clone()).unwrap_or_default();
         let slices: Vec<IoSlice<'_>> = pieces.iter().flat_map(Pieces::pieces).map(IoSlice::new).collect();
         segment
@@ -120,37 +172,37 @@ impl Log {
 
     /// Rolls back a failed append. New segments are removed durably before the old one is truncated. Otherwise a crash
     /// could bring one back, and the gap before it would count as damage.
-    fn undo(&self, fresh: &[Arc<Segment>], bytes: u64) -> Result<(), StoreError> {
-        for segment in fresh.iter().rev() {
-            segment.remove().map_err(|error| StoreError::Broken(format!("taking back an append: {error}")))?;
+    fn undo(&self, created: &[Arc<Segment>], bytes: u64) -> Result<(), StoreError> {
+        for segment in created.iter().rev() {
+            segment.remove().map_err(|error| StoreError::Broken(format!("rolling back an append: {error}")))?;
         }
-        if !fresh.is_empty() {
-            self.shared.place.sync_dir()?;
+        if !created.is_empty() {
+            self.shared.location.sync_dir()?;
         }
         let path = path_text(&self.active.path());
         self.active
             .file()?
             .truncate(bytes)
-            .map_err(|error| StoreError::Broken(format!("taking back an append: {path}: {error}")))
+            .map_err(|error| StoreError::Broken(format!("rolling back an append: {path}: {error}")))
     }
 
     /// Updates the state in memory after all writes have succeeded.
-    fn commit(&mut self, plan: AppendPlan, fresh: Vec<Arc<Segment>>) -> Appended {
+    fn commit(&mut self, plan: AppendPlan, created: Vec<Arc<Segment>>) -> Appended {
         let before = self.shared.segments();
-        let rolled = !fresh.is_empty();
+        let rolled = !created.is_empty();
         if rolled {
-            let list: Vec<_> = before.iter().cloned().chain(fresh.iter().cloned()).collect();
+            let list: Vec<_> = before.iter().cloned().chain(created.iter().cloned()).collect();
             self.dir = FileState::Changed;
             *self.shared.segments.write() = Arc::new(list);
         }
-        let mut fresh = fresh.into_iter();
+        let mut created = created.into_iter();
         let mut written = 0_u64;
         for run in plan.runs {
             if run.starts.is_some() {
                 self.seal();
-                self.active = fresh.next().unwrap_or_else(|| Arc::clone(&self.active));
+                self.active = created.next().unwrap_or_else(|| Arc::clone(&self.active));
             }
-            written = written.saturating_add(run.growth.bytes.saturating_sub(run.position));
+            written = written.saturating_add(run.stats.bytes.saturating_sub(run.position));
             self.grow(run);
         }
         {
@@ -169,44 +221,44 @@ impl Log {
     fn grow(&mut self, run: SegmentWrite) {
         run.offsets.into_iter().for_each(|entry| self.active.offsets.push(entry));
         run.times.into_iter().for_each(|entry| self.active.times.push(entry));
-        self.active.set_largest(run.growth.largest);
-        self.active.set_bytes(run.growth.bytes);
-        self.growth = Some(run.growth);
+        self.active.set_largest(run.stats.largest);
+        self.active.set_bytes(run.stats.bytes);
+        self.stats = Some(run.stats);
     }
 
     /// Adds the closing entry to the active segment's time index. This must precede a roll and the checkpoint of a
     /// clean shutdown, because the largest timestamp is then read from the index alone. Appends may continue.
     pub fn seal(&mut self) {
-        let Some(growth) = self.growth else { return };
-        let closing = growth.closing_entry();
+        let Some(stats) = self.stats else { return };
+        let closing = stats.closing_entry();
         if let Some(entry) = closing {
             self.active.times.push(entry);
         }
-        self.growth = Some(growth.with_time(closing));
+        self.stats = Some(stats.with_time(closing));
     }
 
     /// Returns the active segment's size and index state. After a clean shutdown, the first call reads it from the
     /// files.
-    fn growth(&mut self, now_ms: i64) -> Result<SegmentStats, StoreError> {
-        if let Some(growth) = self.growth {
-            return Ok(growth);
+    fn stats(&mut self, now_ms: i64) -> Result<SegmentStats, StoreError> {
+        if let Some(stats) = self.stats {
+            return Ok(stats);
         }
         let segment = &self.active;
-        let mut growth = SegmentStats::empty(segment.base, now_ms);
-        growth.bytes = segment.bytes();
-        if growth.bytes > 0 {
-            let mut window = segment.window(growth.bytes, batch::HEADER_BYTES)?;
+        let mut stats = SegmentStats::empty(segment.base, now_ms);
+        stats.bytes = segment.bytes();
+        if stats.bytes > 0 {
+            let mut window = segment.window(stats.bytes, batch::HEADER_BYTES)?;
             if let super::window::Walked::Batch(header, _) = window.walk(0)? {
-                growth.first_timestamp = Some(header.max_timestamp).filter(|timestamp| *timestamp >= 0);
+                stats.first_timestamp = Some(header.max_timestamp).filter(|timestamp| *timestamp >= 0);
             }
-            growth.largest = segment.largest()?;
-            growth.offset_entries = segment.offsets.last(segment.disk())?.0;
+            stats.largest = segment.largest()?;
+            stats.offset_entries = segment.offsets.last(segment.disk())?.0;
             let (entries, last) = segment.times.last(segment.disk())?;
-            growth.time_entries = entries;
-            growth.last_time = last.map(|entry| entry.timestamp);
+            stats.time_entries = entries;
+            stats.last_time = last.map(|entry| entry.timestamp);
         }
-        self.growth = Some(growth);
-        Ok(growth)
+        self.stats = Some(stats);
+        Ok(stats)
     }
 
     fn invalid_append(&self, why: &str) -> StoreError {
@@ -214,14 +266,51 @@ impl Log {
     }
 }
 
+impl SyncJob {
+    /// Flushes the segment, and the directory if needed. A flush of the whole file system can replace this call. A
+    /// failure is `Broken` and must never be retried.
+    pub fn run(&self) -> Result<(), StoreError> {
+        // A closed segment is already durable, and retention may have removed it since.
+        if self.segment.is_open() {
+            self.segment.sync()?;
+        }
+        self.dir.as_ref().filter(|_| !is_in(Bug::HalfReusedBeforeNames)).map_or(Ok(()), LogDir::sync_dir)
+    }
+
+    /// The offset below which the log is durable when this job is done.
+    #[must_use]
+    pub fn end(&self) -> Offset {
+        self.end.offset
+    }
+
+    /// The job's end as a position in the files.
+    #[must_use]
+    pub fn position(&self) -> LogPosition {
+        self.end
+    }
+
+    /// Whether the directory must be flushed too.
+    #[must_use]
+    pub fn has_new_segment(&self) -> bool {
+        self.dir.is_some()
+    }
+
+    /// Combines this job with the next one of the same log. If their segments differ, the roll has flushed the older
+    /// one.
+    #[must_use]
+    pub fn merge(self, later: Self) -> Self {
+        Self { dir: later.dir.or(self.dir), ..later }
+    }
+}
+
 impl SegmentWrite {
-    fn at(growth: SegmentStats, starts: Option<Offset>, first: usize) -> Self {
-        Self { starts, batches: first..first, position: growth.bytes, growth, offsets: Vec::new(), times: Vec::new() }
+    fn at(stats: SegmentStats, starts: Option<Offset>, first: usize) -> Self {
+        Self { starts, batches: first..first, position: stats.bytes, stats, offsets: Vec::new(), times: Vec::new() }
     }
 
     fn add(&mut self, header: &Header, size: usize, settings: &SegmentSettings) {
-        let (growth, offset, time) = self.growth.with(header, as_u64(size), settings.index_interval_bytes);
-        self.growth = growth;
+        let (stats, offset, time) = self.stats.with(header, as_u64(size), settings.index_interval_bytes);
+        self.stats = stats;
         self.offsets.extend(offset);
         self.times.extend(time);
         self.batches.end += 1;

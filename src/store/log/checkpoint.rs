@@ -27,13 +27,13 @@ impl Log {
         self.flush_indexes(at)?;
         self.write_counts()?;
         if self.epochs_file == FileState::Changed {
-            write_epochs(&self.shared.place, &self.shared.epochs.read().to_text())?;
+            write_epochs(&self.shared.location, &self.shared.epochs.read().to_text())?;
             self.epochs_file = FileState::Durable;
         }
-        let place = &self.shared.place;
-        replace(place, &crate::engine::log::segments::file_name(at, FileKind::Snapshot), snapshot)?;
+        let location = &self.shared.location;
+        replace(location, &crate::engine::log::segments::file_name(at, FileKind::Snapshot), snapshot)?;
         if self.snapshots == KeepSnapshots::Newest {
-            remove_old_snapshots(place)?;
+            remove_old_snapshots(location)?;
         }
         self.unverified_bytes = self.unsynced_bytes();
         Ok(Some(RecoveryPoint {
@@ -80,7 +80,7 @@ impl Log {
                 new_names |= segment.aborted.flush(disk, &|entry| entry.last_offset < at)?;
             }
         }
-        if new_names { self.shared.place.sync_dir() } else { Ok(()) }
+        if new_names { self.shared.location.sync_dir() } else { Ok(()) }
     }
 
     fn unsynced_bytes(&self) -> u64 {
@@ -90,21 +90,22 @@ impl Log {
     }
 }
 
-pub(super) fn write_epochs(place: &LogDir, text: &str) -> Result<(), StoreError> {
-    replace(place, EPOCHS_FILE, text.as_bytes())
+pub(super) fn write_epochs(location: &LogDir, text: &str) -> Result<(), StoreError> {
+    replace(location, EPOCHS_FILE, text.as_bytes())
 }
 
-pub(super) fn replace(place: &LogDir, name: &str, content: &[u8]) -> Result<(), StoreError> {
-    let path = place.dir.join(name);
-    replace_file(&*place.disk, &path, content).map_err(|error| match error {
+pub(super) fn replace(location: &LogDir, name: &str, content: &[u8]) -> Result<(), StoreError> {
+    let path = location.dir.join(name);
+    replace_file(&*location.disk, &path, content).map_err(|error| match error {
         ReplaceError::Write(error) => StoreError::from_write(&path_text(&path), &error),
         ReplaceError::Sync(error) => StoreError::from_sync(&path_text(&path), &error),
     })
 }
 
 /// Returns the offsets of the stored snapshots, newest first.
-pub(super) fn snapshots(place: &LogDir) -> Result<Vec<Offset>, StoreError> {
-    let names = place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&path_text(&place.dir), &error))?;
+pub(super) fn snapshots(location: &LogDir) -> Result<Vec<Offset>, StoreError> {
+    let names =
+        location.disk.list(&location.dir).map_err(|error| StoreError::from_read(&path_text(&location.dir), &error))?;
     let mut offsets: Vec<Offset> = names
         .iter()
         .filter_map(|name| parse_file_name(name))
@@ -115,9 +116,9 @@ pub(super) fn snapshots(place: &LogDir) -> Result<Vec<Offset>, StoreError> {
     Ok(offsets)
 }
 
-fn remove_old_snapshots(place: &LogDir) -> Result<(), StoreError> {
-    for offset in snapshots(place)?.into_iter().skip(KEPT_SNAPSHOTS) {
-        remove_if_there(&*place.disk, &place.path(offset, FileKind::Snapshot))?;
+fn remove_old_snapshots(location: &LogDir) -> Result<(), StoreError> {
+    for offset in snapshots(location)?.into_iter().skip(KEPT_SNAPSHOTS) {
+        remove_if_there(&*location.disk, &location.path(offset, FileKind::Snapshot))?;
     }
     Ok(())
 }

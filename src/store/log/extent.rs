@@ -54,35 +54,35 @@ impl From<ReadOutcome> for Selection {
 
 impl LogReader {
     /// Works like [`read`](Self::read), but leaves a long run of batches in its file if the run is in the page cache.
-    pub fn select(&self, wish: &LogRead) -> Result<Selection, StoreError> {
-        self.at_first_batch(wish, |segment, pos| {
-            match self.extent(segment, pos, wish).inspect_err(|error| self.record_failure(error))? {
+    pub fn select(&self, request: &LogRead) -> Result<Selection, StoreError> {
+        self.at_first_batch(request, |segment, pos| {
+            match self.extent(segment, pos, request).inspect_err(|error| self.record_failure(error))? {
                 Some(selection) => Ok(selection),
-                None => self.read_from(segment, pos, wish).map(Selection::Read),
+                None => self.read_from(segment, pos, request).map(Selection::Read),
             }
         })
     }
 
     /// `None` leaves the batches to an ordinary read, which is also the one that reports damage.
-    fn extent(&self, segment: &Arc<Segment>, pos: u64, wish: &LogRead) -> Result<Option<Selection>, StoreError> {
+    fn extent(&self, segment: &Arc<Segment>, pos: u64, request: &LogRead) -> Result<Option<Selection>, StoreError> {
         let least_end = pos.saturating_add(as_u64(MIN_EXTENT_BYTES));
-        if wish.max_bytes < MIN_EXTENT_BYTES
+        if request.max_bytes < MIN_EXTENT_BYTES
             || segment.bytes() < least_end
-            || self.end_of_limit(segment, wish)? < least_end
+            || self.end_of_limit(segment, request)? < least_end
         {
             return Ok(None);
         }
         if self.shared.hints.lock().must_copy(segment.base, pos) {
             return Ok(None);
         }
-        let Handle::File(file) = segment.handle(wish.mode)? else { return Ok(None) };
+        let Handle::File(file) = segment.handle(request.mode)? else { return Ok(None) };
         let mut window =
-            Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).how(ReadMode::NoWait);
+            Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).mode(ReadMode::NoWait);
         let cold = || {
             self.shared.hints.lock().cold = (segment.base, pos..pos.saturating_add(COLD_BYTES).min(segment.bytes()));
             Ok(None)
         };
-        let Some((bytes, next_offset)) = whole_batches(&mut window, pos, wish)? else {
+        let Some((bytes, next_offset)) = whole_batches(&mut window, pos, request)? else {
             return cold();
         };
         if bytes < MIN_EXTENT_BYTES {
@@ -108,8 +108,8 @@ impl LogReader {
 
 /// Returns the length of the valid batches from `start` that fit the request, and the offset after them. Returns `None`
 /// if a header is not cached.
-fn whole_batches(window: &mut Window, start: u64, wish: &LogRead) -> Result<Option<(usize, Offset)>, StoreError> {
-    let (mut bytes, mut next_offset, mut small_bytes) = (0_usize, wish.from, 0_usize);
+fn whole_batches(window: &mut Window, start: u64, request: &LogRead) -> Result<Option<(usize, Offset)>, StoreError> {
+    let (mut bytes, mut next_offset, mut small_bytes) = (0_usize, request.from, 0_usize);
     loop {
         let pos = start.saturating_add(as_u64(bytes));
         window.set_capacity(small_bytes.saturating_mul(2).clamp(NARROW_BYTES, WIDE_BYTES));
@@ -118,8 +118,8 @@ fn whole_batches(window: &mut Window, start: u64, wish: &LogRead) -> Result<Opti
             Walked::End | Walked::Flawed(_) => break,
             Walked::WouldBlock => return Ok(None),
         };
-        let fits = bytes.saturating_add(size) <= wish.max_bytes || (bytes == 0 && wish.at_least_one);
-        if !fits || header.last_offset() >= wish.limit {
+        let fits = bytes.saturating_add(size) <= request.max_bytes || (bytes == 0 && request.at_least_one);
+        if !fits || header.last_offset() >= request.limit {
             break;
         }
         small_bytes = if size < SKIPPED_BYTES { small_bytes.saturating_add(size) } else { 0 };
@@ -136,15 +136,15 @@ impl Extent {
 
     /// Reads up to `most` bytes after skipping `skip`. The result is empty only if a non-blocking read finds nothing
     /// cached. Fails with `Damaged` if the file is unreadable or has shrunk.
-    pub fn read(&self, skip: usize, most: usize, how: ReadMode) -> Result<Vec<u8>, StoreError> {
+    pub fn read(&self, skip: usize, most: usize, mode: ReadMode) -> Result<Vec<u8>, StoreError> {
         let pos = self.pos.saturating_add(as_u64(skip));
         let mut bytes = vec![0; self.bytes.saturating_sub(skip).min(most)];
-        let read = match how {
+        let read = match mode {
             ReadMode::Block => self.file.read_at(&mut bytes, pos),
             ReadMode::NoWait => self.file.read_at_nowait(&mut bytes, pos).map(Option::unwrap_or_default),
         };
         let error = match read {
-            Ok(0) if how == ReadMode::Block => self.segment.damaged(pos, "the file ends within a batch"),
+            Ok(0) if mode == ReadMode::Block => self.segment.damaged(pos, "the file ends within a batch"),
             Ok(read) => {
                 bytes.truncate(read);
                 return Ok(bytes);

@@ -5,27 +5,25 @@
 //! After an unclean shutdown, only the bytes after that point are verified. A segment is *sealed* once it has a
 //! successor, which is unrelated to the seal of a transaction.
 
-mod aborts;
 mod append;
 mod checkpoint;
-mod ends;
-mod entries;
+mod continuity;
+mod directory;
 mod extent;
-mod leftovers;
+mod index_file;
 mod open;
 mod reader;
 mod recover;
 mod redo;
 mod replay;
-mod retain;
+mod retention;
 mod salvage;
 mod segment;
 mod span;
-mod sync;
-mod times;
+mod timestamps;
+mod txn_indexes;
 mod verify;
 mod window;
-mod witness;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -34,27 +32,23 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::engine::Offset;
 use crate::engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
-use crate::engine::partition::Aborted;
 
 pub use crate::engine::coordinator::rows::RecoveryPoint;
-pub use aborts::COUNTS_FILE;
-pub use append::Appended;
+pub use append::{Appended, SyncJob};
+pub use directory::{
+    DirOwner, Leftovers, condemn_dir_of, delete_dir, delete_dir_of, dir_owner, dirs_with_records,
+    is_from_unknown_start, is_partition, remove_condemned, remove_leftovers, write_topic_id,
+};
 pub use extent::{Extent, Selection};
-pub use leftovers::{
-    DirOwner, Leftovers, condemn_dir_of, delete_dir_of, dir_owner, dirs_with_records, is_from_unknown_start,
-    is_partition, remove_leftovers, write_topic_id,
-};
-pub use open::{
-    EPOCHS_FILE, LogFacts, METADATA_FILE, OpenReport, TruncatedTail, TxnIndexes, delete_dir, remove_condemned,
-};
+pub use open::{EPOCHS_FILE, LogFacts, METADATA_FILE, OpenReport, TruncatedTail, TxnIndexes};
 pub use reader::{LogRead, LogReader, ReadOutcome};
 pub use redo::Redo;
 pub use replay::Replay;
-pub use retain::{DroppedSegments, FilesLeft, bytes_of, end_of, may_expire};
+pub use retention::{DroppedSegments, FilesLeft, bytes_of, end_of, may_expire};
 pub use salvage::Salvaged;
 pub use span::{LogSpan, TxnIndexCopies, span_of};
-pub use sync::SyncJob;
-pub use times::{TimestampOffset, TimestampSearch};
+pub use timestamps::{TimestampOffset, TimestampSearch};
+pub use txn_indexes::COUNTS_FILE;
 pub use verify::{Finding, FindingKind, VerifiedLog, verify};
 
 use reader::Hints;
@@ -81,7 +75,7 @@ pub struct LogPosition {
 
 /// The state that the owner shares with the readers.
 struct SharedLog {
-    place: LogDir,
+    location: LogDir,
     /// The list is never empty, and its last segment is the active one.
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     epochs: RwLock<LeaderEpochs>,
@@ -111,7 +105,7 @@ pub struct Log {
     shared: Arc<SharedLog>,
     active: Arc<Segment>,
     /// The active segment's size and index state. After a clean shutdown, the first append reads it from disk.
-    growth: Option<SegmentStats>,
+    stats: Option<SegmentStats>,
     next_offset: Offset,
     /// Everything before this position is durable, in its segment or in the journal.
     synced: LogPosition,
@@ -185,17 +179,6 @@ impl Log {
     #[must_use]
     pub fn leader_epoch(&self) -> Option<i32> {
         self.shared.epochs.read().latest()
-    }
-
-    /// Adds an aborted transaction to the index of the segment that holds its marker (T-505). Readers see it at once.
-    /// Call this in marker order, and before a last stable offset beyond the marker is published.
-    pub fn record_aborted(&mut self, aborted: Aborted) {
-        let segments = self.shared.segments();
-        let holder = segments.iter().rev().find(|segment| segment.base <= aborted.last_offset);
-        if let Some(segment) = holder.or(segments.first()) {
-            segment.aborted.push(aborted);
-            self.aborted_counts = FileState::Changed;
-        }
     }
 }
 

@@ -10,25 +10,27 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::engine::log::epochs::partition_metadata;
 use crate::engine::log::scan::Verdict;
-use crate::engine::log::segments::{FileKind, deleted_dir, parse_file_name};
+use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
 use crate::engine::{Offset, TopicId};
 use crate::store::StoreError;
-use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-use crate::store::log::aborts::{are_complete, rebuild};
+use crate::store::disk::{Disk, TEMPORARY_SUFFIX, read_file};
 use crate::store::log::checkpoint::{replace, write_epochs};
-use crate::store::log::ends::check_sealed;
+use crate::store::log::continuity::check_sealed;
 use crate::store::log::reader::Hints;
 use crate::store::log::recover::{ScanOutcome, recover};
 use crate::store::log::replay::{Replay, replay};
 use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
+use crate::store::log::txn_indexes::{are_complete, rebuild};
 use crate::store::log::window::{Walked, as_u64};
-use crate::store::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog, witness};
+use crate::store::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog};
 
 pub const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
 
 /// The file that holds the topic's id.
 pub const METADATA_FILE: &str = "partition.metadata";
+
+const PROVEN_END_SUFFIX: &str = ".reached";
 
 /// What `meta.db` and the journal know about a log before it is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,7 +88,7 @@ pub struct OpenReport {
 
 /// The segments of a log that is being opened.
 pub(super) struct LogFiles {
-    pub(super) place: LogDir,
+    pub(super) location: LogDir,
     pub(super) segments: Vec<Arc<Segment>>,
     pub(super) next_offset: Offset,
 }
@@ -101,20 +103,20 @@ impl Log {
         leader_epoch: i32,
         settings: SegmentSettings,
     ) -> Result<Self, StoreError> {
-        let place = LogDir { disk, dir: dir.to_path_buf() };
-        match place.disk.create_dir(dir) {
+        let location = LogDir { disk, dir: dir.to_path_buf() };
+        match location.disk.create_dir(dir) {
             Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => refuse_batches(&place)?,
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => refuse_batches(&location)?,
             Err(error) => return Err(StoreError::from_write(&path_text(dir), &error)),
         }
-        let segment = Arc::new(Segment::create(&place, 0)?);
-        replace(&place, METADATA_FILE, partition_metadata(topic).as_bytes())?;
+        let segment = Arc::new(Segment::create(&location, 0)?);
+        replace(&location, METADATA_FILE, partition_metadata(topic).as_bytes())?;
         let mut epochs = LeaderEpochs::default();
         epochs.record(leader_epoch, 0);
-        write_epochs(&place, &epochs.to_text())?;
-        place.sync_dir()?;
-        sync_parent(&*place.disk, dir)?;
-        let found = LogFiles { place, segments: vec![segment], next_offset: 0 };
+        write_epochs(&location, &epochs.to_text())?;
+        location.sync_dir()?;
+        sync_parent(&*location.disk, dir)?;
+        let found = LogFiles { location, segments: vec![segment], next_offset: 0 };
         Ok(Self::assemble(found, epochs, Some(SegmentStats::empty(0, 0)), settings))
     }
 
@@ -132,32 +134,32 @@ impl Log {
         disk: Arc<dyn Disk>,
         dir: &Path,
         settings: SegmentSettings,
-        how: LogFacts<'_>,
+        facts: LogFacts<'_>,
         visitor: &mut dyn Replay,
     ) -> Result<(Self, OpenReport), StoreError> {
-        let place = LogDir { disk, dir: dir.to_path_buf() };
-        let listing = DirListing::of(&place, &how)?;
-        let how = LogFacts { proven_end: how.proven_end.max(listing.witness), ..how };
-        let refused = |error| witness::keep(&place, &how, error);
-        let segments = find_segments(&place, &listing, &how).map_err(refused)?;
-        let mut found = LogFiles { place: place.clone(), segments, next_offset: 0 };
-        let trusted = trusted_end(&found, &how)?.filter(|end| *end >= listing.witness);
-        if trusted.is_none() || how.point.is_none() {
+        let location = LogDir { disk, dir: dir.to_path_buf() };
+        let listing = DirListing::of(&location, &facts)?;
+        let facts = LogFacts { proven_end: facts.proven_end.max(listing.proven_end), ..facts };
+        let refused = |error| store_proven_end(&location, &facts, error);
+        let segments = find_segments(&location, &listing, &facts).map_err(refused)?;
+        let mut found = LogFiles { location: location.clone(), segments, next_offset: 0 };
+        let trusted = trusted_end(&found, &facts)?.filter(|end| *end >= listing.proven_end);
+        if trusted.is_none() || facts.point.is_none() {
             // A crash or a full disk may have interrupted the creation before the directory entries were durable.
-            found.place.sync_dir()?;
-            sync_parent(&*found.place.disk, dir)?;
+            found.location.sync_dir()?;
+            sync_parent(&*found.location.disk, dir)?;
         }
-        check_sealed(&found.segments, &how, trusted).map_err(refused)?;
+        check_sealed(&found.segments, &facts, trusted).map_err(refused)?;
         let recovered = match trusted {
             Some(next_offset) => ScanOutcome::untouched(next_offset),
-            None => recover(&found.segments, &how, &settings).map_err(refused)?,
+            None => recover(&found.segments, &facts, &settings).map_err(refused)?,
         };
-        listing.remove_obsolete(&found.place)?;
+        listing.remove_obsolete(&found.location)?;
         found.next_offset = recovered.next_offset;
         let stored = load_epochs(&found)?;
         let mut epochs = stored.clone();
         epochs.cut(found.next_offset.max(1));
-        let aborted = match are_complete(&found.place, &found.segments, Offset::MAX)? {
+        let aborted = match are_complete(&found.location, &found.segments, Offset::MAX)? {
             true => TxnIndexes::Intact,
             false => TxnIndexes::Rebuilt,
         };
@@ -175,7 +177,7 @@ impl Log {
             aborted,
             torn: recovered.torn,
         };
-        let mut log = Self::assemble(found, epochs, recovered.growth, settings);
+        let mut log = Self::assemble(found, epochs, recovered.stats, settings);
         // Until the next checkpoint, another startup would have to scan these bytes again.
         log.unverified_bytes = opened.scanned_bytes;
         if changed {
@@ -188,22 +190,17 @@ impl Log {
         Ok((log, opened))
     }
 
-    fn assemble(
-        found: LogFiles,
-        epochs: LeaderEpochs,
-        growth: Option<SegmentStats>,
-        settings: SegmentSettings,
-    ) -> Self {
+    fn assemble(found: LogFiles, epochs: LeaderEpochs, stats: Option<SegmentStats>, settings: SegmentSettings) -> Self {
         // Both callers pass at least one segment.
         let active = match found.segments.last() {
             Some(segment) => Arc::clone(segment),
-            None => Arc::new(Segment::new(&found.place, 0, 0, &Indexes::New)),
+            None => Arc::new(Segment::new(&found.location, 0, 0, &Indexes::New)),
         };
         let aborts_pending = found.segments.iter().any(|segment| segment.aborted.is_pending());
         let aborted_counts = if aborts_pending { FileState::Changed } else { FileState::Durable };
         let synced = LogPosition { base: active.base, pos: active.bytes(), offset: found.next_offset };
         let shared = SharedLog {
-            place: found.place,
+            location: found.location,
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
             hints: Mutex::new(Hints::default()),
@@ -212,7 +209,7 @@ impl Log {
             settings,
             shared: Arc::new(shared),
             active,
-            growth,
+            stats,
             next_offset: found.next_offset,
             synced,
             syncing: VecDeque::new(),
@@ -226,50 +223,21 @@ impl Log {
     }
 }
 
-/// Removes a partition directory. Readers can finish with the files that they have open. After a failure,
-/// [`remove_condemned`] removes the rest later.
-pub fn delete_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<(), StoreError> {
-    condemn_dir(disk, dir, unique)?.map_or(Ok(()), |condemned| remove_condemned(disk, &condemned))
-}
-
-/// Durably renames a partition directory, so that it cannot reappear after a crash. `unique` distinguishes it from
-/// earlier directories of the same name. Returns `None` if the directory does not exist.
-pub(super) fn condemn_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<Option<PathBuf>, StoreError> {
-    let name = dir.file_name().unwrap_or_default().to_string_lossy();
-    let condemned = dir.with_file_name(deleted_dir(&name, unique));
-    match disk.rename(dir, &condemned) {
-        Ok(()) => {}
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(StoreError::from_write(&path_text(dir), &error)),
-    }
-    sync_parent(disk, dir)?;
-    Ok(Some(condemned))
-}
-
-/// Removes a condemned directory and its files.
-pub fn remove_condemned(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
-    let failed = |error: io::Error| StoreError::from_write(&path_text(dir), &error);
-    for name in disk.list(dir).map_err(failed)? {
-        remove_if_there(disk, &dir.join(name))?;
-    }
-    disk.remove_dir(dir).map_err(failed)
-}
-
-fn sync_parent(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
+pub(super) fn sync_parent(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
     let parent = dir.parent().unwrap_or(Path::new(""));
     disk.sync_dir(parent).map_err(|error| StoreError::from_sync(&path_text(parent), &error))
 }
 
-pub(super) fn list(place: &LogDir) -> Result<Vec<String>, StoreError> {
-    place.disk.list(&place.dir).map_err(|error| StoreError::from_read(&path_text(&place.dir), &error))
+pub(super) fn list(location: &LogDir) -> Result<Vec<String>, StoreError> {
+    location.disk.list(&location.dir).map_err(|error| StoreError::from_read(&path_text(&location.dir), &error))
 }
 
-fn refuse_batches(place: &LogDir) -> Result<(), StoreError> {
-    for (base, kind) in list(place)?.iter().filter_map(|name| parse_file_name(name)) {
-        let path = place.path(base, kind);
-        let size = place.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))?;
+fn refuse_batches(location: &LogDir) -> Result<(), StoreError> {
+    for (base, kind) in list(location)?.iter().filter_map(|name| parse_file_name(name)) {
+        let path = location.path(base, kind);
+        let size = location.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))?;
         if kind == FileKind::Log && (size > 0 || base > 0) {
-            return Err(StoreError::Damaged(format!("{}: there is a log already", path_text(&place.dir))));
+            return Err(StoreError::Damaged(format!("{}: there is a log already", path_text(&location.dir))));
         }
     }
     Ok(())
@@ -286,15 +254,15 @@ pub(super) struct DirListing {
     below: Vec<Offset>,
     temporaries: Vec<String>,
     /// The proven end that an earlier startup stored when it found damage.
-    witness: Offset,
+    proven_end: Offset,
 }
 
 impl DirListing {
     /// Lists the directory without changing it. A segment below the log start still belongs to the log until a durable
     /// snapshot covers its producers (C-64).
-    pub(super) fn of(place: &LogDir, how: &LogFacts<'_>) -> Result<Self, StoreError> {
+    pub(super) fn of(location: &LogDir, facts: &LogFacts<'_>) -> Result<Self, StoreError> {
         let mut found = Self::default();
-        for name in list(place)? {
+        for name in list(location)? {
             match parse_file_name(&name) {
                 Some((base, FileKind::Log)) => {
                     found.bases.insert(base);
@@ -305,14 +273,14 @@ impl DirListing {
                 Some((_, FileKind::Snapshot)) => {}
                 None if name.ends_with(TEMPORARY_SUFFIX) => found.temporaries.push(name),
                 None => {
-                    if let Some(reached) = witness::parse(&name) {
-                        found.witness = found.witness.max(reached);
+                    if let Some(reached) = parse_proven_end(&name) {
+                        found.proven_end = found.proven_end.max(reached);
                         found.temporaries.push(name);
                     }
                 }
             }
         }
-        let covered = how.log_start.min(how.point.map_or(0, |point| point.snapshot_at));
+        let covered = facts.log_start.min(facts.point.map_or(0, |point| point.snapshot_at));
         let kept_from = found.bases.range(..=covered).next_back().or(found.bases.first()).copied();
         found.below = found.bases.range(..kept_from.unwrap_or(0)).copied().collect();
         found.bases.retain(|base| Some(*base) >= kept_from);
@@ -320,9 +288,9 @@ impl DirListing {
     }
 
     /// Fails if the segment that holds the log start is missing.
-    pub(super) fn check_start(&self, place: &LogDir, log_start: Offset) -> Result<(), StoreError> {
+    pub(super) fn check_start(&self, location: &LogDir, log_start: Offset) -> Result<(), StoreError> {
         let gap = self.bases.first().is_some_and(|first| *first > log_start);
-        if gap { Err(missing(place, log_start)) } else { Ok(()) }
+        if gap { Err(missing(location, log_start)) } else { Ok(()) }
     }
 
     pub(super) fn has(&self, base: Offset, kind: FileKind) -> bool {
@@ -331,59 +299,63 @@ impl DirListing {
 
     /// Removes the files that do not belong to the log. A damaged log must keep them, because an operator may restore
     /// what is missing.
-    fn remove_obsolete(&self, place: &LogDir) -> Result<(), StoreError> {
+    fn remove_obsolete(&self, location: &LogDir) -> Result<(), StoreError> {
         for name in &self.temporaries {
-            remove_if_there(&*place.disk, &place.dir.join(name))?;
+            remove_if_there(&*location.disk, &location.dir.join(name))?;
         }
         for base in &self.below {
-            remove_if_there(&*place.disk, &place.path(*base, FileKind::Log))?;
+            remove_if_there(&*location.disk, &location.path(*base, FileKind::Log))?;
         }
         for (base, kind) in self.others.iter().filter(|(base, _)| !self.bases.contains(base)) {
-            remove_if_there(&*place.disk, &place.path(*base, *kind))?;
+            remove_if_there(&*location.disk, &location.path(*base, *kind))?;
         }
         Ok(())
     }
 }
 
-fn find_segments(place: &LogDir, listing: &DirListing, how: &LogFacts<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
+fn find_segments(
+    location: &LogDir,
+    listing: &DirListing,
+    facts: &LogFacts<'_>,
+) -> Result<Vec<Arc<Segment>>, StoreError> {
     if listing.bases.is_empty() {
-        return create_first_segment(place, how);
+        return create_first_segment(location, facts);
     }
-    listing.check_start(place, how.log_start)?;
+    listing.check_start(location, facts.log_start)?;
     let segment = |base: &Offset| {
-        let size = size_of_segment(place, *base)?;
+        let size = size_of_segment(location, *base)?;
         let aborted = listing.has(*base, FileKind::TransactionIndex);
-        Ok(Arc::new(Segment::new(place, *base, size, &Indexes::Found { aborted })))
+        Ok(Arc::new(Segment::new(location, *base, size, &Indexes::Found { aborted })))
     };
     listing.bases.iter().map(segment).collect()
 }
 
-pub(super) fn size_of_segment(place: &LogDir, base: Offset) -> Result<u64, StoreError> {
-    let path = place.path(base, FileKind::Log);
-    place.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))
+pub(super) fn size_of_segment(location: &LogDir, base: Offset) -> Result<u64, StoreError> {
+    let path = location.path(base, FileKind::Log);
+    location.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))
 }
 
 /// Finishes an interrupted creation. Fails if the log is known to have held records.
-fn create_first_segment(place: &LogDir, how: &LogFacts<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
-    let known_end = how.point.map_or(0, |point| point.synced_offset).max(how.proven_end).max(how.log_start);
+fn create_first_segment(location: &LogDir, facts: &LogFacts<'_>) -> Result<Vec<Arc<Segment>>, StoreError> {
+    let known_end = facts.point.map_or(0, |point| point.synced_offset).max(facts.proven_end).max(facts.log_start);
     if known_end > 0 {
-        return Err(missing(place, how.log_start));
+        return Err(missing(location, facts.log_start));
     }
-    let segment = Segment::create(place, 0)?;
-    place.sync_dir()?;
+    let segment = Segment::create(location, 0)?;
+    location.sync_dir()?;
     Ok(vec![Arc::new(segment)])
 }
 
-fn missing(place: &LogDir, offset: Offset) -> StoreError {
-    StoreError::Damaged(format!("{} at byte 0: the segment with offset {offset} is missing", path_text(&place.dir)))
+fn missing(location: &LogDir, offset: Offset) -> StoreError {
+    StoreError::Damaged(format!("{} at byte 0: the segment with offset {offset} is missing", path_text(&location.dir)))
 }
 
 /// Returns the log's end if the shutdown was clean and the file size confirms it. `None` means that a scan is needed.
-fn trusted_end(found: &LogFiles, how: &LogFacts<'_>) -> Result<Option<Offset>, StoreError> {
-    let Some(active) = found.segments.last().filter(|_| how.clean) else {
+fn trusted_end(found: &LogFiles, facts: &LogFacts<'_>) -> Result<Option<Offset>, StoreError> {
+    let Some(active) = found.segments.last().filter(|_| facts.clean) else {
         return Ok(None);
     };
-    let Some(point) = how.point else {
+    let Some(point) = facts.point else {
         let empty = found.segments.len() == 1 && active.bytes() == 0;
         return Ok(empty.then_some(active.base));
     };
@@ -404,15 +376,8 @@ fn trusted_end(found: &LogFiles, how: &LogFacts<'_>) -> Result<Option<Offset>, S
 
 /// Loads the leader epochs. If their file is missing or invalid, they are rebuilt from all batch headers.
 pub(super) fn load_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
-    let path = found.place.dir.join(EPOCHS_FILE);
-    let read = || {
-        let file = found.place.disk.open(&path)?;
-        let mut bytes = vec![0; usize::try_from(file.size()?).unwrap_or(0)];
-        let count = file.read_at(&mut bytes, 0)?;
-        bytes.truncate(count);
-        Ok::<_, io::Error>(bytes)
-    };
-    let bytes = match read() {
+    let path = found.location.dir.join(EPOCHS_FILE);
+    let bytes = match read_file(&*found.location.disk, &path, u64::MAX) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         Err(error) => return Err(StoreError::from_read(&path_text(&path), &error)),
@@ -435,4 +400,29 @@ fn collect_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
         }
     }
     Ok(epochs)
+}
+
+/// Returns the offset in the name of a file that [`store_proven_end`] wrote.
+pub(super) fn parse_proven_end(name: &str) -> Option<Offset> {
+    name.strip_suffix(PROVEN_END_SUFFIX)?.parse().ok()
+}
+
+/// Stores the proven end of a damaged log as the name of an empty file, unless the recovery point already proves it.
+/// Returns the error to report.
+///
+/// The journal that proves the end is gone after one startup. Without this file, the next startup would mistake the
+/// same damage for a torn tail and truncate it.
+fn store_proven_end(location: &LogDir, facts: &LogFacts<'_>, error: StoreError) -> StoreError {
+    if !matches!(error, StoreError::Damaged(_))
+        || facts.proven_end <= facts.point.map_or(0, |point| point.synced_offset)
+    {
+        return error;
+    }
+    match replace(location, &format!("{:020}{PROVEN_END_SUFFIX}", facts.proven_end), &[])
+        .and_then(|()| location.sync_dir())
+    {
+        Err(broken @ StoreError::Broken(_)) => broken,
+        // A full disk must not hide the damage.
+        Ok(()) | Err(_) => error,
+    }
 }

@@ -12,7 +12,7 @@ use crate::engine::log::outline::BatchHead;
 use crate::engine::log::scan::check_shape;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
-use crate::store::log::entries::Lookup;
+use crate::store::log::index_file::Lookup;
 use crate::store::log::segment::{Handle, Segment, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
 use crate::store::log::{ReadMode, SharedLog};
@@ -109,29 +109,29 @@ impl LogReader {
     }
 
     /// Reads whole batches, beginning with the one that holds `from`, from one segment.
-    pub fn read(&self, wish: &LogRead) -> Result<ReadOutcome, StoreError> {
-        self.at_first_batch(wish, |segment, pos| self.read_from(segment, pos, wish))
+    pub fn read(&self, request: &LogRead) -> Result<ReadOutcome, StoreError> {
+        self.at_first_batch(request, |segment, pos| self.read_from(segment, pos, request))
     }
 
     /// Calls `take` with the position of the first requested batch, if there is one.
     pub(super) fn at_first_batch<T: From<ReadOutcome>>(
         &self,
-        wish: &LogRead,
+        request: &LogRead,
         take: impl FnOnce(&Arc<Segment>, u64) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        if wish.from >= wish.limit {
-            return Ok(empty_read(wish.from).into());
+        if request.from >= request.limit {
+            return Ok(empty_read(request.from).into());
         }
         let segments = self.shared.segments();
-        let Some(first) = segments.partition_point(|segment| segment.base <= wish.from).checked_sub(1) else {
+        let Some(first) = segments.partition_point(|segment| segment.base <= request.from).checked_sub(1) else {
             return Ok(ReadOutcome::Gone.into());
         };
         for (at, segment) in segments.iter().enumerate().skip(first) {
             let sealed = at.saturating_add(1) < segments.len();
-            if segment.base >= wish.limit {
+            if segment.base >= request.limit {
                 break;
             }
-            let pos = match self.locate(segment, wish, sealed)? {
+            let pos = match self.locate(segment, request, sealed)? {
                 Located::At(pos) => pos,
                 Located::Beyond => continue,
                 Located::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
@@ -140,7 +140,7 @@ impl LogReader {
             return take(segment, pos);
         }
         let gone = segments.get(first).is_some_and(|segment| self.is_removed(segment));
-        Ok(T::from(if gone { ReadOutcome::Gone } else { empty_read(wish.from) }))
+        Ok(T::from(if gone { ReadOutcome::Gone } else { empty_read(request.from) }))
     }
 
     /// Returns the producer id and first offset of each aborted transaction that overlaps `from..upper`, sorted by
@@ -150,9 +150,9 @@ impl LogReader {
         &self,
         from: Offset,
         upper: Offset,
-        how: ReadMode,
+        mode: ReadMode,
     ) -> Result<Option<Vec<(i64, Offset)>>, StoreError> {
-        let Some(entries) = self.aborted_entries(from, upper, how)? else { return Ok(None) };
+        let Some(entries) = self.aborted_entries(from, upper, mode)? else { return Ok(None) };
         let mut found: Vec<_> = entries.iter().map(|entry| (entry.producer_id, entry.first_offset)).collect();
         found.sort_unstable_by_key(|(producer_id, first_offset)| (*first_offset, *producer_id));
         found.dedup();
@@ -164,23 +164,23 @@ impl LogReader {
         &self,
         from: Offset,
         upper: Offset,
-        how: ReadMode,
+        mode: ReadMode,
     ) -> Result<Option<Vec<Aborted>>, StoreError> {
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let mut found = Vec::new();
-        let mut over = false;
+        let mut is_done = false;
         for segment in segments.iter().skip(first) {
             let mut take = |entry: Aborted| {
                 if entry.touches(from, upper) {
                     found.push(entry);
                 }
-                over = entry.ends_search(upper);
-                !over
+                is_done = entry.ends_search(upper);
+                !is_done
             };
             let skips = |entry: &Aborted| entry.last_offset < from;
-            match segment.aborted.each_after(segment.disk(), &skips, how, &mut take)? {
-                Lookup::Found(()) if over => break,
+            match segment.aborted.each_after(segment.disk(), &skips, mode, &mut take)? {
+                Lookup::Found(()) if is_done => break,
                 Lookup::Found(()) => {}
                 Lookup::WouldBlock => return Ok(None),
             }
@@ -192,7 +192,8 @@ impl LogReader {
     /// meanwhile are skipped, so the caller must check the log start afterward.
     pub fn heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
         let (from, limit) = (range.start, range.end);
-        let wish = LogRead { from, limit, max_bytes: 0, at_least_one: false, memory_bytes: 0, mode: ReadMode::Block };
+        let request =
+            LogRead { from, limit, max_bytes: 0, at_least_one: false, memory_bytes: 0, mode: ReadMode::Block };
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let (mut heads, mut next) = (Vec::new(), from);
@@ -200,7 +201,7 @@ impl LogReader {
             if heads.len() >= most || next >= limit {
                 break;
             }
-            let mut pos = match self.locate(segment, &wish, at.saturating_add(1) < segments.len())? {
+            let mut pos = match self.locate(segment, &request, at.saturating_add(1) < segments.len())? {
                 Located::At(pos) => pos,
                 Located::Beyond | Located::WouldBlock => continue,
                 Located::BadPosition(pos) => return Err(segment.damaged(pos, "not a batch")),
@@ -229,35 +230,35 @@ impl LogReader {
     }
 
     /// Finds the batch that holds the requested offset, or the first one after it.
-    fn locate(&self, segment: &Arc<Segment>, wish: &LogRead, sealed: bool) -> Result<Located, StoreError> {
-        if let Some(pos) = self.shared.hints.lock().find(segment.base, wish.from) {
+    fn locate(&self, segment: &Arc<Segment>, request: &LogRead, sealed: bool) -> Result<Located, StoreError> {
+        if let Some(pos) = self.shared.hints.lock().find(segment.base, request.from) {
             return Ok(if pos < segment.bytes() { Located::At(pos) } else { Located::Beyond });
         }
-        let located = match self.indexed_start(segment, wish)? {
+        let located = match self.indexed_start(segment, request)? {
             Lookup::WouldBlock => return Ok(Located::WouldBlock),
-            Lookup::Found(0) => return self.walk_to(segment, 0, wish, sealed),
-            Lookup::Found(start) => self.walk_to(segment, start, wish, sealed)?,
+            Lookup::Found(0) => return self.walk_to(segment, 0, request, sealed),
+            Lookup::Found(start) => self.walk_to(segment, start, request, sealed)?,
         };
         match located {
             Located::At(_) | Located::Beyond | Located::WouldBlock => Ok(located),
-            Located::BadPosition(_) if wish.mode == ReadMode::NoWait => Ok(Located::WouldBlock),
+            Located::BadPosition(_) if request.mode == ReadMode::NoWait => Ok(Located::WouldBlock),
             // The index is only a hint, so the search restarts at the front. The active segment's index is not rebuilt
             // until the segment is sealed.
             Located::BadPosition(_) => {
                 if sealed {
                     segment.rebuild_indexes()?;
                 }
-                self.walk_to(segment, 0, wish, sealed)
+                self.walk_to(segment, 0, request, sealed)
             }
         }
     }
 
-    fn indexed_start(&self, segment: &Arc<Segment>, wish: &LogRead) -> Result<Lookup<u64>, StoreError> {
-        if wish.from <= segment.base {
+    fn indexed_start(&self, segment: &Arc<Segment>, request: &LogRead) -> Result<Lookup<u64>, StoreError> {
+        if request.from <= segment.base {
             return Ok(Lookup::Found(0));
         }
-        let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) <= wish.from;
-        match segment.offsets.around(segment.disk(), &holds, wish.mode) {
+        let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) <= request.from;
+        match segment.offsets.around(segment.disk(), &holds, request.mode) {
             Ok(Lookup::Found((Some(entry), _))) => Ok(Lookup::Found(u64::try_from(entry.position).unwrap_or(0))),
             Ok(Lookup::Found((None, _))) => Ok(Lookup::Found(0)),
             Ok(Lookup::WouldBlock) => Ok(Lookup::WouldBlock),
@@ -267,13 +268,19 @@ impl LogReader {
         }
     }
 
-    fn walk_to(&self, segment: &Arc<Segment>, start: u64, wish: &LogRead, sealed: bool) -> Result<Located, StoreError> {
-        let file = match segment.handle(wish.mode)? {
+    fn walk_to(
+        &self,
+        segment: &Arc<Segment>,
+        start: u64,
+        request: &LogRead,
+        sealed: bool,
+    ) -> Result<Located, StoreError> {
+        let file = match segment.handle(request.mode)? {
             Handle::File(file) => file,
             Handle::WouldBlock => return Ok(Located::WouldBlock),
             Handle::Gone => return Ok(Located::Beyond),
         };
-        let mut window = Window::new(file, segment.path(), segment.bytes(), LOCATE_BYTES).how(wish.mode);
+        let mut window = Window::new(file, segment.path(), segment.bytes(), LOCATE_BYTES).mode(request.mode);
         let mut pos = start;
         loop {
             let (header, size) = match window.walk(pos)? {
@@ -284,11 +291,11 @@ impl LogReader {
                 Walked::WouldBlock => return Ok(Located::WouldBlock),
                 Walked::Flawed(_) => return Ok(Located::BadPosition(pos)),
             };
-            if pos == start && start > 0 && header.base_offset > wish.from {
+            if pos == start && start > 0 && header.base_offset > request.from {
                 return Ok(Located::BadPosition(pos));
             }
-            if header.last_offset() >= wish.from {
-                if sealed && wish.mode == ReadMode::Block && pos.saturating_sub(start) > SUSPICIOUS_WALK_BYTES {
+            if header.last_offset() >= request.from {
+                if sealed && request.mode == ReadMode::Block && pos.saturating_sub(start) > SUSPICIOUS_WALK_BYTES {
                     segment.rebuild_indexes()?;
                 }
                 return Ok(Located::At(pos));
@@ -301,29 +308,29 @@ impl LogReader {
         &self,
         segment: &Arc<Segment>,
         pos: u64,
-        wish: &LogRead,
+        request: &LogRead,
     ) -> Result<ReadOutcome, StoreError> {
-        let file = match segment.handle(wish.mode)? {
+        let file = match segment.handle(request.mode)? {
             Handle::File(file) => file,
             Handle::WouldBlock => return Ok(ReadOutcome::WouldBlock),
             Handle::Gone => return Ok(ReadOutcome::Gone),
         };
         let end = segment.bytes();
-        let below_limit = self.end_of_limit(segment, wish)?.min(end);
-        let room = usize::try_from(below_limit.max(pos).saturating_sub(pos)).unwrap_or(usize::MAX);
+        let below_limit = self.end_of_limit(segment, request)?.min(end);
+        let in_range = usize::try_from(below_limit.max(pos).saturating_sub(pos)).unwrap_or(usize::MAX);
         let in_file = usize::try_from(end.saturating_sub(pos)).unwrap_or(usize::MAX);
-        let wanted = wish.max_bytes.min(wish.memory_bytes).min(room).max(HEADER_BYTES).min(in_file);
-        let mut piece = ReadBuffer { file: &*file, segment, pos, how: wish.mode, bytes: vec![0; wanted] };
+        let wanted = request.max_bytes.min(request.memory_bytes).min(in_range).max(HEADER_BYTES).min(in_file);
+        let mut piece = ReadBuffer { file: &*file, segment, pos, mode: request.mode, bytes: vec![0; wanted] };
         if !piece.fill(0)? {
             return Ok(ReadOutcome::WouldBlock);
         }
-        let mut cut = whole_batches(&piece.bytes, wish.limit, wish.max_bytes);
+        let mut cut = whole_batches(&piece.bytes, request.limit, request.max_bytes);
         if let BatchPrefix::Incomplete { size } = cut {
             let within = as_u64(size) <= end.saturating_sub(pos);
-            if !within || (!wish.at_least_one && size > wish.max_bytes) {
-                return if within { Ok(empty_read(wish.from)) } else { Err(segment.damaged(pos, "not a batch")) };
+            if !within || (!request.at_least_one && size > request.max_bytes) {
+                return if within { Ok(empty_read(request.from)) } else { Err(segment.damaged(pos, "not a batch")) };
             }
-            if size > wish.memory_bytes
+            if size > request.memory_bytes
                 && let Some(header) = Header::read(&piece.bytes)
             {
                 return Ok(ReadOutcome::TooLarge(header));
@@ -331,10 +338,10 @@ impl LogReader {
             if !piece.grow(size)? {
                 return Ok(ReadOutcome::WouldBlock);
             }
-            cut = whole_batches(&piece.bytes, wish.limit, size);
+            cut = whole_batches(&piece.bytes, request.limit, size);
         }
         match cut {
-            BatchPrefix::Whole { bytes: 0, .. } => Ok(empty_read(wish.from)),
+            BatchPrefix::Whole { bytes: 0, .. } => Ok(empty_read(request.from)),
             BatchPrefix::Whole { bytes, next_offset } => {
                 self.shared.hints.lock().record(segment.base, next_offset, pos.saturating_add(as_u64(bytes)));
                 // The unused memory is released now, because a response may wait a long time for its client.
@@ -342,18 +349,18 @@ impl LogReader {
                 piece.bytes.shrink_to_fit();
                 Ok(ReadOutcome::Bytes { bytes: Bytes::from(piece.bytes), next_offset })
             }
-            BatchPrefix::Incomplete { .. } if wish.mode == ReadMode::NoWait => Ok(ReadOutcome::WouldBlock),
+            BatchPrefix::Incomplete { .. } if request.mode == ReadMode::NoWait => Ok(ReadOutcome::WouldBlock),
             BatchPrefix::Incomplete { .. } | BatchPrefix::Flawed => Err(segment.damaged(pos, "not a batch")),
         }
     }
 
     /// Returns an upper bound for the end of the batches below the limit. It only avoids reading too much, so it does
     /// not read the index file.
-    pub(super) fn end_of_limit(&self, segment: &Arc<Segment>, wish: &LogRead) -> Result<u64, StoreError> {
-        if let Some(pos) = self.shared.hints.lock().find(segment.base, wish.limit) {
+    pub(super) fn end_of_limit(&self, segment: &Arc<Segment>, request: &LogRead) -> Result<u64, StoreError> {
+        if let Some(pos) = self.shared.hints.lock().find(segment.base, request.limit) {
             return Ok(pos);
         }
-        let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) < wish.limit;
+        let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) < request.limit;
         match segment.offsets.around(segment.disk(), &holds, ReadMode::NoWait)? {
             Lookup::Found((_, Some(entry))) => Ok(u64::try_from(entry.position).unwrap_or(u64::MAX)),
             Lookup::Found((_, None)) | Lookup::WouldBlock => Ok(u64::MAX),
@@ -366,7 +373,7 @@ struct ReadBuffer<'a> {
     file: &'a dyn crate::store::disk::File,
     segment: &'a Segment,
     pos: u64,
-    how: ReadMode,
+    mode: ReadMode,
     bytes: Vec<u8>,
 }
 
@@ -375,7 +382,7 @@ impl ReadBuffer<'_> {
     fn fill(&mut self, have: usize) -> Result<bool, StoreError> {
         let at = self.pos.saturating_add(as_u64(have));
         let rest = self.bytes.get_mut(have..).unwrap_or_default();
-        let read = match self.how {
+        let read = match self.mode {
             ReadMode::Block => self.file.read_at(rest, at).map(Some),
             ReadMode::NoWait => self.file.read_at_nowait(rest, at),
         };
@@ -437,13 +444,13 @@ fn empty_read(from: Offset) -> ReadOutcome {
 /// valid.
 #[derive(Default)]
 pub(super) struct Hints {
-    places: [Option<(Offset, Offset, u64)>; HINTS],
+    positions: [Option<(Offset, Offset, u64)>; HINTS],
     next: usize,
     /// A read of an extent has failed. Later reads are copied, because a response cannot report an error once it is
     /// being sent.
     pub(super) has_failed: bool,
     /// The base offset of a segment, and its bytes that were last found missing from the page cache.
-    pub(super) cold: (Offset, std::ops::Range<u64>),
+    pub(super) cold: (Offset, Range<u64>),
 }
 
 impl Hints {
@@ -452,16 +459,16 @@ impl Hints {
     }
 
     fn find(&self, base: Offset, offset: Offset) -> Option<u64> {
-        let known = |place: &&(Offset, Offset, u64)| place.0 == base && place.1 == offset;
-        self.places.iter().flatten().find(known).map(|(_, _, pos)| *pos)
+        let known = |hint: &&(Offset, Offset, u64)| hint.0 == base && hint.1 == offset;
+        self.positions.iter().flatten().find(known).map(|(_, _, pos)| *pos)
     }
 
     pub(super) fn record(&mut self, base: Offset, offset: Offset, pos: u64) {
         if self.find(base, offset).is_some() {
             return;
         }
-        if let Some(place) = self.places.get_mut(self.next) {
-            *place = Some((base, offset, pos));
+        if let Some(hint) = self.positions.get_mut(self.next) {
+            *hint = Some((base, offset, pos));
         }
         self.next = self.next.wrapping_add(1) % HINTS;
     }

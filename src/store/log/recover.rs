@@ -24,7 +24,7 @@ const MAX_KEPT_BYTES: u64 = 16 * 1024 * 1024;
 pub(super) struct ScanOutcome {
     pub(super) next_offset: Offset,
     /// The state of the active segment, if it was scanned.
-    pub(super) growth: Option<SegmentStats>,
+    pub(super) stats: Option<SegmentStats>,
     pub(super) torn: Option<TruncatedTail>,
     pub(super) scanned_bytes: u64,
     pub(super) cache_kept: bool,
@@ -33,24 +33,24 @@ pub(super) struct ScanOutcome {
 impl ScanOutcome {
     /// The outcome for a log that needed no scan.
     pub(super) fn untouched(next_offset: Offset) -> Self {
-        Self { next_offset, growth: None, torn: None, scanned_bytes: 0, cache_kept: false }
+        Self { next_offset, stats: None, torn: None, scanned_bytes: 0, cache_kept: false }
     }
 }
 
 pub(super) struct ScanCursor {
     pub(super) pos: u64,
     pub(super) expected: Expected,
-    pub(super) growth: SegmentStats,
+    pub(super) stats: SegmentStats,
 }
 
 /// Verifies everything after the recovery point. A segment is flushed before its successor is created, so only the last
 /// one can have a torn tail.
 pub(super) fn recover(
     segments: &[Arc<Segment>],
-    how: &LogFacts<'_>,
+    facts: &LogFacts<'_>,
     settings: &SegmentSettings,
 ) -> Result<ScanOutcome, StoreError> {
-    let (first, pos, offset) = starting_point(segments, how)?;
+    let (first, pos, offset) = starting_point(segments, facts)?;
     let mut recovered = ScanOutcome::untouched(offset);
     let mut expected = Expected { next_offset: offset, leader_epoch: 0 };
     let mut pos = pos;
@@ -59,17 +59,17 @@ pub(super) fn recover(
         let start = restore_indexes(segment, pos, expected, settings)?;
         let mut window = Window::new(source, segment.path(), size, WALK_BYTES);
         let is_last = at.saturating_add(1) == segments.len();
-        let starts = Some(how.starts).filter(|_| is_last);
+        let starts = Some(facts.starts).filter(|_| is_last);
         let (end, flaw) = scan(segment, &mut window, start, settings, starts)?;
         recovered.scanned_bytes = recovered.scanned_bytes.saturating_add(end.pos.saturating_sub(pos));
         if let Some(next) = segments.get(at.saturating_add(1)) {
             check_contiguous(segment, &end, flaw, next.base)?;
         } else {
-            recovered.torn = resolve_tail(segment, &mut window, &end, flaw, how.proven_end)?;
+            recovered.torn = resolve_tail(segment, &mut window, &end, flaw, facts.proven_end)?;
         }
-        segment.set_largest(end.growth.largest);
+        segment.set_largest(end.stats.largest);
         recovered.next_offset = end.expected.next_offset;
-        recovered.growth = Some(end.growth);
+        recovered.stats = Some(end.stats);
         expected = end.expected;
         pos = 0;
     }
@@ -79,10 +79,10 @@ pub(super) fn recover(
 /// Returns the segment index, file position and offset at which verification begins.
 pub(super) fn starting_point(
     segments: &[Arc<Segment>],
-    how: &LogFacts<'_>,
+    facts: &LogFacts<'_>,
 ) -> Result<(usize, u64, Offset), StoreError> {
     let first = segments.first().map_or(0, |segment| segment.base);
-    match how.point {
+    match facts.point {
         Some(point) if point.active_base >= first => {
             match segments.iter().position(|segment| segment.base == point.active_base) {
                 Some(at) => Ok((at, point.synced_pos, point.synced_offset)),
@@ -147,12 +147,12 @@ fn scan(
 ) -> Result<(ScanCursor, Option<Flaw>), StoreError> {
     let mut at = start;
     // Epoch 0 is also the expected value when no batch precedes.
-    let can_be = |epoch: i32| epoch == 0 || starts.is_none_or(|starts| starts.contains(epoch));
+    let is_known = |epoch: i32| epoch == 0 || starts.is_none_or(|starts| starts.contains(epoch));
     while at.pos < window.end() {
         let mut found = verify_batch(window, at.pos, Some(at.expected))?;
         if let Ok((header, size)) = found
-            && !can_be(header.leader_epoch)
-            && can_be(at.expected.leader_epoch)
+            && !is_known(header.leader_epoch)
+            && is_known(at.expected.leader_epoch)
             && verify_batch(window, at.pos.saturating_add(as_u64(size)), Some(Expected::after(&header)))?.is_err()
         {
             found = Err(Flaw::LoneEpoch);
@@ -176,8 +176,8 @@ pub(super) fn index_batch(
     size: usize,
     settings: &SegmentSettings,
 ) {
-    let (growth, offset, time) = at.growth.with(header, as_u64(size), settings.index_interval_bytes);
-    at.growth = growth;
+    let (stats, offset, time) = at.stats.with(header, as_u64(size), settings.index_interval_bytes);
+    at.stats = stats;
     if let Some(entry) = offset {
         segment.offsets.push(entry);
     }
@@ -219,16 +219,16 @@ fn resolve_tail(
     window: &mut Window,
     end: &ScanCursor,
     flaw: Option<Flaw>,
-    witness: Offset,
+    proven_end: Offset,
 ) -> Result<Option<TruncatedTail>, StoreError> {
     let next = end.expected.next_offset;
-    let more = flaw.is_some() && next >= witness && next_valid_batch(window, end.pos, next)?.is_some();
-    let verdict = verdict(flaw, next, witness, more);
+    let more = flaw.is_some() && next >= proven_end && next_valid_batch(window, end.pos, next)?.is_some();
+    let verdict = verdict(flaw, next, proven_end, more);
     match verdict {
         Verdict::Sound => Ok(None),
         Verdict::Damage => {
             let flaw = flaw.map_or("the file ends".to_owned(), |flaw| format!("{flaw:?}"));
-            Err(segment.damaged(end.pos, &format!("{flaw}, though the log had reached offset {witness}")))
+            Err(segment.damaged(end.pos, &format!("{flaw}, though the log had reached offset {proven_end}")))
         }
         Verdict::TornTail | Verdict::Hole => {
             let kept = keep_torn(segment, window, end.pos)?;
@@ -278,7 +278,7 @@ fn next_candidate(window: &mut Window, start: u64, from: Offset) -> Result<Optio
 
 /// Saves the bytes that will be truncated in a separate file. A full disk is not an error here.
 fn keep_torn(segment: &Segment, window: &mut Window, pos: u64) -> Result<Option<PathBuf>, StoreError> {
-    let path = segment.place.dir.join(torn_name(segment.base, pos));
+    let path = segment.location.dir.join(torn_name(segment.base, pos));
     let end = window.end().min(pos.saturating_add(MAX_KEPT_BYTES));
     let file = match segment.disk().create(&path) {
         Ok(file) => file,
@@ -334,9 +334,9 @@ fn restore_indexes(
         // The largest timestamp before the last offset entry is unknown, so indexing restarts at the front.
         segment.offsets.cut(disk, &mut |_, _| Ok(false))?;
     }
-    let growth = growth_at_last_entry(segment, &mut window)?;
+    let stats = stats_at_last_entry(segment, &mut window)?;
     // The first batch overwrites `expected` and is not checked against it.
-    let mut at = ScanCursor { pos: growth.bytes, expected, growth };
+    let mut at = ScanCursor { pos: stats.bytes, expected, stats };
     while at.pos < pos {
         match window.walk(at.pos)? {
             Walked::Batch(header, size) => index_batch(segment, &mut at, &header, size, settings),
@@ -358,20 +358,20 @@ pub(super) fn ends_at(window: &mut Window, pos: u64, last_offset: Offset) -> Res
     })
 }
 
-fn growth_at_last_entry(segment: &Segment, window: &mut Window) -> Result<SegmentStats, StoreError> {
-    let mut growth = SegmentStats::empty(segment.base, 0);
+fn stats_at_last_entry(segment: &Segment, window: &mut Window) -> Result<SegmentStats, StoreError> {
+    let mut stats = SegmentStats::empty(segment.base, 0);
     let (time_entries, last_time) = segment.times.last(segment.disk())?;
-    growth.time_entries = time_entries;
-    growth.last_time = last_time.map(|entry| entry.timestamp);
-    growth.largest =
+    stats.time_entries = time_entries;
+    stats.last_time = last_time.map(|entry| entry.timestamp);
+    stats.largest =
         last_time.map(|entry| (entry.timestamp, segment.base.saturating_add(i64::from(entry.relative_offset))));
     let (offset_entries, last) = segment.offsets.last(segment.disk())?;
     if let Some(entry) = last {
-        growth.offset_entries = offset_entries;
-        growth.bytes = u64::try_from(entry.position).unwrap_or(0);
+        stats.offset_entries = offset_entries;
+        stats.bytes = u64::try_from(entry.position).unwrap_or(0);
         if let Walked::Batch(header, _) = window.walk(0)? {
-            growth.first_timestamp = Some(header.max_timestamp).filter(|timestamp| *timestamp >= 0);
+            stats.first_timestamp = Some(header.max_timestamp).filter(|timestamp| *timestamp >= 0);
         }
     }
-    Ok(growth)
+    Ok(stats)
 }

@@ -25,7 +25,7 @@ const WALK_BYTES: usize = 16 << 10;
 
 /// The state of one log during journal replay.
 pub struct Redo {
-    place: LogDir,
+    location: LogDir,
     row: PartitionRow,
     /// Every marker before this position has a durable decision. A recovery point proves that too, because it is stored
     /// after those decisions.
@@ -39,7 +39,7 @@ impl Redo {
     pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, row: PartitionRow) -> Self {
         let point =
             row.point.map(|at| LogPosition { base: at.active_base, pos: at.synced_pos, offset: at.synced_offset });
-        Self { place: LogDir { disk, dir }, row, proven: point.unwrap_or_default(), written: None }
+        Self { location: LogDir { disk, dir }, row, proven: point.unwrap_or_default(), written: None }
     }
 
     /// Writes `batches` so that they end at `end`, unless the recovery point covers them. Fails with `Damaged` if the
@@ -58,9 +58,8 @@ impl Redo {
         let segment = self.written.take().map_or_else(|| self.uncached(end.base), Ok)?;
         let position = end.pos.saturating_sub(as_u64(batches.len()));
         if segment.bytes() < position {
-            return Err(
-                segment.damaged(segment.bytes(), &format!("the file ends, and the journal goes on at byte {position}"))
-            );
+            return Err(segment
+                .damaged(segment.bytes(), &format!("the file ends, and the journal continues at byte {position}")));
         }
         let written = segment.file()?.write_at(&[IoSlice::new(batches)], position);
         match written.map_err(|error| StoreError::from_write(&path_text(&segment.path()), &error)) {
@@ -79,7 +78,7 @@ impl Redo {
         if !self.row.transactional || is_in(Bug::UnprovenTailBelieved) {
             return Ok(());
         }
-        let names = list(&self.place)?;
+        let names = list(&self.location)?;
         let files = names.iter().filter_map(|name| parse_file_name(name));
         let bases = files.filter(|(base, kind)| *kind == FileKind::Log && *base >= self.proven.base);
         let mut bases = bases.map(|(base, _)| base);
@@ -100,10 +99,10 @@ impl Redo {
     /// Later segments are removed first, durably and from newest to oldest, because a gap between segments counts as
     /// damage.
     fn cut(&self, segment: &Segment, position: u64, later: impl Iterator<Item = Offset>) -> Result<(), StoreError> {
-        self.place.sync_dir()?;
+        self.location.sync_dir()?;
         for base in later {
             self.segment(base)?.remove()?;
-            self.place.sync_dir()?;
+            self.location.sync_dir()?;
         }
         let file = path_text(&segment.path());
         tracing::info!(
@@ -115,7 +114,8 @@ impl Redo {
         segment.sync()
     }
 
-    /// A page whose flush failed stays in the cache, and writing to it again does not reach the disk on every file system.
+    /// A page whose flush failed stays in the cache, and writing to it again does not reach the disk on every file
+    /// system.
     fn uncached(&self, base: Offset) -> Result<Segment, StoreError> {
         let segment = self.segment(base)?;
         segment.file()?.drop_cache().map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
@@ -123,10 +123,14 @@ impl Redo {
     }
 
     fn segment(&self, base: Offset) -> Result<Segment, StoreError> {
-        if matches!(dir_owner(&*self.place.disk, &self.place.dir)?, DirOwner::Topic(topic) if topic != self.row.topic) {
-            return Err(StoreError::Damaged(format!("{}: holds a log of another topic", path_text(&self.place.dir))));
+        if matches!(dir_owner(&*self.location.disk, &self.location.dir)?, DirOwner::Topic(topic) if topic != self.row.topic)
+        {
+            return Err(StoreError::Damaged(format!(
+                "{}: holds a log of another topic",
+                path_text(&self.location.dir)
+            )));
         }
-        Ok(Segment::new(&self.place, base, size_of_segment(&self.place, base)?, &Indexes::New))
+        Ok(Segment::new(&self.location, base, size_of_segment(&self.location, base)?, &Indexes::New))
     }
 }
 

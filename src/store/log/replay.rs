@@ -8,6 +8,7 @@ use crate::engine::log::LeaderEpochs;
 use crate::engine::log::segments::FileKind;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
+use crate::store::disk::read_file;
 use crate::store::log::checkpoint::snapshots;
 use crate::store::log::open::LogFiles;
 use crate::store::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
@@ -48,33 +49,26 @@ pub(super) fn replay(
 }
 
 fn load_snapshot(found: &LogFiles, visitor: &mut dyn Replay) -> Result<(Option<Offset>, u32), StoreError> {
-    let place = &found.place;
+    let location = &found.location;
     let mut rejected = 0_u32;
-    for offset in snapshots(place)? {
+    for offset in snapshots(location)? {
         if offset > found.next_offset {
             // The snapshot describes batches that were truncated.
-            remove_if_there(&*place.disk, &place.path(offset, FileKind::Snapshot))?;
+            remove_if_there(&*location.disk, &location.path(offset, FileKind::Snapshot))?;
             continue;
         }
-        if visitor.snapshot(&read_snapshot(place, offset)?) {
+        if visitor.snapshot(&read_snapshot(location, offset)?) {
             return Ok((Some(offset), rejected));
         }
         rejected = rejected.saturating_add(1);
-        remove_if_there(&*place.disk, &place.path(offset, FileKind::Snapshot))?;
+        remove_if_there(&*location.disk, &location.path(offset, FileKind::Snapshot))?;
     }
     Ok((None, rejected))
 }
 
-pub(super) fn read_snapshot(place: &LogDir, offset: Offset) -> Result<Vec<u8>, StoreError> {
-    let path = place.path(offset, FileKind::Snapshot);
-    let read = || {
-        let file = place.disk.open(&path)?;
-        let mut bytes = vec![0; usize::try_from(file.size()?).unwrap_or(0)];
-        let count = file.read_at(&mut bytes, 0)?;
-        bytes.truncate(count);
-        Ok(bytes)
-    };
-    read().map_err(|error| StoreError::from_read(&path_text(&path), &error))
+pub(super) fn read_snapshot(location: &LogDir, offset: Offset) -> Result<Vec<u8>, StoreError> {
+    let path = location.path(offset, FileKind::Snapshot);
+    read_file(&*location.disk, &path, u64::MAX).map_err(|error| StoreError::from_read(&path_text(&path), &error))
 }
 
 /// Passes a segment's batches from offset `from` on to the visitor.

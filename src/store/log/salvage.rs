@@ -14,15 +14,15 @@ use crate::engine::partition::Aborted;
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::Disk;
-use crate::store::log::aborts::are_complete;
 use crate::store::log::checkpoint::snapshots;
-use crate::store::log::ends::check_end;
-use crate::store::log::entries::IndexFile;
+use crate::store::log::continuity::check_end;
+use crate::store::log::index_file::IndexFile;
 use crate::store::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
 use crate::store::log::reader::Hints;
 use crate::store::log::recover::{ScanCursor, index_batch, verify_batch};
 use crate::store::log::replay::{Replay, read_snapshot, visit};
 use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES};
+use crate::store::log::txn_indexes::are_complete;
 use crate::store::log::window::Window;
 use crate::store::log::{Log, LogReader, ReadMode, SharedLog};
 
@@ -43,24 +43,24 @@ impl Log {
         disk: Arc<dyn Disk>,
         dir: &Path,
         settings: SegmentSettings,
-        how: LogFacts<'_>,
+        facts: LogFacts<'_>,
         visitor: &mut dyn Replay,
     ) -> Result<Salvaged, StoreError> {
-        let place = LogDir { disk, dir: dir.to_path_buf() };
-        let listing = DirListing::of(&place, &how)?;
-        listing.check_start(&place, how.log_start)?;
-        let kept = snapshots(&place)?;
-        let (segments, next_offset) = readable_prefix(&place, &listing, &settings, verify_from(&how, &kept))?;
-        let found = LogFiles { place, segments, next_offset };
+        let location = LogDir { disk, dir: dir.to_path_buf() };
+        let listing = DirListing::of(&location, &facts)?;
+        listing.check_start(&location, facts.log_start)?;
+        let kept = snapshots(&location)?;
+        let (segments, next_offset) = readable_prefix(&location, &listing, &settings, verify_from(&facts, &kept))?;
+        let found = LogFiles { location, segments, next_offset };
         // Records that consumers can read must survive a power failure.
-        found.place.sync_dir()?;
+        found.location.sync_dir()?;
         let mut epochs = load_epochs(&found).unwrap_or_default();
         epochs.cut(next_offset.max(1));
         let first = found.segments.first().map_or(next_offset, |segment| segment.base);
         let mut from = None;
-        if are_complete(&found.place, &found.segments, next_offset)? {
+        if are_complete(&found.location, &found.segments, next_offset)? {
             for at in kept.into_iter().filter(|at| *at <= next_offset) {
-                if visitor.snapshot(&read_snapshot(&found.place, at)?) {
+                if visitor.snapshot(&read_snapshot(&found.location, at)?) {
                     from = Some(at.max(first));
                     break;
                 }
@@ -81,7 +81,7 @@ impl Log {
         }
         let leader_epoch = epochs.latest();
         let shared = SharedLog {
-            place: found.place,
+            location: found.location,
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
             hints: Mutex::new(Hints::default()),
@@ -91,14 +91,14 @@ impl Log {
 }
 
 /// Returns the offset from which every batch must be verified.
-fn verify_from(how: &LogFacts<'_>, snapshots: &[Offset]) -> Offset {
+fn verify_from(facts: &LogFacts<'_>, snapshots: &[Offset]) -> Offset {
     let oldest = snapshots.last().copied().unwrap_or(0);
-    how.point.map_or(0, |point| point.active_base.min(oldest))
+    facts.point.map_or(0, |point| point.active_base.min(oldest))
 }
 
 /// Returns the segments before the damage and their end offset. The last one is limited to its valid bytes.
 fn readable_prefix(
-    place: &LogDir,
+    location: &LogDir,
     listing: &DirListing,
     settings: &SegmentSettings,
     doubtful_from: Offset,
@@ -110,17 +110,17 @@ fn readable_prefix(
         if base != end {
             break;
         }
-        let size = size_of_segment(place, base)?;
+        let size = size_of_segment(location, base)?;
         if let Some(next) = next.filter(|next| *next <= doubtful_from) {
             let aborted = listing.has(base, FileKind::TransactionIndex);
-            let segment = Segment::new(place, base, size, &Indexes::Found { aborted });
+            let segment = Segment::new(location, base, size, &Indexes::Found { aborted });
             if check_end(&segment, next).is_ok() {
                 front.push(Arc::new(segment));
                 end = next;
                 continue;
             }
         }
-        let segment = Segment::new(place, base, size, &Indexes::New);
+        let segment = Segment::new(location, base, size, &Indexes::New);
         let reached = verify(&segment, size, settings)?;
         front.push(Arc::new(segment));
         end = reached.expected.next_offset;
@@ -134,7 +134,7 @@ fn readable_prefix(
 /// Scans a segment up to its first invalid batch or unreadable byte.
 fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<ScanCursor, StoreError> {
     let expected = Expected { next_offset: segment.base, leader_epoch: 0 };
-    let mut at = ScanCursor { pos: 0, expected, growth: SegmentStats::empty(segment.base, 0) };
+    let mut at = ScanCursor { pos: 0, expected, stats: SegmentStats::empty(segment.base, 0) };
     segment.sync()?;
     let file = segment.file()?;
     // If the first byte is unreadable, the loop below fails on it again and stops there.
@@ -162,13 +162,13 @@ fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<Sc
         }
     }
     segment.set_bytes(at.pos);
-    segment.set_largest(at.growth.largest);
+    segment.set_largest(at.stats.largest);
     Ok(at)
 }
 
 /// Loads the aborted transactions whose markers are below `from` from the segment's index file.
 fn load_aborted(segment: &Segment, from: Offset) -> Result<(), StoreError> {
-    let file = IndexFile::<Aborted>::unread(segment.place.path(segment.base, FileKind::TransactionIndex));
+    let file = IndexFile::<Aborted>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
     let mut entries = Vec::new();
     file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
         entries.push(entry);

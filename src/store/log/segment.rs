@@ -16,7 +16,7 @@ use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, File};
 use crate::store::log::ReadMode;
-use crate::store::log::entries::{IndexFile, Lookup};
+use crate::store::log::index_file::{IndexFile, Lookup};
 use crate::store::log::window::{Walked, Window, as_u64};
 
 /// The buffer size for scans of whole files.
@@ -41,7 +41,7 @@ impl LogDir {
 
 /// A segment. Readers may hold it after it has left the log.
 pub(super) struct Segment {
-    pub(super) place: LogDir,
+    pub(super) location: LogDir,
     pub(super) base: Offset,
     /// The length that readers may use. It covers only whole batches whose index entries have been added.
     bytes: AtomicU64,
@@ -85,8 +85,8 @@ pub(super) enum Indexes {
 }
 
 impl Segment {
-    pub(super) fn new(place: &LogDir, base: Offset, bytes: u64, indexes: &Indexes) -> Self {
-        let path = |kind| place.path(base, kind);
+    pub(super) fn new(location: &LogDir, base: Offset, bytes: u64, indexes: &Indexes) -> Self {
+        let path = |kind| location.path(base, kind);
         let (offsets, times, aborted) = match indexes {
             Indexes::New => (
                 IndexFile::empty(path(FileKind::OffsetIndex)),
@@ -103,7 +103,7 @@ impl Segment {
             ),
         };
         Self {
-            place: place.clone(),
+            location: location.clone(),
             base,
             bytes: AtomicU64::new(bytes),
             file: Mutex::new(None),
@@ -117,24 +117,24 @@ impl Segment {
     }
 
     /// Creates the file of an empty segment. Its directory entry is not durable yet.
-    pub(super) fn create(place: &LogDir, base: Offset) -> Result<Self, StoreError> {
-        let segment = Self::new(place, base, 0, &Indexes::New);
+    pub(super) fn create(location: &LogDir, base: Offset) -> Result<Self, StoreError> {
+        let segment = Self::new(location, base, 0, &Indexes::New);
         for kind in [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
-            remove_if_there(&*place.disk, &place.path(base, kind))?;
+            remove_if_there(&*location.disk, &location.path(base, kind))?;
         }
         let path = segment.path();
-        let file = place.disk.create(&path).map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
+        let file = location.disk.create(&path).map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
         *segment.file.lock() = Some(file);
         segment.set_largest(None);
         Ok(segment)
     }
 
     pub(super) fn path(&self) -> PathBuf {
-        self.place.path(self.base, FileKind::Log)
+        self.location.path(self.base, FileKind::Log)
     }
 
     pub(super) fn disk(&self) -> &dyn Disk {
-        &*self.place.disk
+        &*self.location.disk
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -150,15 +150,15 @@ impl Segment {
         *self.largest.lock() = Largest::Known(largest);
     }
 
-    pub(super) fn handle(&self, how: ReadMode) -> Result<Handle, StoreError> {
+    pub(super) fn handle(&self, mode: ReadMode) -> Result<Handle, StoreError> {
         let mut slot = self.file.lock();
         if let Some(file) = &*slot {
             return Ok(Handle::File(Arc::clone(file)));
         }
-        if how == ReadMode::NoWait {
+        if mode == ReadMode::NoWait {
             return Ok(Handle::WouldBlock);
         }
-        match self.place.disk.open(&self.path()) {
+        match self.location.disk.open(&self.path()) {
             Ok(file) => {
                 *slot = Some(Arc::clone(&file));
                 Ok(Handle::File(file))
@@ -236,11 +236,11 @@ impl Segment {
         if self.rebuilt.swap(true, Ordering::Relaxed) {
             return Ok(());
         }
-        let (growth, offsets, mut times) = self.scan_headers()?;
-        times.extend(growth.closing_entry());
+        let (stats, offsets, mut times) = self.scan_headers()?;
+        times.extend(stats.closing_entry());
         self.offsets.replace(self.disk(), offsets)?;
         self.times.replace(self.disk(), times)?;
-        self.set_largest(growth.largest);
+        self.set_largest(stats.largest);
         Ok(())
     }
 
@@ -288,19 +288,19 @@ impl Segment {
 
     fn scan_headers(&self) -> Result<(SegmentStats, Vec<OffsetEntry>, Vec<TimeEntry>), StoreError> {
         let mut window = self.window(self.bytes(), WALK_BYTES)?;
-        let mut growth = SegmentStats::empty(self.base, 0);
+        let mut stats = SegmentStats::empty(self.base, 0);
         let (mut offsets, mut times) = (Vec::new(), Vec::new());
         loop {
-            match window.walk(growth.bytes)? {
+            match window.walk(stats.bytes)? {
                 Walked::Batch(header, size) => {
-                    let (next, offset, time) = growth.with(&header, as_u64(size), REBUILD_INTERVAL);
-                    growth = next;
+                    let (next, offset, time) = stats.with(&header, as_u64(size), REBUILD_INTERVAL);
+                    stats = next;
                     offsets.extend(offset);
                     times.extend(time);
                 }
-                Walked::End => return Ok((growth, offsets, times)),
-                Walked::WouldBlock => return Err(self.damaged(growth.bytes, "cannot be read")),
-                Walked::Flawed(flaw) => return Err(self.damaged(growth.bytes, &format!("{flaw:?}"))),
+                Walked::End => return Ok((stats, offsets, times)),
+                Walked::WouldBlock => return Err(self.damaged(stats.bytes, "cannot be read")),
+                Walked::Flawed(flaw) => return Err(self.damaged(stats.bytes, &format!("{flaw:?}"))),
             }
         }
     }
@@ -312,7 +312,7 @@ impl Segment {
     /// Removes the segment's files. Readers that have them open can finish.
     pub(super) fn remove(&self) -> Result<(), StoreError> {
         for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
-            remove_if_there(self.disk(), &self.place.path(self.base, kind))?;
+            remove_if_there(self.disk(), &self.location.path(self.base, kind))?;
         }
         Ok(())
     }

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::aborts::counts_text;
 use super::open::{DirListing, LogFacts, size_of_segment};
 use super::segment::LogDir;
+use super::txn_indexes::counts_text;
 use super::{KeepSnapshots, Log};
 use crate::engine::Offset;
 use crate::engine::log::Entry;
@@ -40,11 +40,11 @@ impl Log {
 }
 
 /// Returns the span of an unopened log, or `None` if it has no segments yet.
-pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, how: &LogFacts<'_>) -> Result<Option<LogSpan>, StoreError> {
-    let place = LogDir { disk, dir: dir.to_path_buf() };
-    let bases = DirListing::of(&place, how)?.bases;
+pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, facts: &LogFacts<'_>) -> Result<Option<LogSpan>, StoreError> {
+    let location = LogDir { disk, dir: dir.to_path_buf() };
+    let bases = DirListing::of(&location, facts)?.bases;
     let (Some(first), Some(active)) = (bases.first().copied(), bases.last().copied()) else { return Ok(None) };
-    Ok(Some(LogSpan { first, active, bytes: size_of_segment(&place, active)?, end: None }))
+    Ok(Some(LogSpan { first, active, bytes: size_of_segment(&location, active)?, end: None }))
 }
 
 /// Trims transaction indexes to the end of a copied log and builds the matching counts file.

@@ -21,7 +21,7 @@ use crate::engine::batch::CodecBudget;
 use crate::engine::batch::samples::{Entry, assemble, encode, header};
 use crate::engine::batch::{Header, marker};
 use crate::engine::log::Incarnations;
-use crate::engine::partition::Partition;
+use crate::engine::partition::{Aborted, Partition};
 use crate::engine::{Now, Outcome, Producer, TopicId};
 use crate::store::StoreError;
 use crate::store::mem_disk::MemDisk;
@@ -148,8 +148,8 @@ impl Rig {
     }
 
     /// Opens the log on `disk` as after an unclean shutdown.
-    fn reopened(&self, disk: &MemDisk, witness: Offset) -> Result<(Log, OpenReport, State), StoreError> {
-        open(disk, LogFacts { point: self.point, log_start: 0, clean: false, proven_end: witness, starts: &ANY })
+    fn reopened(&self, disk: &MemDisk, proven_end: Offset) -> Result<(Log, OpenReport, State), StoreError> {
+        open(disk, LogFacts { point: self.point, log_start: 0, clean: false, proven_end, starts: &ANY })
     }
 
     fn close(self) -> (MemDisk, Vec<Vec<u8>>, Vec<Aborted>, RecoveryPoint) {
@@ -159,13 +159,13 @@ impl Rig {
     }
 }
 
-fn open(disk: &MemDisk, how: LogFacts<'_>) -> Result<(Log, OpenReport, State), StoreError> {
+fn open(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Log, OpenReport, State), StoreError> {
     let mut state = State::new();
-    let (log, opened) = Log::open(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state)?;
+    let (log, opened) = Log::open(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, facts, &mut state)?;
     Ok((log, opened, state))
 }
 
-fn wish(from: Offset, limit: Offset) -> LogRead {
+fn request(from: Offset, limit: Offset) -> LogRead {
     LogRead { from, limit, max_bytes: usize::MAX, at_least_one: true, memory_bytes: usize::MAX, mode: ReadMode::Block }
 }
 
@@ -173,7 +173,7 @@ fn wish(from: Offset, limit: Offset) -> LogRead {
 fn read_all(reader: &LogReader, end: Offset) -> Vec<u8> {
     let (mut all, mut from) = (Vec::new(), reader.first_base());
     while from < end {
-        let ReadOutcome::Bytes { bytes, next_offset } = reader.read(&wish(from, end)).unwrap() else {
+        let ReadOutcome::Bytes { bytes, next_offset } = reader.read(&request(from, end)).unwrap() else {
             panic!("cannot read at {from}")
         };
         assert!(next_offset > from, "stuck at {from}");

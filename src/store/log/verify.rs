@@ -14,7 +14,7 @@ use crate::engine::{Now, Offset};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::LogFacts;
-use crate::store::log::leftovers::read_text;
+use crate::store::log::directory::read_text;
 use crate::store::log::open::EPOCHS_FILE;
 use crate::store::log::recover::{next_valid_batch, verify_batch};
 use crate::store::log::replay::read_snapshot;
@@ -80,20 +80,20 @@ pub struct VerifiedLog {
 pub fn verify(
     disk: &Arc<dyn Disk>,
     dir: &Path,
-    how: &LogFacts<'_>,
-    told: &mut dyn FnMut(u64),
+    facts: &LogFacts<'_>,
+    progress: &mut dyn FnMut(u64),
 ) -> Result<VerifiedLog, StoreError> {
-    let place = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
+    let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
     let names = disk.list(dir).map_err(|error| StoreError::from_read(&dir.display().to_string(), &error))?;
-    let stored = names.iter().filter_map(|name| super::witness::parse(name));
-    let how = &LogFacts { proven_end: stored.fold(how.proven_end, Offset::max), ..*how };
+    let stored = names.iter().filter_map(|name| super::open::parse_proven_end(name));
+    let facts = &LogFacts { proven_end: stored.fold(facts.proven_end, Offset::max), ..*facts };
     let files: Vec<(Offset, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
     let of = |kind| files.iter().filter(move |(_, found)| *found == kind).map(|(base, _)| *base);
     let bases: Vec<Offset> = of(FileKind::Log).collect();
     let first = bases.first().copied().unwrap_or(0);
     let mut walk = LogVerifier {
-        place,
-        how,
+        location,
+        facts,
         engine: Partition::new(first, first),
         expected: Expected { next_offset: first, leader_epoch: 0 },
         epochs: LeaderEpochs::default(),
@@ -103,13 +103,13 @@ pub fn verify(
     };
     walk.check_start(&bases)?;
     for (at, base) in bases.iter().enumerate() {
-        walk.segment(*base, bases.get(at.saturating_add(1)).is_none(), told)?;
+        walk.segment(*base, bases.get(at.saturating_add(1)).is_none(), progress)?;
     }
     walk.check_end(first)?;
     for offset in of(FileKind::Snapshot) {
-        let bytes = read_snapshot(&walk.place, offset)?;
+        let bytes = read_snapshot(&walk.location, offset)?;
         if let Err(invalid) = Partition::new(0, 0).restore(&bytes, Now::default()) {
-            let path = walk.place.path(offset, FileKind::Snapshot);
+            let path = walk.location.path(offset, FileKind::Snapshot);
             walk.found.findings.push(Finding::damage(path, None, invalid.to_string()));
         }
     }
@@ -118,8 +118,8 @@ pub fn verify(
 }
 
 struct LogVerifier<'a> {
-    place: LogDir,
-    how: &'a LogFacts<'a>,
+    location: LogDir,
+    facts: &'a LogFacts<'a>,
     engine: Partition,
     expected: Expected,
     epochs: LeaderEpochs,
@@ -145,21 +145,25 @@ impl LogVerifier<'_> {
     }
 
     fn check_start(&mut self, bases: &[Offset]) -> Result<(), StoreError> {
-        let (dir, how) = (self.place.dir.clone(), self.how);
-        if let (Some(active), Some(point)) = (bases.last(), how.point) {
-            let path = self.place.path(*active, FileKind::Log);
-            let size = self.place.disk.size(&path);
+        let (dir, facts) = (self.location.dir.clone(), self.facts);
+        if let (Some(active), Some(point)) = (bases.last(), facts.point) {
+            let path = self.location.path(*active, FileKind::Log);
+            let size = self.location.disk.size(&path);
             let size = size.map_err(|error| StoreError::from_read(&path.display().to_string(), &error))?;
-            if how.clean && (*active, size) == (point.active_base, point.synced_pos) {
+            if facts.clean && (*active, size) == (point.active_base, point.synced_pos) {
                 self.ending = TailState::Closed;
             }
         }
-        match (bases.first(), how.point) {
+        match (bases.first(), facts.point) {
             (None, Some(_)) => self.damage(dir, None, "all segments are missing"),
-            (Some(first), _) if *first > how.log_start => {
-                self.damage(dir, None, format!("the log starts at offset {}, but its files at {first}", how.log_start));
+            (Some(first), _) if *first > facts.log_start => {
+                self.damage(
+                    dir,
+                    None,
+                    format!("the log starts at offset {}, but its files at {first}", facts.log_start),
+                );
             }
-            (Some(_), Some(point)) if point.active_base >= how.log_start && !bases.contains(&point.active_base) => {
+            (Some(_), Some(point)) if point.active_base >= facts.log_start && !bases.contains(&point.active_base) => {
                 self.damage(dir, None, format!("the segment at offset {} is missing", point.active_base));
             }
             (Some(_) | None, _) => {}
@@ -168,9 +172,9 @@ impl LogVerifier<'_> {
     }
 
     fn check_end(&mut self, first: Offset) -> Result<(), StoreError> {
-        let (end, dir) = (self.found.end, self.place.dir.clone());
-        let synced = self.how.point.map_or(0, |point| point.synced_offset);
-        let reached = self.how.proven_end.max(synced).max(self.how.log_start);
+        let (end, dir) = (self.found.end, self.location.dir.clone());
+        let synced = self.facts.point.map_or(0, |point| point.synced_offset);
+        let reached = self.facts.proven_end.max(synced).max(self.facts.log_start);
         if end < reached {
             self.damage(
                 dir,
@@ -179,23 +183,23 @@ impl LogVerifier<'_> {
             );
         }
         if self.ending == TailState::Closed && self.found.findings.is_empty() {
-            let path = self.place.dir.join(EPOCHS_FILE);
+            let path = self.location.dir.join(EPOCHS_FILE);
             let within = |epochs: &LeaderEpochs| {
                 let entries = epochs.entries().iter().copied();
                 entries.filter(|(_, start)| *start > first && *start < end).collect::<Vec<_>>()
             };
-            let stored = LeaderEpochs::from_text(&read_text(&*self.place.disk, &path)?);
+            let stored = LeaderEpochs::from_text(&read_text(&*self.location.disk, &path)?);
             if stored.is_none_or(|stored| within(&stored) != within(&self.epochs)) {
-                self.damage(path, None, "does not say which leader epochs the batches have");
+                self.damage(path, None, "does not match the leader epochs of the batches");
             }
         }
         Ok(())
     }
 
-    fn segment(&mut self, base: Offset, is_last: bool, told: &mut dyn FnMut(u64)) -> Result<(), StoreError> {
-        let path = self.place.path(base, FileKind::Log);
+    fn segment(&mut self, base: Offset, is_last: bool, progress: &mut dyn FnMut(u64)) -> Result<(), StoreError> {
+        let path = self.location.path(base, FileKind::Log);
         let failed = |error: io::Error| StoreError::from_read(&path.display().to_string(), &error);
-        let file = self.place.disk.open(&path).map_err(failed)?;
+        let file = self.location.disk.open(&path).map_err(failed)?;
         let size = file.size().map_err(failed)?;
         if base != self.expected.next_offset {
             let before = self.expected.next_offset;
@@ -207,10 +211,10 @@ impl LogVerifier<'_> {
             self.expected.next_offset = base;
         }
         let mut window = Window::new(file, path.clone(), size, WALK_BYTES);
-        let mut beside = IndexCursors {
-            offsets: IndexCursor::open(&self.place, base, FileKind::OffsetIndex)?,
-            times: IndexCursor::open(&self.place, base, FileKind::TimeIndex)?,
-            aborted: IndexCursor::open(&self.place, base, FileKind::TransactionIndex)?,
+        let mut indexes = IndexCursors {
+            offsets: IndexCursor::open(&self.location, base, FileKind::OffsetIndex)?,
+            times: IndexCursor::open(&self.location, base, FileKind::TimeIndex)?,
+            aborted: IndexCursor::open(&self.location, base, FileKind::TransactionIndex)?,
         };
         // Indexes that were not closed cleanly may have entries that recovery will discard.
         let is_fixed = !is_last || self.ending == TailState::Closed;
@@ -219,15 +223,15 @@ impl LogVerifier<'_> {
             let (header, length) = match verify_batch(&mut window, pos, Some(self.expected))? {
                 Ok(found) => found,
                 Err(flaw) => {
-                    beside.give_up();
+                    indexes.give_up();
                     let Some(next) = self.flaw(&mut window, base, pos, flaw, is_last)? else { break };
                     pos = next;
                     continue;
                 }
             };
-            self.batch(&mut window, pos, length, &header, is_fixed.then_some(&mut beside))?;
+            self.batch(&mut window, pos, length, &header, is_fixed.then_some(&mut indexes))?;
             pos = pos.saturating_add(as_u64(length));
-            told(as_u64(length));
+            progress(as_u64(length));
             batches = batches.saturating_add(1);
             if batches.is_multiple_of(FORGET_EVERY) {
                 self.engine.expire(Now::default(), 0);
@@ -235,7 +239,7 @@ impl LogVerifier<'_> {
         }
         self.found.bytes = self.found.bytes.saturating_add(size);
         if is_fixed {
-            beside.finish(&mut self.found.findings);
+            indexes.finish(&mut self.found.findings);
         }
         Ok(())
     }
@@ -246,22 +250,22 @@ impl LogVerifier<'_> {
         pos: u64,
         length: usize,
         header: &Header,
-        beside: Option<&mut IndexCursors>,
+        indexes: Option<&mut IndexCursors>,
     ) -> Result<(), StoreError> {
         let control = match header.is_control().then(|| window.view(pos, length)).transpose()? {
             Some(View::Bytes(bytes)) => Some(bytes),
             Some(View::Short | View::WouldBlock) | None => None,
         };
         let aborted = self.engine.replay(header, control, Now::default());
-        if let Some(beside) = beside {
-            beside.pass(header, pos, &mut self.found.findings);
+        if let Some(indexes) = indexes {
+            indexes.pass(header, pos, &mut self.found.findings);
             // A running broker keeps the entries after the snapshot only in memory.
-            let is_listed = self.how.point.is_some_and(|point| header.base_offset < point.snapshot_at);
+            let is_listed = self.facts.point.is_some_and(|point| header.base_offset < point.snapshot_at);
             if let Some(aborted) = aborted.filter(|_| is_listed) {
-                beside.require_aborted(&aborted, &mut self.found.findings);
+                indexes.require_aborted(&aborted, &mut self.found.findings);
             }
         }
-        if self.knows_epochs && header.leader_epoch != 0 && !self.how.starts.contains(header.leader_epoch) {
+        if self.knows_epochs && header.leader_epoch != 0 && !self.facts.starts.contains(header.leader_epoch) {
             self.knows_epochs = false;
             let what = "was written by a later start than meta.db knows of: meta.db is an older copy";
             self.damage(window.path().to_path_buf(), Some(pos), what);
@@ -285,17 +289,17 @@ impl LogVerifier<'_> {
         is_last: bool,
     ) -> Result<Option<u64>, StoreError> {
         let next = next_valid_batch(window, pos, self.expected.next_offset)?;
-        let synced = self.how.point.filter(|point| point.active_base == base).map_or(0, |point| point.synced_pos);
+        let synced = self.facts.point.filter(|point| point.active_base == base).map_or(0, |point| point.synced_pos);
         let path = window.path().to_path_buf();
         let left = window.end().saturating_sub(pos);
         if is_last
             && self.ending == TailState::Open
             && next.is_none()
             && pos >= synced
-            && self.found.end >= self.how.proven_end
+            && self.found.end >= self.facts.proven_end
         {
             let what = format!(
-                "the last {left} bytes are no whole batch, as an unfinished write leaves them; the next start removes them"
+                "the last {left} bytes are an incomplete batch from an unfinished write; the next start removes them"
             );
             self.found.findings.push(Finding::unfinished(path, Some(pos), what));
             return Ok(None);

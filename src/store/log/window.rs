@@ -13,7 +13,7 @@ use crate::store::log::ReadMode;
 pub(super) struct Window {
     file: Arc<dyn File>,
     path: PathBuf,
-    how: ReadMode,
+    mode: ReadMode,
     capacity: usize,
     end: u64,
     start: u64,
@@ -41,11 +41,11 @@ pub(super) enum Walked {
 
 impl Window {
     pub(super) fn new(file: Arc<dyn File>, path: PathBuf, end: u64, capacity: usize) -> Self {
-        Self { file, path, how: ReadMode::Block, capacity, end, start: 0, bytes: Vec::new() }
+        Self { file, path, mode: ReadMode::Block, capacity, end, start: 0, bytes: Vec::new() }
     }
 
-    pub(super) fn how(mut self, how: ReadMode) -> Self {
-        self.how = how;
+    pub(super) fn mode(mut self, mode: ReadMode) -> Self {
+        self.mode = mode;
         self
     }
 
@@ -107,7 +107,7 @@ impl Window {
         self.bytes.clear();
         self.bytes.resize(want, 0);
         self.start = pos;
-        let read = match self.how {
+        let read = match self.mode {
             ReadMode::Block => self.file.read_at(&mut self.bytes, pos).map(Some),
             ReadMode::NoWait => self.file.read_at_nowait(&mut self.bytes, pos),
         };
@@ -116,7 +116,7 @@ impl Window {
             StoreError::from_read(&format!("{} at byte {pos}", self.path.display()), &error)
         })?;
         self.bytes.truncate(read.unwrap_or(0));
-        Ok(self.bytes.len() >= len || self.how == ReadMode::Block)
+        Ok(self.bytes.len() >= len || self.mode == ReadMode::Block)
     }
 }
 

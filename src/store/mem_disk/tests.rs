@@ -43,7 +43,7 @@ fn what_was_synced_survives_and_the_rest_may_not() {
 }
 
 #[test]
-fn a_failed_sync_makes_the_cache_lie() {
+fn a_failed_sync_leaves_lost_data_in_the_cache() {
     let disk = MemDisk::default();
     let file = made(&disk);
     write(&file, &[2; 512], 0);

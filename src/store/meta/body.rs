@@ -122,15 +122,15 @@ pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
     Some(StoredOffset { order, at_wall_ms, expires_wall_ms, position: position(&mut from)? })
 }
 
-pub(super) fn pending_markers_bytes(owed: &PendingMarkers) -> Vec<u8> {
+pub(super) fn pending_markers_bytes(markers: &PendingMarkers) -> Vec<u8> {
     let mut out = BodyWriter::new(PENDING_MARKERS);
-    out.text(owed.id.as_str()).ulong(owed.number).long(owed.marker.id).short(owed.marker.epoch);
-    out.byte(outcome_byte(owed.outcome)).count(owed.parts.len());
-    for (part, state) in &owed.parts {
+    out.text(markers.id.as_str()).ulong(markers.number).long(markers.marker.id).short(markers.marker.epoch);
+    out.byte(outcome_byte(markers.outcome)).count(markers.parts.len());
+    for (part, state) in &markers.parts {
         out.long(part.0).long(state.sealed_end);
     }
     // This field comes last because older releases stop reading after the list.
-    out.long(owed.decided_wall_ms);
+    out.long(markers.decided_wall_ms);
     out.finish()
 }
 
@@ -165,9 +165,9 @@ pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
     let mut out = BodyWriter::new(CLIENT);
     put_client(&mut out, &last.client);
     out.long(last.seen_wall_ms).byte(u8::from(last.owns_id)).byte(u8::from(last.takeover.is_some()));
-    if let Some(taken) = &last.takeover {
-        put_client(&mut out, &taken.from);
-        out.long(taken.at_wall_ms);
+    if let Some(takeover) = &last.takeover {
+        put_client(&mut out, &takeover.from);
+        out.long(takeover.at_wall_ms);
     }
     out.finish()
 }
@@ -175,11 +175,11 @@ pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
 pub(super) fn client(body: &[u8]) -> Option<LastClient> {
     let mut from = BodyReader::new(body, CLIENT)?;
     let client = Arc::new(named_client(&mut from)?);
-    let (seen_wall_ms, holds, was_taken) = (from.long()?, from.byte()? == 1, from.byte()? == 1);
-    let taken = if was_taken {
+    let (seen_wall_ms, owns_id, has_takeover) = (from.long()?, from.byte()? == 1, from.byte()? == 1);
+    let takeover = if has_takeover {
         Some(Arc::new(IdTakeover { from: named_client(&mut from)?, at_wall_ms: from.long()? }))
     } else {
         None
     };
-    Some(LastClient { client, seen_wall_ms, owns_id: holds, takeover: taken, row_state: ClientRowState::Stored })
+    Some(LastClient { client, seen_wall_ms, owns_id, takeover, row_state: ClientRowState::Stored })
 }

@@ -1,15 +1,17 @@
 //! Opens `meta.db` and records the new incarnation.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
 use super::failure::write_error;
-use super::{Boot, CacheTrust, DirContents, copied, sql_error};
+use super::{Meta, WalFile, copied, schema, sql_error, truncate_wal};
 use crate::engine::log::Incarnations;
 use crate::engine::log::incarnations::Range;
 use crate::store::StoreError;
+use crate::store::cache::{Eviction, drop_cache, reads_same};
 use crate::store::disk::Disk;
 use crate::store::log::dirs_with_records;
 
@@ -18,6 +20,126 @@ use crate::store::log::dirs_with_records;
 const STARTS: &str = "CREATE TABLE IF NOT EXISTS start (first INTEGER PRIMARY KEY, last INTEGER NOT NULL)";
 /// The last client of each transactional id. Older releases ignore this table too.
 const CLIENTS: &str = "CREATE TABLE IF NOT EXISTS client (txn TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID";
+
+/// What startup learned from opening `meta.db`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Boot {
+    /// This incarnation and the earlier ones. The incarnation is the leader epoch of every new batch and marker.
+    pub starts: Incarnations,
+    /// Whether the previous shutdown was clean.
+    pub clean: bool,
+    pub found: DirContents,
+    /// The cluster id, which is chosen at the first startup.
+    pub cluster_id: String,
+    pub cache: CacheTrust,
+}
+
+/// What the data directory held at startup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DirContents {
+    /// This is the first startup.
+    Empty,
+    /// A broker has run here before.
+    Data,
+}
+
+/// Whether the database as read is known to match the device.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CacheTrust {
+    /// The page cache was evicted or compared with the device, or the previous shutdown was clean.
+    Verified,
+    /// The file system can neither evict nor bypass its cache, so the cache was trusted.
+    Assumed,
+}
+
+impl Meta {
+    /// Opens or creates `meta.db` in `root`, which must be the directory of `disk`. It durably stores a new
+    /// incarnation, derived from `wall_ms`, and marks the directory as in use. `fresh_cluster_id` is used only at the
+    /// first startup.
+    ///
+    /// # Errors
+    /// Returns `Damaged` for a corrupt or foreign file, and for a copy of a directory that was in use.
+    pub fn open(
+        disk: &Arc<dyn Disk>,
+        root: &Path,
+        fresh_cluster_id: &str,
+        wall_ms: i64,
+    ) -> Result<(Self, Boot, WalFile), StoreError> {
+        let (path, wal) = (PathBuf::from("meta.db"), PathBuf::from("meta.db-wal"));
+        // This must precede the open, because an overlay file system gives a file a new birth time on the first write.
+        let evidence = copied::DirEvidence::of(&**disk);
+        let left_running = evidence.has_log;
+        let mut cache = CacheTrust::Verified;
+        for file in [&path, &wal].into_iter().filter(|_| left_running) {
+            if verify_cache(disk, file)? == CacheTrust::Assumed {
+                cache = CacheTrust::Assumed;
+            }
+        }
+        let mut db = Connection::open(root.join(&path)).map_err(|e| sql_error("open meta.db", &e))?;
+        db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).map_err(|e| sql_error("configure", &e))?;
+        // A commit changes a few short rows and writes each of their pages whole. An existing file keeps its page size.
+        db.pragma_update(None, "page_size", 1024).map_err(|e| sql_error("configure", &e))?;
+        db.execute_batch("PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
+             PRAGMA journal_size_limit = -1; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON;
+             PRAGMA mmap_size = 0; PRAGMA foreign_keys = OFF;",
+        )
+        .map_err(|e| sql_error("configure", &e))?;
+        db.set_prepared_statement_cache_capacity(64);
+        copied::refuse(&db, root, evidence)?;
+        if left_running {
+            truncate_wal(&db, &**disk)?;
+            let verdict: String = db
+                .query_row("PRAGMA quick_check(1)", [], |row| row.get(0))
+                .map_err(|e| sql_error("quick_check", &e))?;
+            if verdict != "ok" {
+                return Err(StoreError::Damaged(format!("meta.db: {verdict}")));
+            }
+        }
+        // `checkpoint_birth` below flushes the commits before it.
+        db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
+        schema::migrate(&mut db)?;
+        if evidence.was_stopped() {
+            copied::remove_stop_file(&**disk)?;
+        }
+        let boot = Boot { cache, ..begin(&mut db, fresh_cluster_id, wall_ms, &**disk)? };
+        db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
+        copied::checkpoint_birth(&db, &**disk)?;
+        let wal_file = disk.open(&wal).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
+        disk.sync_dir(Path::new("")).map_err(|e| StoreError::from_sync("data directory", &e))?;
+        db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
+        let wal = WalFile { file: wal_file, has_failed: Arc::default() };
+        let disk = Arc::clone(disk);
+        let meta = Self {
+            db,
+            disk,
+            written: 0,
+            checkpointed: 0,
+            measured: 0,
+            wal: wal.clone(),
+            is_journaled: false,
+            redo: None,
+        };
+        Ok((meta, boot, wal))
+    }
+}
+
+/// Flushes and evicts a file after an unclean shutdown, because the page cache may hold bytes that a failed flush lost.
+/// If the cache cannot be evicted, it must match the device.
+fn verify_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, StoreError> {
+    let name = path.display();
+    let failed = |error: std::io::Error| StoreError::from_read(&name.to_string(), &error);
+    let file = disk.open(path).map_err(failed)?;
+    file.sync_data().map_err(|e| StoreError::from_sync(&name.to_string(), &e))?;
+    match drop_cache(&file).map_err(failed)? {
+        Eviction::Dropped => Ok(CacheTrust::Verified),
+        Eviction::Cached => Ok(CacheTrust::Assumed),
+        Eviction::Bypassed(past) if reads_same(&*file, &*past).map_err(failed)? => Ok(CacheTrust::Verified),
+        Eviction::Bypassed(_) => Err(StoreError::Damaged(format!(
+            "{name}: the page cache holds data that never reached the disk and could not be evicted; drop the page cache \
+             (write 1 to /proc/sys/vm/drop_caches) or restart the machine, then start again"
+        ))),
+    }
+}
 
 /// Reads the cluster id from a directory's `meta.db`, if there is one, without changing it.
 pub fn read_cluster_id(root: &Path) -> Result<Option<String>, StoreError> {
@@ -43,14 +165,10 @@ pub(super) fn open_existing(root: &Path) -> Result<Option<Connection>, StoreErro
 
 /// Stores the new incarnation and clears the clean-shutdown flag in one commit. Fails with `Damaged` if there are logs
 /// with records but `meta.db` is new.
-pub(super) fn begin(
-    db: &mut Connection,
-    (fresh_cluster_id, wall_ms): (&str, i64),
-    disk: &dyn Disk,
-) -> Result<Boot, StoreError> {
+fn begin(db: &mut Connection, fresh_cluster_id: &str, wall_ms: i64, disk: &dyn Disk) -> Result<Boot, StoreError> {
     let failed = |error: rusqlite::Error| write_error(disk, "boot", &error);
-    let step = db.transaction().map_err(failed)?;
-    let found = step.query_row("SELECT incarnation, clean, cluster FROM boot", [], |row| {
+    let transaction = db.transaction().map_err(failed)?;
+    let found = transaction.query_row("SELECT incarnation, clean, cluster FROM boot", [], |row| {
         Ok((Some(row.get::<_, i32>(0)?), row.get(1)?, row.get(2)?))
     });
     let (before, clean, cluster_id) = match found {
@@ -61,12 +179,12 @@ pub(super) fn begin(
         }
         Err(error) => return Err(failed(error)),
     };
-    step.execute_batch(STARTS).map_err(failed)?;
-    step.execute_batch(CLIENTS).map_err(failed)?;
-    let starts = Incarnations::begin(ranges(&step).map_err(failed)?, before, wall_ms);
-    store(&step, &starts, &cluster_id).map_err(failed)?;
-    copied::record_birth(&step, starts.current(), disk).map_err(failed)?;
-    step.commit().map_err(failed)?;
+    transaction.execute_batch(STARTS).map_err(failed)?;
+    transaction.execute_batch(CLIENTS).map_err(failed)?;
+    let starts = Incarnations::begin(ranges(&transaction).map_err(failed)?, before, wall_ms);
+    store(&transaction, &starts, &cluster_id).map_err(failed)?;
+    copied::record_birth(&transaction, starts.current(), disk).map_err(failed)?;
+    transaction.commit().map_err(failed)?;
     let found = if before.is_none() { DirContents::Empty } else { DirContents::Data };
     Ok(Boot { starts, clean, found, cluster_id, cache: CacheTrust::Verified })
 }

@@ -81,30 +81,30 @@ pub(super) fn remove_stop_file(disk: &dyn Disk) -> Result<(), StoreError> {
 }
 
 /// Fails with `Damaged` and advice if the directory is a copy of one that was in use. This must run before any change.
-pub(super) fn refuse(db: &Connection, root: &Path, seen: DirEvidence) -> Result<(), StoreError> {
+pub(super) fn refuse(db: &Connection, root: &Path, evidence: DirEvidence) -> Result<(), StoreError> {
     let last = db.query_row("SELECT incarnation, clean FROM boot", [], |row| {
         Ok((row.get::<_, i32>(0)?, row.get::<_, bool>(1)?))
     });
-    if let (Ok((incarnation, false)), Some(stopped)) = (last, seen.stopped)
+    if let (Ok((incarnation, false)), Some(stopped)) = (last, evidence.stopped)
         && incarnation <= stopped
     {
         return Err(StoreError::Damaged(format!(
-            "data_dir = {root} holds files of different moments: a copy that was made while a broker ran was put back over the \
+            "data_dir = {root} holds files from different times: a copy that was made while a broker ran was put back over the \
              files of that broker, which was stopped later. Empty the directory before you put a copy there, and make copies \
              with `oncelog backup`, or of a stopped broker; to start on the files as they are, accept them with \
              `oncelog verify --accept-copy {root}`",
             root = root.display()
         )));
     }
-    let noted = db.query_row("SELECT born_ns, clean FROM birth JOIN boot USING (incarnation)", [], |row| {
+    let stored = db.query_row("SELECT born_ns, clean FROM birth JOIN boot USING (incarnation)", [], |row| {
         Ok((row.get::<_, i64>(0)?, row.get::<_, bool>(1)?))
     });
     // A missing table proves nothing, and the later steps of startup report any other problem with the file.
-    match (noted, seen.born_ns) {
-        (Ok((noted, clean)), Some(found)) if noted != found && (seen.has_log || !clean) => {
+    match (stored, evidence.born_ns) {
+        (Ok((stored, clean)), Some(found)) if stored != found && (evidence.has_log || !clean) => {
             Err(StoreError::Damaged(format!(
                 "the files in data_dir = {root} were copied one by one while a broker used them, or after it was killed, so they may \
-             be of different moments. Copy a running broker with `oncelog backup`, or stop it first; if none was running when \
+             be from different times. Copy a running broker with `oncelog backup`, or stop it first; if none was running when \
              this copy was made, accept it with `oncelog verify --accept-copy {root}`",
                 root = root.display()
             )))
@@ -114,13 +114,13 @@ pub(super) fn refuse(db: &Connection, root: &Path, seen: DirEvidence) -> Result<
 }
 
 /// Records the birth time of `meta.db` as part of the startup commit.
-pub(super) fn record_birth(step: &Connection, incarnation: i32, disk: &dyn Disk) -> Result<(), rusqlite::Error> {
-    step.execute_batch(BIRTH)?;
+pub(super) fn record_birth(transaction: &Connection, incarnation: i32, disk: &dyn Disk) -> Result<(), rusqlite::Error> {
+    transaction.execute_batch(BIRTH)?;
     match disk.created_ns(Path::new(META)) {
         Ok(Some(born_ns)) => {
-            step.execute("INSERT OR REPLACE INTO birth VALUES (1, ?1, ?2)", params![incarnation, born_ns])
+            transaction.execute("INSERT OR REPLACE INTO birth VALUES (1, ?1, ?2)", params![incarnation, born_ns])
         }
-        Ok(None) | Err(_) => step.execute("DELETE FROM birth", []),
+        Ok(None) | Err(_) => transaction.execute("DELETE FROM birth", []),
     }
     .map(drop)
 }
@@ -130,9 +130,9 @@ pub(super) fn record_birth(step: &Connection, incarnation: i32, disk: &dyn Disk)
 pub(super) fn checkpoint_birth(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
     checkpoint(db, disk, "PASSIVE")?;
     let failed = |error: rusqlite::Error| write_error(disk, "birth", &error);
-    let noted = db.query_row("SELECT born_ns FROM birth", [], |row| row.get(0)).optional().map_err(failed)?;
+    let stored = db.query_row("SELECT born_ns FROM birth", [], |row| row.get(0)).optional().map_err(failed)?;
     // Some file systems change the birth time on a write. There, every startup after a kill would be refused.
-    if noted.is_some() && disk.created_ns(Path::new(META)).ok().flatten() != noted {
+    if stored.is_some() && disk.created_ns(Path::new(META)).ok().flatten() != stored {
         db.execute("DELETE FROM birth", []).map_err(failed)?;
     }
     Ok(())
@@ -140,10 +140,10 @@ pub(super) fn checkpoint_birth(db: &Connection, disk: &dyn Disk) -> Result<(), S
 
 /// Whether a broker was started on this very file. The mere presence of the row is not enough, because a backup with a
 /// damaged write-ahead log may expose the original broker's row.
-pub(super) fn birth_matches(db: &Connection, seen: DirEvidence) -> bool {
+pub(super) fn birth_matches(db: &Connection, evidence: DirEvidence) -> bool {
     // A missing table means that no broker was.
-    let noted = db.query_row("SELECT born_ns FROM birth", [], |row| row.get::<_, i64>(0));
-    noted.is_ok_and(|noted| seen.born_ns == Some(noted))
+    let stored = db.query_row("SELECT born_ns FROM birth", [], |row| row.get::<_, i64>(0));
+    stored.is_ok_and(|stored| evidence.born_ns == Some(stored))
 }
 
 /// Lets the next startup accept the directory at `root` even if it was copied while in use. No process may have it

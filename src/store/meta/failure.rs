@@ -47,7 +47,7 @@ mod tests {
     use crate::store::mem_disk::MemDisk;
 
     #[test]
-    fn a_reached_quota_is_no_room() {
+    fn an_exceeded_quota_is_a_full_disk() {
         let kind = |error: &StoreError| match error {
             StoreError::Full(_) => "full",
             StoreError::Busy(_) => "busy",

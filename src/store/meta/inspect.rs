@@ -44,11 +44,11 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         }
     }
     let original = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
-    let seen = copied::DirEvidence::of(&original);
-    let (refused, is_noted) = match open_existing(&copy.0)? {
-        Some(db) => match copied::refuse(&db, root, seen) {
-            Err(StoreError::Damaged(why)) => (Some(why), copied::birth_matches(&db, seen)),
-            Ok(()) | Err(_) => (None, copied::birth_matches(&db, seen)),
+    let evidence = copied::DirEvidence::of(&original);
+    let (refused, birth_matches) = match open_existing(&copy.0)? {
+        Some(db) => match copied::refuse(&db, root, evidence) {
+            Err(StoreError::Damaged(why)) => (Some(why), copied::birth_matches(&db, evidence)),
+            Ok(()) | Err(_) => (None, copied::birth_matches(&db, evidence)),
         },
         None => (None, false),
     };
@@ -57,15 +57,17 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     accept_copy(&copy.0)?;
     let disk: Arc<dyn Disk> =
         Arc::new(OsDisk::existing(&copy.0).map_err(|error| StoreError::from_read("copy of meta.db", &error))?);
-    let (mut meta, boot, _) = Meta::open(&disk, &copy.0, ("", wall_ms))?;
+    let (mut meta, boot, _) = Meta::open(&disk, &copy.0, "", wall_ms)?;
     let flaws = meta.flaws()?;
     // A backup is taken from a running broker, so a clean shutdown must have happened later.
-    let started = is_noted || boot.clean;
-    let recorded = meta.journal_id()?.map_or_else(|| Ok(StoredJournal::default()), |id| StoredJournal::read(data, id));
-    let (rows, journal) = match recorded.and_then(|recorded| Ok((meta.catch_up(&recorded)?, Ok(recorded)))) {
-        Err(StoreError::Damaged(why)) => (meta.load()?, Err(why)),
-        caught_up => caught_up?,
-    };
+    let started = birth_matches || boot.clean;
+    let journal_groups =
+        meta.journal_id()?.map_or_else(|| Ok(StoredJournal::default()), |id| StoredJournal::read(data, id));
+    let (rows, journal) =
+        match journal_groups.and_then(|journal_groups| Ok((meta.catch_up(&journal_groups)?, Ok(journal_groups)))) {
+            Err(StoreError::Damaged(why)) => (meta.load()?, Err(why)),
+            caught_up => caught_up?,
+        };
     Ok(InspectedMeta { rows, journal, boot, refused, started, flaws })
 }
 
@@ -85,21 +87,20 @@ struct Scratch(PathBuf);
 
 impl Scratch {
     fn create(parents: &[PathBuf], wall_ms: i64) -> Result<Self, StoreError> {
-        let mut said = String::new();
+        let mut failures = String::new();
         for parent in parents {
             let path = parent.join(format!("oncelog-verify-{}-{wall_ms}", std::process::id()));
             match DirBuilder::new().mode(0o700).create(&path) {
                 Ok(()) => return Ok(Self(path)),
-                Err(error) => said.push_str(&format!("{}: {error}; ", parent.display())),
+                Err(error) => failures.push_str(&format!("{}: {error}; ", parent.display())),
             }
         }
-        let why =
-            format!("{said}a copy of meta.db must lie somewhere while it is read: set TMPDIR to a directory for it");
+        let why = format!("{failures}meta.db is read from a temporary copy: set TMPDIR to a writable directory");
         Err(StoreError::Busy(why))
     }
 
     fn copy_in(&self, from: &mut impl io::Read, name: &str) -> Result<(), StoreError> {
-        let what = format!("{}: a copy of {name}, for which TMPDIR can name another place", self.0.display());
+        let what = format!("{}: temporary copy of {name} (set TMPDIR to use another directory)", self.0.display());
         let failed = |error| StoreError::from_write(&what, &error);
         let mut to = std::fs::File::create_new(self.0.join(name)).map_err(failed)?;
         io::copy(from, &mut to).map(drop).map_err(failed)

@@ -6,7 +6,7 @@
 use rusqlite::{Connection, ErrorCode};
 
 use super::failure::write_error;
-use super::{Meta, redo, sql_error};
+use super::{Meta, redo, set_applied, sql_error};
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
@@ -28,19 +28,15 @@ pub(super) fn retire(db: &Connection) -> Result<(), rusqlite::Error> {
     db.execute_batch("PRAGMA user_version = 1")
 }
 
-pub(super) fn set_applied(db: &Connection, commit: u64) -> Result<(), rusqlite::Error> {
-    db.prepare_cached("UPDATE journal SET applied = ?1 WHERE one = 1")?.execute([commit.cast_signed()]).map(drop)
-}
-
 fn begin(db: &mut Connection, id: u64) -> Result<(), rusqlite::Error> {
-    let step = db.transaction()?;
-    step.execute_batch(
+    let transaction = db.transaction()?;
+    transaction.execute_batch(
         "CREATE TABLE IF NOT EXISTS journal (one INTEGER PRIMARY KEY CHECK (one = 1), id INTEGER NOT NULL,
              applied INTEGER NOT NULL)",
     )?;
-    step.execute("INSERT OR REPLACE INTO journal VALUES (1, ?1, 0)", [id.cast_signed()])?;
-    step.pragma_update(None, "user_version", VERSION)?;
-    step.commit()
+    transaction.execute("INSERT OR REPLACE INTO journal VALUES (1, ?1, 0)", [id.cast_signed()])?;
+    transaction.pragma_update(None, "user_version", VERSION)?;
+    transaction.commit()
 }
 
 impl JournaledRows for Meta {
@@ -48,7 +44,7 @@ impl JournaledRows for Meta {
         id(&self.db).map_err(|error| sql_error("journal", &error))
     }
 
-    fn catch_up(&mut self, recorded: &StoredJournal) -> Result<LoadedRows, StoreError> {
+    fn catch_up(&mut self, journal_groups: &StoredJournal) -> Result<LoadedRows, StoreError> {
         if self.journal_id()?.is_none() {
             return self.load();
         }
@@ -59,22 +55,22 @@ impl JournaledRows for Meta {
             }
             Some(_) => failed(error),
         };
-        let step = self.db.transaction().map_err(failed)?;
-        let applied = step.query_row("SELECT applied FROM journal", [], |row| row.get::<_, i64>(0));
+        let transaction = self.db.transaction().map_err(failed)?;
+        let applied = transaction.query_row("SELECT applied FROM journal", [], |row| row.get::<_, i64>(0));
         let mut applied = applied.map_err(failed)?.cast_unsigned();
-        recorded.each_redo(|commit| match redo::number(commit) {
+        journal_groups.each_redo(|commit| match redo::number(commit) {
             // SQLite may be ahead of the journal, and writing an older row over a newer one could undo a decision.
             Some(number) if number <= applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
             Some(number) if number <= applied.saturating_add(1) => {
                 applied = applied.max(number);
-                redo::execute(&step, commit).and_then(|()| set_applied(&step, applied)).map_err(refused)
+                redo::execute(&transaction, commit).and_then(|()| set_applied(&transaction, applied)).map_err(refused)
             }
             Some(_) | None => Err(StoreError::Damaged(format!(
                 "meta.db ends with commit {applied} and the journal does not continue from there: meta.db-wal has lost \
                  what was flushed, or is an older copy. Put the right one back, or restore a backup"
             ))),
         })?;
-        step.commit().map_err(failed)?;
+        transaction.commit().map_err(failed)?;
         self.load()
     }
 

@@ -45,8 +45,9 @@ impl Meta {
                 Ok(body::staged(row.get_ref(3)?.as_blob()?).map(|staged| (id, key, staged)))
             })?,
             pending_markers: self.rows("owed", "SELECT seq, body FROM owed ORDER BY seq", |row| {
-                let seq: i64 = row.get(0)?;
-                Ok(body::pending_markers(row.get_ref(1)?.as_blob()?).map(|owed| (seq.cast_unsigned(), owed)))
+                let decision_id: i64 = row.get(0)?;
+                Ok(body::pending_markers(row.get_ref(1)?.as_blob()?)
+                    .map(|markers| (decision_id.cast_unsigned(), markers)))
             })?,
             ..self.load_access()?
         })

@@ -16,23 +16,21 @@ mod load;
 mod redo;
 mod schema;
 
-pub use boot::read_cluster_id;
+pub use boot::{Boot, CacheTrust, DirContents, read_cluster_id};
 pub use copied::{STOPPED, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rusqlite::Connection;
-use rusqlite::config::DbConfig;
 
-use super::cache::{Eviction, drop_cache, reads_same};
 use super::disk::{Disk, File, write_and_sync};
-use crate::engine::coordinator::rows::Rows;
-use crate::engine::log::Incarnations;
+use super::space::Space;
+use crate::engine::coordinator::rows::{RowKey, Rows};
 use crate::store::StoreError;
 
 /// An idle store checkpoints after this many commits. The simulator uses fewer because its runs are short.
@@ -83,37 +81,6 @@ pub trait CoordinatorStore: Send {
     fn close(self: Box<Self>) -> Result<(), StoreError>;
 }
 
-/// What startup learned from opening `meta.db`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Boot {
-    /// This incarnation and the earlier ones. The incarnation is the leader epoch of every new batch and marker.
-    pub starts: Incarnations,
-    /// Whether the previous shutdown was clean.
-    pub clean: bool,
-    pub found: DirContents,
-    /// The cluster id, which is chosen at the first startup.
-    pub cluster_id: String,
-    pub cache: CacheTrust,
-}
-
-/// What the data directory held at startup.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DirContents {
-    /// This is the first startup.
-    Empty,
-    /// A broker has run here before.
-    Data,
-}
-
-/// Whether the database as read is known to match the device.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CacheTrust {
-    /// The page cache was evicted or compared with the device, or the previous shutdown was clean.
-    Verified,
-    /// The file system can neither evict nor bypass its cache, so the cache was trusted.
-    Assumed,
-}
-
 /// The open database. Its methods are grouped by job, in the order in which they are called:
 ///
 /// 1. Open (`boot.rs`): `open` refuses an inconsistent copy, migrates the schema and stores the new incarnation.
@@ -129,7 +96,7 @@ pub struct Meta {
     disk: Arc<dyn Disk>,
     written: u64,
     /// The last commit that a checkpoint has moved into the database.
-    moved: u64,
+    checkpointed: u64,
     /// The last commit after which the write-ahead log was measured.
     measured: u64,
     wal: WalFile,
@@ -157,68 +124,6 @@ impl WalFile {
 }
 
 impl Meta {
-    /// Opens or creates `meta.db` in `root`, which must be the directory of `disk`. It durably stores a new
-    /// incarnation, derived from `wall_ms`, and marks the directory as in use. `fresh_cluster_id` is used only at the
-    /// first startup.
-    ///
-    /// # Errors
-    /// Returns `Damaged` for a corrupt or foreign file, and for a copy of a directory that was in use.
-    pub fn open(
-        disk: &Arc<dyn Disk>,
-        root: &Path,
-        (fresh_cluster_id, wall_ms): (&str, i64),
-    ) -> Result<(Self, Boot, WalFile), StoreError> {
-        let (path, wal) = (PathBuf::from("meta.db"), PathBuf::from("meta.db-wal"));
-        // This must precede the open, because an overlay file system gives a file a new birth time on the first write.
-        let seen = copied::DirEvidence::of(&**disk);
-        let left_running = seen.has_log;
-        let mut cache = CacheTrust::Verified;
-        for file in [&path, &wal].into_iter().filter(|_| left_running) {
-            if verify_cache(disk, file)? == CacheTrust::Assumed {
-                cache = CacheTrust::Assumed;
-            }
-        }
-        let mut db = Connection::open(root.join(&path)).map_err(|e| sql_error("open meta.db", &e))?;
-        db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).map_err(|e| sql_error("configure", &e))?;
-        // A commit changes a few short rows and writes each of their pages whole. An existing file keeps its page size.
-        db.pragma_update(None, "page_size", 1024).map_err(|e| sql_error("configure", &e))?;
-        db.execute_batch("PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;
-             PRAGMA journal_size_limit = -1; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON;
-             PRAGMA mmap_size = 0; PRAGMA foreign_keys = OFF;",
-        )
-        .map_err(|e| sql_error("configure", &e))?;
-        db.set_prepared_statement_cache_capacity(64);
-        copied::refuse(&db, root, seen)?;
-        if left_running {
-            truncate_wal(&db, &**disk)?;
-            let verdict: String = db
-                .query_row("PRAGMA quick_check(1)", [], |row| row.get(0))
-                .map_err(|e| sql_error("quick_check", &e))?;
-            if verdict != "ok" {
-                return Err(StoreError::Damaged(format!("meta.db: {verdict}")));
-            }
-        }
-        // `checkpoint_birth` below flushes the commits before it.
-        db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
-        schema::migrate(&mut db)?;
-        if seen.was_stopped() {
-            copied::remove_stop_file(&**disk)?;
-        }
-        let boot = Boot { cache, ..boot::begin(&mut db, (fresh_cluster_id, wall_ms), &**disk)? };
-        db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
-        copied::checkpoint_birth(&db, &**disk)?;
-        let wal_file = disk.open(&wal).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
-        disk.sync_dir(Path::new("")).map_err(|e| StoreError::from_sync("data directory", &e))?;
-        db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
-        let wal = WalFile { file: wal_file, has_failed: Arc::default() };
-        let disk = Arc::clone(disk);
-        Ok((
-            Self { db, disk, written: 0, moved: 0, measured: 0, wal: wal.clone(), is_journaled: false, redo: None },
-            boot,
-            wal,
-        ))
-    }
-
     /// Writes the rows in one SQLite transaction, which may still be open after a failure.
     fn apply(&mut self, rows: &Rows) -> Result<(), rusqlite::Error> {
         let number = self.written.saturating_add(1);
@@ -227,7 +132,7 @@ impl Meta {
         let has_access = access::write(&self.db, &*self.disk, rows)?;
         redo::execute(&self.db, &commit)?;
         if self.is_journaled {
-            journal::set_applied(&self.db, number)?;
+            set_applied(&self.db, number)?;
         }
         self.db.prepare_cached("COMMIT")?.raw_execute()?;
         self.redo = (self.is_journaled && !has_access).then_some(commit);
@@ -236,10 +141,6 @@ impl Meta {
 }
 
 impl CoordinatorStore for Meta {
-    fn take_redo(&mut self) -> Option<Vec<u8>> {
-        self.redo.take()
-    }
-
     fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
         let applied = self.apply(rows).map_err(|error| write_error(&*self.disk, "commit", &error));
         if !self.db.is_autocommit() {
@@ -252,8 +153,12 @@ impl CoordinatorStore for Meta {
         Ok(self.written)
     }
 
+    fn take_redo(&mut self) -> Option<Vec<u8>> {
+        self.redo.take()
+    }
+
     fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
-        let mut is_due = idle && self.written.saturating_sub(self.moved) >= CHECKPOINT_IDLE_COMMITS;
+        let mut is_due = idle && self.written.saturating_sub(self.checkpointed) >= CHECKPOINT_IDLE_COMMITS;
         if self.written.saturating_sub(self.measured) >= MEASURE_COMMITS {
             self.measured = self.written;
             is_due |= self.wal_bytes()? >= CHECKPOINT_FORCED_BYTES;
@@ -261,7 +166,7 @@ impl CoordinatorStore for Meta {
         if !is_due {
             return Ok(());
         }
-        self.moved = self.written;
+        self.checkpointed = self.written;
         checkpoint(&self.db, &*self.disk, "RESTART")
     }
 
@@ -271,7 +176,7 @@ impl CoordinatorStore for Meta {
         }
         match checkpoint(&self.db, &*self.disk, "RESTART") {
             Ok(()) => {
-                self.moved = self.written;
+                self.checkpointed = self.written;
                 Ok(true)
             }
             // The database file itself would have to grow, so the log cannot be reused.
@@ -288,8 +193,8 @@ impl CoordinatorStore for Meta {
         let failed = |error| sql_error("length of the log", &error);
         let frames = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(1)?, row.get::<_, i64>(2)?));
         // `NOOP` only counts the frames in the log and those that are already checkpointed.
-        let (frames, moved) = self.db.query_row("PRAGMA wal_checkpoint(NOOP)", [], frames).map_err(failed)?;
-        if frames <= moved {
+        let (frames, checkpointed) = self.db.query_row("PRAGMA wal_checkpoint(NOOP)", [], frames).map_err(failed)?;
+        if frames <= checkpointed {
             // The next commit writes over them.
             return Ok(0);
         }
@@ -313,26 +218,14 @@ impl CoordinatorStore for Meta {
     }
 }
 
-/// Flushes and evicts a file after an unclean shutdown, because the page cache may hold bytes that a failed flush lost.
-/// If the cache cannot be evicted, it must match the device.
-fn verify_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, StoreError> {
-    let name = path.display();
-    let failed = |error: std::io::Error| StoreError::from_read(&name.to_string(), &error);
-    let file = disk.open(path).map_err(failed)?;
-    file.sync_data().map_err(|e| StoreError::from_sync(&name.to_string(), &e))?;
-    match drop_cache(&file).map_err(failed)? {
-        Eviction::Dropped => Ok(CacheTrust::Verified),
-        Eviction::Cached => Ok(CacheTrust::Assumed),
-        Eviction::Bypassed(past) if reads_same(&*file, &*past).map_err(failed)? => Ok(CacheTrust::Verified),
-        Eviction::Bypassed(_) => Err(StoreError::Damaged(format!(
-            "{name}: memory holds what never reached the disk, and the system does not let go of it; drop the page cache \
-             (write 1 to /proc/sys/vm/drop_caches) or restart the machine, then start again"
-        ))),
-    }
+/// Stores the number of the last commit, so that journal replay skips the commits that `meta.db` already has.
+fn set_applied(db: &Connection, commit: u64) -> Result<(), rusqlite::Error> {
+    db.prepare_cached("UPDATE journal SET applied = ?1 WHERE one = 1")?.execute([commit.cast_signed()]).map(drop)
 }
 
-/// Moves the write-ahead log into the database and truncates it. SQLite does not flush the truncation, so a power cut could
-/// bring back the front of the log, whose old pages would then replace newer ones. Its header is therefore erased first.
+/// Moves the write-ahead log into the database and truncates it. SQLite does not flush the truncation, so a power cut
+/// could bring back the front of the log, whose old pages would then replace newer ones. Its header is therefore erased
+/// first.
 fn truncate_wal(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
     checkpoint(db, disk, "RESTART")?;
     let erased = disk.open(Path::new("meta.db-wal")).and_then(|log| write_and_sync(&*log, &[0; 32], 0));
@@ -346,6 +239,77 @@ fn truncate_wal(db: &Connection, disk: &dyn Disk) -> Result<(), StoreError> {
 fn checkpoint(db: &Connection, disk: &dyn Disk, mode: &str) -> Result<(), StoreError> {
     let done = db.query_row(&format!("PRAGMA wal_checkpoint({mode})"), [], |_| Ok(()));
     done.map_err(|error| write_error(disk, "checkpoint", &error))
+}
+
+/// Whether a commit may use the reserve. That is so for rows that can end a transaction, revoke access or delete data.
+/// A client whose offset or topic does not fit can retry.
+fn may_use_reserve(rows: &Rows) -> bool {
+    let is_essential = |key: &RowKey| match key {
+        RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Part(_) => true,
+        // A Deny or a new password revokes access, which has to work on a full disk too.
+        RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
+        RowKey::IdCounters
+        | RowKey::Topic(_)
+        | RowKey::Group(_)
+        | RowKey::Offset(..)
+        | RowKey::Client(_)
+        | RowKey::Pending(..) => false,
+    };
+    rows.unstaged().next().is_some() || rows.changes().any(|(key, row)| row.is_none() || is_essential(key))
+}
+
+/// Returns true while a backup is copying `meta.db`, which must not be checkpointed then.
+pub type IsPinned = Box<dyn Fn() -> bool + Send>;
+
+/// A store that retries a commit on a full disk, first by reusing the write-ahead log and then with the reserve.
+pub struct StoreWithReserve {
+    store: Box<dyn CoordinatorStore>,
+    space: Arc<Space>,
+    is_pinned: IsPinned,
+}
+
+impl StoreWithReserve {
+    #[must_use]
+    pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<Space>, is_pinned: IsPinned) -> Self {
+        Self { store, space, is_pinned }
+    }
+}
+
+impl CoordinatorStore for StoreWithReserve {
+    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+        let mut stored = self.store.commit(rows);
+        if matches!(stored, Err(StoreError::Full(_))) && !(self.is_pinned)() && self.store.reuse_wal()? {
+            stored = self.store.commit(rows);
+        }
+        match stored {
+            Err(StoreError::Full(_)) if may_use_reserve(rows) && self.space.spend_reserve()? => self.store.commit(rows),
+            stored => stored,
+        }
+    }
+
+    fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
+        self.store.checkpoint_if_due(idle)
+    }
+
+    fn reuse_wal(&mut self) -> Result<bool, StoreError> {
+        self.store.reuse_wal()
+    }
+
+    fn take_redo(&mut self) -> Option<Vec<u8>> {
+        self.store.take_redo()
+    }
+
+    fn written(&self) -> u64 {
+        self.store.written()
+    }
+
+    fn wal_bytes(&self) -> Result<u64, StoreError> {
+        self.store.wal_bytes()
+    }
+
+    fn close(self: Box<Self>) -> Result<(), StoreError> {
+        self.store.close()
+    }
 }
 
 #[cfg(test)]

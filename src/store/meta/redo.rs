@@ -137,9 +137,11 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
                 &[txn.as_str().into(), group.as_str().into(), Integer(part.0), Blob(&body)],
             );
         }
-        (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(owed)) => {
-            add(out, Statement::PutMarkers, &[Integer(seq.cast_signed()), Blob(&body::pending_markers_bytes(owed))])
-        }
+        (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(markers)) => add(
+            out,
+            Statement::PutMarkers,
+            &[Integer(decision_id.cast_signed()), Blob(&body::pending_markers_bytes(markers))],
+        ),
         (RowKey::Acl(_), RowValue::Acl)
         | (RowKey::Credential(..), RowValue::Credential(_))
         | (RowKey::SaltSecret, RowValue::SaltSecret(_)) => {}
@@ -149,7 +151,7 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
 }
 
 fn put_part(out: &mut BodyWriter, part: i64, row: &PartitionRow) {
-    let own = [
+    let columns = [
         Integer(part),
         Blob(&row.topic.0),
         Integer(row.index.into()),
@@ -159,7 +161,7 @@ fn put_part(out: &mut BodyWriter, part: i64, row: &PartitionRow) {
     let point = row.point.map_or([Null; 4], |point| {
         [point.active_base, point.synced_pos.cast_signed(), point.synced_offset, point.snapshot_at].map(Integer)
     });
-    add(out, Statement::PutPart, &[own.as_slice(), &point].concat());
+    add(out, Statement::PutPart, &[columns.as_slice(), &point].concat());
 }
 
 fn remove(out: &mut BodyWriter, key: &RowKey) {
@@ -173,7 +175,7 @@ fn remove(out: &mut BodyWriter, key: &RowKey) {
         RowKey::Pending(txn, group, part) => {
             add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
         }
-        RowKey::PendingMarkers(seq) => add(out, Statement::DropMarkers, &[Integer(seq.cast_signed())]),
+        RowKey::PendingMarkers(decision_id) => add(out, Statement::DropMarkers, &[Integer(decision_id.cast_signed())]),
         RowKey::IdCounters | RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => {}
     }
 }

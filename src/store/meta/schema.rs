@@ -46,12 +46,13 @@ pub(super) fn migrate(db: &mut Connection) -> Result<(), StoreError> {
         )));
     }
     for (number, script) in MIGRATIONS.iter().enumerate().skip(done) {
-        let step = db.transaction().map_err(|e| sql_error("migration", &e))?;
-        step.execute_batch(script).map_err(|e| sql_error("migration", &e))?;
+        let transaction = db.transaction().map_err(|e| sql_error("migration", &e))?;
+        transaction.execute_batch(script).map_err(|e| sql_error("migration", &e))?;
         let next = i64::try_from(number).unwrap_or(i64::MAX).saturating_add(1);
-        step.execute_batch(&format!("PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = {next};"))
+        transaction
+            .execute_batch(&format!("PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = {next};"))
             .map_err(|e| sql_error("migration", &e))?;
-        step.commit().map_err(|e| sql_error("migration", &e))?;
+        transaction.commit().map_err(|e| sql_error("migration", &e))?;
     }
     Ok(())
 }

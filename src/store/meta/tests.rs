@@ -25,7 +25,7 @@ const NUMBER: i32 = 189_388_800;
 
 fn open_at(root: &Path, cluster: &str, wall_ms: i64) -> Result<(Meta, Boot, WalFile), StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
-    Meta::open(&disk, root, (cluster, wall_ms))
+    Meta::open(&disk, root, cluster, wall_ms)
 }
 
 fn open(root: &Path) -> Result<(Meta, Boot, WalFile), StoreError> {
@@ -58,7 +58,7 @@ fn open_txn() -> TxnState {
     })
 }
 
-fn owed(parts: &[(i64, i64)], outcome: Outcome) -> PendingMarkers {
+fn markers(parts: &[(i64, i64)], outcome: Outcome) -> PendingMarkers {
     let due = MarkerState::Due { at_mono_ms: 0, tries: 0 };
     let parts = parts
         .iter()
@@ -77,13 +77,13 @@ fn owed(parts: &[(i64, i64)], outcome: Outcome) -> PendingMarkers {
 
 fn client(name: Option<&str>, before: Option<&str>) -> LastClient {
     let client = |name: Option<&str>| TxnClient::new(name, "[::1]:65535".to_owned());
-    let taken = before.map(|before| Arc::new(IdTakeover { from: client(Some(before)), at_wall_ms: i64::MIN }));
-    let holds = taken.is_some();
+    let takeover = before.map(|before| Arc::new(IdTakeover { from: client(Some(before)), at_wall_ms: i64::MIN }));
+    let owns_id = takeover.is_some();
     LastClient {
         client: Arc::new(client(name)),
         seen_wall_ms: i64::MAX,
-        owns_id: holds,
-        takeover: taken,
+        owns_id,
+        takeover,
         row_state: ClientRowState::Stored,
     }
 }
@@ -134,8 +134,11 @@ fn every_row() -> BTreeMap<RowKey, RowValue> {
             RowKey::Pending("open".into(), "g".into(), PartitionId(i64::MIN)),
             RowValue::Pending(StagedOffset { order: u64::MAX, position: position(i64::MAX, &long) }),
         ),
-        (RowKey::PendingMarkers(0), RowValue::PendingMarkers(owed(&[], Outcome::Abort))),
-        (RowKey::PendingMarkers(5), RowValue::PendingMarkers(owed(&[(i64::MIN, i64::MAX), (4, -1)], Outcome::Commit))),
+        (RowKey::PendingMarkers(0), RowValue::PendingMarkers(markers(&[], Outcome::Abort))),
+        (
+            RowKey::PendingMarkers(5),
+            RowValue::PendingMarkers(markers(&[(i64::MIN, i64::MAX), (4, -1)], Outcome::Commit)),
+        ),
     ];
     rows.into_iter().chain(access_rows()).collect()
 }
@@ -177,7 +180,7 @@ fn rows_of(loaded: LoadedRows) -> BTreeMap<RowKey, RowValue> {
         loaded
             .pending_markers
             .into_iter()
-            .map(|(seq, row)| (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(row))),
+            .map(|(decision_id, row)| (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(row))),
     );
     rows.extend(loaded.acls.into_iter().map(|acl| (RowKey::Acl(Arc::new(acl)), RowValue::Acl)));
     let credentials = loaded.credentials.into_iter();
@@ -189,7 +192,7 @@ fn rows_of(loaded: LoadedRows) -> BTreeMap<RowKey, RowValue> {
 }
 
 #[test]
-fn every_kind_of_row_comes_back_as_it_was_and_goes_when_it_is_removed() {
+fn every_kind_of_row_round_trips_and_can_be_removed() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     assert_eq!(meta.commit(&put(every_row())).unwrap(), 1);
@@ -205,17 +208,19 @@ fn every_kind_of_row_comes_back_as_it_was_and_goes_when_it_is_removed() {
     let mut removed = Rows::default();
     every_row().into_keys().filter(|key| *key != RowKey::IdCounters).for_each(|key| removed.put(key, None));
     meta.commit(&removed).unwrap();
-    assert_eq!(rows_of(meta.load().unwrap()).len(), 1, "the marks alone are left");
+    assert_eq!(rows_of(meta.load().unwrap()).len(), 1, "only the id counters are left");
 }
 
 #[test]
-fn owed_rows_come_in_the_order_of_their_decisions() {
+fn pending_markers_load_in_decision_order() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
-    let rows =
-        [9, 2, 300].map(|seq| (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(owed(&[(1, 1)], Outcome::Abort))));
+    let rows = [9, 2, 300].map(|decision_id| {
+        (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(markers(&[(1, 1)], Outcome::Abort)))
+    });
     meta.commit(&put(rows)).unwrap();
-    let order: Vec<u64> = meta.load().unwrap().pending_markers.into_iter().map(|(seq, _)| seq).collect();
+    let order: Vec<u64> =
+        meta.load().unwrap().pending_markers.into_iter().map(|(decision_id, _)| decision_id).collect();
     assert_eq!(order, [2, 9, 300]);
 }
 
@@ -241,7 +246,7 @@ fn unstaging_comes_before_what_the_same_commit_stages() {
 }
 
 #[test]
-fn starts_have_numbers_that_rise_and_only_a_closed_directory_is_clean() {
+fn incarnations_increase_and_only_a_closed_directory_is_clean() {
     let root = tempfile::tempdir().unwrap();
     let mut closed = true;
     for (cluster, after_ms, number, closes) in [
@@ -265,7 +270,7 @@ fn starts_have_numbers_that_rise_and_only_a_closed_directory_is_clean() {
 
 /// An older release, which numbers incarnations consecutively, runs between two runs of this one.
 #[test]
-fn starts_that_were_counted_are_known() {
+fn incarnations_of_an_older_release_are_known() {
     let root = tempfile::tempdir().unwrap();
     let (meta, ..) = open_at(root.path(), "", WALL_MS).unwrap();
     meta.db.execute_batch("DROP TABLE start; UPDATE boot SET incarnation = 7").unwrap();
@@ -280,7 +285,7 @@ fn starts_that_were_counted_are_known() {
 }
 
 #[test]
-fn commits_survive_a_kill_and_a_tidied_log() {
+fn commits_survive_a_kill_and_a_checkpoint() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, wal) = open(root.path()).unwrap();
     for n in 0..50 {
@@ -359,7 +364,7 @@ fn a_torn_write_ahead_log_loses_its_end_and_nothing_else() {
 }
 
 #[test]
-fn no_room_changes_nothing_and_goes_over() {
+fn a_commit_on_a_full_disk_changes_nothing_and_can_be_retried() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n, bytes: usize| {
@@ -376,7 +381,7 @@ fn no_room_changes_nothing_and_goes_over() {
     let written = meta.written();
     let refused = meta.commit(&put([row(2, 10), row(3, 100_000), row(4, 10)]));
     assert!(matches!(refused, Err(StoreError::Full(_))), "{refused:?}");
-    assert_eq!(meta.written(), written, "no number was given");
+    assert_eq!(meta.written(), written, "no commit number was used");
     assert_eq!(meta.load().unwrap().offsets.len(), 1, "all or none");
     meta.commit(&put([row(5, 10)])).expect("what fits is taken");
     limit(&meta, pages + 1_000);
@@ -387,7 +392,7 @@ fn no_room_changes_nothing_and_goes_over() {
 }
 
 #[test]
-fn a_log_that_is_used_again_takes_commits_without_growing() {
+fn a_reused_write_ahead_log_does_not_grow() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n| {
@@ -435,7 +440,7 @@ fn files_of_other_programs_and_newer_releases_are_refused_and_left_alone() {
 }
 
 #[test]
-fn a_file_that_is_no_database_is_damaged() {
+fn a_file_that_is_not_a_database_is_damaged() {
     let root = tempfile::tempdir().unwrap();
     let disk = OsDisk::new(root.path()).unwrap();
     let file = disk.create(Path::new("meta.db")).unwrap();
@@ -466,14 +471,17 @@ fn a_row_that_cannot_be_read_names_its_table() {
 
 #[test]
 fn bodies_cut_short_anywhere_are_refused() {
-    let (txn, owed) =
-        (body::txn_bytes(&txn(open_txn())), body::pending_markers_bytes(&owed(&[(1, 2), (3, 4)], Outcome::Commit)));
-    assert!(body::txn(&txn).is_some() && body::pending_markers(&owed).is_some());
+    let (txn, markers) =
+        (body::txn_bytes(&txn(open_txn())), body::pending_markers_bytes(&markers(&[(1, 2), (3, 4)], Outcome::Commit)));
+    assert!(body::txn(&txn).is_some() && body::pending_markers(&markers).is_some());
     assert!((0..txn.len()).all(|cut| body::txn(&txn[..cut]).is_none()));
-    let undated = owed.len() - 8;
-    assert!((0..owed.len()).filter(|cut| *cut != undated).all(|cut| body::pending_markers(&owed[..cut]).is_none()));
-    let earlier = body::pending_markers(&owed[..undated]).map(|owed| (owed.parts.len(), owed.decided_wall_ms));
-    assert_eq!(earlier, Some((2, -1)), "as a release wrote it that did not store when it was decided");
+    let undated = markers.len() - 8;
+    assert!(
+        (0..markers.len()).filter(|cut| *cut != undated).all(|cut| body::pending_markers(&markers[..cut]).is_none())
+    );
+    let earlier =
+        body::pending_markers(&markers[..undated]).map(|markers| (markers.parts.len(), markers.decided_wall_ms));
+    assert_eq!(earlier, Some((2, -1)), "a row from a release without the decision time");
     let client = body::client_bytes(&client(None, Some("b")));
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
 }
@@ -511,7 +519,7 @@ fn credentials_close_the_files_to_other_users() {
 }
 
 #[test]
-fn access_tables_that_found_no_room_are_created_by_a_later_commit() {
+fn access_tables_that_hit_a_full_disk_are_created_by_a_later_commit() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let pages: i64 = meta.db.query_row("PRAGMA page_count", [], |row| row.get(0)).unwrap();
@@ -588,24 +596,24 @@ fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
             lengths.push(meta.wal_bytes().unwrap());
             assert!(!commit_through(&mut started.journal, &mut meta, &commit));
         }
-        let shown = |rows: LoadedRows| (rows.topics.len(), rows_of(rows));
-        let expected = shown(meta.load().unwrap());
+        let summary = |rows: LoadedRows| (rows.topics.len(), rows_of(rows));
+        let expected = summary(meta.load().unwrap());
         lose_tail(meta, lengths[kept]);
-        assert!(shown(open(root.path()).unwrap().0.load().unwrap()) != expected, "{kept}: nothing was lost");
-        assert!(shown(start(root.path(), 1 << 20).unwrap().1.rows) == expected, "{kept}");
+        assert!(summary(open(root.path()).unwrap().0.load().unwrap()) != expected, "{kept}: nothing was lost");
+        assert!(summary(start(root.path(), 1 << 20).unwrap().1.rows) == expected, "{kept}");
     }
 }
 
-fn debt(outcome: Outcome) -> Rows {
-    put([(RowKey::PendingMarkers(1), RowValue::PendingMarkers(owed(&[], outcome)))])
+fn decision(outcome: Outcome) -> Rows {
+    put([(RowKey::PendingMarkers(1), RowValue::PendingMarkers(markers(&[], outcome)))])
 }
 
 #[test]
 fn the_journal_puts_no_older_row_over_a_newer_one() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, mut started) = start(root.path(), 1 << 20).unwrap();
-    commit_through(&mut started.journal, &mut meta, &debt(Outcome::Abort));
-    meta.commit(&debt(Outcome::Commit)).unwrap();
+    commit_through(&mut started.journal, &mut meta, &decision(Outcome::Abort));
+    meta.commit(&decision(Outcome::Commit)).unwrap();
     drop(meta);
     assert_eq!(start(root.path(), 1 << 20).unwrap().1.rows.pending_markers[0].1.outcome, Outcome::Commit);
 }
@@ -617,7 +625,7 @@ fn credentials_stay_out_of_the_journal_and_their_loss_is_noticed() {
     let before = meta.wal_bytes().unwrap();
     for (key, value) in access_rows() {
         for value in [Some(value), None] {
-            let mut rows = debt(Outcome::Abort);
+            let mut rows = decision(Outcome::Abort);
             rows.put(key.clone(), value);
             assert!(commit_through(&mut started.journal, &mut meta, &rows), "{key:?}");
         }
@@ -628,7 +636,7 @@ fn credentials_stay_out_of_the_journal_and_their_loss_is_noticed() {
             .flat_map(|name| std::fs::read_to_string(root.path().join(name)).unwrap().into_bytes())
             .all(|byte| byte == 0)
     );
-    commit_through(&mut started.journal, &mut meta, &debt(Outcome::Commit));
+    commit_through(&mut started.journal, &mut meta, &decision(Outcome::Commit));
     lose_tail(meta, before);
     assert!(matches!(start(root.path(), 1 << 20), Err(StoreError::Damaged(why)) if why.contains("does not continue")));
 }
@@ -662,15 +670,15 @@ fn the_version_is_2_exactly_while_a_journal_is_in_use() {
 }
 
 #[test]
-fn the_front_of_a_log_that_was_being_emptied_takes_nothing_back() {
+fn an_interrupted_wal_truncation_undoes_no_commit() {
     use crate::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
     let (root, faults) = (tempfile::tempdir().unwrap(), Faults::default());
     let disk: Arc<dyn Disk> = Arc::new(FaultyDisk::new(Arc::new(OsDisk::new(root.path()).unwrap()), faults.clone()));
-    let open = || Meta::open(&disk, root.path(), ("cluster", 1_700_000_000_000)).unwrap().0;
+    let open = || Meta::open(&disk, root.path(), "cluster", 1_700_000_000_000).unwrap().0;
     let mut meta = open();
-    meta.commit(&debt(Outcome::Abort)).unwrap();
+    meta.commit(&decision(Outcome::Abort)).unwrap();
     let front = meta.wal_bytes().unwrap();
-    meta.commit(&debt(Outcome::Commit)).unwrap();
+    meta.commit(&decision(Outcome::Commit)).unwrap();
     faults.add(Rule::once(Operation::Sync, "meta.db-wal", Fault::Io));
     assert!(Box::new(meta).close().is_err(), "the stop ends just before the truncation");
     disk.open(Path::new("meta.db-wal")).unwrap().truncate(front).unwrap();

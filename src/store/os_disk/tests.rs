@@ -47,19 +47,19 @@ fn files_do_what_the_trait_says() {
 #[test]
 fn nothing_is_done_to_a_directory_that_was_not_opened() {
     let root = tempfile::tempdir().unwrap();
-    let (place, away) = (root.path().join("data"), root.path().join("away"));
-    let theirs = OsDisk::new(&place).unwrap();
+    let (original, away) = (root.path().join("data"), root.path().join("away"));
+    let theirs = OsDisk::new(&original).unwrap();
     let (dir, path) = (Path::new("t-0"), Path::new("t-0/a"));
     theirs.create_dir(dir).unwrap();
     theirs.create(path).unwrap().write_at(&[IoSlice::new(b"theirs")], 0).unwrap();
     let move_to = |from: &Path, to: &Path| rustix::fs::rename(from, to).unwrap();
-    move_to(&place, &root.path().join("theirs"));
-    let ours = OsDisk::new(&place).unwrap();
-    move_to(&place, &away);
-    move_to(&root.path().join("theirs"), &place);
+    move_to(&original, &root.path().join("theirs"));
+    let ours = OsDisk::new(&original).unwrap();
+    move_to(&original, &away);
+    move_to(&root.path().join("theirs"), &original);
     ours.create_dir(dir).unwrap();
     ours.create(path).unwrap().write_at(&[IoSlice::new(b"our")], 0).unwrap();
-    let there = |name: &str| std::fs::read_to_string(place.join(name)).unwrap_or_default();
+    let there = |name: &str| std::fs::read_to_string(original.join(name)).unwrap_or_default();
     assert_eq!(there("t-0/a"), "theirs");
     ours.rename(path, Path::new("t-0/b")).unwrap();
     assert_eq!(std::fs::read_to_string(away.join("t-0/b")).unwrap(), "our");

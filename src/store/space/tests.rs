@@ -1,7 +1,8 @@
 use super::*;
-use crate::engine::coordinator::rows::RowValue;
+use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use crate::store::disk::File;
 use crate::store::mem_disk::MemDisk;
+use crate::store::meta::{CoordinatorStore, StoreWithReserve};
 
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
@@ -18,7 +19,7 @@ fn full(disk: &MemDisk, name: &str, bytes: u64) {
 }
 
 #[test]
-fn marks_go_by_the_disk_unless_they_are_set() {
+fn thresholds_follow_the_disk_size_unless_configured() {
     let by_disk = SpaceLimits { reserve_bytes: 64 * MIB, ..SpaceLimits::default() };
     let set = SpaceLimits { reserve_bytes: 0, low_bytes: Some(5), high_bytes: None };
     let crossed = SpaceLimits { reserve_bytes: 1, low_bytes: Some(9), high_bytes: Some(3) };
@@ -33,30 +34,26 @@ fn marks_go_by_the_disk_unless_they_are_set() {
         (SpaceLimits::OFF, GIB, (0, 0, 0)),
     ];
     for (limits, capacity, (low, high, reserve)) in table {
-        assert_eq!(
-            limits.thresholds(capacity),
-            SpaceThresholds { low, high, reserve },
-            "8.2: {limits:?} on {capacity}"
-        );
+        assert_eq!(limits.thresholds(capacity), SpaceThresholds { low, high, reserve }, "{limits:?} on {capacity}");
     }
 }
 
 #[test]
-fn records_are_refused_below_the_low_mark_until_there_is_as_much_as_the_high_one_asks_for() {
+fn records_are_refused_from_the_low_threshold_until_the_high_one() {
     let disk = MemDisk::default();
     disk.set_capacity(1000);
     let limits = SpaceLimits { reserve_bytes: 0, low_bytes: Some(100), high_bytes: Some(300) };
     let space = Space::new(Arc::new(disk.clone()), limits);
-    assert_eq!(space.level(), SpaceLevel::Ample, "before the first look");
+    assert_eq!(space.level(), SpaceLevel::Ample, "before the first measurement");
     use SpaceLevel::{Ample, Low};
     let steps = [(0, Ample), (900, Ample), (901, Low), (900, Low), (701, Low), (700, Ample), (900, Ample), (1000, Low)];
-    for (used, room) in steps {
+    for (used, level) in steps {
         write(&disk, "a", used).unwrap();
         disk.open(Path::new("a")).unwrap().truncate(used).unwrap();
         let measured = space.measure().unwrap();
-        assert_eq!((measured.free, measured.level, space.level()), (1000 - used, room, room), "8.2: {used} used");
+        assert_eq!((measured.free, measured.level, space.level()), (1000 - used, level, level), "{used} used");
         let alarms = space.alarms();
-        assert_eq!(alarms.len(), usize::from(room == Low));
+        assert_eq!(alarms.len(), usize::from(level == Low));
         for word in ["below 100 (storage.low_free_bytes)", "300 (storage.high_free_bytes)"] {
             assert!(alarms.iter().all(|alarm| alarm.contains(word)), "{alarms:?}");
         }
@@ -68,7 +65,7 @@ fn records_are_refused_below_the_low_mark_until_there_is_as_much_as_the_high_one
 }
 
 #[test]
-fn what_is_set_aside_is_written_in_full_given_up_once_and_made_again_when_there_is_plenty() {
+fn the_reserve_is_fully_written_spent_once_and_renewed() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
     let limits = SpaceLimits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
@@ -86,7 +83,7 @@ fn what_is_set_aside_is_written_in_full_given_up_once_and_made_again_when_there_
     write(&disk, "b", KIB).unwrap();
     assert_eq!((space.times_spent(), space.level(), space.alarms().len()), (1, SpaceLevel::Low, 2), "not for records");
     space.measure().unwrap();
-    assert!(!renewed(&space), "3 KiB are no plenty");
+    assert!(!renewed(&space), "3 KiB are not enough");
     disk.remove(Path::new("a")).unwrap();
     space.measure().unwrap();
     assert!(renewed(&space));
@@ -97,13 +94,13 @@ fn what_is_set_aside_is_written_in_full_given_up_once_and_made_again_when_there_
 }
 
 #[test]
-fn a_start_without_what_should_be_set_aside_says_so_until_it_is_there() {
+fn a_missing_reserve_is_reported_until_it_is_created() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
     let limits = SpaceLimits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
     let space = Space::new(Arc::new(disk.clone()), limits);
     space.measure().unwrap();
-    assert!(space.alarms().is_empty(), "with plenty it is about to be made");
+    assert!(space.alarms().is_empty(), "the reserve is about to be created");
     assert!(renewed(&space) && space.spend_reserve().unwrap());
     write(&disk, "a", 995 * KIB).unwrap();
     let next = Space::new(Arc::new(disk.clone()), limits);
@@ -127,7 +124,7 @@ fn renewed(space: &Space) -> bool {
 }
 
 #[test]
-fn what_could_not_be_set_aside_in_full_is_taken_back() {
+fn a_partial_reserve_is_removed() {
     use crate::store::faults::{Fault, Operation, Rule};
     for (operation, after) in [(Operation::Write, 1), (Operation::Sync, 0), (Operation::Rename, 0)] {
         let disk = MemDisk::default();
@@ -146,7 +143,7 @@ fn what_could_not_be_set_aside_in_full_is_taken_back() {
 }
 
 #[test]
-fn what_an_earlier_process_left_half_made_or_too_small_is_made_again() {
+fn an_unfinished_or_small_reserve_is_replaced() {
     let disk = MemDisk::default();
     write(&disk, "reserve.bin.tmp", KIB).unwrap();
     write(&disk, RESERVE, KIB).unwrap();
@@ -181,7 +178,7 @@ impl CoordinatorStore for Writing {
 }
 
 #[test]
-fn a_commit_that_finds_no_room_is_tried_once_more_with_what_was_set_aside() {
+fn a_commit_on_a_full_disk_is_retried_once_with_the_reserve() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
     let space =
@@ -191,14 +188,15 @@ fn a_commit_that_finds_no_room_is_tried_once_more_with_what_was_set_aside() {
     let mut store =
         StoreWithReserve::new(Box::new(Writing(disk.clone(), 0, KIB)), Arc::clone(&space), Box::new(|| false));
     write(&disk, "a", 998 * KIB).unwrap();
-    let (mut decision, mut mark) = (Rows::default(), Rows::default());
+    let (mut decision, mut counters) = (Rows::default(), Rows::default());
     decision.put(RowKey::PendingMarkers(1), None);
-    mark.put(RowKey::IdCounters, Some(RowValue::IdCounters(crate::engine::coordinator::rows::IdCounters::default())));
-    assert!(matches!(store.commit(&mark), Err(StoreError::Full(_))), "8.2: not for every row");
+    counters
+        .put(RowKey::IdCounters, Some(RowValue::IdCounters(crate::engine::coordinator::rows::IdCounters::default())));
+    assert!(matches!(store.commit(&counters), Err(StoreError::Full(_))), "not every row may use the reserve");
     assert_eq!(store.commit(&decision).unwrap(), 1);
     disk.remove(Path::new("commit-0")).unwrap();
     disk.set_capacity(disk.used_bytes());
-    assert!(matches!(store.commit(&decision), Err(StoreError::Full(_))), "8.2: once");
+    assert!(matches!(store.commit(&decision), Err(StoreError::Full(_))), "once");
     assert_eq!((store.written(), space.times_spent()), (1, 1));
 }
 
@@ -227,13 +225,13 @@ fn access_can_be_revoked_on_a_full_disk() {
 /// A store on a full disk whose write-ahead log holds `length` commits until it is reused.
 struct Looping {
     written: u64,
-    room: u64,
+    free: u64,
     length: u64,
 }
 
 impl CoordinatorStore for Looping {
     fn commit(&mut self, _: &Rows) -> Result<u64, StoreError> {
-        self.room = self.room.checked_sub(1).ok_or_else(|| StoreError::Full("commit".to_owned()))?;
+        self.free = self.free.checked_sub(1).ok_or_else(|| StoreError::Full("commit".to_owned()))?;
         self.written += 1;
         Ok(self.written)
     }
@@ -243,8 +241,8 @@ impl CoordinatorStore for Looping {
     }
 
     fn reuse_wal(&mut self) -> Result<bool, StoreError> {
-        let gains = self.room < self.length;
-        self.room = self.length;
+        let gains = self.free < self.length;
+        self.free = self.length;
         Ok(gains)
     }
 
@@ -258,16 +256,16 @@ impl CoordinatorStore for Looping {
 }
 
 #[test]
-fn a_full_disk_has_the_log_used_again_unless_a_backup_copies_it() {
+fn a_full_disk_reuses_the_wal_unless_a_backup_is_copying_it() {
     let disk = MemDisk::default();
     let space = Arc::new(Space::new(Arc::new(disk), SpaceLimits { reserve_bytes: KIB, ..SpaceLimits::OFF }));
     space.measure().unwrap();
     assert!(renewed(&space));
     let copied = Arc::new(AtomicBool::new(false));
-    let kept = Arc::clone(&copied);
-    let looping = Looping { written: 0, room: 3, length: 3 };
+    let pinned = Arc::clone(&copied);
+    let looping = Looping { written: 0, free: 3, length: 3 };
     let mut store =
-        StoreWithReserve::new(Box::new(looping), Arc::clone(&space), Box::new(move || kept.load(Ordering::Relaxed)));
+        StoreWithReserve::new(Box::new(looping), Arc::clone(&space), Box::new(move || pinned.load(Ordering::Relaxed)));
     let rows = Rows::default();
     for n in 1..=9 {
         assert_eq!(store.commit(&rows).unwrap(), n);
@@ -276,5 +274,5 @@ fn a_full_disk_has_the_log_used_again_unless_a_backup_copies_it() {
     assert!(matches!(store.commit(&rows), Err(StoreError::Full(_))));
     copied.store(false, Ordering::Relaxed);
     assert_eq!(store.commit(&rows).unwrap(), 10);
-    assert_eq!(space.times_spent(), 0, "what was set aside is for later");
+    assert_eq!(space.times_spent(), 0, "the reserve is not used");
 }

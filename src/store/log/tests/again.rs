@@ -49,7 +49,7 @@ fn torn(seed: u64) -> (Rig, MemDisk) {
 }
 
 #[test]
-fn a_recovery_cut_short_at_every_point_is_done_again_with_the_same_end_c_71() {
+fn recovery_interrupted_at_any_point_reaches_the_same_state_c_71() {
     for seed in [41, 42, 43] {
         let (rig, disk) = torn(seed);
         let (log, opened, state) = rig.reopened(&disk.crash(PowerCut::LoseNothing), 0).unwrap();
@@ -67,12 +67,12 @@ fn a_recovery_cut_short_at_every_point_is_done_again_with_the_same_end_c_71() {
                 assert_eq!(first.is_ok(), at > changes, "after {at} of {changes}");
                 let after = cut_short.crash(cut);
                 let (log, _, state) = rig.reopened(&after, 0).unwrap_or_else(|error| panic!("{at} {cut:?}: {error}"));
-                assert_eq!(recovered(&log, &state), right, "7.2.11: seed {seed}, after {at} of {changes}, {cut:?}");
+                assert_eq!(recovered(&log, &state), right, "seed {seed}, after {at} of {changes}, {cut:?}");
                 // Another recovery finds nothing to do.
                 let again = after.crash(cut);
                 let (log, opened, state) = rig.reopened(&again, right.next_offset).unwrap();
-                assert_eq!(opened.torn, None, "7.2.12: seed {seed}, after {at}, {cut:?}");
-                assert_eq!(recovered(&log, &state), right, "7.2.12: seed {seed}, after {at}, {cut:?}");
+                assert_eq!(opened.torn, None, "seed {seed}, after {at}, {cut:?}");
+                assert_eq!(recovered(&log, &state), right, "seed {seed}, after {at}, {cut:?}");
             }
         }
     }
@@ -97,15 +97,15 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
     rig.log.drop_below(start);
     while rig.log.unlink(1).unwrap() == crate::store::log::FilesLeft::More {}
     let mut disk = rig.disk.crash(PowerCut::LoseNothing);
-    let mut how = LogFacts { point: None, log_start: start, clean: false, proven_end: 0, starts: &ANY };
+    let mut facts = LogFacts { point: None, log_start: start, clean: false, proven_end: 0, starts: &ANY };
     for life in 0..3 {
-        let (log, _, mut state) = open(&disk, how).unwrap_or_else(|error| panic!("life {life}: {error}"));
+        let (log, _, mut state) = open(&disk, facts).unwrap_or_else(|error| panic!("life {life}: {error}"));
         let mut late = header(1);
         (late.producer_id, late.producer_epoch, late.base_sequence, late.attributes) = (3, 0, 2, 1 << 4);
         let refused = state.0.admit(&late, None, Now::default());
         assert_eq!(refused.err(), Some(NotAdmitted::Refused(Refusal::InvalidProducerEpoch)), "life {life}");
         assert_eq!(state.0.first_unstable(), None, "life {life}");
-        how.point = Some(log.close(&state.0.snapshot()).unwrap());
+        facts.point = Some(log.close(&state.0.snapshot()).unwrap());
         disk = disk.crash(PowerCut::LoseAll);
     }
 }

@@ -43,15 +43,15 @@ fn a_failed_append_changes_nothing() {
             assert_eq!((appended.next_offset, appended.rolled), (9, true));
             wanted.into_iter().for_each(|bytes| rig.took(bytes));
             assert_eq!(read_all(&rig.log.reader(), 9), rig.batches.concat());
-            assert_eq!(rig.log.extents().len(), 3, "3.5.5");
+            assert_eq!(rig.log.extents().len(), 3);
         } else {
-            assert!(matches!(error, StoreError::Broken(_)), "3.5.5: {error}");
+            assert!(matches!(error, StoreError::Broken(_)), "{error}");
         }
     }
 }
 
 #[test]
-fn what_cannot_be_taken_back_is_broken() {
+fn a_failed_rollback_is_broken() {
     let mut rig = Rig::new();
     let bytes = rig.data(1, 10, 0, None);
     rig.disk.faults().add(Rule::once(Operation::Write, ".log", Fault::NoSpace));
@@ -77,13 +77,13 @@ fn batches_that_do_not_continue_the_log_are_refused() {
 }
 
 #[test]
-fn a_sync_that_failed_is_never_asked_again() {
+fn a_failed_sync_is_never_retried() {
     let mut rig = Rig::new();
     rig.append_data(1, 10, None);
     let job = rig.log.take_unsynced().unwrap();
     rig.disk.faults().add(Rule::once(Operation::Sync, ".log", Fault::NoSpace));
-    assert!(matches!(job.run(), Err(StoreError::Broken(_))), "3.5.1");
-    assert!(matches!(job.run(), Err(StoreError::Broken(_))), "3.5.1: the disk would say yes");
+    assert!(matches!(job.run(), Err(StoreError::Broken(_))));
+    assert!(matches!(job.run(), Err(StoreError::Broken(_))), "a retry would report success");
     rig.append_data(1, 10, None);
     let later = rig.log.take_unsynced().unwrap();
     assert!(matches!(later.run(), Err(StoreError::Broken(_))));
@@ -91,7 +91,7 @@ fn a_sync_that_failed_is_never_asked_again() {
 }
 
 #[test]
-fn jobs_say_how_far_they_reach() {
+fn sync_jobs_report_their_end() {
     let mut rig = Rig::new();
     assert!(rig.log.take_unsynced().is_none());
     rig.append_data(2, 10, None);
@@ -104,7 +104,7 @@ fn jobs_say_how_far_they_reach() {
     rig.log.record_synced(2);
     assert_eq!(rig.log.synced_offset(), 2);
     let snapshot = rig.state.0.snapshot();
-    assert_eq!(rig.log.checkpoint(&snapshot, 5).unwrap(), None, "2.2: only over synced bytes");
+    assert_eq!(rig.log.checkpoint(&snapshot, 5).unwrap(), None, "only over synced bytes");
     rig.log.record_synced(5);
     let point = rig.log.checkpoint(&snapshot, 5).unwrap().unwrap();
     assert_eq!((point.active_base, point.synced_offset, point.snapshot_at), (0, 5, 5));

@@ -125,12 +125,12 @@ impl Disk for Counting {
 }
 
 /// Opens the log and also returns the number of bytes read.
-fn open_counted(disk: &MemDisk, settings: SegmentSettings, how: LogFacts<'_>) -> (OpenReport, u64) {
+fn open_counted(disk: &MemDisk, settings: SegmentSettings, facts: LogFacts<'_>) -> (OpenReport, u64) {
     let counting = Counting::new(disk);
     let mut state = State::new();
     let disk: Arc<dyn Disk> = Arc::new(counting.clone());
-    let (log, opened) = Log::open(disk, &PathBuf::from(DIR), settings, how, &mut state).unwrap();
-    assert_eq!(log.unverified_bytes(), opened.scanned_bytes, "2.2: the next start would have it to do again");
+    let (log, opened) = Log::open(disk, &PathBuf::from(DIR), settings, facts, &mut state).unwrap();
+    assert_eq!(log.unverified_bytes(), opened.scanned_bytes, "the next startup would scan these bytes again");
     (opened, counting.read())
 }
 
@@ -139,14 +139,14 @@ fn open_counted(disk: &MemDisk, settings: SegmentSettings, how: LogFacts<'_>) ->
 const SPARE_BYTES: u64 = 128 * 1024;
 
 #[test]
-fn a_start_reads_no_more_than_the_debt() {
+fn startup_reads_little_more_than_the_unverified_bytes() {
     let settings = SegmentSettings {
         segment_bytes: 1 << 20,
         segment_index_bytes: 10 << 20,
         index_interval_bytes: 4096,
         segment_ms: i64::MAX,
     };
-    for (debt_batches, clean) in [(0, true), (0, false), (40, false), (400, false)] {
+    for (unverified_batches, clean) in [(0, true), (0, false), (40, false), (400, false)] {
         let mut rig = Rig::new();
         rig.log.set_settings(settings);
         for _ in 0..3_000 {
@@ -156,18 +156,18 @@ fn a_start_reads_no_more_than_the_debt() {
         let segments = rig.log.extents().len() as u64;
         assert!(segments >= 3);
         let before = rig.log.next_offset();
-        for _ in 0..debt_batches {
+        for _ in 0..unverified_batches {
             rig.append_data(1, 1_000, None);
         }
         rig.sync();
-        let debt: u64 = rig.batches.iter().skip(usize::try_from(before).unwrap()).map(|b| b.len() as u64).sum();
+        let unverified: u64 = rig.batches.iter().skip(usize::try_from(before).unwrap()).map(|b| b.len() as u64).sum();
         let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
-        let how = LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, starts: &ANY };
-        let (opened, read) = open_counted(&disk, settings, how);
+        let facts = LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, starts: &ANY };
+        let (opened, read) = open_counted(&disk, settings, facts);
         assert_eq!(opened.next_offset, rig.log.next_offset());
-        assert_eq!(opened.scanned_bytes, debt, "2.2");
+        assert_eq!(opened.scanned_bytes, unverified);
         // The bytes are read once to verify them and once to rebuild the producer state.
-        let most = 2 * debt + segments * SPARE_BYTES;
-        assert!(read <= most, "C-70, 2.6: {read} of at most {most}, {debt_batches} batches, clean {clean}");
+        let most = 2 * unverified + segments * SPARE_BYTES;
+        assert!(read <= most, "C-70: {read} of at most {most}, {unverified_batches} batches, clean {clean}");
     }
 }

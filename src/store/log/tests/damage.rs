@@ -17,9 +17,9 @@ fn log_name(base: Offset) -> String {
     format!("{DIR}/{base:020}.log")
 }
 
-fn salvage(disk: &MemDisk, how: LogFacts<'_>) -> Result<(Salvaged, State), StoreError> {
+fn salvage(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Salvaged, State), StoreError> {
     let mut state = State::new();
-    let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state)?;
+    let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, facts, &mut state)?;
     Ok((salvaged, state))
 }
 
@@ -54,7 +54,7 @@ fn check_front(rig: &Rig, (salvaged, state): &(Salvaged, State), end: Offset, wh
 fn every_batch_may_be_the_damaged_one_c_70_d() {
     let rig = grown(21);
     let last = rig.batches.len() - 1;
-    let how =
+    let facts =
         LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
     let segments = rig.log.extents();
     for (at, batch) in rig.batches.iter().enumerate().take(last) {
@@ -77,7 +77,7 @@ fn every_batch_may_be_the_damaged_one_c_70_d() {
             let text = error.to_string();
             assert!(matches!(error, StoreError::Damaged(_)) && text.contains(".log at byte"), "{what}: {text}");
             let before = files(&disk);
-            check_front(&rig, &salvage(&disk, how).unwrap(), offset, &what);
+            check_front(&rig, &salvage(&disk, facts).unwrap(), offset, &what);
             assert_eq!(files(&disk), before, "nothing is changed: {what}");
             // The log opens again after a repair.
             disk.damage(Path::new(&log_name(base)), |bytes| bytes[position + byte] ^= 0x10).unwrap();
@@ -103,7 +103,7 @@ fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_7
     let segments = rig.log.extents();
     assert!(segments.len() > 6);
     for clean in [true, false] {
-        let how = LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, starts: &ANY };
+        let facts = LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, starts: &ANY };
         for (at, segment) in segments.iter().enumerate() {
             let path = log_name(segment.base);
             let last_batch = rig.batches.iter().rfind(|batch| Header::read(batch).unwrap().base_offset < segment.end);
@@ -117,9 +117,9 @@ fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_7
                     disk.damage(Path::new(&path), |bytes| bytes.truncate(bytes.len().saturating_sub(take))).unwrap();
                 }
                 let what = format!("segment {at} of {} at {}: {what}, clean {clean}", segments.len(), segment.base);
-                let error = open(&disk, how).err();
+                let error = open(&disk, facts).err();
                 assert!(matches!(&error, Some(StoreError::Damaged(text)) if text.contains(DIR)), "{what}: {error:?}");
-                let readable = salvage(&disk, how);
+                let readable = salvage(&disk, facts);
                 if at == 0 && take == usize::MAX {
                     assert!(readable.is_err(), "{what}");
                 } else {
@@ -130,7 +130,7 @@ fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_7
                 }
                 disk.create(Path::new(&path)).unwrap();
                 disk.damage(Path::new(&path), |bytes| *bytes = whole).unwrap();
-                let (log, ..) = open(&disk, how).unwrap_or_else(|error| panic!("{what}: {error}"));
+                let (log, ..) = open(&disk, facts).unwrap_or_else(|error| panic!("{what}: {error}"));
                 assert_eq!(read_all(&log.reader(), end), rig.batches.concat(), "put back: {what}");
                 let list = log.reader().aborted(0, end, ReadMode::Block).unwrap().unwrap();
                 assert_eq!(list, aborted_oracle(&rig.aborted, 0, end), "put back: {what}");

@@ -16,7 +16,7 @@ fn a_directory_for_kafkas_tools() {
     rig.sync();
 
     // The process crashes and its last write is torn.
-    let (how, kept) =
+    let (facts, kept) =
         (LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 0, starts: &ANY }, rig.log.next_offset());
     rig.append_data(3, 100, None);
     let path = root.join(DIR).join(format!("{:020}.log", rig.log.extents().last().unwrap().base));
@@ -24,7 +24,7 @@ fn a_directory_for_kafkas_tools() {
     file.set_len(file.metadata().unwrap().len() - 10).unwrap();
     rig.batches.pop();
     let mut state = State::new();
-    let (log, opened) = Log::open(disk.clone(), Path::new(DIR), SETTINGS, how, &mut state).unwrap();
+    let (log, opened) = Log::open(disk.clone(), Path::new(DIR), SETTINGS, facts, &mut state).unwrap();
     assert_eq!((opened.next_offset, opened.torn.is_some()), (kept, true));
 
     let mut rig = Rig { log, state, epoch: 2, ..rig };
@@ -32,8 +32,8 @@ fn a_directory_for_kafkas_tools() {
     assert_eq!(split(&read_all(&rig.log.reader(), rig.log.next_offset())), rig.batches);
     let snapshot = rig.state.0.snapshot();
     let point = rig.log.close(&snapshot).unwrap();
-    let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
-    let (log, _) = Log::open(disk, Path::new(DIR), SETTINGS, how, &mut State::new()).unwrap();
+    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let (log, _) = Log::open(disk, Path::new(DIR), SETTINGS, facts, &mut State::new()).unwrap();
     assert_eq!(split(&read_all(&log.reader(), log.next_offset())), rig.batches);
     let list = log.reader().aborted(0, log.next_offset(), ReadMode::Block).unwrap().unwrap();
     assert_eq!(list, aborted_oracle(&rig.aborted, 0, log.next_offset()));

@@ -10,7 +10,7 @@ type Change<'a> = &'a dyn Fn(&mut Vec<u8>);
 
 /// Everything that a reader can observe.
 #[derive(Debug, PartialEq, Eq)]
-struct Answers {
+struct Observed {
     bytes: Vec<u8>,
     single: Vec<usize>,
     aborted: Vec<Vec<(i64, Offset)>>,
@@ -20,15 +20,15 @@ struct Answers {
     epochs: (i32, Offset),
 }
 
-fn answers(log: &Log, state: &State) -> Answers {
+fn observe(log: &Log, state: &State) -> Observed {
     let (reader, end) = (log.reader(), log.next_offset());
-    let read = |from| match reader.read(&LogRead { max_bytes: 1, ..wish(from, end) }).unwrap() {
+    let read = |from| match reader.read(&LogRead { max_bytes: 1, ..request(from, end) }).unwrap() {
         ReadOutcome::Bytes { bytes, .. } => bytes.len(),
         ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_) => panic!("nothing at {from}"),
     };
     let time =
         |at| reader.offset_for_timestamp(at, 0..end, CodecBudget::MAX).unwrap().found().map(|found| found.offset);
-    Answers {
+    Observed {
         bytes: read_all(&reader, end),
         single: (0..end).map(read).collect(),
         aborted: (0..end).step_by(7).map(|from| reader.aborted(from, end, ReadMode::Block).unwrap().unwrap()).collect(),
@@ -48,10 +48,10 @@ fn an_index_entry_that_points_past_its_segment_hides_no_records() {
     let mut rig = Rig::new();
     busy(&mut rig, 100, 31);
     let (disk, _, _, point) = rig.close();
-    let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
     let answered = || {
-        let (log, _, state) = open(&disk.crash(PowerCut::LoseNothing), how).unwrap();
-        answers(&log, &state)
+        let (log, _, state) = open(&disk.crash(PowerCut::LoseNothing), facts).unwrap();
+        observe(&log, &state)
     };
     let right = answered();
     let index = Path::new(DIR).join(file_name(0, FileKind::OffsetIndex));
@@ -60,7 +60,7 @@ fn an_index_entry_that_points_past_its_segment_hides_no_records() {
 }
 
 #[test]
-fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
+fn any_file_but_a_segment_may_be_lost_or_wrong_c_70_e_f() {
     let mut rig = Rig::new();
     busy(&mut rig, 250, 31);
     rig.checkpoint();
@@ -73,11 +73,11 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
         disk.content(&Path::new(DIR).join(of)).unwrap()
     };
     for clean in [true, false] {
-        let how = LogFacts { point: Some(point), log_start: 0, clean, proven_end: 0, starts: &ANY };
+        let facts = LogFacts { point: Some(point), log_start: 0, clean, proven_end: 0, starts: &ANY };
         let fresh = || disk.crash(PowerCut::LoseNothing);
-        let (log, opened, state) = open(&fresh(), how).unwrap();
+        let (log, opened, state) = open(&fresh(), facts).unwrap();
         assert_eq!(opened.aborted, TxnIndexes::Intact, "nothing is wrong yet");
-        let right = answers(&log, &state);
+        let right = observe(&log, &state);
         for kind in [".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint", "txnindex-checkpoint"]
         {
             let foreign = if kind.starts_with('.') && kind != ".snapshot" { foreign(kind) } else { vec![1, 2, 3] };
@@ -104,12 +104,12 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
                     }
                 }
                 let what = format!("{kind} {what}, clean {clean}");
-                let (log, _, state) = open(&disk, how).unwrap_or_else(|error| panic!("{what}: {error}"));
-                assert_eq!(answers(&log, &state), right, "{what}");
+                let (log, _, state) = open(&disk, facts).unwrap_or_else(|error| panic!("{what}: {error}"));
+                assert_eq!(observe(&log, &state), right, "{what}");
                 // The same holds after another startup, which reads the rebuilt files.
                 let point = log.close(&state.0.snapshot()).unwrap();
-                let (log, opened, state) = open(&disk, LogFacts { point: Some(point), ..how }).unwrap();
-                assert_eq!(answers(&log, &state), right, "again: {what}");
+                let (log, opened, state) = open(&disk, LogFacts { point: Some(point), ..facts }).unwrap();
+                assert_eq!(observe(&log, &state), right, "again: {what}");
                 assert_eq!(opened.aborted, TxnIndexes::Intact, "once: {what}");
             }
         }
@@ -118,7 +118,7 @@ fn each_file_beside_the_batches_may_be_lost_or_wrong_c_70_e_f() {
 
 /// Indexes that are copied after their segments have entries for newer batches.
 #[test]
-fn a_copy_made_later_opens_as_the_log_was_at_its_moment() {
+fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
     for seed in 0..12 {
         let mut rig = Rig::new();
         busy(&mut rig, 120, seed);
@@ -126,7 +126,7 @@ fn a_copy_made_later_opens_as_the_log_was_at_its_moment() {
         busy(&mut rig, 30, seed + 100);
         let (span, point) = (rig.log.span(), rig.point);
         let (log, _, state) = rig.reopened(&rig.disk.crash(PowerCut::LoseNothing), 0).unwrap();
-        let right = answers(&log, &state);
+        let right = observe(&log, &state);
         rig.log.keep_snapshots(KeepSnapshots::All);
         for more in 200..204 {
             busy(&mut rig, 40, seed + more);
@@ -148,10 +148,10 @@ fn a_copy_made_later_opens_as_the_log_was_at_its_moment() {
             }
         }
         copy.damage(&Path::new(DIR).join(COUNTS_FILE), |bytes| *bytes = lists.counts().into_bytes()).unwrap();
-        let how = LogFacts { point, log_start: 0, clean: false, proven_end: 0, starts: &ANY };
-        let (log, opened, state) = open(&copy, how).unwrap();
-        assert_eq!(opened.aborted, TxnIndexes::Intact, "seed {seed}: nothing had to be looked for in the whole log");
-        assert_eq!(answers(&log, &state), right, "seed {seed}");
+        let facts = LogFacts { point, log_start: 0, clean: false, proven_end: 0, starts: &ANY };
+        let (log, opened, state) = open(&copy, facts).unwrap();
+        assert_eq!(opened.aborted, TxnIndexes::Intact, "seed {seed}: no rebuild was needed");
+        assert_eq!(observe(&log, &state), right, "seed {seed}");
     }
 }
 
@@ -173,11 +173,11 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
         }
         let (_, _, mut state) = rig.reopened(&disk, 0).unwrap();
         let sent: Vec<Header> = rig.batches.iter().map(|batch| Header::read(batch).unwrap()).collect();
-        let own: Vec<&Header> = sent.iter().filter(|header| header.producer_id == 5).collect();
-        for (at, header) in own.iter().enumerate() {
+        let of_producer: Vec<&Header> = sent.iter().filter(|header| header.producer_id == 5).collect();
+        for (at, header) in of_producer.iter().enumerate() {
             let again = Header { attributes: header.attributes & !(1 << 4), ..**header };
             let admitted = state.0.admit(&again, None, Now::default());
-            if at + 5 >= own.len() {
+            if at + 5 >= of_producer.len() {
                 let original = matches!(admitted, Ok(Admission::Duplicate { base_offset, .. }) if base_offset == header.base_offset);
                 assert!(original, "T-357, snapshots {keep_snapshots}, batch {at}: {admitted:?}");
             } else {
@@ -201,22 +201,22 @@ fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
     busy(&mut rig, 40, seed + 200);
     rig.sync();
     let point = rig.log.checkpoint(&snapshot, at).unwrap();
-    let how = LogFacts { point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
-    (rig, how)
+    let facts = LogFacts { point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
+    (rig, facts)
 }
 
 #[test]
-fn reading_a_log_again_changes_nothing_under_the_readers_it_has_t_513() {
+fn reloading_a_log_does_not_affect_existing_readers_t_513() {
     for seed in 1..40 {
         // The newest snapshot is lost, so replay produces entries that the index files already have.
-        let (mut rig, how) = behind_its_snapshot(seed);
+        let (mut rig, facts) = behind_its_snapshot(seed);
         let end = rig.log.next_offset();
         rig.checkpoint();
         rig.disk.remove(&Path::new(DIR).join(file_name(end, FileKind::Snapshot))).unwrap();
-        let spans = [(0, end), (0, 40), (how.point.unwrap().snapshot_at, end)];
+        let spans = [(0, end), (0, 40), (facts.point.unwrap().snapshot_at, end)];
         let mut readers = vec![rig.log.reader()];
         for turn in 0..3 {
-            let (log, opened, _) = open(&rig.disk, how).unwrap();
+            let (log, opened, _) = open(&rig.disk, facts).unwrap();
             assert_eq!(opened.aborted, TxnIndexes::Intact, "seed {seed}, turn {turn}: nothing is short");
             readers.push(log.reader());
             for (at, reader) in readers.iter().enumerate() {
@@ -231,35 +231,35 @@ fn reading_a_log_again_changes_nothing_under_the_readers_it_has_t_513() {
 }
 
 #[test]
-fn lists_made_again_are_changed_by_the_next_checkpoint_only_t_513() {
+fn rebuilt_transaction_indexes_are_written_only_by_a_checkpoint_t_513() {
     let names = |disk: &MemDisk| -> Vec<String> {
         let names = disk.list(Path::new(DIR)).unwrap();
         names.into_iter().filter(|name| name.ends_with(".txnindex")).collect()
     };
     for seed in 1..20 {
-        let (rig, how) = behind_its_snapshot(seed);
+        let (rig, facts) = behind_its_snapshot(seed);
         let (disk, end) = (rig.disk.clone(), rig.log.next_offset());
         let path = Path::new(DIR).join(names(&disk).remove(0));
         disk.damage(&path, |bytes: &mut Vec<u8>| bytes.truncate(bytes.len() - <Aborted as EntryBytes>::BYTES)).unwrap();
         let before: Vec<_> =
             names(&disk).iter().map(|name| disk.content(&Path::new(DIR).join(name)).unwrap()).collect();
-        let (mut log, opened, state) = open(&disk, how).unwrap();
+        let (mut log, opened, state) = open(&disk, facts).unwrap();
         assert_eq!(opened.aborted, TxnIndexes::Rebuilt, "seed {seed}");
         let after: Vec<_> = names(&disk).iter().map(|name| disk.content(&Path::new(DIR).join(name)).unwrap()).collect();
-        assert_eq!(before, after, "seed {seed}: not a byte of a list");
+        assert_eq!(before, after, "seed {seed}: no index file changed");
         let want = aborted_oracle(&rig.aborted, 0, end);
         let found = |log: &Log| log.reader().aborted(0, end, ReadMode::Block).unwrap().unwrap();
         assert_eq!(found(&log), want, "seed {seed}");
         let point = log.checkpoint(&state.0.snapshot(), end).unwrap();
         assert_eq!(found(&log), want, "seed {seed}: written");
-        let (log, opened, _) = open(&disk, LogFacts { point, ..how }).unwrap();
+        let (log, opened, _) = open(&disk, LogFacts { point, ..facts }).unwrap();
         assert_eq!((opened.aborted, found(&log)), (TxnIndexes::Intact, want), "seed {seed}: once only");
     }
 }
 
 #[test]
-fn a_damaged_log_whose_lists_are_short_shows_nothing_that_was_aborted_c_70_t_513() {
-    let mut shown = 0;
+fn a_damaged_log_with_short_indexes_exposes_no_aborted_records_c_70_t_513() {
+    let mut visible = 0;
     for seed in 1..40_u64 {
         let mut rig = Rig::new();
         busy(&mut rig, 200, seed);
@@ -275,23 +275,23 @@ fn a_damaged_log_whose_lists_are_short_shows_nothing_that_was_aborted_c_70_t_513
         disk.remove(&Path::new(DIR).join(list)).unwrap();
         let flip = |bytes: &mut Vec<u8>| *bytes.last_mut().unwrap() ^= 1;
         disk.damage(&Path::new(DIR).join(log), flip).unwrap();
-        let how =
+        let facts =
             LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
-        assert!(open(&disk, how).is_err());
+        assert!(open(&disk, facts).is_err());
         let mut state = State::new();
-        let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state).unwrap();
+        let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, facts, &mut state).unwrap();
         let below: Vec<_> = rig.aborted.iter().copied().filter(|entry| entry.last_offset < salvaged.end).collect();
         for (from, upper) in [(0, salvaged.end), (0, 40), (salvaged.end - 20, salvaged.end)] {
             let found = salvaged.reader.aborted(from, upper, ReadMode::Block).unwrap().unwrap();
             assert_eq!(found, aborted_oracle(&below, from, upper), "seed {seed}, {from}..{upper}");
-            shown += found.len();
+            visible += found.len();
         }
     }
-    assert!(shown > 0);
+    assert!(visible > 0);
 }
 
 #[test]
-fn an_opening_leaves_no_file_of_a_sealed_segment_open() {
+fn opening_leaves_no_sealed_segment_open() {
     let mut rig = Rig::new();
     busy(&mut rig, 250, 31);
     rig.checkpoint();
@@ -300,8 +300,8 @@ fn an_opening_leaves_no_file_of_a_sealed_segment_open() {
         if lost {
             disk.remove(&Path::new(DIR).join("00000000000000000000.txnindex")).unwrap();
         }
-        let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
-        let (log, opened, _) = open(&disk, how).unwrap();
+        let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+        let (log, opened, _) = open(&disk, facts).unwrap();
         assert_eq!(opened.aborted == TxnIndexes::Rebuilt, lost);
         let segments = log.shared.segments();
         assert!(segments.len() > 5 && segments.iter().rev().skip(1).all(|segment| !segment.is_open()), "lost {lost}");
@@ -309,7 +309,7 @@ fn an_opening_leaves_no_file_of_a_sealed_segment_open() {
 }
 
 #[test]
-fn what_is_shown_of_a_damaged_log_outlives_a_power_cut_c_70() {
+fn the_readable_prefix_of_a_damaged_log_survives_a_power_cut_c_70() {
     let mut rig = Rig::new();
     busy(&mut rig, 5, 3);
     rig.checkpoint();
@@ -317,7 +317,7 @@ fn what_is_shown_of_a_damaged_log_outlives_a_power_cut_c_70() {
     for _ in 0..3 {
         rig.append_data(1, 90, None);
     }
-    let how =
+    let facts =
         LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
     let names = rig.disk.list(Path::new(DIR)).unwrap();
     let log = names.iter().rfind(|name| name.ends_with(".log")).unwrap();
@@ -325,9 +325,9 @@ fn what_is_shown_of_a_damaged_log_outlives_a_power_cut_c_70() {
     rig.disk.damage(&Path::new(DIR).join(log), flip).unwrap();
     let salvage = |disk: &MemDisk| {
         let disk = Arc::new(disk.clone());
-        Log::open_damaged(disk, Path::new(DIR), SETTINGS, how, &mut State::new()).unwrap().end
+        Log::open_damaged(disk, Path::new(DIR), SETTINGS, facts, &mut State::new()).unwrap().end
     };
-    let shown = salvage(&rig.disk);
-    assert!(shown > synced);
-    assert_eq!(salvage(&rig.disk.crash(PowerCut::LoseAll)), shown);
+    let visible = salvage(&rig.disk);
+    assert!(visible > synced);
+    assert_eq!(salvage(&rig.disk.crash(PowerCut::LoseAll)), visible);
 }

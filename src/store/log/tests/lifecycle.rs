@@ -20,7 +20,7 @@ fn a_new_log_is_durable_and_looks_like_kafkas() {
 }
 
 #[test]
-fn an_interrupted_creation_is_made_good() {
+fn an_interrupted_creation_is_completed() {
     for seed in 0..50 {
         let disk = MemDisk::default();
         disk.faults().add(Rule { after: (seed % 4) as u32, ..Rule::once(Operation::Sync, "", Fault::Io) });
@@ -34,18 +34,18 @@ fn an_interrupted_creation_is_made_good() {
     let mut rig = Rig::new();
     rig.append_data(1, 1, None);
     let again = Log::create(Arc::new(rig.disk.clone()), Path::new(DIR), TOPIC, 1, SETTINGS);
-    assert!(matches!(again, Err(StoreError::Damaged(_))), "a log is never made over another");
+    assert!(matches!(again, Err(StoreError::Damaged(_))), "an existing log is never overwritten");
 }
 
 #[test]
-fn a_clean_start_verifies_nothing_and_goes_on() {
+fn startup_after_a_clean_shutdown_scans_nothing() {
     let mut rig = Rig::new();
     busy(&mut rig, 100, 2);
     let state = rig.state.0.snapshot();
     let (disk, batches, _, point) = rig.close();
-    let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
-    let (mut log, opened, replayed) = open(&disk, how).unwrap();
-    assert_eq!((opened.scanned_bytes, opened.torn), (0, None), "2.7");
+    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let (mut log, opened, replayed) = open(&disk, facts).unwrap();
+    assert_eq!((opened.scanned_bytes, opened.torn), (0, None));
     assert_eq!(replayed.0.snapshot(), state);
     let end = log.next_offset();
     let mut bytes = batches[0].clone();
@@ -57,20 +57,20 @@ fn a_clean_start_verifies_nothing_and_goes_on() {
     let active = format!("{DIR}/{:020}.log", point.active_base);
     let short = disk.crash(PowerCut::LoseNothing);
     short.damage(Path::new(&active), |bytes| bytes.truncate(usize::try_from(point.synced_pos).unwrap() - 1)).unwrap();
-    assert!(matches!(open(&short, how), Err(StoreError::Damaged(_))), "2.3 step 6");
+    assert!(matches!(open(&short, facts), Err(StoreError::Damaged(_))));
     short.remove(Path::new(&active)).unwrap();
-    assert!(matches!(open(&short, how), Err(StoreError::Damaged(_))), "2.3 step 6");
+    assert!(matches!(open(&short, facts), Err(StoreError::Damaged(_))));
 }
 
 #[test]
-fn a_clean_stop_that_did_not_touch_the_log_says_nothing_of_what_a_crash_before_it_left() {
+fn a_log_unused_since_a_crash_is_recovered_despite_a_clean_shutdown() {
     for (batches, seed) in [(1, 1), (3, 2), (60, 3)] {
         let mut rig = Rig::new();
         busy(&mut rig, 20, seed);
         let (disk, _, _, point) = rig.close();
         // One run writes and is killed before a checkpoint. The next shuts down cleanly without opening the log.
-        let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
-        let (mut log, ..) = open(&disk, how).unwrap();
+        let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+        let (mut log, ..) = open(&disk, facts).unwrap();
         for _ in 0..batches {
             let mut front = header(4);
             front.base_offset = log.next_offset();
@@ -81,7 +81,7 @@ fn a_clean_stop_that_did_not_touch_the_log_says_nothing_of_what_a_crash_before_i
         }
         log.take_unsynced().unwrap().run().unwrap();
         let end = log.next_offset();
-        let (again, opened, _) = open(&disk.crash(PowerCut::LoseAll), how).unwrap();
+        let (again, opened, _) = open(&disk.crash(PowerCut::LoseAll), facts).unwrap();
         assert_eq!((again.next_offset(), opened.torn), (end, None), "{batches} batches behind the point");
         assert!(opened.scanned_bytes > 0);
     }
@@ -110,7 +110,7 @@ fn retention_removes_whole_segments() {
     assert_eq!(remove_below(&mut rig, segments[1].base - 1), 0);
     assert_eq!(remove_below(&mut rig, log_start), segments[0].bytes + segments[1].bytes);
     assert_eq!(reader.first_base(), segments[2].base);
-    assert_eq!(reader.read(&wish(0, 1000)).unwrap(), ReadOutcome::Gone);
+    assert_eq!(reader.read(&request(0, 1000)).unwrap(), ReadOutcome::Gone);
     assert_eq!(
         remove_below(&mut rig, Offset::MAX),
         segments[2..segments.len() - 1].iter().map(|s| s.bytes).sum::<u64>()
@@ -121,16 +121,16 @@ fn retention_removes_whole_segments() {
     let log_start = rig.log.extents()[0].base;
     for seed in 0..50 {
         let disk = rig.disk.crash(PowerCut::Seed(seed));
-        let how = LogFacts { point: rig.point, log_start, clean: seed % 2 == 0, proven_end: end, starts: &ANY };
-        let (log, ..) = open(&disk, how).unwrap();
-        assert_eq!((log.next_offset(), log.first_base()), (end, log_start), "6.1, seed {seed}");
+        let facts = LogFacts { point: rig.point, log_start, clean: seed % 2 == 0, proven_end: end, starts: &ANY };
+        let (log, ..) = open(&disk, facts).unwrap();
+        assert_eq!((log.next_offset(), log.first_base()), (end, log_start), "seed {seed}");
         let logs = names(&disk, DIR).into_iter().filter(|name| name.ends_with("log") || name.ends_with("index"));
         assert!(logs.into_iter().all(|name| name.starts_with(&format!("{log_start:020}"))), "seed {seed}");
     }
 }
 
 #[test]
-fn the_point_may_lie_in_a_segment_that_retention_took() {
+fn the_recovery_point_may_be_in_a_deleted_segment() {
     let mut rig = Rig::new();
     busy(&mut rig, 40, 9);
     rig.checkpoint();
@@ -139,10 +139,10 @@ fn the_point_may_lie_in_a_segment_that_retention_took() {
     let log_start = rig.log.extents().iter().find(|s| s.base > rig.point.unwrap().active_base).unwrap().base;
     remove_below(&mut rig, log_start);
     let end = rig.log.next_offset();
-    let how = LogFacts { point: rig.point, log_start, clean: false, proven_end: end, starts: &ANY };
-    let (log, ..) = open(&rig.disk, how).unwrap();
+    let facts = LogFacts { point: rig.point, log_start, clean: false, proven_end: end, starts: &ANY };
+    let (log, ..) = open(&rig.disk, facts).unwrap();
     assert_eq!((log.next_offset(), log.first_base()), (end, log_start));
-    let missing = LogFacts { log_start: log_start - 1, ..how };
+    let missing = LogFacts { log_start: log_start - 1, ..facts };
     assert!(matches!(open(&rig.disk, missing), Err(StoreError::Damaged(_))), "but not above the log start");
 }
 
@@ -155,7 +155,7 @@ fn a_deleted_directory_never_comes_back_under_its_name() {
         let reader = rig.log.reader();
         rig.disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Remove, "-delete", Fault::Io) });
         assert!(delete_dir(&rig.disk, Path::new(DIR), 255).is_err());
-        assert_eq!(read_all(&reader, 1), rig.batches.concat(), "6.4");
+        assert_eq!(read_all(&reader, 1), rig.batches.concat());
         let disk = rig.disk.crash(PowerCut::Seed(seed));
         assert_eq!(names(&disk, ""), ["t-0.000000000000000000000000000000ff-delete"], "seed {seed}");
         remove_condemned(&disk, Path::new("t-0.000000000000000000000000000000ff-delete")).unwrap();

@@ -8,19 +8,19 @@ fn oracle(batches: &[Vec<u8>], from: Offset, limit: Offset) -> Option<&Vec<u8>> 
         .filter(|batch| from < limit && Header::read(batch).unwrap().last_offset() < limit)
 }
 
-fn check_every_offset(log: &Log, batches: &[Vec<u8>], how: ReadMode) -> usize {
+fn check_every_offset(log: &Log, batches: &[Vec<u8>], mode: ReadMode) -> usize {
     let (reader, end) = (log.reader(), log.next_offset());
     let mut would_block = 0;
     for from in 0..=end {
-        let wish = LogRead { max_bytes: 0, mode: how, ..wish(from, end) };
-        match reader.read(&wish).unwrap() {
+        let request = LogRead { max_bytes: 0, mode, ..request(from, end) };
+        match reader.read(&request).unwrap() {
             ReadOutcome::Bytes { bytes, next_offset } => {
                 let wanted = oracle(batches, from, end).cloned().unwrap_or_default();
-                assert_eq!(bytes, wanted, "7.2.9: at {from}");
+                assert_eq!(bytes, wanted, "at {from}");
                 let next = Header::read(&wanted).map_or(from, |header| header.next_offset());
                 assert_eq!(next_offset, next, "at {from}");
             }
-            ReadOutcome::WouldBlock if how == ReadMode::NoWait => would_block += 1,
+            ReadOutcome::WouldBlock if mode == ReadMode::NoWait => would_block += 1,
             other @ (ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_)) => {
                 panic!("at {from}: {other:?}")
             }
@@ -38,8 +38,8 @@ fn every_offset_with_and_without_indexes() {
     rig.checkpoint();
     check_every_offset(&rig.log, &rig.batches, ReadMode::Block);
     let (disk, batches, aborted, point) = rig.close();
-    let how = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
-    let (log, opened, _) = open(&disk, how).unwrap();
+    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let (log, opened, _) = open(&disk, facts).unwrap();
     assert_eq!((opened.scanned_bytes, opened.snapshot_at), (0, Some(log.next_offset())));
     let blocked = check_every_offset(&log, &batches, ReadMode::NoWait);
     assert!(blocked > 0, "nothing is open yet");
@@ -55,12 +55,12 @@ fn every_offset_with_and_without_indexes() {
     ] {
         let disk = disk.clone();
         for segment in log.extents() {
-            let place = format!("{DIR}/{:020}.index", segment.base);
-            if disk.content(Path::new(&place)).is_ok() {
-                disk.damage(Path::new(&place), damage).unwrap();
+            let index_path = format!("{DIR}/{:020}.index", segment.base);
+            if disk.content(Path::new(&index_path)).is_ok() {
+                disk.damage(Path::new(&index_path), damage).unwrap();
             }
         }
-        let (log, _, _) = open(&disk, how).unwrap();
+        let (log, _, _) = open(&disk, facts).unwrap();
         check_every_offset(&log, &batches, ReadMode::Block);
     }
 }
@@ -113,7 +113,7 @@ fn limits_hold() {
     }
     let one = rig.batches[0].len();
     let reader = rig.log.reader();
-    let got = |wish: LogRead| match reader.read(&wish).unwrap() {
+    let got = |request: LogRead| match reader.read(&request).unwrap() {
         ReadOutcome::Bytes { bytes, next_offset } => (bytes.len() / one, next_offset),
         other @ (ReadOutcome::WouldBlock | ReadOutcome::Gone | ReadOutcome::TooLarge(_)) => panic!("{other:?}"),
     };
@@ -134,20 +134,20 @@ fn limits_hold() {
         (0, 10, 0, false, (0, 0)),
         (0, 10, 3 * one - 1, false, (2, 4)),
     ] {
-        let how = ReadMode::Block;
-        let wish = LogRead { from, limit, max_bytes, at_least_one, memory_bytes: usize::MAX, mode: how };
-        assert_eq!(got(wish), answer, "T-510, T-512: {wish:?}");
-        assert_eq!(got(LogRead { mode: ReadMode::NoWait, ..wish }), answer, "{wish:?}");
+        let mode = ReadMode::Block;
+        let request = LogRead { from, limit, max_bytes, at_least_one, memory_bytes: usize::MAX, mode };
+        assert_eq!(got(request), answer, "T-510, T-512: {request:?}");
+        assert_eq!(got(LogRead { mode: ReadMode::NoWait, ..request }), answer, "{request:?}");
     }
-    assert_eq!(reader.read(&wish(-1, 10)).unwrap(), ReadOutcome::Gone);
-    for (max_bytes, room) in [(usize::MAX, one - 1), (1, one - 1), (0, 0)] {
-        for how in [ReadMode::Block, ReadMode::NoWait] {
-            let read = reader.read(&LogRead { max_bytes, memory_bytes: room, mode: how, ..wish(2, 10) }).unwrap();
-            let ReadOutcome::TooLarge(header) = read else { panic!("{max_bytes} {room}: {read:?}") };
-            assert_eq!((header.size(), header.next_offset()), (Some(one), 4), "{max_bytes} {room}");
+    assert_eq!(reader.read(&request(-1, 10)).unwrap(), ReadOutcome::Gone);
+    for (max_bytes, memory_bytes) in [(usize::MAX, one - 1), (1, one - 1), (0, 0)] {
+        for mode in [ReadMode::Block, ReadMode::NoWait] {
+            let read = reader.read(&LogRead { max_bytes, memory_bytes, mode, ..request(2, 10) }).unwrap();
+            let ReadOutcome::TooLarge(header) = read else { panic!("{max_bytes} {memory_bytes}: {read:?}") };
+            assert_eq!((header.size(), header.next_offset()), (Some(one), 4), "{max_bytes} {memory_bytes}");
         }
     }
-    assert_eq!(got(LogRead { max_bytes: 1, memory_bytes: one, ..wish(2, 10) }), (1, 4));
+    assert_eq!(got(LogRead { max_bytes: 1, memory_bytes: one, ..request(2, 10) }), (1, 4));
 }
 
 #[test]

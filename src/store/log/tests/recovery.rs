@@ -27,7 +27,7 @@ fn check_cut(rig: &Rig, disk: &MemDisk, what: &str) {
     assert_eq!(read_all(&log.reader(), end), kept.concat(), "{what}");
     assert!(!opened.cache_kept);
     let (_, again, _) = rig.reopened(disk, 0).unwrap();
-    assert_eq!((again.next_offset, again.torn), (end, None), "7.2.11: {what}");
+    assert_eq!((again.next_offset, again.torn), (end, None), "{what}");
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_torn_tail_at_every_cut() {
         match opened.torn {
             None => assert_eq!(missing, last.len()),
             Some(torn) => {
-                assert_eq!((torn.verdict, torn.bytes), (Verdict::TornTail, (last.len() - missing) as u64), "2.4");
+                assert_eq!((torn.verdict, torn.bytes), (Verdict::TornTail, (last.len() - missing) as u64));
                 let kept = disk.content(&torn.kept.unwrap()).unwrap();
                 assert_eq!(kept, last[..last.len() - missing]);
             }
@@ -58,7 +58,7 @@ fn a_torn_tail_at_every_cut() {
             matches!(&error, StoreError::Damaged(text) if text.contains(&path) && text.contains("byte")),
             "{error}"
         );
-        assert_eq!(disk.size(Path::new(&path)).unwrap(), (whole.len() - missing) as u64, "2.4: never cut");
+        assert_eq!(disk.size(Path::new(&path)).unwrap(), (whole.len() - missing) as u64, "never cut");
     }
 }
 
@@ -80,7 +80,7 @@ fn every_flipped_bit_of_the_last_batch() {
 }
 
 #[test]
-fn a_hole_is_cut_and_told() {
+fn a_hole_is_truncated_and_reported() {
     let mut rig = Rig::new();
     for _ in 0..6 {
         rig.append_data(1, 100, None);
@@ -90,12 +90,12 @@ fn a_hole_is_cut_and_told() {
     rig.disk.damage(Path::new(&last_log(&rig)), |bytes| bytes[2 * size..3 * size].fill(0)).unwrap();
     let (log, opened, _) = rig.reopened(&rig.disk, 2).unwrap();
     let torn = opened.torn.unwrap();
-    assert_eq!((torn.verdict, torn.position, opened.next_offset), (Verdict::Hole, 2 * size as u64, 2), "2.4");
+    assert_eq!((torn.verdict, torn.position, opened.next_offset), (Verdict::Hole, 2 * size as u64, 2));
     assert_eq!(read_all(&log.reader(), 2), rig.batches[..2].concat());
 }
 
 #[test]
-fn what_was_known_to_be_there_is_damage() {
+fn losing_durable_data_is_damage() {
     let rig = grown(5);
     let point = rig.point.unwrap();
     let point_log = format!("{DIR}/{:020}.log", point.active_base);
@@ -112,7 +112,7 @@ fn what_was_known_to_be_there_is_damage() {
         let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(path), change).unwrap();
         let error = rig.reopened(&disk, 0).err();
-        assert!(matches!(&error, Some(StoreError::Damaged(text)) if text.contains(path)), "2.4: {what}: {error:?}");
+        assert!(matches!(&error, Some(StoreError::Damaged(text)) if text.contains(path)), "{what}: {error:?}");
     }
     let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
     disk.remove(Path::new(&sealed)).unwrap();
@@ -144,7 +144,7 @@ fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
 }
 
 #[test]
-fn the_cache_is_not_believed() {
+fn recovery_does_not_trust_the_page_cache() {
     use crate::store::faults::{Fault, Operation, Rule};
     let mut rig = Rig::new();
     rig.append_data(1, 1000, None);
@@ -155,14 +155,14 @@ fn the_cache_is_not_believed() {
     assert!(job.run().is_err());
     // Only the process restarts, so the page cache still returns what was written.
     let (log, opened, _) = rig.reopened(&rig.disk, 1).unwrap();
-    assert_eq!(opened.next_offset, 1, "3.5.2");
+    assert_eq!(opened.next_offset, 1);
     assert_eq!(read_all(&log.reader(), 1), rig.batches[0]);
 }
 
 /// The checksum does not cover the leader epoch. An unknown epoch is a torn tail unless the next batch has one too. In
 /// that case `meta.db` is older than the log, which the caller handles.
 #[test]
-fn an_epoch_of_no_start_is_a_torn_tail_and_two_are_not() {
+fn one_batch_with_an_unknown_epoch_is_a_torn_tail_and_two_are_not() {
     for (epochs, kept) in
         [([1, 9], 1), ([9, 1], 0), ([9, 9], 2), ([3, 9], 2), ([9, 8], 0), ([1, 2], 2), ([2, 3], 1), ([1, 1], 2)]
     {
@@ -180,8 +180,8 @@ fn an_epoch_of_no_start_is_a_torn_tail_and_two_are_not() {
             })
             .unwrap();
         let starts = Incarnations::up_to(2);
-        let how = LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 1, starts: &starts };
-        let (log, opened, _) = open(&rig.disk, how).unwrap();
+        let facts = LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 1, starts: &starts };
+        let (log, opened, _) = open(&rig.disk, facts).unwrap();
         assert_eq!((opened.next_offset, opened.torn.is_some()), (1 + kept, kept < 2), "{epochs:?}");
         let highest = epochs.iter().take(usize::try_from(kept).unwrap()).max().copied().unwrap_or(1);
         assert_eq!(log.leader_epoch(), Some(highest), "{epochs:?}");

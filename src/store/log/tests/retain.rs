@@ -40,7 +40,7 @@ fn a_new_active_segment_is_durable_and_the_old_one_whole() {
         assert_eq!(rig.log.extents().len(), before, "an empty one stays");
         let cut = rig.disk.crash(PowerCut::Seed(seed));
         let (log, opened, _) = rig.reopened(&cut, end).unwrap();
-        assert_eq!((log.next_offset(), log.active_base(), opened.torn), (end, end, None), "6.3, seed {seed}");
+        assert_eq!((log.next_offset(), log.active_base(), opened.torn), (end, end, None), "seed {seed}");
         assert_eq!(read_all(&log.reader(), end), rig.batches.concat());
         // The new segment accepts appends and can hold a recovery point.
         rig.append_data(2, 10, None);
@@ -62,13 +62,13 @@ fn a_clean_start_trusts_an_empty_active_segment() {
     assert_eq!(rig.log.unlink(usize::MAX).unwrap(), FilesLeft::Nothing);
     assert_eq!(files(&rig.disk, ".log"), [format!("{end:020}.log")]);
     let (disk, _, _, point) = rig.close();
-    let how = LogFacts { point: Some(point), log_start: end, clean: true, proven_end: end, starts: &ANY };
-    let (log, opened, _) = open(&disk, how).unwrap();
-    assert_eq!((log.next_offset(), opened.scanned_bytes, opened.snapshot_at), (end, 0, Some(end)), "2.7");
+    let facts = LogFacts { point: Some(point), log_start: end, clean: true, proven_end: end, starts: &ANY };
+    let (log, opened, _) = open(&disk, facts).unwrap();
+    assert_eq!((log.next_offset(), opened.scanned_bytes, opened.snapshot_at), (end, 0, Some(end)));
 }
 
 #[test]
-fn without_room_there_is_no_new_segment() {
+fn a_roll_on_a_full_disk_creates_no_segment() {
     let mut rig = filled();
     let before = rig.log.extents();
     rig.disk.faults().add(Rule::once(Operation::Create, ".log", Fault::NoSpace));
@@ -82,7 +82,7 @@ fn without_room_there_is_no_new_segment() {
 }
 
 #[test]
-fn what_has_expired_is_told_from_time_indexes() {
+fn expiry_is_computed_from_the_time_indexes() {
     let mut rig = filled();
     let end = rig.log.next_offset();
     let extents = rig.log.extents();
@@ -91,16 +91,20 @@ fn what_has_expired_is_told_from_time_indexes() {
     for (log, what) in [(&rig.log, "in memory"), (&rig.reopened(&rig.disk, end).unwrap().0, "opened")] {
         assert_eq!(log.expired(&by_age(1), end, now).unwrap(), Some(extents[0].end), "T-543 {what}");
         assert_eq!(log.expired(&by_age(0), end, now).unwrap(), Some(extents[1].end), "T-543 {what}");
-        assert_eq!(log.expired(&by_age(0), extents[1].end - 1, now).unwrap(), Some(extents[0].end), "T-543 R {what}");
+        assert_eq!(
+            log.expired(&by_age(0), extents[1].end - 1, now).unwrap(),
+            Some(extents[0].end),
+            "T-543, limited: {what}"
+        );
         assert_eq!(log.expired(&by_age(5_000), end, now).unwrap(), None, "{what}");
         assert_eq!(log.expired(&by_age(0), end, now + end).unwrap(), Some(end), "all of it, {what}");
         let none = Retention { age_ms: None, bytes: Some(0) };
-        assert_eq!(log.reader().expired(&none, (end, end), 0).unwrap(), Some(end), "past the owner, {what}");
+        assert_eq!(log.reader().expired(&none, end, end, 0).unwrap(), Some(end), "through the reader, {what}");
     }
     rig.log.seal();
     rig.checkpoint();
-    let look = |age_ms| may_expire(&rig.disk, Path::new(DIR), &by_age(age_ms), now).unwrap();
-    assert!(look(0) && look(1) && !look(5_000), "from outside");
+    let has_expired = |age_ms| may_expire(&rig.disk, Path::new(DIR), &by_age(age_ms), now).unwrap();
+    assert!(has_expired(0) && has_expired(1) && !has_expired(5_000), "from outside");
     assert!(!may_expire(&rig.disk, Path::new("no-0"), &by_age(0), now).unwrap(), "a log that was never made");
 }
 
@@ -138,11 +142,11 @@ fn a_file_that_cannot_be_removed_is_left_to_the_next_opening() {
     rig.disk.faults().add(Rule::once(Operation::Remove, ".log", Fault::Io));
     assert_eq!(rig.log.drop_below(log_start).segments, 3);
     assert!(rig.log.unlink(2).is_err());
-    assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::More, "the others go");
+    assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::More, "the others are deleted");
     assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::Nothing);
     assert_eq!(files(&rig.disk, ".log")[0], format!("{:020}.log", 0));
-    let how = LogFacts { point: rig.point, log_start, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
-    let (log, ..) = open(&rig.disk, how).unwrap();
+    let facts = LogFacts { point: rig.point, log_start, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
+    let (log, ..) = open(&rig.disk, facts).unwrap();
     assert_eq!(log.first_base(), log_start);
     assert_eq!(files(&rig.disk, ".log")[0], format!("{log_start:020}.log"));
 }

@@ -34,9 +34,9 @@ pub(super) struct IndexCursor<E> {
 }
 
 impl<E: Entry> IndexCursor<E> {
-    pub(super) fn open(place: &LogDir, base: Offset, kind: FileKind) -> Result<Self, StoreError> {
-        let path = place.path(base, kind);
-        let file = match place.disk.open(&path) {
+    pub(super) fn open(location: &LogDir, base: Offset, kind: FileKind) -> Result<Self, StoreError> {
+        let path = location.path(base, kind);
+        let file = match location.disk.open(&path) {
             Ok(file) => Some(file),
             // Indexes can be rebuilt from the log. `require_aborted` reports the entries that must exist.
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -79,9 +79,9 @@ impl<E: Entry> IndexCursor<E> {
     }
 
     /// Consumes the entries of one batch. `order` compares an entry's position with the batch, and `fits` validates it.
-    fn pass(&mut self, place: impl Fn(&E) -> Ordering, fits: impl Fn(&E) -> bool, findings: &mut Vec<Finding>) {
+    fn pass(&mut self, order: impl Fn(&E) -> Ordering, fits: impl Fn(&E) -> bool, findings: &mut Vec<Finding>) {
         while let Some(entry) = self.next {
-            match place(&entry) {
+            match order(&entry) {
                 Ordering::Greater => return,
                 Ordering::Equal if fits(&entry) => self.step(),
                 Ordering::Equal | Ordering::Less => {

@@ -10,7 +10,7 @@ const WALL_MS: i64 = 1_767_225_600_000;
 
 fn open(root: &Path) -> Result<Meta, StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
-    Ok(Meta::open(&disk, root, ("cluster", WALL_MS))?.0)
+    Ok(Meta::open(&disk, root, "cluster", WALL_MS)?.0)
 }
 
 /// Copies the named files one after the other.
@@ -34,30 +34,30 @@ fn is_refused(root: &Path) -> bool {
 #[test]
 fn a_copy_is_refused_until_it_is_accepted_unless_its_broker_had_stopped() {
     let home = tempfile::tempdir().unwrap();
-    let place = |name: &str| home.path().join(name);
-    let data = place("data");
+    let dir_named = |name: &str| home.path().join(name);
+    let data = dir_named("data");
     let meta = open(&data).unwrap();
-    copy(&data, &place("running"), BOTH);
+    copy(&data, &dir_named("running"), BOTH);
     // The birth time must be in the database file itself, because the copy's write-ahead log may be newer.
-    copy(&data, &place("without log"), &["meta.db"]);
+    copy(&data, &dir_named("without log"), &["meta.db"]);
     drop(meta);
-    assert!(is_refused(&place("running")) && is_refused(&place("running")), "it is left as it is");
-    assert!(is_refused(&place("without log")));
-    copy(&data, &place("killed"), BOTH);
-    assert!(is_refused(&place("killed")));
-    accept_copy(&place("killed")).unwrap();
-    assert!(!is_refused(&place("killed")) && !is_refused(&place("killed")), "from then on it is as any other");
+    assert!(is_refused(&dir_named("running")) && is_refused(&dir_named("running")), "it is left as it is");
+    assert!(is_refused(&dir_named("without log")));
+    copy(&data, &dir_named("killed"), BOTH);
+    assert!(is_refused(&dir_named("killed")));
+    accept_copy(&dir_named("killed")).unwrap();
+    assert!(!is_refused(&dir_named("killed")) && !is_refused(&dir_named("killed")), "an accepted copy stays accepted");
 
     Box::new(open(&data).unwrap()).close().unwrap();
-    copy(&data, &place("stopped"), BOTH);
-    assert!(!is_refused(&place("stopped")));
+    copy(&data, &dir_named("stopped"), BOTH);
+    assert!(!is_refused(&dir_named("stopped")));
     // This copy began before the shutdown and ended after it, so its log is older than its database.
-    copy(&place("killed"), &place("both"), &["meta.db-wal"]);
-    copy(&data, &place("both"), &["meta.db"]);
-    assert!(is_refused(&place("both")));
+    copy(&dir_named("killed"), &dir_named("both"), &["meta.db-wal"]);
+    copy(&data, &dir_named("both"), &["meta.db"]);
+    assert!(is_refused(&dir_named("both")));
 
     drop(open(&data).unwrap());
-    let moved = place("moved");
+    let moved = dir_named("moved");
     rustix::fs::rename(&data, &moved).unwrap();
     assert!(!is_refused(&moved));
 }
@@ -93,7 +93,7 @@ fn a_copy_put_back_over_the_old_files_is_refused_if_its_broker_ran() {
 }
 
 #[test]
-fn nothing_is_refused_where_nothing_is_known() {
+fn a_copy_without_a_recorded_birth_time_is_accepted() {
     let home = tempfile::tempdir().unwrap();
     let data = home.path().join("data");
     // A release that does not know the table ran last, or the table was never there.
@@ -110,11 +110,11 @@ fn nothing_is_refused_where_nothing_is_known() {
 
 /// Some file systems report the modification time as the birth time.
 #[test]
-fn a_birth_that_moves_is_not_noted() {
+fn an_unstable_birth_time_is_not_recorded() {
     let root = tempfile::tempdir().unwrap();
     let meta = open(root.path()).unwrap();
     let noted = || meta.db.query_row("SELECT count(*) FROM birth", [], |row| row.get::<_, i64>(0)).unwrap();
-    assert_eq!(noted(), 1, "this test needs a file system that tells when a file was made");
+    assert_eq!(noted(), 1, "this test needs a file system with birth times");
     meta.db.execute_batch("UPDATE birth SET born_ns = born_ns - 1").unwrap();
     checkpoint_birth(&meta.db, &*meta.disk).unwrap();
     assert_eq!(noted(), 0);

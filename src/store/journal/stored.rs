@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::format::{self, BLOCK_BYTES, Entry, GroupHeader, HEADER_BYTES};
-use super::halves::{FILES, FIRST_BYTES};
+use super::{FILES, FIRST_BYTES};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};

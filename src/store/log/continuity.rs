@@ -20,12 +20,12 @@ const UNINDEXED_BYTES: u64 = 4 * 1024 * 1024;
 /// does not match its segment is rebuilt.
 pub(super) fn check_sealed(
     segments: &[Arc<Segment>],
-    how: &LogFacts<'_>,
+    facts: &LogFacts<'_>,
     trusted: Option<Offset>,
 ) -> Result<(), StoreError> {
     let unscanned = match trusted {
         Some(_) => segments.len(),
-        None => starting_point(segments, how)?.0,
+        None => starting_point(segments, facts)?.0,
     };
     let ends = segments.iter().skip(1).map(|next| Some(next.base)).chain([trusted]);
     for (segment, end) in segments.iter().zip(ends).take(unscanned) {
@@ -68,7 +68,7 @@ pub(super) fn check_end(segment: &Segment, end: Offset) -> Result<(), StoreError
     if reached == end {
         return Ok(());
     }
-    let why = format!("the segment ends at offset {reached}, though the log goes on at offset {end}");
+    let why = format!("the segment ends at offset {reached}, though the log continues at offset {end}");
     Err(segment.damaged(pos, &why))
 }
 

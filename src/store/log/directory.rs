@@ -11,13 +11,13 @@ use parking_lot::Mutex;
 
 use crate::engine::TopicId;
 use crate::engine::log::epochs::{partition_metadata, read_partition_metadata};
-use crate::engine::log::segments::{FileKind, is_deleted_dir, parse_file_name};
+use crate::engine::log::segments::{FileKind, deleted_dir, is_deleted_dir, parse_file_name};
 use crate::engine::log::{Incarnations, LeaderEpochs};
 use crate::store::StoreError;
-use crate::store::disk::Disk;
+use crate::store::disk::{Disk, read_file};
 use crate::store::log::checkpoint::replace;
-use crate::store::log::open::{EPOCHS_FILE, METADATA_FILE, condemn_dir, remove_condemned};
-use crate::store::log::segment::{LogDir, path_text};
+use crate::store::log::open::{EPOCHS_FILE, METADATA_FILE, sync_parent};
+use crate::store::log::segment::{LogDir, path_text, remove_if_there};
 
 /// Keeps a directory from being deleted and created again between the check of its owner and its rename.
 static DELETING: Mutex<()> = Mutex::new(());
@@ -51,9 +51,9 @@ pub fn dir_owner(disk: &dyn Disk, dir: &Path) -> Result<DirOwner, StoreError> {
 
 /// Rewrites a directory's `partition.metadata` durably.
 pub fn write_topic_id(disk: std::sync::Arc<dyn Disk>, dir: &Path, topic: TopicId) -> Result<(), StoreError> {
-    let place = LogDir { disk, dir: dir.to_path_buf() };
-    replace(&place, METADATA_FILE, partition_metadata(topic).as_bytes())?;
-    place.sync_dir()
+    let location = LogDir { disk, dir: dir.to_path_buf() };
+    replace(&location, METADATA_FILE, partition_metadata(topic).as_bytes())?;
+    location.sync_dir()
 }
 
 /// Removes a partition directory if it belongs to `topic`, and returns whether it did. A directory with another or an
@@ -71,6 +71,35 @@ pub fn condemn_dir_of(disk: &dyn Disk, dir: &Path, topic: TopicId) -> Result<Opt
         return Ok(None);
     }
     condemn_dir(disk, dir, u128::from_be_bytes(topic.0))
+}
+
+/// Removes a partition directory. Readers can finish with the files that they have open. After a failure,
+/// [`remove_condemned`] removes the rest later.
+pub fn delete_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<(), StoreError> {
+    condemn_dir(disk, dir, unique)?.map_or(Ok(()), |condemned| remove_condemned(disk, &condemned))
+}
+
+/// Durably renames a partition directory, so that it cannot reappear after a crash. `unique` distinguishes it from
+/// earlier directories of the same name. Returns `None` if the directory does not exist.
+fn condemn_dir(disk: &dyn Disk, dir: &Path, unique: u128) -> Result<Option<PathBuf>, StoreError> {
+    let name = dir.file_name().unwrap_or_default().to_string_lossy();
+    let condemned = dir.with_file_name(deleted_dir(&name, unique));
+    match disk.rename(dir, &condemned) {
+        Ok(()) => {}
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(StoreError::from_write(&path_text(dir), &error)),
+    }
+    sync_parent(disk, dir)?;
+    Ok(Some(condemned))
+}
+
+/// Removes a condemned directory and its files.
+pub fn remove_condemned(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
+    let failed = |error: io::Error| StoreError::from_write(&path_text(dir), &error);
+    for name in disk.list(dir).map_err(failed)? {
+        remove_if_there(disk, &dir.join(name))?;
+    }
+    disk.remove_dir(dir).map_err(failed)
 }
 
 /// Finishes interrupted deletions at startup, before any partition is opened. It removes condemned directories and
@@ -151,14 +180,7 @@ fn latest_epoch(disk: &dyn Disk, dir: &Path) -> Option<i32> {
 
 /// Reads a small text file. The result is empty if the file is missing or is not UTF-8.
 pub(super) fn read_text(disk: &dyn Disk, path: &Path) -> Result<String, StoreError> {
-    let read = || {
-        let file = disk.open(path)?;
-        let mut bytes = vec![0; usize::try_from(file.size()?.min(1 << 20)).unwrap_or(0)];
-        let count = file.read_at(&mut bytes, 0)?;
-        bytes.truncate(count);
-        Ok::<_, io::Error>(bytes)
-    };
-    match read() {
+    match read_file(disk, path, 1 << 20) {
         Ok(bytes) => Ok(String::from_utf8(bytes).unwrap_or_default()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
         Err(error) => Err(StoreError::from_read(&path_text(path), &error)),

@@ -22,16 +22,16 @@ const BROKER_FILES: &[&str] = &[META, META_WAL, "meta.db-shm", "meta.db-journal"
 
 /// Refuses a destination that is itself a backup or is inside the backup to restore. Changes nothing.
 pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String> {
-    let shown = data_dir.display();
+    let label = data_dir.display();
     let below = backup.canonicalize().map_err(|error| format!("{}: {error}", backup.display()))?;
-    let place = std::path::absolute(data_dir).map_err(|error| format!("{shown}: {error}"))?;
+    let absolute = std::path::absolute(data_dir).map_err(|error| format!("{label}: {error}"))?;
     // The destination may not exist yet.
-    if place.ancestors().find_map(|dir| dir.canonicalize().ok()).is_some_and(|dir| dir.starts_with(&below)) {
-        return Err(format!("{shown} is the backup itself, or lies in it: name another directory"));
+    if absolute.ancestors().find_map(|dir| dir.canonicalize().ok()).is_some_and(|dir| dir.starts_with(&below)) {
+        return Err(format!("{label} is the backup itself, or is inside it: name another directory"));
     }
     if data_dir.join(manifest::NAME).exists() {
         return Err(format!(
-            "{shown} has a {}, so it is a backup, and is left as it is: name another directory",
+            "{label} has a {}, so it is a backup, and is left as it is: name another directory",
             manifest::NAME
         ));
     }
@@ -47,8 +47,8 @@ pub(super) fn clear(
     manifest: &Manifest,
     old: OldData,
 ) -> Result<(), String> {
-    let shown = data_dir.display();
-    let failed = |error: io::Error| format!("{shown}: {error}");
+    let label = data_dir.display();
+    let failed = |error: io::Error| format!("{label}: {error}");
     let [below, above] = [backup, data_dir].map(|path| path.canonicalize().map_err(failed));
     let above = above?;
     let holds_backup =
@@ -58,24 +58,24 @@ pub(super) fn clear(
     let mut others =
         names.iter().filter(|name| !IGNORED_NAMES.contains(&name.as_str()) && holds_backup.as_ref() != Some(*name));
     if is_there(UNFINISHED_FILE) {
-        print_progress(&format!("{shown} holds a part of an interrupted restore, which is removed"));
+        print_progress(&format!("{label} holds a part of an interrupted restore, which is removed"));
     } else if others.next().is_some() && !(old == OldData::Replace && is_there(META)) {
         return Err(format!(
-            "{shown} is not empty: move away what is there, name another directory, or have a broker's data removed with --replace"
+            "{label} is not empty: move away what is there, name another directory, or have a broker's data removed with --replace"
         ));
     }
     let wanted: BTreeSet<&str> = manifest.files.iter().filter_map(|file| file.path.split('/').next()).collect();
-    let mut own = Vec::new();
+    let mut removable = Vec::new();
     for name in names.iter().filter(|name| *name != UNFINISHED_FILE) {
         let path = data_dir.join(name);
         if is_broker_data(&path, name).map_err(failed)? {
-            own.push(name);
+            removable.push(name);
         } else if wanted.contains(name.as_str()) || path.join(METADATA_FILE).exists() {
             return Err(format!("{} is in the way and holds more than a broker's files: move it away", path.display()));
         }
     }
     to.create(Path::new(UNFINISHED_FILE)).and_then(|_| to.sync_dir(Path::new(""))).map_err(failed)?;
-    for name in own {
+    for name in removable {
         let path = data_dir.join(name);
         let removed = if path.is_dir() { std::fs::remove_dir_all(&path) } else { to.remove(Path::new(name)) };
         removed.map_err(failed)?;

@@ -98,7 +98,7 @@ impl<E: Entry> IndexFile<E> {
         &self,
         disk: &dyn Disk,
         holds: &dyn Fn(&E) -> bool,
-        how: ReadMode,
+        mode: ReadMode,
     ) -> Result<Lookup<Around<E>>, StoreError> {
         let (written, next) = {
             let state = self.state.read();
@@ -114,7 +114,7 @@ impl<E: Entry> IndexFile<E> {
             Written::Known { last: Some(last), .. } if holds(&last) => return Ok(Lookup::Found((Some(last), next))),
             Written::Known { .. } | Written::Unknown => {}
         }
-        if how == ReadMode::NoWait {
+        if mode == ReadMode::NoWait {
             return Ok(Lookup::WouldBlock);
         }
         let (count, _) = self.written(disk)?;
@@ -133,7 +133,7 @@ impl<E: Entry> IndexFile<E> {
         &self,
         disk: &dyn Disk,
         skips: &dyn Fn(&E) -> bool,
-        how: ReadMode,
+        mode: ReadMode,
         take: &mut dyn FnMut(E) -> bool,
     ) -> Result<Lookup<()>, StoreError> {
         let (written, tail) = {
@@ -146,7 +146,7 @@ impl<E: Entry> IndexFile<E> {
             Written::Unknown => true,
         };
         if in_file {
-            if how == ReadMode::NoWait {
+            if mode == ReadMode::NoWait {
                 return Ok(Lookup::WouldBlock);
             }
             if !self.each_written(disk, skips, take)? {

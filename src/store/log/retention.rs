@@ -40,7 +40,8 @@ impl SharedLog {
     fn expired(
         &self,
         retention: &Retention,
-        (limit, end): (Offset, Offset),
+        limit: Offset,
+        end: Offset,
         now_ms: i64,
     ) -> Result<Option<Offset>, StoreError> {
         let (segments, extents) = (self.segments(), self.extents(end));
@@ -69,10 +70,11 @@ impl LogReader {
     pub fn expired(
         &self,
         retention: &Retention,
-        bounds: (Offset, Offset),
+        limit: Offset,
+        end: Offset,
         now_ms: i64,
     ) -> Result<Option<Offset>, StoreError> {
-        self.shared.expired(retention, bounds, now_ms)
+        self.shared.expired(retention, limit, end, now_ms)
     }
 
     /// The total size of all segments, without indexes.
@@ -97,7 +99,7 @@ impl Log {
     /// Returns the end offset of the last expired segment, which is at most `limit`. If that is the active segment, it
     /// can be dropped only after a [`roll`](Self::roll).
     pub fn expired(&self, retention: &Retention, limit: Offset, now_ms: i64) -> Result<Option<Offset>, StoreError> {
-        self.shared.expired(retention, (limit, self.next_offset), now_ms)
+        self.shared.expired(retention, limit, self.next_offset, now_ms)
     }
 
     #[must_use]
@@ -119,15 +121,15 @@ impl Log {
         }
         // The old segment is flushed first, because recovery takes a successor as proof that it is complete.
         self.active.sync()?;
-        self.shared.place.sync_dir()?;
-        let next = Arc::new(Segment::create(&self.shared.place, self.next_offset)?);
-        self.shared.place.sync_dir()?;
+        self.shared.location.sync_dir()?;
+        let next = Arc::new(Segment::create(&self.shared.location, self.next_offset)?);
+        self.shared.location.sync_dir()?;
         self.seal();
         let segments = self.shared.segments();
         let list: Vec<_> = segments.iter().cloned().chain([Arc::clone(&next)]).collect();
         *self.shared.segments.write() = Arc::new(list);
         self.active = next;
-        self.growth = Some(SegmentStats::empty(self.next_offset, now_ms));
+        self.stats = Some(SegmentStats::empty(self.next_offset, now_ms));
         self.dir = FileState::Durable;
         self.syncing.clear();
         self.synced = self.end_position();

@@ -13,8 +13,9 @@ use crate::engine::log::segments::FileKind;
 use crate::engine::partition::{Aborted, Partition};
 use crate::engine::{Now, Offset};
 use crate::store::StoreError;
+use crate::store::disk::read_file;
 use crate::store::log::checkpoint::replace;
-use crate::store::log::entries::IndexFile;
+use crate::store::log::index_file::IndexFile;
 use crate::store::log::open::LogFiles;
 use crate::store::log::replay::{Replay, visit};
 use crate::store::log::segment::{LogDir, Segment, path_text};
@@ -37,7 +38,7 @@ impl Log {
         for segment in segments.iter() {
             counts.push((segment.base, stored_count(segment)?));
         }
-        replace(&self.shared.place, COUNTS_FILE, counts_text(counts).as_bytes())?;
+        replace(&self.shared.location, COUNTS_FILE, counts_text(counts).as_bytes())?;
         if !segments.iter().any(|segment| segment.aborted.is_pending()) {
             self.aborted_counts = FileState::Durable;
         }
@@ -54,7 +55,7 @@ pub(super) fn counts_text(counts: impl IntoIterator<Item = (Offset, u64)>) -> St
 
 /// Returns the number of entries in a segment's index file.
 fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
-    let path = segment.place.path(segment.base, FileKind::TransactionIndex);
+    let path = segment.location.path(segment.base, FileKind::TransactionIndex);
     match segment.disk().size(&path) {
         Ok(size) => Ok(size / as_u64(Aborted::BYTES)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
@@ -64,8 +65,8 @@ fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
 
 /// Whether every index has at least its counted entries, and its entries below `end` match markers in the log. Only the
 /// last counted entry and those after it are compared with the log.
-pub(super) fn are_complete(place: &LogDir, segments: &[Arc<Segment>], end: Offset) -> Result<bool, StoreError> {
-    let counts = read_counts(place)?;
+pub(super) fn are_complete(location: &LogDir, segments: &[Arc<Segment>], end: Offset) -> Result<bool, StoreError> {
+    let counts = read_counts(location)?;
     for segment in segments {
         let counted = counts.get(&segment.base).copied().unwrap_or(0);
         let there = stored_count(segment)?;
@@ -94,7 +95,7 @@ fn close_again(segment: &Segment, was_open: bool, segments: &[Arc<Segment>]) {
 fn is_plausible(segment: &Arc<Segment>, counted: u64, end: Offset) -> Result<bool, StoreError> {
     let mut at = 0_u64;
     let mut suspects = Vec::new();
-    let file = IndexFile::<Aborted>::unread(segment.place.path(segment.base, FileKind::TransactionIndex));
+    let file = IndexFile::<Aborted>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
     let read = file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
         at = at.saturating_add(1);
         if at >= counted && entry.last_offset < end {
@@ -165,16 +166,9 @@ impl Replay for AbortCollector {
 }
 
 /// Returns the stored counts by base offset. A missing or malformed file yields none.
-fn read_counts(place: &LogDir) -> Result<BTreeMap<Offset, u64>, StoreError> {
-    let path = place.dir.join(COUNTS_FILE);
-    let read = || {
-        let file = place.disk.open(&path)?;
-        let mut bytes = vec![0; usize::try_from(file.size()?.min(1 << 24)).unwrap_or(0)];
-        let count = file.read_at(&mut bytes, 0)?;
-        bytes.truncate(count);
-        Ok::<_, io::Error>(bytes)
-    };
-    let bytes = match read() {
+fn read_counts(location: &LogDir) -> Result<BTreeMap<Offset, u64>, StoreError> {
+    let path = location.dir.join(COUNTS_FILE);
+    let bytes = match read_file(&*location.disk, &path, 1 << 24) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
         Err(error) => return Err(StoreError::from_read(&path_text(&path), &error)),

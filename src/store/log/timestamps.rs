@@ -9,7 +9,7 @@ use crate::engine::log::TimeEntry;
 use crate::engine::log::timestamps::first_at_or_after;
 use crate::store::StoreError;
 use crate::store::log::LogReader;
-use crate::store::log::entries::Lookup;
+use crate::store::log::index_file::Lookup;
 use crate::store::log::reader::LogRead;
 use crate::store::log::segment::{Handle, Segment};
 use crate::store::log::window::{View, Walked, Window, as_u64};
@@ -92,9 +92,9 @@ impl LogReader {
 
     /// Returns the leader epoch of the batch that holds `offset`. It blocks.
     pub fn epoch_at(&self, offset: Offset) -> Result<Option<i32>, StoreError> {
-        let (limit, how) = (Offset::MAX, ReadMode::Block);
-        let wish = LogRead { from: offset, limit, max_bytes: 0, at_least_one: true, memory_bytes: 0, mode: how };
-        Ok(match self.read(&wish)? {
+        let (limit, mode) = (Offset::MAX, ReadMode::Block);
+        let request = LogRead { from: offset, limit, max_bytes: 0, at_least_one: true, memory_bytes: 0, mode };
+        Ok(match self.read(&request)? {
             ReadOutcome::TooLarge(header) => Some(header.leader_epoch),
             ReadOutcome::Bytes { bytes, .. } => Header::read(&bytes).map(|header| header.leader_epoch),
             ReadOutcome::WouldBlock | ReadOutcome::Gone => None,
