@@ -1,10 +1,10 @@
-//! Rules of the tree that no lint can hold.
+//! Checks the rules of the source tree that no lint covers.
 //!
-//! Each test gathers everything that is wrong and says it at once, by file and line.
+//! Each test reports all of its findings at once.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot read the tree has failed")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{read_dir, read_to_string};
 use std::path::{Path, PathBuf};
 
@@ -59,7 +59,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "auth",
-        may_use: &["auth", "engine", "config", "metrics", "clock"],
+        may_use: &["auth", "http_client", "engine", "config", "metrics", "clock"],
         may_not_hold: &["kafka_protocol", "rusqlite"],
     },
     Layer {
@@ -69,7 +69,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "http",
-        may_use: &["http", "auth", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
+        may_use: &["http", "http_client", "auth", "api", "runtime", "wire", "engine", "config", "metrics", "clock"],
         may_not_hold: &["std::fs", "kafka_protocol", "rusqlite"],
     },
     Layer {
@@ -88,7 +88,7 @@ const LAYERS: &[Layer] = &[
         may_not_hold: &["kafka_protocol", "rusqlite", "tokio"],
     },
     Layer { part: "doctor", may_use: &["doctor", "cli", "client", "config"], may_not_hold: &["std::fs", "rusqlite"] },
-    // It has a file of the user's, and knows nothing of the broker's.
+    // It may use `std::fs` for its own state file.
     Layer { part: "demo", may_use: &["demo", "cli", "client", "config"], may_not_hold: &["rusqlite"] },
     // Reads what a broker stored by the store's own code, with no broker there.
     Layer {
@@ -97,6 +97,7 @@ const LAYERS: &[Layer] = &[
         may_not_hold: &[ASYNC[0], ASYNC[1], ASYNC[2], "kafka_protocol", "rusqlite"],
     },
     Layer { part: "dev_certs", may_use: &["auth", "clock", "config"], may_not_hold: &["rusqlite", "tokio"] },
+    Layer { part: "http_client", may_use: &[], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
     Layer { part: "clock", may_use: &["engine"], may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"] },
     Layer { part: "config", may_use: &["config", "engine"], may_not_hold: &["kafka_protocol", "rusqlite", "tokio"] },
     Layer {
@@ -111,15 +112,15 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         part: "telemetry",
-        may_use: &["telemetry", "api", "runtime", "wire", "engine", "config", "metrics"],
+        may_use: &["telemetry", "http_client", "api", "runtime", "wire", "engine", "config", "metrics"],
         may_not_hold: &["kafka_protocol", "rusqlite", "std::fs"],
     },
 ];
 
-/// A file is read in one sitting.
+/// A longer file usually has more than one job.
 const MAX_LINES: usize = 700;
 
-/// Words that stand nowhere, and why. They are put together here so that this file does not hold them itself.
+/// Forbidden words, with the reason. They are concatenated so that this file passes its own check.
 const WORDS: &[(&str, &str)] = &[
     (concat!("FIX", "ME"), "do it, or write it down where work is planned"),
     (concat!("TO", "DO"), "do it, or write it down where work is planned"),
@@ -162,7 +163,7 @@ const SHARED_FILES: &[(&str, &str)] = &[
 fn files(dir: &Path) -> Vec<PathBuf> {
     let Ok(entries) = read_dir(dir) else { return Vec::new() };
     let mut found = Vec::new();
-    for path in entries.map(|entry| entry.unwrap().path()) {
+    for path in entries.map(|entry| entry.unwrap().path()).filter(|path| !path.is_symlink()) {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() {
             if name != "target" && name != "node_modules" && (!name.starts_with('.') || name == ".ci") {
@@ -195,7 +196,7 @@ fn own(text: &str) -> impl Iterator<Item = (usize, &str)> {
     lines.into_iter().take(end).enumerate().map(|(n, line)| (n + 1, line))
 }
 
-/// Of those, the ones that are code.
+/// Returns the same lines without comments.
 fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
     own(text).filter(|(_, line)| !line.trim_start().starts_with("//"))
 }
@@ -264,7 +265,7 @@ fn the_layer_check_sees_what_it_should() {
 }
 
 #[test]
-fn no_file_is_longer_than_it_can_be_read() {
+fn no_file_is_too_long() {
     let mut wrong = Vec::new();
     for (path, text) in rust("src").iter().filter(|(path, _)| !is_test(path)) {
         let lines = own(text).count();
@@ -303,10 +304,10 @@ fn every_file_is_named_by_a_mod() {
 }
 
 #[test]
-fn no_word_stands_that_may_not() {
+fn no_file_has_a_forbidden_word() {
     let mut wrong = Vec::new();
     for path in files(Path::new(".")) {
-        // Whatever is no text is none of this test's business.
+        // Binary files are skipped.
         let Ok(text) = read_to_string(&path) else { continue };
         let is_style = path.extension().is_some_and(|end| end == "css");
         for (n, line) in text.lines().enumerate() {
@@ -323,7 +324,7 @@ fn no_word_stands_that_may_not() {
     none(&wrong);
 }
 
-/// Whether the word stands in the line. Letters alone are looked for as a whole word; in capitals only if it is so.
+/// Whether the line contains the word. An alphanumeric word must match whole, and case matters only if it is in capitals.
 fn holds(line: &str, word: &str) -> bool {
     let loud = word == word.to_uppercase();
     let line = if loud { line.to_owned() } else { line.to_lowercase() };
@@ -380,7 +381,7 @@ fn every_refusal_has_a_code() {
     none(&missing.map(|name| format!("src/wire/codes.rs: no code for {name}")).collect::<Vec<_>>());
 }
 
-/// `EndTxn` is answered in `end_txn.rs`. While `src/api/` answers nothing yet, there is nothing to miss.
+/// `EndTxn` is answered in `end_txn.rs`.
 #[test]
 fn every_api_has_its_file() {
     let Ok(table) = read_to_string("src/wire/apis.rs") else {
@@ -439,9 +440,75 @@ fn the_word_check_sees_what_it_should() {
 
 /// Tests of other people's suites that do not pass: a list that may only get shorter.
 #[test]
-fn what_does_not_pass_elsewhere_gets_no_more() {
+fn the_list_of_failing_client_tests_does_not_grow() {
     const LISTED: usize = 10;
     let text = read_to_string("conformance/clients/kgo-suite/not-passed.txt").unwrap();
     let listed = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
     assert_eq!(listed, LISTED, "one that passes by now is taken off here as well; none is added");
+}
+
+/// Returns every text file of the tree except this one.
+fn texts() -> impl Iterator<Item = (PathBuf, String)> {
+    let paths = files(Path::new(".")).into_iter().filter(|path| !path.ends_with(file!()));
+    paths.filter_map(|path| Some((path.strip_prefix(".").unwrap().to_owned(), read_to_string(&path).ok()?)))
+}
+
+#[test]
+fn sources_and_docs_use_the_fields_words() {
+    let retired = [
+        ("letter", "message, or character"),
+        ("mailroom", "pending replies"),
+        ("whoever", "the name of the thing"),
+        ("anew", "again"),
+    ];
+    let is_checked =
+        |path: &Path| ["src", "docs", "README.md", "ARCHITECTURE.md"].iter().any(|top| path.starts_with(top));
+    let mut wrong = Vec::new();
+    for (path, text) in texts().filter(|(path, _)| is_checked(path)) {
+        for (word, better) in retired.iter().filter(|(word, _)| holds(&text, word)) {
+            wrong.push(format!("{}: `{word}`: write {better}", path.display()));
+        }
+    }
+    none(&wrong);
+}
+
+/// Returns the ids of rules and cases in a text.
+fn rule_ids(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_');
+    words.filter(|word| matches!(word.as_bytes(), [kind, b'-', b'0'..=b'9', ..] if b"ACFGMOSTVX".contains(kind)))
+}
+
+#[test]
+fn every_cited_rule_is_defined() {
+    assert_eq!(rule_ids("(T-503, G-407a), T-212#4, KIP-890, P-256").collect::<Vec<_>>(), ["T-503", "G-407a", "T-212"]);
+    let page = read_to_string("docs/kafka-behavior.md").unwrap();
+    let defined: BTreeSet<_> = page.lines().filter_map(|row| row.split('|').nth(1)).map(str::trim).collect();
+    let mut wrong = Vec::new();
+    for (path, text) in texts() {
+        let missing = rule_ids(&text).filter(|id| !defined.contains(id));
+        wrong.extend(missing.map(|id| format!("{}: docs/kafka-behavior.md does not define {id}", path.display())));
+    }
+    none(&wrong);
+}
+
+#[test]
+fn links_in_docs_lead_to_a_file_and_a_heading() {
+    let anchor = |heading: &str| {
+        let heading = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        heading.replace(|c: char| !c.is_alphanumeric() && c != '-' && c != '_', "")
+    };
+    let mut wrong = Vec::new();
+    for (path, text) in texts().filter(|(path, _)| path.extension().is_some_and(|end| end == "md")) {
+        let prose: String = text.split("```").step_by(2).collect();
+        let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| !link.contains("://")) {
+            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { path.clone() } else { path.parent().unwrap().join(file) };
+            let has_heading = |text: String| text.lines().any(|line| line.starts_with('#') && anchor(line) == heading);
+            if !target.exists() || !(heading.is_empty() || read_to_string(&target).is_ok_and(has_heading)) {
+                wrong.push(format!("{}: the link to {link} is broken", path.display()));
+            }
+        }
+    }
+    none(&wrong);
 }

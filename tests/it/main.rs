@@ -34,6 +34,7 @@ mod operators;
 mod oracle;
 mod process;
 mod recovery;
+mod released;
 mod retention;
 mod security;
 mod sessions;

@@ -1,9 +1,7 @@
-//! Public cases: what went wrong in brokers and clients elsewhere, and was told. A test here is named after its case;
-//! [`list`] says where each is tried, here or elsewhere, or why it is not.
+//! Failures that users of other brokers and clients reported. Each test is named after its case in docs/kafka-behavior.md.
 
 mod groups;
 mod late;
-mod list;
 mod producers;
 mod reading;
 mod rest;
