@@ -1,35 +1,33 @@
-//! Bugs that a broker of this kind is known to get, to be put back one at a time so that the simulator can show that it
-//! would see them.
+//! Typical bugs of a transactional broker. The simulator enables them one at a time to prove that it detects them.
 //!
-//! In the program that ships [`is_in`] is a constant `false`: there is no switch. Only the simulator's crate, which
-//! compiles these sources with `cfg(simulator)`, can put one in.
+//! In the released program [`is_in`] is the constant `false`. Only the simulator's crate, which compiles these sources
+//! with `cfg(simulator)`, can enable a bug.
 
-/// One bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     /// Markers enter the journal before their decision.
     MarkersBeforeDecision,
-    /// Answers leave before the commit they rest on is on disk.
+    /// Replies are sent before the commit that they depend on is on disk.
     AnswerBeforeStore,
-    /// A producer snapshot speaks of batches that are not on disk.
+    /// A producer snapshot covers batches that are not on disk.
     SnapshotNewerThanLog,
-    /// A failed sync is tried again on the same descriptor, and believed.
+    /// A failed sync is retried on the same descriptor, and its success is trusted.
     FsyncRetried,
     /// Entries of the aborted index are lost when their segment is sealed.
     AbortedIndexLostAtRoll,
     /// A transaction's offsets are stored with a later commit than its decision.
     OffsetsOutsideDecision,
-    /// A seal is answered, and the permission stays open.
+    /// A partition confirms a seal but leaves the grant open.
     SealClosesNothing,
-    /// A decision is taken when it is asked for, without asking the partitions.
+    /// A transaction is decided as soon as the request arrives, without sealing its partitions.
     DecisionAtReceipt,
-    /// Debts that a start has paid stay in the store.
+    /// Rows of pending markers stay in the store after startup has written the markers.
     PendingMarkersKeptAfterStart,
-    /// The group's generation is checked when a request comes, and its offset staged a turn later.
+    /// The group's generation is checked when a request arrives, but its offset is staged a turn later.
     GenerationCheckedApart,
     /// A marker is written early into a log whose end the journal does not know.
     MarkerIntoUnknownLog,
-    /// A start keeps markers that lie beyond the journal's end.
+    /// Startup keeps markers that are beyond the journal's end.
     UnprovenTailBelieved,
     /// The journal is settled without flushing the logs.
     HalfReusedBeforeFiles,
@@ -41,9 +39,9 @@ pub enum Bug {
     PendingMarkersRemovedEarly,
     /// A small append enters the journal while a large one before it is still being flushed.
     SmallOvertakesLarge,
-    /// A start applies commits again that `meta.db` already has.
+    /// Startup replays commits that `meta.db` already has.
     OldRowsOverNew,
-    /// A group of an earlier start is accepted because its checksum is right.
+    /// A journal group from an earlier incarnation is accepted because its checksum is valid.
     OldGenerationRead,
 }
 
@@ -70,7 +68,7 @@ pub const ALL: [(Bug, &str); 19] = [
     (Bug::OldGenerationRead, "old-generation-read"),
 ];
 
-/// Whether this bug is in. Never, in the broker.
+/// Whether the bug is enabled, which it never is outside the simulator.
 #[cfg(not(simulator))]
 #[must_use]
 pub const fn is_in(_bug: Bug) -> bool {
@@ -87,13 +85,13 @@ mod switch {
         static IN: Cell<Option<Bug>> = const { Cell::new(None) };
     }
 
-    /// Whether this bug was put back on this thread.
+    /// Whether the bug is enabled on this thread.
     #[must_use]
     pub fn is_in(bug: Bug) -> bool {
         IN.with(|which| which.get() == Some(bug))
     }
 
-    /// Puts one bug back on this thread, or none.
+    /// Enables one bug on this thread, or none.
     pub fn put_in(bug: Option<Bug>) {
         IN.with(|which| which.set(bug));
     }

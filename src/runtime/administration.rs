@@ -1,100 +1,54 @@
-//! What administrators ask of groups and topics, as the edge sees it.
+//! The [`Broker`] methods for admin clients and operators: topics, groups and transactions.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::engine::catalog::{CatalogError, ChangeConfigs, Cleanup, GrowTopic, Topic};
-use crate::engine::coordinator::progress::{GroupProgress, OffsetReset};
+use crate::engine::catalog::{CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Topic};
+use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
+use crate::engine::coordinator::groups::GroupTopics;
+use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
 use crate::engine::group::{GroupDescription, GroupListing};
-use crate::engine::{GroupId, PartitionId, Refusal};
-use crate::runtime::broker::{Broker, unexpected_reply};
-use crate::runtime::messages::{Command, Reply, StateQuery};
+use crate::engine::partition::{AdminMarker, ProducerState};
+use crate::engine::{GroupId, Offset, PartitionId, Refusal, TopicId, TopicName, TransactionalId};
+use crate::runtime::broker::{Broker, await_reply, new_topic_id, unexpected_reply};
+use crate::runtime::coordinator::admin::{GROUPS_PER_QUERY, OFFSETS_PER_QUERY};
+use crate::runtime::messages::{
+    Command, CoordinatorGauges, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Reply, StateQuery,
+    TopicKey,
+};
+use crate::runtime::router::PendingReply;
+
+// ---- Topics and partitions ----
 
 impl Broker {
-    /// DescribeGroups, in the order asked for; none for a group that there is not.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn describe_groups(
-        &self,
-        ids: Vec<GroupId>,
-    ) -> Result<Vec<(GroupId, Option<GroupDescription>)>, Refusal> {
-        let Reply::Groups(groups) = self.request(Command::Query(StateQuery::Groups(ids))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(groups)
-    }
-
-    /// ListGroups, unfiltered.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn list_groups(&self) -> Result<Vec<(GroupId, GroupListing)>, Refusal> {
-        let Reply::GroupList(groups) = self.request(Command::Query(StateQuery::AllGroups)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(groups)
-    }
-
-    /// The members and offsets of those of these groups that exist.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn group_progress(&self, ids: Vec<GroupId>) -> Result<Vec<GroupProgress>, Refusal> {
-        let Reply::Progress(groups) = self.request(Command::Query(StateQuery::Progress(ids))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(groups)
-    }
-
-    /// Replaces offsets of a group without members, all or none.
-    ///
-    /// # Errors
-    /// As [`CoordinatorState::reset_offsets`](crate::engine::coordinator::CoordinatorState::reset_offsets).
-    pub async fn reset_offsets(&self, group: GroupId, resets: Vec<OffsetReset>) -> Result<(), Refusal> {
-        self.request(Command::ResetOffsets(group, resets)).await.map(drop)
-    }
-
-    /// Whether records of this topic may be deleted by offset: not where they go by key alone (T-540).
-    ///
-    /// # Errors
-    /// `PolicyViolation`.
-    pub fn may_delete_records(&self, topic: &Arc<Topic>) -> Result<(), Refusal> {
-        match self.settings_of(topic).cleanup {
-            Cleanup::Compact => Err(Refusal::PolicyViolation),
-            Cleanup::Delete | Cleanup::CompactAndDelete | Cleanup::Never => Ok(()),
+    /// CreateTopics, with a result for each name. The random topic ids are generated here.
+    pub async fn create_topics(&self, specs: Vec<CreateTopic>) -> Result<Vec<CreateResult>, Refusal> {
+        if self.is_disk_low() && specs.iter().any(|spec| !spec.validate_only) {
+            let why = "the disk is nearly full: delete topics, or make room".to_owned();
+            return Ok(specs
+                .into_iter()
+                .map(|spec| (spec.name, Err((Refusal::KafkaStorageError, why.clone()))))
+                .collect());
         }
-    }
-
-    /// DeleteGroups, in the order asked for.
-    ///
-    /// # Errors
-    /// Only when the process stops or has no room; each group has its own result.
-    pub async fn delete_groups(&self, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        let Reply::Each(deleted) = self.request(Command::DeleteGroups(ids)).await? else {
+        let with_ids = specs.into_iter().map(|spec| (spec, new_topic_id())).collect();
+        let Reply::Created(created) = self.request(Command::CreateTopics(with_ids)).await? else {
             return Err(unexpected_reply());
         };
-        Ok(deleted)
+        Ok(created)
     }
 
-    /// OffsetDelete, in the order asked for.
-    ///
-    /// # Errors
-    /// G-466; each partition has its own result.
-    pub async fn delete_offsets(
+    /// DeleteTopics, with a result for each key.
+    pub async fn delete_topics(
         &self,
-        group: GroupId,
-        parts: Vec<PartitionId>,
-    ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        let Reply::Each(deleted) = self.request(Command::DeleteOffsets(group, parts)).await? else {
+        keys: Vec<TopicKey>,
+    ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
+        let Reply::Deleted(deleted) = self.request(Command::DeleteTopics(keys)).await? else {
             return Err(unexpected_reply());
         };
         Ok(deleted)
     }
 
-    /// CreatePartitions: per name, in the order they first appear.
-    ///
-    /// # Errors
-    /// `KafkaStorageError` when the disk is nearly full, else only when the process stops; each name has its own result.
+    /// CreatePartitions, with a result for each name in order of first appearance.
     pub async fn grow_topics(
         &self,
         specs: Vec<GrowTopic>,
@@ -109,11 +63,8 @@ impl Broker {
         Ok(grown)
     }
 
-    /// AlterConfigs, IncrementalAlterConfigs: per resource, in the order of the request. Also on a full disk, for it is
-    /// the way to have less kept.
-    ///
-    /// # Errors
-    /// Only when the process stops or has no room; each resource has its own result.
+    /// AlterConfigs and IncrementalAlterConfigs, with a result for each resource in request order. This is allowed when
+    /// disk space is low, because lowering the retention is a way to free space.
     pub async fn change_configs(
         &self,
         resources: Vec<ChangeConfigs>,
@@ -123,5 +74,218 @@ impl Broker {
             return Err(unexpected_reply());
         };
         Ok(changed)
+    }
+
+    /// Refuses DeleteRecords on a topic whose only cleanup policy is compaction (T-540).
+    pub fn may_delete_records(&self, topic: &Arc<Topic>) -> Result<(), Refusal> {
+        match self.settings_of(topic).cleanup {
+            Cleanup::Compact => Err(Refusal::PolicyViolation),
+            Cleanup::Delete | Cleanup::CompactAndDelete | Cleanup::Never => Ok(()),
+        }
+    }
+
+    /// Deletes the records below `offset`, where -1 means the high watermark. Returns the new log start once it is
+    /// stored. The files are removed later.
+    ///
+    /// # Errors
+    /// `OffsetOutOfRange` beyond the high watermark (T-540), `UnknownTopicOrPartition`, `KafkaStorageError`.
+    pub async fn delete_records(&self, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
+        let waiting = self.router().pending_replies.register();
+        self.router().deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to: waiting.to }));
+        let Reply::LogStart(log_start) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(log_start)
+    }
+
+    /// DescribeProducers. Fails with `UnknownTopicOrPartition` or `KafkaStorageError`.
+    pub async fn describe_producers(&self, part: PartitionId) -> Result<Vec<ProducerState>, Refusal> {
+        let waiting = self.router().pending_replies.register();
+        self.router().deliver(Outgoing::Partition(part, PartitionMessage::Describe(waiting.to)));
+        let Reply::Producers(producers) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(producers)
+    }
+}
+
+// ---- Groups and offsets ----
+
+impl Broker {
+    /// DescribeGroups, in request order, with `None` for an unknown group.
+    pub async fn describe_groups(
+        &self,
+        ids: Vec<GroupId>,
+    ) -> Result<Vec<(GroupId, Option<GroupDescription>)>, Refusal> {
+        let Reply::Groups(groups) = self.request(Command::Query(StateQuery::Groups(ids))).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(groups)
+    }
+
+    /// ListGroups, unfiltered.
+    pub async fn list_groups(&self) -> Result<Vec<(GroupId, GroupListing)>, Refusal> {
+        let Reply::GroupList(groups) = self.request(Command::Query(StateQuery::AllGroups)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(groups)
+    }
+
+    /// Returns the members and offsets of these groups. Unknown groups are skipped.
+    pub async fn group_progress(&self, ids: Vec<GroupId>) -> Result<Vec<GroupProgress>, Refusal> {
+        let Reply::Progress(groups) = self.request(Command::Query(StateQuery::Progress(ids))).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(groups)
+    }
+
+    /// Atomically replaces offsets of a group without members. `CoordinatorState::reset_offsets` lists the refusals.
+    pub async fn reset_offsets(&self, group: GroupId, resets: Vec<OffsetReset>) -> Result<(), Refusal> {
+        self.request(Command::ResetOffsets(group, resets)).await.map(drop)
+    }
+
+    /// DeleteGroups, with a result for each group in request order.
+    pub async fn delete_groups(&self, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
+        let Reply::Each(deleted) = self.request(Command::DeleteGroups(ids)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(deleted)
+    }
+
+    /// OffsetDelete (G-466), with a result for each partition in request order.
+    pub async fn delete_offsets(
+        &self,
+        group: GroupId,
+        parts: Vec<PartitionId>,
+    ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
+        let Reply::Each(deleted) = self.request(Command::DeleteOffsets(group, parts)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(deleted)
+    }
+
+    /// Returns all visible committed offsets. They are read in pages, so that no commit waits for the whole scan.
+    pub async fn visible_offsets(&self) -> Result<BTreeMap<OffsetKey, VisibleOffset>, Refusal> {
+        let (mut all, mut from) = (BTreeMap::new(), None);
+        loop {
+            let Reply::VisibleOffsets(page) = self.request(Command::Query(StateQuery::Offsets(from))).await? else {
+                return Err(unexpected_reply());
+            };
+            let (full, before) = (page.len() >= OFFSETS_PER_QUERY, all.len());
+            from = page.iter().map(|(key, _)| key).max().cloned();
+            all.extend(page);
+            if !full || all.len() == before {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Returns the topics that each group's members subscribe to. They are read in pages.
+    pub async fn group_topics(&self) -> Result<BTreeMap<GroupId, GroupTopics>, Refusal> {
+        let (mut all, mut from) = (BTreeMap::new(), None);
+        loop {
+            let Reply::Reads(page) = self.request(Command::Query(StateQuery::Reads(from))).await? else {
+                return Err(unexpected_reply());
+            };
+            let (full, before) = (page.len() >= GROUPS_PER_QUERY, all.len());
+            from = page.iter().map(|(group, _)| group).max().cloned();
+            all.extend(page);
+            if !full || all.len() == before {
+                return Ok(all);
+            }
+        }
+    }
+}
+
+// ---- Transactions ----
+
+impl Broker {
+    /// DescribeTransactions, with a result for each id.
+    pub async fn describe_txns(
+        &self,
+        ids: Vec<TransactionalId>,
+    ) -> Result<Vec<Result<TxnDescription, (TransactionalId, Refusal)>>, Refusal> {
+        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::Txns(ids))).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(txns)
+    }
+
+    /// ListTransactions, unfiltered.
+    pub async fn list_txns(&self) -> Result<Vec<TxnDescription>, Refusal> {
+        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::AllTxns)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(txns.into_iter().flatten().collect())
+    }
+
+    pub async fn gauges(&self) -> Result<CoordinatorGauges, Refusal> {
+        let Reply::Gauges(gauges) = self.request(Command::Query(StateQuery::Gauges)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(*gauges)
+    }
+
+    /// Returns the number of matching transactions, and as many of them as the filter allows.
+    pub async fn find_txns(&self, find: TxnFilter) -> Result<(usize, Vec<TxnDescription>), Refusal> {
+        let Reply::FoundTxns(total, found) = self.request(Command::Query(StateQuery::Find(find))).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok((total, found))
+    }
+
+    /// Describes the transactional ids that own these producer ids. Unknown producer ids are skipped.
+    pub async fn describe_owners(&self, producers: Vec<i64>) -> Result<Vec<TxnDescription>, Refusal> {
+        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::Owners(producers))).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(txns.into_iter().flatten().collect())
+    }
+
+    /// Aborts an open transaction for an operator and fences its producer. If the producer's own abort is already in
+    /// progress, it is not fenced. Like EndTxn, this waits for the markers.
+    ///
+    /// # Errors
+    /// - `TransactionalIdNotFound`, or `InvalidTxnState` if no transaction is open.
+    /// - `ConcurrentTransactions` if the markers take too long. The abort still completes later.
+    /// - `KafkaStorageError` if a marker is waiting for a damaged partition.
+    pub async fn abort_txn(&self, id: TransactionalId) -> Result<(), Refusal> {
+        self.request(Command::AbortTxn { id }).await.map(drop)
+    }
+
+    /// Raises the id's epoch for an operator, and aborts its open transaction if there is one. Otherwise fails like
+    /// [`abort_txn`](Self::abort_txn).
+    pub async fn fence_producer(&self, id: TransactionalId, max_timeout_ms: i32) -> Result<(), Refusal> {
+        let before = self.describe_txn(&id).await?;
+        match self.abort_txn(id.clone()).await {
+            Ok(()) | Err(Refusal::InvalidTxnState) => {}
+            refused @ Err(_) => return refused,
+        }
+        let now = self.describe_txn(&id).await?;
+        if now.producer != before.producer {
+            return Ok(());
+        }
+        // No transaction was open, or the producer's own abort came first. Taking over the id raises the epoch.
+        self.init_producer(Some(id), now.timeout_ms.min(max_timeout_ms), None, None).await.map(drop)
+    }
+
+    async fn describe_txn(&self, id: &TransactionalId) -> Result<TxnDescription, Refusal> {
+        let described = self.describe_txns(vec![id.clone()]).await?.into_iter().next();
+        described.and_then(Result::ok).ok_or(Refusal::TransactionalIdNotFound)
+    }
+
+    /// WriteTxnMarkers. Returns a result for each partition, in order, once its marker is on disk. The coordinator gets
+    /// all partitions in one message before the first await.
+    pub async fn write_markers(&self, mark: AdminMarker, parts: &[PartitionId]) -> Vec<Result<(), Refusal>> {
+        let waiting: Vec<(PartitionId, PendingReply<'_>)> =
+            parts.iter().map(|part| (*part, self.router().pending_replies.register())).collect();
+        let Some((_, first)) = waiting.first() else { return Vec::new() };
+        let (first, parts) = (first.to, waiting.iter().map(|(part, waiting)| (*part, waiting.to)).collect());
+        self.router().to_coordinator(CoordinatorMessage::Request(first, Command::WriteMarkers { mark, parts }));
+        let mut results = Vec::with_capacity(waiting.len());
+        for (_, waiting) in waiting {
+            results.push(await_reply(waiting, Refusal::NotCoordinator).await.map(drop));
+        }
+        results
     }
 }

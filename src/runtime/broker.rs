@@ -1,8 +1,10 @@
-//! The broker as its edges see it: ask, be answered. Holds addresses, decides nothing.
+//! The runtime's interface to the layers above. A method sends a message to an owner and waits for the reply.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use crate::clock::Clock;
@@ -10,13 +12,13 @@ use crate::config::Memory;
 use crate::engine::access::Policy;
 use crate::engine::batch::Header;
 use crate::engine::batch::check::TimestampType;
-use crate::engine::catalog::{Catalog, CreateTopic, Defaults, LogSettings, Topic};
-use crate::engine::coordinator::describe::TxnDescription;
+use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic};
+use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
-use crate::engine::partition::ProducerState;
+use crate::engine::txn::Addition;
 use crate::engine::{
-    GroupId, MemberClaim, MemberId, Offset, PartitionId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
+    GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId,
 };
 use crate::metrics::{Metrics, Verified};
 use crate::runtime::codec_pool::CodecPool;
@@ -25,19 +27,26 @@ use crate::runtime::events::sequence_error;
 use crate::runtime::faults::Faults;
 use crate::runtime::fencing::ConnectedClients;
 use crate::runtime::fetch_sessions::FetchSessions;
-use crate::runtime::figures::CoordinatorGauges;
 use crate::runtime::messages::{
-    Append, Command, CommitOffsets, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Produced, Reply,
-    StateQuery, TopicKey,
+    Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Produced, Reply, StageOffsets,
 };
-use crate::runtime::pending_replies::PendingReply;
-pub use crate::runtime::readable::Readable;
 use crate::runtime::reading::Reads;
-use crate::runtime::router::Router;
-use crate::runtime::settings::SettingsCache;
+use crate::runtime::router::{PendingReply, Router};
 use crate::store::space::SpaceLevel;
 
-/// Every owner's address, and what no owner is needed for.
+pub use crate::runtime::readable::Readable;
+
+/// The entry point for all requests. The owners make the decisions.
+///
+/// This file has construction, then Produce, transactions and groups. The other methods are grouped by job:
+///
+/// - Fetch and ListOffsets: `fetch_sessions.rs`, then `readable.rs` to open a partition, then `reading.rs`.
+/// - Admin requests for topics, groups and transactions: `administration.rs`.
+/// - ACLs and credentials: `access.rs`, and `denials.rs` for the log of denied requests.
+/// - Monitoring and the console: `log_ends.rs`, `disk_use.rs`, `inspect.rs`.
+/// - Backups and fault injection: `backup.rs`, `faults/mod.rs`.
+///
+/// Every method that calls the coordinator can fail as described at [`request`](Self::request).
 pub struct Broker {
     router: Arc<Router>,
     clock: Clock,
@@ -55,47 +64,39 @@ pub struct Broker {
     stopping: watch::Sender<bool>,
 }
 
-/// Who this broker is.
 #[derive(Debug, Clone)]
 pub struct Identity {
-    /// The cluster's id.
     pub cluster_id: String,
-    /// Node id.
     pub node_id: i32,
-    /// This start's number: the leader epoch.
+    /// The number of this startup, which is also the leader epoch.
     pub incarnation: i32,
-    /// Whether Metadata makes topics that are asked for.
+    /// Whether a Metadata request creates unknown topics.
     pub auto_create: bool,
 }
 
-/// One batch to be stored.
+/// One validated batch to store.
 #[derive(Debug, Clone)]
 pub struct Batch {
-    /// Its header, checked.
     pub header: Header,
-    /// Its bytes.
     pub bytes: Bytes,
     /// The transactional id that the request named.
     pub id: Option<TransactionalId>,
-    /// Whether the answer waits for the disk (acks=all).
+    /// Whether the reply waits for the disk (acks=all).
     pub durable: bool,
-    /// Whose timestamps the topic keeps.
     pub timestamp_type: TimestampType,
 }
 
-/// Why a batch was not stored, and whether the partition's first offset is shown with it (T-318).
+/// The reason why a batch was not stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendRefusal {
-    /// Why.
     pub refusal: Refusal,
-    /// The first offset, where it is shown.
+    /// Set if the response includes the log start (T-318).
     pub log_start: Option<Offset>,
 }
 
 impl Broker {
-    /// A broker over these addresses, with these shares of memory.
     #[must_use]
-    pub fn new(router: Arc<Router>, clock: Clock, (identity, defaults): (Identity, Defaults), memory: &Memory) -> Self {
+    pub fn new(router: Arc<Router>, clock: Clock, identity: Identity, defaults: Defaults, memory: &Memory) -> Self {
         Self {
             router,
             clock,
@@ -113,253 +114,135 @@ impl Broker {
         }
     }
 
-    /// The same broker, with faults to be asked for.
     #[must_use]
     pub fn with_faults(self, faults: Option<Arc<Faults>>) -> Self {
         Self { faults, ..self }
     }
 
-    /// The same broker, which says of each connection here that it is open.
+    /// Sets the registry of open connections that the fencing log reads.
     #[must_use]
     pub fn with_connected(self, connected: Arc<ConnectedClients>) -> Self {
         Self { connected, ..self }
     }
 
-    /// Which clients are connected, for whoever hears of them.
     #[must_use]
     pub fn connected(&self) -> &ConnectedClients {
         &self.connected
     }
 
-    /// Lets go whoever waits for something that may never come: the broker is about to end.
+    /// Wakes all tasks that wait in [`stopping`](Self::stopping).
     pub fn begin_shutdown(&self) {
         self.stopping.send_replace(true);
     }
 
-    /// Comes when the broker is about to end.
+    /// Waits until shutdown begins.
     pub async fn stopping(&self) {
         // An error means that the broker is gone.
         let mut stopping = self.stopping.subscribe();
         drop(stopping.wait_for(|stopping| *stopping).await);
     }
 
-    /// Who this is.
     #[must_use]
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// What a topic gets that does not say, and the broker's settings as clients see them.
+    /// Returns the topic defaults and the broker settings that clients can describe.
     #[must_use]
     pub fn defaults(&self) -> &Defaults {
         &self.defaults
     }
 
-    /// Adds a fact of this start to the broker's settings as clients see them.
+    /// Adds a value known only at startup to the broker settings that clients can describe.
     pub fn set_property(&mut self, property: &str, value: String) {
         self.defaults.levels.configured.insert(property.to_owned(), value);
     }
 
-    /// The settings that a topic's batches are held to.
+    /// Returns a topic's effective settings.
     #[must_use]
     pub fn settings_of(&self, topic: &Arc<Topic>) -> Arc<LogSettings> {
         self.settings.get(topic, &self.defaults.levels, || self.catalog())
     }
 
-    /// The clock.
     #[must_use]
     pub fn clock(&self) -> &Clock {
         &self.clock
     }
 
-    /// Where batches are worked on that take long.
     #[must_use]
     pub fn codec_pool(&self) -> &CodecPool {
         &self.codec_pool
     }
 
-    /// Figures.
     #[must_use]
     pub fn metrics(&self) -> &Metrics {
         self.router.metrics()
     }
 
-    /// Topics, as they are on disk.
+    /// Returns the topics as they are on disk.
     #[must_use]
     pub fn catalog(&self) -> Arc<Catalog> {
         self.router.catalog()
     }
 
-    /// The outgoing messages' carrier, for whoever starts and stops things.
     #[must_use]
     pub fn router(&self) -> &Arc<Router> {
         &self.router
     }
 
-    /// Whether the coordinator refuses what has to be stored because the disk has no room for it.
+    /// Whether the coordinator's commits are failing because the disk is full.
     #[must_use]
     pub fn is_disk_full(&self) -> bool {
         self.router.disk_full_reason().is_some()
     }
 
-    /// Asks the coordinator.
+    /// Sends a command to the coordinator and waits for the reply.
     ///
     /// # Errors
-    /// As the command; `NotCoordinator` when the process stops.
+    /// The command's own refusal, or `NotCoordinator` during shutdown or if the disk is too full to store the change.
     pub async fn request(&self, command: Command) -> Result<Reply, Refusal> {
         let waiting = self.router.pending_replies.register();
         self.router.to_coordinator(CoordinatorMessage::Request(waiting.to, command));
         await_reply(waiting, Refusal::NotCoordinator).await
     }
+}
 
-    /// DescribeTransactions.
-    ///
-    /// # Errors
-    /// Only when the process stops; each id has its own result.
-    pub async fn describe_txns(
-        &self,
-        ids: Vec<TransactionalId>,
-    ) -> Result<Vec<Result<TxnDescription, (TransactionalId, Refusal)>>, Refusal> {
-        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::Txns(ids))).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(txns)
-    }
-
-    /// ListTransactions, unfiltered.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn list_txns(&self) -> Result<Vec<TxnDescription>, Refusal> {
-        let Reply::Txns(txns) = self.request(Command::Query(StateQuery::AllTxns)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(txns.into_iter().flatten().collect())
-    }
-
-    /// JoinGroup. A refusal is in the answer.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn join(&self, group: GroupId, join: JoinRequest) -> Result<JoinReply, Refusal> {
-        match self.request_group(Command::Join(group, Box::new(join))).await? {
-            GroupReply::Joined(answer) => Ok(answer),
-            GroupReply::Synced(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
+pub(super) fn new_topic_id() -> TopicId {
+    loop {
+        let id = TopicId(*uuid::Uuid::new_v4().as_bytes());
+        if crate::engine::catalog::is_valid_topic_id(id) {
+            return id;
         }
     }
+}
 
-    /// SyncGroup. A refusal is in the answer.
+pub(super) async fn await_reply(waiting: PendingReply<'_>, gone: Refusal) -> Result<Reply, Refusal> {
+    match waiting.receive().await {
+        None => Err(gone),
+        Some(Reply::Refused(refusal)) => Err(refusal),
+        Some(reply) => Ok(reply),
+    }
+}
+
+/// Logs a reply of the wrong variant, which is a bug in the broker, and returns a retriable refusal.
+pub(super) fn unexpected_reply() -> Refusal {
+    tracing::error!("internal error: unexpected type of reply");
+    Refusal::CoordinatorNotAvailable
+}
+
+// ---- Produce ----
+
+/// How often a Produce asks the coordinator for its grant before the client is told to retry.
+const MAX_VERIFICATIONS: u32 = 3;
+
+impl Broker {
+    /// Stores a batch, and waits for the disk if the batch is durable or transactional. The batch is in the partition's
+    /// mailbox before the first await, so calls made in order are stored in order.
     ///
     /// # Errors
-    /// Only when the process stops.
-    pub async fn sync(&self, group: GroupId, sync: SyncRequest) -> Result<SyncReply, Refusal> {
-        match self.request_group(Command::Sync(group, sync)).await? {
-            GroupReply::Synced(answer) => Ok(answer),
-            GroupReply::Joined(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
-        }
-    }
-
-    /// Heartbeat.
-    ///
-    /// # Errors
-    /// G-451.
-    pub async fn heartbeat(&self, group: GroupId, claim: MemberClaim) -> Result<(), Refusal> {
-        match self.request_group(Command::Heartbeat(group, claim)).await? {
-            GroupReply::Heartbeat(verdict) => verdict,
-            GroupReply::Joined(_) | GroupReply::Synced(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
-        }
-    }
-
-    /// LeaveGroup: one result for each entry.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn leave(&self, group: GroupId, leaving: Vec<LeavingMember>) -> Result<Vec<LeaveReply>, Refusal> {
-        match self.request_group(Command::Leave(group, leaving)).await? {
-            GroupReply::Left(left) => Ok(left),
-            GroupReply::Joined(_) | GroupReply::Synced(_) | GroupReply::Heartbeat(_) => Err(Refusal::NotCoordinator),
-        }
-    }
-
-    async fn request_group(&self, command: Command) -> Result<GroupReply, Refusal> {
-        let Reply::Group(answer) = self.request(command).await? else { return Err(unexpected_reply()) };
-        Ok(*answer)
-    }
-
-    /// OffsetCommit.
-    ///
-    /// # Errors
-    /// O-606, O-607.
-    pub async fn commit_offsets(&self, commit: CommitOffsets) -> Result<(), Refusal> {
-        self.request(Command::CommitOffsets(commit)).await.map(drop)
-    }
-
-    /// OffsetFetch of one group; all its partitions for `None`.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn fetch_offsets(
-        &self,
-        group: GroupId,
-        parts: Option<Vec<PartitionId>>,
-        require_stable: bool,
-    ) -> Result<Vec<(PartitionId, OffsetLookup)>, Refusal> {
-        let Reply::Offsets(offsets) = self.request(Command::FetchOffsets { group, parts, require_stable }).await?
-        else {
-            return Err(unexpected_reply());
-        };
-        Ok(offsets)
-    }
-
-    /// CreateTopics; ids are drawn here.
-    ///
-    /// # Errors
-    /// Only when the process stops; each name has its own result.
-    pub async fn create_topics(&self, specs: Vec<CreateTopic>) -> Result<Vec<CreateResult>, Refusal> {
-        if self.is_disk_low() && specs.iter().any(|spec| !spec.validate_only) {
-            let why = "the disk is nearly full: delete topics, or make room".to_owned();
-            return Ok(specs
-                .into_iter()
-                .map(|spec| (spec.name, Err((Refusal::KafkaStorageError, why.clone()))))
-                .collect());
-        }
-        let drawn = specs.into_iter().map(|spec| (spec, new_topic_id())).collect();
-        let Reply::Created(created) = self.request(Command::CreateTopics(drawn)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(created)
-    }
-
-    /// DeleteTopics.
-    ///
-    /// # Errors
-    /// Only when the process stops; each key has its own result.
-    pub async fn delete_topics(
-        &self,
-        keys: Vec<TopicKey>,
-    ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
-        let Reply::Deleted(deleted) = self.request(Command::DeleteTopics(keys)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(deleted)
-    }
-
-    /// The coordinator in figures.
-    ///
-    /// # Errors
-    /// Only when the process stops.
-    pub async fn gauges(&self) -> Result<CoordinatorGauges, Refusal> {
-        let Reply::Gauges(gauges) = self.request(Command::Query(StateQuery::Gauges)).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(*gauges)
-    }
-
-    /// Stores a batch; answered when it is on disk if it is to be durable or transactional. Up to the first await the
-    /// message is in the partition's mailbox, so calls made in order are stored in order.
-    ///
-    /// # Errors
-    /// T-352 to T-385.
+    /// T-352 to T-385. `engine/partition/produce.rs` lists the causes of each error. INVALID_TXN_STATE usually means
+    /// that the partition is not in an open transaction of the producer: the partition finds no grant,
+    /// `verify_partition` asks the coordinator, and the coordinator refuses.
     pub async fn produce(&self, part: PartitionId, batch: Batch) -> Result<Produced, AppendRefusal> {
         if self.is_disk_low() {
             self.report_missed(part, &batch.header);
@@ -372,20 +255,6 @@ impl Broker {
             }
         }
         Err(AppendRefusal { refusal: Refusal::ConcurrentTransactions, log_start: None })
-    }
-
-    /// Tells a partition of a batch that was refused before it came there, so that no later one of its producer gets in
-    /// before it is sent again.
-    pub fn report_missed(&self, part: PartitionId, header: &Header) {
-        if header.producer().is_some() {
-            self.router.deliver(Outgoing::Partition(part, PartitionMessage::Missed(Box::new(*header))));
-        }
-    }
-
-    /// Whether the disk has less room than records may use: offsets, decisions and markers must go on fitting.
-    #[must_use]
-    pub fn is_disk_low(&self) -> bool {
-        self.router.partitions.space().level() == SpaceLevel::Low || self.simulates_full_disk()
     }
 
     async fn append(&self, part: PartitionId, batch: &Batch) -> Result<Option<Produced>, AppendRefusal> {
@@ -402,7 +271,7 @@ impl Broker {
         }
     }
 
-    /// The partition knows of no permission: the coordinator says why, or gives it again (T-373).
+    /// Asks the coordinator about a batch that has no grant. It sends the grant again or gives the refusal (T-373).
     async fn verify_partition(&self, part: PartitionId, batch: &Batch) -> Result<(), AppendRefusal> {
         let refused = |refusal| AppendRefusal { refusal, log_start: None };
         let (Some(id), Some(producer)) = (batch.id.clone(), batch.header.producer()) else {
@@ -420,42 +289,20 @@ impl Broker {
         })
     }
 
-    /// DescribeProducers.
-    ///
-    /// # Errors
-    /// `UnknownTopicOrPartition`, `KafkaStorageError`.
-    pub async fn describe_producers(&self, part: PartitionId) -> Result<Vec<ProducerState>, Refusal> {
-        let waiting = self.router.pending_replies.register();
-        self.router.deliver(Outgoing::Partition(part, PartitionMessage::Describe(waiting.to)));
-        let Reply::Producers(producers) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(producers)
+    /// Reports a batch that was refused before it reached the partition, so that later batches of its producer cannot
+    /// overtake the retry.
+    pub fn report_missed(&self, part: PartitionId, header: &Header) {
+        if header.producer().is_some() {
+            self.router.deliver(Outgoing::Partition(part, PartitionMessage::Missed(Box::new(*header))));
+        }
     }
 
-    /// DeleteRecords: everything of the partition below `offset` goes, -1 for everything that readers may have. Gives the
-    /// partition's first offset, which is stored when this returns; files go afterwards.
-    ///
-    /// # Errors
-    /// `OffsetOutOfRange` beyond the high watermark (T-540), `UnknownTopicOrPartition`, `KafkaStorageError`.
-    pub async fn delete_records(&self, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
-        let waiting = self.router.pending_replies.register();
-        self.router.deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to: waiting.to }));
-        let Reply::LogStart(log_start) = await_reply(waiting, Refusal::NotLeaderOrFollower).await? else {
-            return Err(unexpected_reply());
-        };
-        Ok(log_start)
-    }
-
-    /// A member id never used before (G-414).
+    /// Whether records must be refused to keep disk space for offsets, decisions and markers.
     #[must_use]
-    pub fn new_member_id(&self, front: &str) -> MemberId {
-        MemberId::from(format!("{front}-{}", uuid::Uuid::new_v4()))
+    pub fn is_disk_low(&self) -> bool {
+        self.router.partitions.space().level() == SpaceLevel::Low || self.simulates_full_disk()
     }
 }
-
-/// How often a batch asks the coordinator for its permission before it is told to come again.
-const MAX_VERIFICATIONS: u32 = 3;
 
 fn append_message(to: Option<ReplyTo>, batch: &Batch) -> PartitionMessage {
     PartitionMessage::Append(Box::new(Append {
@@ -468,25 +315,167 @@ fn append_message(to: Option<ReplyTo>, batch: &Batch) -> PartitionMessage {
     }))
 }
 
-pub(super) fn new_topic_id() -> TopicId {
-    loop {
-        let id = TopicId(*uuid::Uuid::new_v4().as_bytes());
-        if crate::engine::catalog::is_valid_topic_id(id) {
-            return id;
+// ---- Transactions ----
+
+impl Broker {
+    /// InitProducerId (T-104 to T-148). `client` is `None` when the broker calls this itself.
+    pub async fn init_producer(
+        &self,
+        id: Option<TransactionalId>,
+        timeout_ms: i32,
+        expected: Option<Producer>,
+        client: Option<Arc<TxnClient>>,
+    ) -> Result<Producer, Refusal> {
+        let init = Command::InitProducer { id, timeout_ms, expected, client };
+        let Reply::Producer(producer) = self.request(init).await? else { return Err(unexpected_reply()) };
+        Ok(producer)
+    }
+
+    /// AddPartitionsToTxn and AddOffsetsToTxn (T-212).
+    pub async fn add_to_txn(
+        &self,
+        id: TransactionalId,
+        producer: Producer,
+        addition: Addition,
+        client: Option<Arc<TxnClient>>,
+    ) -> Result<(), Refusal> {
+        self.request(Command::Add { id, producer, addition, client }).await.map(drop)
+    }
+
+    /// Records the new address of a producer whose transaction was open at startup, on its first request. Call this
+    /// before executing the request, so that a later takeover of the id reports the right client.
+    pub fn record_reconnect(
+        &self,
+        id: &TransactionalId,
+        producer: Producer,
+        client: impl FnOnce() -> Option<Arc<TxnClient>>,
+    ) {
+        if !self.connected().expected.is_first_request(id, producer) {
+            return;
+        }
+        if let Some(client) = client() {
+            let reconnected = Command::Reconnected { id: id.clone(), producer, client };
+            self.router()
+                .to_coordinator(CoordinatorMessage::Request(self.router().pending_replies.register().to, reconnected));
         }
     }
-}
 
-pub(super) async fn await_reply(waiting: PendingReply<'_>, gone: Refusal) -> Result<Reply, Refusal> {
-    match waiting.receive().await {
-        None => Err(gone),
-        Some(Reply::Refused(refusal)) => Err(refusal),
-        Some(answer) => Ok(answer),
+    /// TxnOffsetCommit (T-242 to T-244).
+    pub async fn stage_offsets(&self, stage: StageOffsets) -> Result<(), Refusal> {
+        self.record_reconnect(&stage.id, stage.producer, || stage.client.clone());
+        self.request(Command::StageOffsets(stage)).await.map(drop)
+    }
+
+    /// EndTxn (T-253). `coordinator/end_txn.rs` describes what happens until the reply.
+    pub async fn end_txn(
+        &self,
+        id: TransactionalId,
+        producer: Producer,
+        outcome: Outcome,
+        client: Option<Arc<TxnClient>>,
+    ) -> Result<(), Refusal> {
+        self.record_reconnect(&id, producer, || client.clone());
+        self.request(Command::EndTxn { id, producer, outcome, client }).await.map(drop)
     }
 }
 
-/// An answer of another kind than was asked for: ours is the mistake, and the client may ask again.
-pub(super) fn unexpected_reply() -> Refusal {
-    tracing::error!("an owner answered with another kind of answer");
-    Refusal::CoordinatorNotAvailable
+// ---- Groups and offsets ----
+
+impl Broker {
+    /// Returns a member id that was never used before (G-414).
+    #[must_use]
+    pub fn new_member_id(&self, prefix: &str) -> MemberId {
+        MemberId::from(format!("{prefix}-{}", uuid::Uuid::new_v4()))
+    }
+
+    /// JoinGroup. A refusal by the group is part of the `Ok` value.
+    pub async fn join(&self, group: GroupId, join: JoinRequest) -> Result<JoinReply, Refusal> {
+        match self.request_group(Command::Join(group, Box::new(join))).await? {
+            GroupReply::Joined(reply) => Ok(reply),
+            GroupReply::Synced(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
+        }
+    }
+
+    /// SyncGroup. A refusal by the group is part of the `Ok` value.
+    pub async fn sync(&self, group: GroupId, sync: SyncRequest) -> Result<SyncReply, Refusal> {
+        match self.request_group(Command::Sync(group, sync)).await? {
+            GroupReply::Synced(reply) => Ok(reply),
+            GroupReply::Joined(_) | GroupReply::Heartbeat(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
+        }
+    }
+
+    /// Heartbeat (G-451).
+    pub async fn heartbeat(&self, group: GroupId, claim: MemberClaim) -> Result<(), Refusal> {
+        match self.request_group(Command::Heartbeat(group, claim)).await? {
+            GroupReply::Heartbeat(verdict) => verdict,
+            GroupReply::Joined(_) | GroupReply::Synced(_) | GroupReply::Left(_) => Err(Refusal::NotCoordinator),
+        }
+    }
+
+    /// LeaveGroup, with a result for each member.
+    pub async fn leave(&self, group: GroupId, leaving: Vec<LeavingMember>) -> Result<Vec<LeaveReply>, Refusal> {
+        match self.request_group(Command::Leave(group, leaving)).await? {
+            GroupReply::Left(left) => Ok(left),
+            GroupReply::Joined(_) | GroupReply::Synced(_) | GroupReply::Heartbeat(_) => Err(Refusal::NotCoordinator),
+        }
+    }
+
+    async fn request_group(&self, command: Command) -> Result<GroupReply, Refusal> {
+        let Reply::Group(reply) = self.request(command).await? else { return Err(unexpected_reply()) };
+        Ok(*reply)
+    }
+
+    /// OffsetCommit (O-606, O-607).
+    pub async fn commit_offsets(&self, commit: CommitOffsets) -> Result<(), Refusal> {
+        self.request(Command::CommitOffsets(commit)).await.map(drop)
+    }
+
+    /// OffsetFetch for one group. `None` means all of its partitions.
+    pub async fn fetch_offsets(
+        &self,
+        group: GroupId,
+        parts: Option<Vec<PartitionId>>,
+        require_stable: bool,
+    ) -> Result<Vec<(PartitionId, OffsetLookup)>, Refusal> {
+        let Reply::Offsets(offsets) = self.request(Command::FetchOffsets { group, parts, require_stable }).await?
+        else {
+            return Err(unexpected_reply());
+        };
+        Ok(offsets)
+    }
+}
+
+// ---- Topic settings ----
+
+/// The entries of deleted topics are dropped when the cache has this many more entries than there are topics.
+const SLACK: usize = 64;
+
+/// Caches the effective settings of each topic, so that they are not computed for every request.
+#[derive(Default)]
+struct SettingsCache(RwLock<BTreeMap<TopicId, CacheEntry>>);
+
+type CacheEntry = (Arc<Topic>, Arc<LogSettings>);
+
+impl SettingsCache {
+    /// A changed topic is a new `Arc`, so comparing pointers detects a stale entry.
+    fn get(
+        &self,
+        topic: &Arc<Topic>,
+        levels: &BrokerLevels,
+        catalog: impl FnOnce() -> Arc<Catalog>,
+    ) -> Arc<LogSettings> {
+        if let Some((cached, settings)) = self.0.read().get(&topic.id)
+            && Arc::ptr_eq(cached, topic)
+        {
+            return Arc::clone(settings);
+        }
+        let settings = Arc::new(topic.settings.in_effect(levels));
+        let mut all = self.0.write();
+        all.insert(topic.id, (Arc::clone(topic), Arc::clone(&settings)));
+        let catalog = catalog();
+        if all.len() > catalog.len().saturating_add(SLACK) {
+            all.retain(|id, _| catalog.topic_by_id(*id).is_some());
+        }
+        settings
+    }
 }

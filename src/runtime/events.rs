@@ -1,297 +1,285 @@
-//! What is worth telling an operator, said once: a structured log line and a metric each.
+//! The event stream. An owner calls [`Events::emit`] once at each point of a transaction's life, and for a few other
+//! things that operators need to know. No decision depends on an event.
+//!
+//! The stream has four readers, which run on the emitting thread:
+//!
+//! - Metrics, including the phase timing: `events/metrics.rs`.
+//! - Log lines: `Events::log` in this file.
+//! - Traces, if enabled: [`TxnTracer`], implemented in `telemetry`.
+//! - The console's history, if enabled: [`History`].
+
+mod metrics;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::config::Durability;
 use crate::engine::access::Principal;
+use crate::engine::batch::Header;
 use crate::engine::group::{Departure, DepartureReason};
-use crate::engine::txn::end::EndCause;
-use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, TransactionalId};
-use crate::metrics::{EndReason, FencingReason, Invariant, MarkerError, Metrics, PreviousClient, SequenceError};
+use crate::engine::txn::end::{EndCause, PendingMarkers};
+use crate::engine::txn::{Addition, Ongoing};
+use crate::engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, TopicName, TransactionalId};
+use crate::metrics::{Metrics, PreviousClient, SequenceError};
 use crate::runtime::fencing::{ConnectedClients, Fencing, FencingLog};
 use crate::runtime::history::History;
-use crate::runtime::tracks::{Moment, TxnTracer};
+use crate::runtime::messages::MarkerStatus;
 use crate::runtime::warnings::WarningLog;
 
-/// Most groups whose unguarded offsets are told of.
-const UNGUARDED_TOLD: usize = 1_000;
+/// The limit on groups for which unguarded offsets are logged.
+const MAX_UNGUARDED_LOGGED: usize = 1_000;
+/// The limit on partitions that [`Event::Decided`] names.
+pub const MAX_NAMED_PARTITIONS: usize = 256;
 
-/// Something that happened.
+/// Something that has happened in an owner. The variants up to `Finished` are a transaction's life, in order.
+///
+/// A transaction is identified by its `number` up to the decision, and by its `decision_id` afterwards. Variants that
+/// are queued until a commit own their data, and the others borrow it.
 #[derive(Debug, Clone)]
-pub enum Event {
-    /// A decision is stored.
-    Decided {
-        /// Whose.
-        id: TransactionalId,
-        /// Which.
-        outcome: Outcome,
-        /// Why.
-        cause: EndCause,
-        /// How long it was open, in milliseconds.
-        open_ms: i64,
-    },
-    /// A transaction is over: its markers are written.
-    Completed {
-        /// How it ended.
-        outcome: Outcome,
-        /// Who ended it.
-        reason: EndReason,
-        /// Time from its first partition, in milliseconds; not known of one that an earlier process decided.
-        took_ms: Option<i64>,
-    },
-    /// A producer lost its id.
-    Fenced(Box<Fencing>),
-    /// A marker could not be written; it will be tried again.
-    MarkerRetried {
-        /// Of whose transaction.
-        id: TransactionalId,
-        /// What the partition said.
-        refusal: Refusal,
-    },
-    /// A transaction found open in a log belongs to nobody.
-    Orphan {
-        /// Whose.
-        producer: Producer,
-        /// Where.
-        part: PartitionId,
-        /// What is promised: in `relaxed` a power cut may take the coordinator's row, and this is what comes of it.
-        durability: Durability,
-    },
-    /// A transaction that the coordinator knows nothing of was ended by an operator's marker.
-    EndedByAdminMarker {
-        /// Whose.
-        producer: Producer,
-        /// Where.
-        part: PartitionId,
-    },
-    /// A tool's marker was refused: the coordinator that it believes in is an earlier one (T-407).
-    StaleCoordinator {
-        /// Whose transaction it would have ended.
-        producer: Producer,
-        /// Where.
-        part: PartitionId,
-        /// The epoch it came with.
-        coordinator_epoch: i32,
-    },
-    /// A group has lost a member.
-    MemberLost {
-        /// Which group.
-        group: GroupId,
-        /// Who, and why.
-        departure: Departure,
-    },
-    /// Offsets of a group in use came in a transaction that does not say which generation it acts for.
-    UnguardedOffsets {
-        /// Whose transaction.
-        id: TransactionalId,
-        /// Whose offsets.
-        group: GroupId,
-    },
-    /// An ACL or a credential was changed.
-    AccessChanged {
-        /// Who asked for it.
-        by: Principal,
-        /// What changed, escaped and without secrets.
-        change: String,
-    },
-    /// A transactional id was forgotten.
-    IdExpired {
-        /// Which.
-        id: TransactionalId,
-    },
+pub enum Event<'a> {
+    /// A transaction's first addition is stored. Emitted only if [`Events::is_recorded`].
+    Begun { number: u64, id: TransactionalId, producer: Producer, now: Now },
+    /// Partitions, a group or a number of its offsets were added. Emitted only if [`Events::has_history`].
+    Added { producer: Producer, addition: Addition, offsets: usize },
+    /// These batches are in the partition's file, at the offsets in their headers. Not all are transactional.
+    BatchesAppended { part: PartitionId, batches: &'a [Header] },
+    /// A seal round has started, or a request that fences the producer has joined it.
+    EndRequested { number: u64, outcome: Outcome, cause: EndCause },
+    /// All of the transaction's records in this partition are on disk, or the partition was deleted.
+    Sealed { number: u64, part: PartitionId },
+    /// The seal round led to no decision, because the disk was full or the transaction was no longer open.
+    SealRoundAbandoned { number: u64 },
+    /// The decision is stored, but may not be flushed yet. `named` is empty unless the transaction is traced.
+    Decided { id: &'a TransactionalId, decision: Decision, named: &'a [NamedPartition] },
+    /// A partition has received the request for its marker.
+    MarkerRequested { decision_id: u64, part: PartitionId },
+    /// The marker is in the partition's file.
+    MarkerAppended { decision_id: u64, part: PartitionId },
+    /// The coordinator has received a marker's result. `pending` is the decision's state before this report.
+    MarkerReported { decision_id: u64, part: PartitionId, result: MarkerStatus, pending: Option<&'a PendingMarkers> },
+    /// The transaction is over for its producer, and the id is free.
+    Completed { decision_id: u64, now: Now },
+    /// No marker is in progress any more. `all_synced` is false if one was deferred for a damaged partition.
+    Finished { decision_id: u64, all_synced: bool, now: Now },
+
+    /// A transaction was open at startup. This takes the place of `Begun`.
+    FoundOpen { id: &'a TransactionalId, producer: Producer, ongoing: &'a Ongoing },
+    /// Startup could not complete a decision of an earlier process.
+    FoundDecided { decision_id: u64, pending: &'a PendingMarkers },
+    /// Startup has completed a decision of an earlier process.
+    CompletedAtStartup { outcome: Outcome },
+    /// A reset has deleted an open transaction. Traces and the history show it as an operator's abort.
+    Discarded { number: u64 },
+    /// A producer lost its id or used an old epoch. `previous` comes from [`Events::previous_client`].
+    Fenced { fencing: &'a Fencing, previous: Option<PreviousClient> },
+    /// A log held an open transaction unknown to the coordinator. With relaxed durability a power cut can cause this.
+    Orphan { producer: Producer, part: PartitionId, durability: Durability },
+    /// An operator's marker ended a transaction unknown to the coordinator.
+    EndedByAdminMarker { producer: Producer, part: PartitionId },
+    /// An operator's marker was refused because its coordinator epoch is outdated (T-407).
+    StaleCoordinator { producer: Producer, part: PartitionId, coordinator_epoch: i32 },
+    /// A transaction staged offsets for a group with members, without the group's generation.
+    UnguardedOffsets { id: TransactionalId, group: GroupId },
+    /// An idle transactional id was removed.
+    IdExpired { id: TransactionalId },
+    /// A member left its group or was removed from it.
+    MemberLost { group: GroupId, departure: Departure },
+    /// An ACL or a credential was changed. `change` is escaped and contains no secrets.
+    AccessChanged { by: Principal, change: String },
 }
 
-/// Where events go.
+/// A stored decision to commit or abort transaction `number`.
+#[derive(Debug, Clone, Copy)]
+pub struct Decision {
+    pub number: u64,
+    /// `None` if no marker is needed. The transaction is then finished, and no further event follows.
+    pub decision_id: Option<u64>,
+    pub outcome: Outcome,
+    pub cause: EndCause,
+    pub partitions: usize,
+    /// The time from the transaction's beginning to the decision.
+    pub open_ms: i64,
+    /// The time from the first request to end the transaction to the decision.
+    pub sealing_ms: i64,
+    pub now: Now,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NamedPartition {
+    pub part: PartitionId,
+    pub topic: TopicName,
+    pub index: i32,
+}
+
+/// Builds traces of transactions. Owners call it in the middle of their turns, so it must not block.
+pub trait TxnTracer: Send + Sync {
+    fn record(&self, event: &Event<'_>);
+
+    /// Whether transaction `number` is being traced.
+    fn is_traced(&self, number: u64) -> bool;
+
+    /// Returns the trace id of the id's latest transaction for log lines, while that trace is open.
+    fn trace_id(&self, id: &TransactionalId) -> Option<String>;
+}
+
+/// The readers of the event stream. All clones share them.
 #[derive(Clone)]
 pub struct Events {
     metrics: Arc<Metrics>,
-    complaints: Arc<WarningLog>,
+    timers: Arc<metrics::PhaseTimers>,
+    warnings: Arc<WarningLog>,
     fencings: Arc<FencingLog>,
-    tracks: Option<Arc<dyn TxnTracer>>,
+    tracer: Option<Arc<dyn TxnTracer>>,
     history: Option<Arc<History>>,
-    /// Groups whose unguarded offsets have been told of: once is enough.
+    /// The groups whose unguarded offsets have been logged. Each is logged once.
     unguarded: Arc<Mutex<BTreeSet<GroupId>>>,
 }
 
 impl Events {
-    /// Events counted in `metrics`.
     #[must_use]
     pub fn new(metrics: Arc<Metrics>) -> Self {
-        let (complaints, fencings, unguarded) = (Arc::default(), Arc::default(), Arc::default());
-        Self { metrics, complaints, fencings, tracks: None, history: None, unguarded }
+        let (timers, warnings, fencings, unguarded) = Default::default();
+        Self { metrics, timers, warnings, fencings, tracer: None, history: None, unguarded }
     }
 
-    /// The same, with the moments of transactions told to `tracks`.
     #[must_use]
-    pub fn with_tracer(self, tracks: Option<Arc<dyn TxnTracer>>) -> Self {
-        Self { tracks, ..self }
+    pub fn with_tracer(self, tracer: Option<Arc<dyn TxnTracer>>) -> Self {
+        Self { tracer, ..self }
     }
 
-    /// The same, with transactions and fencings remembered in `history`.
     #[must_use]
     pub fn with_history(self, history: Option<Arc<History>>) -> Self {
         Self { history, ..self }
     }
 
-    /// What the console shows of recent transactions; `None` where it is off.
-    #[must_use]
-    pub fn history(&self) -> Option<&History> {
-        self.history.as_deref()
-    }
-
-    /// Whether traces or the history are kept: what only they need is not gathered otherwise.
-    #[must_use]
-    pub fn is_recorded(&self) -> bool {
-        self.tracks.is_some() || self.history.is_some()
-    }
-
-    /// Whether anybody keeps a trace of this transaction.
-    #[must_use]
-    pub fn is_traced(&self, number: u64) -> bool {
-        self.tracks.as_ref().is_some_and(|tracks| tracks.follows(number))
-    }
-
-    /// A moment of a transaction has come.
-    pub fn note(&self, moment: &Moment<'_>) {
-        if let Some(tracks) = &self.tracks {
-            tracks.note(moment);
+    /// Passes an event to every reader.
+    pub fn emit(&self, event: &Event<'_>) {
+        metrics::record(&self.metrics, &self.timers, event);
+        // A log line looks up its trace id, so it must be written before the event closes that trace.
+        self.log(event);
+        if let Some(tracer) = &self.tracer {
+            tracer.record(event);
         }
         if let Some(history) = &self.history {
-            history.note(moment);
+            history.record(event);
         }
     }
 
-    fn say_unguarded(&self, id: &TransactionalId, group: &GroupId) {
-        let mut told = self.unguarded.lock();
-        if told.len() >= UNGUARDED_TOLD || !told.insert(group.clone()) {
-            return;
-        }
-        tracing::warn!(
-            transactional_id = ?id.as_str(), group = ?group.as_str(),
-            "a transaction commits offsets of a group that has members, without the group's generation: an instance that \
-             has lost its partitions is not stopped from committing for them, and records can count twice. Send the \
-             consumer's group metadata with the offsets, or use one transactional.id for each input partition"
-        );
+    /// Whether the console's history is kept.
+    #[must_use]
+    pub fn has_history(&self) -> bool {
+        self.history.is_some()
     }
 
-    fn trace_id(&self, id: &TransactionalId) -> Option<String> {
-        self.tracks.as_ref().and_then(|tracks| tracks.trace_id(id))
+    /// Whether traces or the history are kept. If not, owners skip the work that only those need.
+    #[must_use]
+    pub fn is_recorded(&self) -> bool {
+        self.tracer.is_some() || self.history.is_some()
     }
 
-    /// The metrics themselves.
+    #[must_use]
+    pub fn is_traced(&self, number: u64) -> bool {
+        self.tracer.as_ref().is_some_and(|tracer| tracer.is_traced(number))
+    }
+
     #[must_use]
     pub fn metrics(&self) -> &Arc<Metrics> {
         &self.metrics
     }
 
-    /// Where it is said what storage refuses.
     #[must_use]
     pub fn warnings(&self) -> &WarningLog {
-        &self.complaints
+        &self.warnings
     }
 
-    /// The connections by which it is judged whether a client that lost its id is still there.
     #[must_use]
     pub fn connected(&self) -> Arc<ConnectedClients> {
         Arc::clone(&self.fencings.connected)
     }
 
-    /// Says what was left out so far, once nothing more of its kind comes. To be called now and again.
-    pub fn log_suppressed(&self, now: Now) {
-        self.fencings.log_suppressed(now);
+    /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
+    #[must_use]
+    pub fn previous_client(&self, fencing: &Fencing) -> Option<PreviousClient> {
+        self.fencings.previous(fencing)
     }
 
-    /// An id changed hands with nothing open is no fencing to the metrics, for whoever had it may be long gone.
-    fn fenced(&self, fencing: &Fencing) {
-        let Fencing { id, old, new, reason, aborts, .. } = fencing;
-        let counts = *reason != FencingReason::InitProducerId || *aborts;
-        if counts {
-            self.metrics.fenced(*reason);
-            self.note(&Moment::Fenced { id, old: *old, new: *new, reason: *reason });
-        }
-        let previous = self.fencings.previous(fencing);
-        if counts || previous == Some(PreviousClient::Connected) {
-            self.history().inspect(|history| history.fenced(fencing));
-        }
-        previous.into_iter().for_each(|previous| self.metrics.taken_over(previous));
-        self.fencings.log(fencing, previous, self.trace_id(id).as_deref());
-    }
-
-    /// A producer's batch was refused.
     pub fn count_refused_batch(&self, refusal: Refusal) {
         sequence_error(refusal).into_iter().for_each(|error| self.metrics.sequence_error(error));
     }
 
-    /// Says it.
-    pub fn emit(&self, event: &Event) {
+    /// Logs how many fencing lines the rate limit has suppressed. Call it periodically.
+    pub fn log_suppressed(&self, now: Now) {
+        self.fencings.log_suppressed(now);
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "each reader of the stream picks the events that it needs")]
+    fn log(&self, event: &Event<'_>) {
         match event {
-            Event::Decided { id, outcome, cause, open_ms } => {
-                if *cause != EndCause::Client {
-                    let trace_id = self.trace_id(id);
-                    tracing::info!(
-                        transactional_id = ?id.as_str(), ?outcome, ?cause, open_ms, trace_id, "transaction ended by the broker"
-                    );
-                }
+            Event::Decided { id, decision, .. } if decision.cause != EndCause::Client => {
+                let (Decision { outcome, cause, open_ms, .. }, trace_id) = (decision, self.trace_id(id));
+                tracing::info!(
+                    transactional_id = ?id.as_str(), ?outcome, ?cause, open_ms, trace_id,
+                    "transaction ended by the broker"
+                );
             }
-            Event::Completed { outcome, reason, took_ms } => {
-                self.metrics.transaction_completed(*outcome, *reason, took_ms.map(whole_ms));
-            }
-            Event::Fenced(fencing) => self.fenced(fencing),
-            Event::MarkerRetried { id, refusal } => {
-                let full = *refusal == Refusal::KafkaStorageError;
-                self.metrics.marker_retried(if full { MarkerError::StorageFull } else { MarkerError::Other });
-                let trace_id = self.trace_id(id);
+            Event::MarkerReported { result: MarkerStatus::Failed(refusal), pending: Some(pending), .. } => {
+                let trace_id = self.trace_id(&pending.id);
                 tracing::warn!(
-                    transactional_id = ?id.as_str(), error = %refusal, trace_id,
+                    transactional_id = ?pending.id.as_str(), error = %refusal, trace_id,
                     "commit or abort marker not written, trying again: the transaction stays committed or aborted"
                 );
             }
-            Event::Orphan { producer, part, durability } => {
-                if *durability == Durability::Strict {
-                    self.metrics.invariant_violated(Invariant::OrphanTransaction);
-                }
-                tracing::error!(
-                    producer_id = producer.id,
-                    epoch = producer.epoch,
-                    part = part.0,
-                    "open transaction without an owner found in a log; closed with an abort marker"
-                );
+            Event::Fenced { fencing, previous } => {
+                self.fencings.log(fencing, *previous, self.trace_id(&fencing.id).as_deref());
             }
+            Event::Orphan { producer, part, .. } => tracing::error!(
+                producer_id = producer.id,
+                epoch = producer.epoch,
+                part = part.0,
+                "open transaction without an owner found in a log; closed with an abort marker"
+            ),
             Event::EndedByAdminMarker { producer, part } => {
                 let (producer_id, epoch) = (producer.id, producer.epoch);
                 tracing::warn!(producer_id, epoch, part = part.0, "open transaction ended by an operator's marker");
             }
             Event::StaleCoordinator { producer, part, coordinator_epoch } => {
-                self.metrics.fenced(FencingReason::StaleCoordinatorEpoch);
-                stale_coordinator(*producer, *part, *coordinator_epoch);
+                let (producer_id, epoch, part) = (producer.id, producer.epoch, part.0);
+                tracing::info!(producer_id, epoch, part, coordinator_epoch, "marker of an earlier coordinator refused");
             }
+            Event::UnguardedOffsets { id, group } => self.log_unguarded(id, group),
+            Event::IdExpired { id } => {
+                tracing::info!(transactional_id = ?id.as_str(), "idle transactional id expired");
+            }
+            Event::MemberLost { group, departure } => log_member_lost(group, departure),
             Event::AccessChanged { by, change } => {
                 tracing::info!(target: "oncelog::audit", by = ?by.as_str(), "{change}")
             }
-            Event::MemberLost { group, departure } => member_lost(group, departure),
-            Event::UnguardedOffsets { id, group } => {
-                self.metrics.unguarded_offsets();
-                self.say_unguarded(id, group);
-            }
-            Event::IdExpired { id } => {
-                self.metrics.fenced(FencingReason::IdExpired);
-                tracing::info!(transactional_id = ?id.as_str(), "transactional id forgotten after its idle time");
-            }
+            _ => {}
         }
+    }
+
+    fn log_unguarded(&self, id: &TransactionalId, group: &GroupId) {
+        let mut logged = self.unguarded.lock();
+        if logged.len() >= MAX_UNGUARDED_LOGGED || !logged.insert(group.clone()) {
+            return;
+        }
+        tracing::warn!(
+            transactional_id = ?id.as_str(), group = ?group.as_str(),
+            "a transaction commits offsets of a group that has members, without the group's generation: an instance \
+             that has lost its partitions is not stopped from committing for them, and records can count twice. Send \
+             the consumer's group metadata with the offsets, or use one transactional.id for each input partition"
+        );
+    }
+
+    fn trace_id(&self, id: &TransactionalId) -> Option<String> {
+        self.tracer.as_ref().and_then(|tracer| tracer.trace_id(id))
     }
 }
 
-fn stale_coordinator(Producer { id, epoch }: Producer, part: PartitionId, coordinator_epoch: i32) {
-    let (producer_id, part) = (id, part.0);
-    tracing::info!(producer_id, epoch, part, coordinator_epoch, "marker of an earlier coordinator refused");
-}
-
-/// A member that went by itself is no trouble; one that was silent may have records half processed.
-fn member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, members_left }: &Departure) {
+/// A member that leaves is routine. One that is removed gets a warning, because it may have half-processed records.
+fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, members_left }: &Departure) {
     let (group, member_id) = (group.as_str(), member.id.as_str());
     let (client_id, host) = (&*member.client_id, member.client_host.trim_start_matches('/'));
     match why {
@@ -313,24 +301,7 @@ fn member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, memb
     }
 }
 
-/// Who ended a transaction, as metrics name it.
-#[must_use]
-pub fn end_reason(cause: EndCause) -> EndReason {
-    match cause {
-        EndCause::Client => EndReason::Client,
-        EndCause::NewOwner => EndReason::Fenced,
-        EndCause::Timeout => EndReason::Timeout,
-        EndCause::Admin => EndReason::Admin,
-    }
-}
-
-/// Milliseconds of the monotonic clock as a duration.
-#[must_use]
-pub fn whole_ms(ms: i64) -> Duration {
-    Duration::from_millis(u64::try_from(ms).unwrap_or(0))
-}
-
-/// What a batch is counted under that is refused so, if it is for its sequence, epoch or transaction.
+/// Returns the metric label for a batch that was refused because of its sequence, epoch or transaction.
 #[must_use]
 pub fn sequence_error(refusal: Refusal) -> Option<SequenceError> {
     const NAMES: [(Refusal, SequenceError); 5] = [

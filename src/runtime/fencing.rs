@@ -1,4 +1,6 @@
-//! Who lost a transactional id to whom, as the log tells it: a line each, and of one id no more than can be read.
+//! Logs which client lost a transactional id to which other client, with a rate limit for each id.
+//!
+//! This module only reports. The epoch checks that fence a producer are in `engine::txn` and `engine::partition`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,46 +13,47 @@ use crate::engine::coordinator::clients::{LastClient, TxnClient};
 use crate::engine::{Now, Producer, TransactionalId};
 use crate::metrics::{FencingReason, PreviousClient};
 
-/// Lines about one id within a window. An ordinary fencing is told in two or three: who took the id, and that the one before
-/// came once more.
-const LINES: u32 = 5;
-/// How long a window is, in milliseconds.
+/// The limit on lines about one id in a window. An ordinary fencing needs two or three: the takeover, and the old
+/// producer's last requests.
+const MAX_LINES: u32 = 5;
 const WINDOW_MS: i64 = 10_000;
-/// How often it is looked whether windows are over, in milliseconds.
+/// The interval between checks for expired windows.
 const CHECK_MS: i64 = 1_000;
 
-/// A producer that lost its transactional id, or that comes with an epoch which has been replaced.
+/// A producer lost its transactional id, or sent a request with an outdated epoch.
 #[derive(Debug, Clone)]
 pub struct Fencing {
-    /// Which id.
     pub id: TransactionalId,
-    /// The producer that holds it no longer.
     pub old: Producer,
-    /// Who holds it, or what fences at the partitions.
+    /// The id's current producer id and epoch, which the abort markers also carry.
     pub new: Producer,
-    /// Why.
     pub reason: FencingReason,
-    /// The client whose producer that was.
     pub old_client: Option<LastClient>,
-    /// The client that holds the id now; nobody after a timeout or an operator's abort.
+    /// The client that holds the id now. It is `None` after a timeout or an operator's abort.
     pub new_client: Option<Arc<TxnClient>>,
-    /// Whether a transaction was open, which is aborted with it.
+    /// Whether the fencing aborted an open transaction.
     pub aborts: bool,
-    /// When.
     pub now: Now,
 }
 
-/// Who is connected. Nothing is decided by it.
+impl Fencing {
+    /// Whether a new producer took an id with no open transaction. Metrics and traces do not count this as a fencing,
+    /// because the previous producer may be long gone.
+    #[must_use]
+    pub fn is_idle_takeover(&self) -> bool {
+        self.reason == FencingReason::InitProducerId && !self.aborts
+    }
+}
+
+/// The open connections. They show whether a fenced client was still connected, and affect no decision.
 #[derive(Debug, Default)]
 pub struct ConnectedClients {
-    /// Addresses of the connections that are open.
     addresses: Mutex<BTreeSet<SocketAddr>>,
-    /// Producers that may come back.
     pub(super) expected: ExpectedProducers,
 }
 
-/// Producers whose transactions were open at the start. They come back from other addresses, and may go on writing without a
-/// word to the coordinator: the first request of each is noted.
+/// The producers whose transactions were open at startup. They reconnect from new addresses and may keep producing
+/// without contacting the coordinator, so the first request of each is reported to it.
 #[derive(Debug, Default)]
 pub struct ExpectedProducers {
     left: AtomicUsize,
@@ -58,30 +61,29 @@ pub struct ExpectedProducers {
 }
 
 impl ExpectedProducers {
-    /// This producer has a transaction open at the start.
     pub(super) fn add(&self, id: &TransactionalId, producer: Producer) {
         let mut producers = self.producers.lock();
         producers.insert(id.clone(), producer);
         self.left.store(producers.len(), Ordering::Relaxed);
     }
 
-    /// Whether this is the first request of a producer that was expected.
+    /// Whether this is the first request of an expected producer, which is then no longer expected.
     pub(super) fn is_first_request(&self, id: &TransactionalId, producer: Producer) -> bool {
         self.remove(id, |expected| *expected == producer)
     }
 
-    /// The transaction is over.
+    /// Stops expecting a producer whose transaction has ended.
     pub(super) fn forget(&self, id: &TransactionalId) {
         self.remove(id, |_| true);
     }
 
-    /// Takes no lock once nobody is expected any more.
-    fn remove(&self, id: &TransactionalId, is_meant: impl FnOnce(&Producer) -> bool) -> bool {
+    /// Takes no lock once the map is empty.
+    fn remove(&self, id: &TransactionalId, matches: impl FnOnce(&Producer) -> bool) -> bool {
         if self.left.load(Ordering::Relaxed) == 0 {
             return false;
         }
         let mut producers = self.producers.lock();
-        let found = producers.get(id).is_some_and(is_meant);
+        let found = producers.get(id).is_some_and(matches);
         if found {
             producers.remove(id);
             self.left.store(producers.len(), Ordering::Relaxed);
@@ -91,12 +93,10 @@ impl ExpectedProducers {
 }
 
 impl ConnectedClients {
-    /// A client has connected.
     pub fn opened(&self, address: SocketAddr) {
         self.addresses.lock().insert(address);
     }
 
-    /// A client has gone.
     pub fn closed(&self, address: SocketAddr) {
         self.addresses.lock().remove(&address);
     }
@@ -106,7 +106,6 @@ impl ConnectedClients {
     }
 }
 
-/// What was said of fencings, and who is connected.
 #[derive(Debug, Default)]
 pub struct FencingLog {
     pub(super) connected: Arc<ConnectedClients>,
@@ -119,7 +118,7 @@ struct LogWindows {
     checked_mono_ms: i64,
 }
 
-/// What was said of one id lately.
+/// The rate limit's counters for one id.
 #[derive(Debug)]
 struct Window {
     since_mono_ms: i64,
@@ -128,7 +127,7 @@ struct Window {
 }
 
 impl FencingLog {
-    /// What has become of the client that had an id which another connection took; `None` where no client took it.
+    /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
     pub(super) fn previous(&self, fencing: &Fencing) -> Option<PreviousClient> {
         let (old, new) = (fencing.old_client.as_ref()?, fencing.new_client.as_ref()?);
         if fencing.reason != FencingReason::InitProducerId || old.client == *new {
@@ -143,7 +142,7 @@ impl FencingLog {
         })
     }
 
-    /// Says it, unless much was said of the id a moment ago.
+    /// Logs the fencing, unless the id has reached its rate limit.
     pub(super) fn log(&self, fencing: &Fencing, previous: Option<PreviousClient>, trace_id: Option<&str>) {
         let Some(left_out) = self.admits(&fencing.id, fencing.now) else { return };
         let Fencing { id, old, new, reason, old_client, new_client, aborts, .. } = fencing;
@@ -155,10 +154,11 @@ impl FencingLog {
         macro_rules! line {
             ($level:ident, $text:literal) => {
                 tracing::$level!(
-                    transactional_id = ?id.as_str(), producer_id = old.id, old_epoch = old.epoch, new_producer_id = new.id,
-                    new_epoch = new.epoch, ?reason, old_client_id = name(old_client), old_client_address = address(old_client),
-                    new_client_id = name(new_client), new_client_address = address(new_client), aborts_transaction = aborts,
-                    left_out, trace_id, $text
+                    transactional_id = ?id.as_str(), producer_id = old.id, old_epoch = old.epoch,
+                    new_producer_id = new.id, new_epoch = new.epoch, ?reason,
+                    old_client_id = name(old_client), old_client_address = address(old_client),
+                    new_client_id = name(new_client), new_client_address = address(new_client),
+                    aborts_transaction = aborts, left_out, trace_id, $text
                 )
             };
         }
@@ -172,13 +172,13 @@ impl FencingLog {
         }
     }
 
-    /// How many lines about the id were left out since the last one, if there may be another.
+    /// If another line about the id is allowed, returns how many were suppressed since the last one.
     fn admits(&self, id: &TransactionalId, now: Now) -> Option<u64> {
-        let mut said = self.windows.lock();
+        let mut windows = self.windows.lock();
         let fresh = || Window { since_mono_ms: now.mono_ms, lines: 0, left_out: 0 };
-        let window = said.ids.entry(id.clone()).or_insert_with(fresh);
-        let left_out = if window.is_over(now) { std::mem::replace(window, fresh()).left_out } else { 0 };
-        if window.lines >= LINES {
+        let window = windows.ids.entry(id.clone()).or_insert_with(fresh);
+        let left_out = if window.is_expired(now) { std::mem::replace(window, fresh()).left_out } else { 0 };
+        if window.lines >= MAX_LINES {
             window.left_out = window.left_out.saturating_add(1);
             return None;
         }
@@ -186,27 +186,27 @@ impl FencingLog {
         Some(left_out)
     }
 
-    /// Says of which ids lines were left out that were not followed by another, and forgets what was said long ago.
+    /// Drops expired windows, and logs how many lines each of them suppressed.
     pub(super) fn log_suppressed(&self, now: Now) {
         for (id, left_out) in self.take_expired(now) {
-            tracing::warn!(transactional_id = ?id.as_str(), left_out, "more lines about who was fenced were left out");
+            tracing::warn!(transactional_id = ?id.as_str(), left_out, "further fencing lines were suppressed");
         }
     }
 
     fn take_expired(&self, now: Now) -> Vec<(TransactionalId, u64)> {
-        let mut said = self.windows.lock();
-        if now.mono_ms.saturating_sub(said.checked_mono_ms) < CHECK_MS {
+        let mut windows = self.windows.lock();
+        if now.mono_ms.saturating_sub(windows.checked_mono_ms) < CHECK_MS {
             return Vec::new();
         }
-        said.checked_mono_ms = now.mono_ms;
-        let over: Vec<_> = said.ids.extract_if(.., |_, window| window.is_over(now)).collect();
-        let untold = over.into_iter().filter(|(_, window)| window.left_out > 0);
-        untold.map(|(id, window)| (id, window.left_out)).collect()
+        windows.checked_mono_ms = now.mono_ms;
+        let expired: Vec<_> = windows.ids.extract_if(.., |_, window| window.is_expired(now)).collect();
+        let unreported = expired.into_iter().filter(|(_, window)| window.left_out > 0);
+        unreported.map(|(id, window)| (id, window.left_out)).collect()
     }
 }
 
 impl Window {
-    fn is_over(&self, now: Now) -> bool {
+    fn is_expired(&self, now: Now) -> bool {
         now.mono_ms.saturating_sub(self.since_mono_ms) >= WINDOW_MS
     }
 }
@@ -217,26 +217,26 @@ mod tests {
     use crate::engine::coordinator::clients::ClientRowState;
 
     #[test]
-    fn a_fight_over_an_id_is_told_of_in_a_few_lines_and_a_number() {
+    fn repeated_fencings_log_a_few_lines_and_a_count() {
         let (fencings, at) = (FencingLog::default(), |mono_ms| Now { mono_ms, wall_ms: 0 });
         let (id, other) = (TransactionalId::from("id"), TransactionalId::from("other"));
-        let told = (0..100).filter(|n| fencings.admits(&id, at(*n)) == Some(0)).count();
-        assert_eq!(told, 5);
+        let logged = (0..100).filter(|n| fencings.admits(&id, at(*n)) == Some(0)).count();
+        assert_eq!(logged, 5);
         assert_eq!(fencings.admits(&other, at(99)), Some(0), "another id has lines of its own");
-        assert_eq!(fencings.admits(&id, at(10_000)), Some(95), "the next one stands for all that were left out");
-        assert_eq!(fencings.take_expired(at(10_100)), [], "nothing is untold");
+        assert_eq!(fencings.admits(&id, at(10_000)), Some(95), "the next line counts the suppressed ones");
+        assert_eq!(fencings.take_expired(at(10_100)), [], "all suppressed lines are reported");
         assert_eq!(
             (0..7).filter_map(|n| fencings.admits(&id, at(10_200 + n))).count(),
             4,
-            "the window has room for four"
+            "the window allows four more"
         );
         assert_eq!(fencings.take_expired(at(10_900)), [], "not yet over");
-        assert_eq!(fencings.take_expired(at(20_000)), [(id, 3)], "though no other line came");
-        assert!(fencings.windows.lock().ids.is_empty(), "nothing is kept of ids that are quiet");
+        assert_eq!(fencings.take_expired(at(20_000)), [(id, 3)], "reported without a further line");
+        assert!(fencings.windows.lock().ids.is_empty(), "quiet ids are removed");
     }
 
     #[test]
-    fn a_producer_is_expected_until_it_comes_or_its_transaction_is_over() {
+    fn a_producer_is_expected_until_it_reconnects_or_its_transaction_ends() {
         let (expected, id, other) =
             (ExpectedProducers::default(), TransactionalId::from("id"), TransactionalId::from("other"));
         let (owner, zombie) = (Producer { id: 1, epoch: 3 }, Producer { id: 1, epoch: 2 });
@@ -247,22 +247,17 @@ mod tests {
         assert!(!expected.is_first_request(&id, owner), "once");
         expected.forget(&other);
         assert!(!expected.is_first_request(&other, owner));
-        assert_eq!(expected.left.load(Ordering::Relaxed), 0, "nobody takes the lock any more");
+        assert_eq!(expected.left.load(Ordering::Relaxed), 0, "the lock is no longer needed");
     }
 
     #[test]
-    fn what_became_of_the_client_before_is_told_apart() {
+    fn the_previous_client_is_classified() {
         let fencings = FencingLog::default();
         fencings.connected.opened("10.0.0.1:5000".parse().unwrap());
         let client = |name, address: &str| Arc::new(TxnClient::new(Some(name), address.to_owned()));
-        let previous = |reason, (old, holds), new| {
-            let old = LastClient {
-                client: old,
-                seen_wall_ms: 0,
-                owns_id: holds,
-                takeover: None,
-                row_state: ClientRowState::Stored,
-            };
+        let previous = |reason, (old, owns_id), new| {
+            let old =
+                LastClient { client: old, seen_wall_ms: 0, owns_id, takeover: None, row_state: ClientRowState::Stored };
             let (was, now) = (Producer { id: 1, epoch: 0 }, Now::default());
             let id = TransactionalId::from("id");
             let (old_client, new_client) = (Some(old), Some(new));
@@ -274,11 +269,11 @@ mod tests {
         assert_eq!(
             taken((Arc::clone(&here), false), Arc::clone(&there)),
             Some(PreviousClient::Gone),
-            "a timeout had taken the id from it: nobody fights"
+            "it had already lost the id to a timeout"
         );
         assert_eq!(taken((client("a", "10.0.0.1:4999"), true), Arc::clone(&here)), Some(PreviousClient::Same));
         assert_eq!(taken((client("b", "10.0.0.1:4999"), true), Arc::clone(&here)), Some(PreviousClient::Gone));
-        assert_eq!(previous(FencingReason::StaleEpoch, (here, true), there), None, "nothing changes hands");
+        assert_eq!(previous(FencingReason::StaleEpoch, (here, true), there), None, "not a takeover");
         fencings.connected.closed("10.0.0.1:5000".parse().unwrap());
         let back = taken((client("a", "10.0.0.1:5000"), true), client("a", "10.0.0.1:5001"));
         assert_eq!(back, Some(PreviousClient::Same));

@@ -1,4 +1,4 @@
-//! What owners say to one another and to those who wait: messages, answers, and the outgoing message that carries both.
+//! The messages that owners receive, and the replies that they send to waiting requests.
 
 mod partition;
 
@@ -11,8 +11,7 @@ use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, CreateTopic, 
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
 use crate::engine::coordinator::groups::GroupTopics;
-use crate::engine::coordinator::offsets::{OffsetKey, OffsetLookup, VisibleOffset};
-use crate::engine::coordinator::progress::{GroupProgress, OffsetReset};
+use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use crate::engine::partition::{AdminMarker, ProducerState};
@@ -21,187 +20,152 @@ use crate::engine::{
     GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
 };
 use crate::runtime::access::{AccessChange, AlteredUsers};
-use crate::runtime::figures::CoordinatorGauges;
 
-/// One thing to deliver. What must be on disk first is the sender's business (`group_commit`).
+/// A message with its destination. `group_commit` holds it back until the data that it depends on is on disk.
 #[derive(Debug)]
 pub enum Outgoing {
-    /// To whoever waits under this number.
     Reply(ReplyTo, Reply),
-    /// To the coordinator's owner.
     Coordinator(CoordinatorMessage),
-    /// To a partition's owner.
     Partition(PartitionId, PartitionMessage),
-    /// To everyone: topics and partitions as they are now.
+    /// Publishes a new catalog.
     Catalog(CatalogUpdate),
-    /// To everyone: ACLs and credentials as they are on disk now.
+    /// Publishes the ACLs and credentials that are now on disk.
     Access(Arc<Access>),
 }
 
-/// The catalog after a change, on disk.
+/// The catalog after a change that is on disk.
 #[derive(Debug, Clone)]
 pub struct CatalogUpdate {
-    /// All topics.
     pub catalog: Arc<Catalog>,
-    /// Partitions that are new.
     pub created: Vec<(PartitionId, PartitionRow)>,
-    /// Partitions that are gone; their owners drop their logs.
+    /// The owners of these partitions delete their logs.
     pub deleted: Vec<PartitionId>,
-    /// Topics whose settings are others now.
+    /// The topics whose settings have changed.
     pub changed: Vec<TopicId>,
 }
 
-/// To the coordinator's owner.
 #[derive(Debug)]
 pub enum CoordinatorMessage {
-    /// A request.
     Request(ReplyTo, Command),
-    /// A partition closed a transaction's permission at this place of its mailbox; comes again when what lies below is
-    /// on disk, and the two may overtake each other.
+    /// A partition has closed a transaction's grant. It reports again when the records are on disk, and the two reports
+    /// can arrive in either order.
     Sealed(Sealed),
-    /// Markers of these debts are on disk, or will never be (the partition is gone).
+    /// A partition reports on its markers for these decision ids.
     MarkersWritten(PartitionId, Vec<u64>, MarkerStatus),
-    /// A partition's new recovery point, or first offset; stored lazily.
+    /// A partition's new recovery point and log start, to be stored without a reply.
     Checkpoint(PartitionId, RecoveryPoint, Offset),
-    /// A partition's first offset is to move: answered to the partition once that is on disk.
+    /// The partition gets a reply when its new log start is on disk.
     MoveLogStart(MoveLogStart),
-    /// The row that says of these partitions that they hold transactions is on disk.
+    /// The rows that flag these partitions as transactional are on disk.
     FirstFlushed(Vec<PartitionId>),
-    /// A clock moved (tests), or a moment came that only the shell knows of.
+    /// Causes a turn, for example because a decision is ready or a test has moved the clock.
     Wake,
-    /// There is room on the disk again, by measure: who refused to store for want of it has no reason to any more.
+    /// A measurement has found free disk space again.
     SpaceAvailable,
-    /// The process is about to stop: everyone who is parked or waits for an end is told to come again.
+    /// Shutdown has begun. All waiting requests are told to retry.
     PrepareStop,
-    /// Stop after this turn, settled.
+    /// Like `PrepareStop`, and this turn is the last.
     Stop,
 }
 
-/// A new first offset of a partition, to be stored before anything below it goes.
+/// A partition's new log start. It must be stored before any data below it is deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MoveLogStart {
-    /// Which partition.
     pub part: PartitionId,
-    /// The new first offset; a lower one than is stored moves nothing.
+    /// A value below the stored log start has no effect.
     pub log_start: Offset,
-    /// A recovery point whose snapshot lies at or above it, where segments go with the move.
+    /// If segments will be deleted, a recovery point whose snapshot is at or above the new log start.
     pub point: Option<RecoveryPoint>,
-    /// Who waits.
     pub to: Option<ReplyTo>,
 }
 
-/// A seal's answer.
+/// A partition's report on a [`PartitionMessage::Seal`].
 #[derive(Debug, Clone)]
 pub struct Sealed {
-    /// The id whose transaction is sealed.
     pub id: TransactionalId,
-    /// Its transaction's number.
+    /// The transaction's number.
     pub number: u64,
-    /// Which gather of that transaction asked: an undone one's late answers count for nothing.
+    /// The seal round. Late reports from an abandoned round are ignored.
     pub round: u64,
-    /// Where.
     pub part: PartitionId,
-    /// How it stands there.
     pub state: SealState,
 }
 
-/// How a transaction stands in a partition that was asked to seal it.
+/// The progress of a seal in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SealState {
-    /// The message is on its way.
+    /// The partition has not reported yet.
     Requested,
-    /// Closed; all of the transaction lies below this log end, perhaps not on disk yet.
+    /// The grant is closed. All records of the transaction are below this offset, but may not be on disk yet.
     Closed(Offset),
-    /// Closed, and all of it is on disk.
+    /// The grant is closed, and all records of the transaction are on disk.
     Durable(Offset),
-    /// The partition was deleted: counts as sealed.
+    /// The partition was deleted, which counts as sealed.
     Gone,
 }
 
-/// How it went with a marker.
+/// The result of a request to write a marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MarkerStatus {
-    /// On disk and visible.
+    /// The marker is on disk and visible to readers.
     Synced,
-    /// The partition is gone: nothing is owed there.
+    /// The partition was deleted, so no marker is needed.
     Gone,
-    /// Could not be written; the decision stands, try again.
+    /// The write failed and must be retried.
     Failed(Refusal),
-    /// The partition is damaged and takes nothing.
+    /// The partition is damaged and accepts no writes.
     Parked,
 }
 
-/// A request to the coordinator.
+/// A request to the coordinator. The `client` fields only serve to report which client holds a transactional id.
 #[derive(Debug, Clone)]
 pub enum Command {
     /// InitProducerId.
     InitProducer {
         /// Absent for an idempotent producer.
         id: Option<TransactionalId>,
-        /// Transaction timeout in milliseconds.
         timeout_ms: i32,
-        /// The pair the caller holds, if it recovers.
+        /// The caller's current producer id and epoch, if it is recovering from an error.
         expected: Option<Producer>,
-        /// Who asks, if it is a client.
         client: Option<Arc<TxnClient>>,
     },
     /// AddPartitionsToTxn, AddOffsetsToTxn.
     Add {
-        /// Whose transaction.
         id: TransactionalId,
-        /// Who asks.
         producer: Producer,
-        /// What joins.
         addition: Addition,
-        /// The client.
         client: Option<Arc<TxnClient>>,
     },
-    /// Why a partition knows of no permission of this producer; grants it again if there is one.
+    /// A partition has no grant for a Produce. The coordinator sends the grant again or replies with the refusal.
     Verify {
-        /// The transactional id that the Produce request named.
         id: TransactionalId,
-        /// Who writes.
         producer: Producer,
-        /// Where.
         part: PartitionId,
     },
-    /// The client of a transaction that was open at the start is there again. Nobody waits for an answer.
+    /// The client of a transaction that was open at startup has reconnected. There is no reply.
     Reconnected {
-        /// Whose transaction.
         id: TransactionalId,
-        /// Its producer.
         producer: Producer,
-        /// The client.
         client: Arc<TxnClient>,
     },
     /// TxnOffsetCommit.
     StageOffsets(StageOffsets),
-    /// EndTxn.
     EndTxn {
-        /// Whose transaction.
         id: TransactionalId,
-        /// Who asks.
         producer: Producer,
-        /// How it is to end.
         outcome: Outcome,
-        /// The client.
         client: Option<Arc<TxnClient>>,
     },
-    /// WriteTxnMarkers: one marker in these partitions, all judged on one state. Each is answered by itself.
+    /// WriteTxnMarkers. All partitions are validated against the same state, and each gets its own reply.
     WriteMarkers {
-        /// The marker that the tool asks for.
         mark: AdminMarker,
-        /// Where, and who waits.
         parts: Vec<(PartitionId, ReplyTo)>,
     },
-    /// An operator wants an open transaction aborted, whoever owns it.
+    /// An operator aborts the id's open transaction.
     AbortTxn {
-        /// Whose transaction.
         id: TransactionalId,
     },
-    /// A fault that somebody tests an application with.
     Fault(crate::runtime::faults::CoordinatorFault),
-    /// A question: nothing changes by it.
     Query(StateQuery),
     /// JoinGroup.
     Join(GroupId, Box<JoinRequest>),
@@ -213,57 +177,50 @@ pub enum Command {
     Leave(GroupId, Vec<LeavingMember>),
     /// OffsetCommit.
     CommitOffsets(CommitOffsets),
-    /// OffsetFetch of one group; `None` for all partitions.
+    /// OffsetFetch for one group.
     FetchOffsets {
-        /// The group.
         group: GroupId,
-        /// Which partitions.
+        /// `None` means all partitions.
         parts: Option<Vec<PartitionId>>,
-        /// Whether to be told of offsets that a transaction carries (T-821).
+        /// Whether an offset that is pending in a transaction is reported as unstable (T-821).
         require_stable: bool,
     },
-    /// DeleteGroups.
     DeleteGroups(Vec<GroupId>),
     /// OffsetDelete.
     DeleteOffsets(GroupId, Vec<PartitionId>),
     /// An operator replaces offsets of a group without members.
     ResetOffsets(GroupId, Vec<OffsetReset>),
-    /// CreateTopics and auto-creation; each with the id it will have.
+    /// CreateTopics and auto-creation, with the id that each topic will get.
     CreateTopics(Vec<(CreateTopic, TopicId)>),
-    /// A change of ACLs or credentials, and who asks for it.
+    /// A change of ACLs or credentials, with its author for the audit log.
     ChangeAccess(Principal, AccessChange),
-    /// DeleteTopics.
     DeleteTopics(Vec<TopicKey>),
     /// CreatePartitions.
     GrowTopics {
-        /// The topics.
         specs: Vec<GrowTopic>,
-        /// Whether only the answer is wanted.
         validate_only: bool,
     },
     /// AlterConfigs, IncrementalAlterConfigs.
     ChangeConfigs {
-        /// What is to change.
         resources: Vec<ChangeConfigs>,
-        /// Whether only the answer is wanted.
         validate_only: bool,
     },
 }
 
-/// What tools, operators and metrics ask the coordinator.
+/// A read-only request to the coordinator.
 #[derive(Debug, Clone)]
 pub enum StateQuery {
     /// DescribeTransactions.
     Txns(Vec<TransactionalId>),
     /// ListTransactions, unfiltered.
     AllTxns,
-    /// Some transactions, for an operator.
+    /// The transactions that match an operator's filter.
     Find(TxnFilter),
-    /// Whose these producer ids are.
+    /// The transactional ids that own these producer ids.
     Owners(Vec<i64>),
-    /// Committed offsets as readers see them, so many from this key on.
+    /// One page of visible committed offsets, starting at this key.
     Offsets(Option<(GroupId, PartitionId)>),
-    /// What groups read, so many from this id on.
+    /// One page of the topics that groups subscribe to, starting at this group.
     Reads(Option<GroupId>),
     /// DescribeGroups.
     Groups(Vec<GroupId>),
@@ -271,87 +228,69 @@ pub enum StateQuery {
     Progress(Vec<GroupId>),
     /// ListGroups, unfiltered.
     AllGroups,
-    /// The coordinator in figures.
     Gauges,
 }
 
-/// A topic by one of its names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TopicKey {
-    /// By name.
     Name(TopicName),
-    /// By id.
     Id(TopicId),
 }
 
 /// TxnOffsetCommit.
 #[derive(Debug, Clone)]
 pub struct StageOffsets {
-    /// Whose transaction.
     pub id: TransactionalId,
-    /// Who asks.
     pub producer: Producer,
-    /// For which group.
     pub group: GroupId,
-    /// Its place in the group.
     pub claim: MemberClaim,
-    /// The positions.
     pub offsets: Vec<(PartitionId, ConsumerOffset)>,
-    /// The client.
     pub client: Option<Arc<TxnClient>>,
 }
 
 /// OffsetCommit.
 #[derive(Debug, Clone)]
 pub struct CommitOffsets {
-    /// For which group.
     pub group: GroupId,
-    /// The member's place in it.
     pub claim: MemberClaim,
-    /// The positions.
     pub offsets: Vec<(PartitionId, ConsumerOffset)>,
-    /// How long to keep them, if the request says so (O-617).
+    /// The retention that the request specifies, if any (O-617).
     pub retention_ms: Option<i64>,
 }
 
-/// An answer to a waiting request.
+/// An owner's reply to a waiting request.
 #[derive(Debug)]
 pub enum Reply {
-    /// The request is refused; for every kind.
     Refused(Refusal),
-    /// Produce refused where the partition's first offset is shown (T-318).
+    /// A refused Produce whose response includes the log start (T-318).
     RefusedAt(Refusal, Offset),
-    /// Success without more to say.
     Done,
     /// InitProducerId.
     Producer(Producer),
     /// DescribeTransactions, ListTransactions.
     Txns(Vec<Result<TxnDescription, (TransactionalId, Refusal)>>),
-    /// Some transactions, and how many there are.
+    /// The total number of matching transactions, and those that are returned.
     FoundTxns(usize, Vec<TxnDescription>),
-    /// Committed offsets, by key.
     VisibleOffsets(Vec<(OffsetKey, VisibleOffset)>),
-    /// What groups read, by id.
     Reads(Vec<(GroupId, GroupTopics)>),
     /// JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
     Group(Box<GroupReply>),
     /// OffsetFetch.
     Offsets(Vec<(PartitionId, OffsetLookup)>),
-    /// DescribeGroups: in the order asked for; none for a group that there is not.
+    /// DescribeGroups, in request order, with `None` for an unknown group.
     Groups(Vec<(GroupId, Option<GroupDescription>)>),
-    /// The members and offsets of groups.
     Progress(Vec<GroupProgress>),
     /// ListGroups.
     GroupList(Vec<(GroupId, GroupListing)>),
-    /// DeleteGroups, OffsetDelete: each in the order asked for.
+    /// DeleteGroups and OffsetDelete, in request order.
     Each(Vec<Result<(), Refusal>>),
-    /// CreateTopics: per name, in the order they first appear, its id and partition count, or why not.
+    /// CreateTopics: a result for each name, in order of first appearance.
     Created(Vec<CreateResult>),
     /// DeleteTopics: per topic.
     Deleted(Vec<Result<(TopicId, TopicName), Refusal>>),
-    /// CreatePartitions: per name, in the order they first appear.
+    /// CreatePartitions: a result for each name, in order of first appearance.
     Grown(Vec<(String, Result<(), CatalogError>)>),
-    /// AlterConfigs, IncrementalAlterConfigs: per resource, in the order of the request.
+    /// AlterConfigs and IncrementalAlterConfigs, in request order.
     Changed(Vec<Result<(), CatalogError>>),
     /// CreateAcls: a result for each ACL.
     AclsCreated(Vec<Result<(), access::AccessError>>),
@@ -359,41 +298,60 @@ pub enum Reply {
     AclsDeleted(Vec<Vec<Acl>>),
     /// AlterUserScramCredentials.
     UsersAltered(AlteredUsers),
-    /// What the metrics show.
     Gauges(Box<CoordinatorGauges>),
     /// Produce.
     Produced(Produced),
-    /// A transactional batch without a permission here: the coordinator must be asked why.
+    /// The partition has no grant for a transactional batch. The caller must send [`Command::Verify`].
     Unverified,
     /// DescribeProducers.
     Producers(Vec<ProducerState>),
-    /// DeleteRecords: the partition's first offset now.
+    /// DeleteRecords: the new log start.
     LogStart(Offset),
-    /// A reset: how much there was.
     Reset(Box<crate::engine::coordinator::reset::ResetSummary>),
 }
 
-/// What became of one name of a CreateTopics.
+/// The result for one topic name of a CreateTopics request.
 pub type CreateResult = (String, Result<CreatedTopic, (Refusal, String)>);
 
-/// A topic that now exists.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CreatedTopic {
-    /// Its name.
     pub name: TopicName,
-    /// Its id.
     pub id: TopicId,
-    /// How many partitions it has (or would have, if the request only validated).
+    /// The partition count, which is also set if the request only validated.
     pub partitions: i32,
 }
 
-/// Where a batch stands.
+/// The position of a stored batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Produced {
-    /// Offset of its first record; the original one for a duplicate.
+    /// For a duplicate, this is the offset of the original batch.
     pub base_offset: Offset,
-    /// The broker's timestamp, on LogAppendTime topics; -1 otherwise.
+    /// The broker's timestamp on LogAppendTime topics, otherwise -1.
     pub append_time_ms: i64,
-    /// The partition's first offset.
     pub log_start: Offset,
+}
+
+/// A snapshot of the coordinator's state for the metrics.
+#[derive(Debug, Clone, Default)]
+pub struct CoordinatorGauges {
+    /// Transactional ids by state, in the order of `KafkaTxnState::ALL`.
+    pub txns: [u64; 6],
+    /// When the oldest open transaction began.
+    pub oldest_open_wall_ms: Option<i64>,
+    /// The age of the oldest open transaction, including time before a restart.
+    pub oldest_open_age_ms: i64,
+    /// Markers not yet on disk.
+    pub markers_pending: u64,
+    /// The age of the oldest pending marker.
+    pub oldest_marker_ms: i64,
+    /// Offsets that wait for a decision or its markers.
+    pub pending_offsets: u64,
+    /// The number of transactional ids.
+    pub ids: u64,
+    /// Transactional ids with few epochs left.
+    pub exhausted_soon: u64,
+    /// Groups by state, in the order of `STATE_NAMES`.
+    pub groups: [u64; 4],
+    /// The members of all groups.
+    pub members: u64,
 }

@@ -1,7 +1,10 @@
-//! Acts: one owner per state, one mailbox per owner. Gather, decide, store once, answer, then do what is owed.
+//! Executes requests in the right order: decide, store, then reply.
 //!
-//! Owners are plain values (`coordinator::Coordinator`, `partition::PartitionOwner`) that take messages and give outgoing messages;
-//! threads only carry and wait. Nothing here knows Kafka's messages or SQL.
+//! Each piece of mutable state has one owner, either [`coordinator::Coordinator`] or a [`partition::PartitionOwner`].
+//! An owner is a plain value that takes [`messages`] and returns the messages to send. Threads only deliver and wait.
+//! This layer knows neither Kafka's wire format nor SQL.
+//!
+//! Requests enter through [`broker::Broker`]. `coordinator/end_txn.rs` follows a commit from request to reply.
 
 pub mod access;
 pub mod administration;
@@ -16,16 +19,15 @@ pub mod events;
 pub mod faults;
 pub mod fencing;
 pub mod fetch_sessions;
-pub mod figures;
 pub mod group_commit;
 #[cfg(any(test, simulator))]
-#[cfg_attr(not(simulator), allow(dead_code, reason = "the simulator alone uses a part of it"))]
+#[cfg_attr(not(simulator), allow(dead_code, reason = "only the simulator uses some of it"))]
 #[allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::cast_possible_truncation,
     clippy::arithmetic_side_effects,
-    reason = "tests and the simulator alone have it: what cannot be ends them"
+    reason = "this is test code, where a panic is the right way to fail"
 )]
 pub mod harness;
 pub mod history;
@@ -34,15 +36,10 @@ pub mod log_ends;
 pub mod messages;
 pub mod partition;
 pub mod partitions;
-pub mod pending_replies;
 pub mod readable;
 pub mod reading;
 pub mod recovery;
 pub mod retention;
 pub mod router;
-mod settings;
-mod tools;
-pub mod tracks;
-mod transactions;
 pub mod warnings;
 pub mod work_queue;

@@ -1,32 +1,31 @@
-//! Carries outgoing messages. Knows every address and decides nothing.
+//! Delivers messages to owners, and replies to the requests that wait for them.
 
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
+use crate::engine::ReplyTo;
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
 use crate::metrics::Metrics;
 use crate::runtime::coordinator::inbox::Inbox;
-use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing};
+use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, Reply};
 use crate::runtime::partitions::Partitions;
-use crate::runtime::pending_replies::PendingReplies;
 use crate::store::StoreError;
 
-/// How a start builds the source of a partition that a topic's creation made.
+/// Registers the partitions of a catalog update before the catalog is published.
 pub type AddPartitions = Box<dyn Fn(&CatalogUpdate, &Partitions) + Send + Sync>;
 
-/// What happens when it is not known any more what is on disk. Does not come back in the shipped program.
+/// Called when the state on disk has become unknown. Outside tests it restarts the process and does not return.
 pub type OnBroken = Box<dyn Fn(&StoreError) + Send + Sync>;
 
-/// Every address.
+/// Holds every destination of an [`Outgoing`] message.
 pub struct Router {
-    /// Who waits.
     pub pending_replies: PendingReplies,
-    /// The coordinator's inbox.
     pub coordinator: Inbox,
-    /// Partitions.
     pub partitions: Arc<Partitions>,
     catalog: watch::Sender<Arc<Catalog>>,
     access: RwLock<Arc<Access>>,
@@ -37,27 +36,20 @@ pub struct Router {
     disk_full: Mutex<Option<String>>,
 }
 
-/// What a router is made of, besides its partitions.
+/// The arguments of [`Router::new`].
 pub struct RouterParts {
-    /// The coordinator's inbox.
     pub coordinator: Inbox,
-    /// Topics, as everyone sees them.
     pub catalog: watch::Sender<Arc<Catalog>>,
-    /// The stored ACLs and credentials.
     pub access: Arc<Access>,
-    /// Figures.
     pub metrics: Arc<Metrics>,
-    /// Adds the partitions of new topics.
     pub add_partitions: AddPartitions,
-    /// Starts the process over.
     pub on_broken: OnBroken,
 }
 
 impl Router {
-    /// A router over these addresses.
     #[must_use]
-    pub fn new(partitions: Arc<Partitions>, addresses: RouterParts) -> Self {
-        let RouterParts { coordinator, catalog, access, metrics, add_partitions, on_broken } = addresses;
+    pub fn new(partitions: Arc<Partitions>, parts: RouterParts) -> Self {
+        let RouterParts { coordinator, catalog, access, metrics, add_partitions, on_broken } = parts;
         let pending_replies = PendingReplies::default();
         Self {
             pending_replies,
@@ -73,25 +65,25 @@ impl Router {
         }
     }
 
-    /// Delivers one outgoing message. Once storage has failed nothing is delivered any more: an answer could be a lie.
+    /// Delivers one message. Nothing is delivered after a storage failure, because a reply could be false.
     pub fn deliver(&self, outgoing: Outgoing) {
         if self.broken.get().is_some() {
             return;
         }
         match outgoing {
-            Outgoing::Reply(to, answer) => self.pending_replies.deliver(to, answer),
+            Outgoing::Reply(to, reply) => self.pending_replies.deliver(to, reply),
             Outgoing::Coordinator(message) => self.to_coordinator(message),
             Outgoing::Partition(part, message) => self.partitions.send(part, message, self),
             Outgoing::Access(access) => *self.access.write() = access,
-            Outgoing::Catalog(news) => {
-                (self.add_partitions)(&news, &self.partitions);
-                self.partitions.remove(&news.deleted);
-                self.catalog.send_replace(news.catalog);
+            Outgoing::Catalog(update) => {
+                (self.add_partitions)(&update, &self.partitions);
+                self.partitions.remove(&update.deleted);
+                self.catalog.send_replace(update.catalog);
             }
         }
     }
 
-    /// Delivers outgoing messages in order. The coordinator gets all of its messages before it takes a turn.
+    /// Delivers messages in order. The coordinator gets all of its messages before it takes a turn.
     pub fn deliver_all(&self, outbox: Vec<Outgoing>) {
         let mut for_coordinator = false;
         for outgoing in outbox.into_iter().take_while(|_| self.broken.get().is_none()) {
@@ -107,59 +99,117 @@ impl Router {
         }
     }
 
-    /// Sends a message to the coordinator. When its owner has stopped nobody is left to read it: the process ends.
+    /// Sends a message to the coordinator. After the coordinator has stopped, the message is never read.
     pub fn to_coordinator(&self, message: CoordinatorMessage) {
         self.coordinator.push(message);
         self.coordinator.run_or_wake(self);
     }
 
-    /// Topics, as they are on disk.
+    /// Returns the topics as they are on disk.
     #[must_use]
     pub fn catalog(&self) -> Arc<Catalog> {
         Arc::clone(&self.catalog.borrow())
     }
 
-    /// ACLs and credentials, as they are on disk.
+    /// Returns the ACLs and credentials as they are on disk.
     #[must_use]
     pub fn access(&self) -> Arc<Access> {
         Arc::clone(&self.access.read())
     }
 
-    /// Figures.
     #[must_use]
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
     }
 
-    /// It is not known any more what is on disk: nothing leaves from here on, and the process starts over.
+    /// Stops all delivery and restarts the process, because the state on disk is unknown.
     pub fn broken(&self, error: &StoreError) {
         if self.broken.set(error.to_string()).is_ok() {
             (self.on_broken)(error);
         }
     }
 
-    /// Nothing leaves from here on, as if the process had been killed. For tests.
+    /// Stops all delivery as if the process had been killed. For tests.
     pub fn abandon(&self) {
         drop(self.broken.set("abandoned".to_owned()));
     }
 
-    /// The coordinator says whether it refuses to store, and why.
     pub fn set_disk_full(&self, why: Option<&str>) {
-        let mut refusing = self.disk_full.lock();
-        if refusing.as_deref() != why {
-            *refusing = why.map(str::to_owned);
+        let mut disk_full = self.disk_full.lock();
+        if disk_full.as_deref() != why {
+            *disk_full = why.map(str::to_owned);
         }
     }
 
-    /// Why the coordinator refuses to store, while it does.
+    /// Returns the store's error text while the coordinator cannot commit because the disk is full.
     #[must_use]
     pub fn disk_full_reason(&self) -> Option<String> {
         self.disk_full.lock().clone()
     }
 
-    /// Why nothing is delivered any more.
+    /// Returns the reason why delivery has stopped, if it has.
     #[must_use]
     pub fn failure(&self) -> Option<&str> {
         self.broken.get().map(String::as_str)
+    }
+}
+
+const SHARDS: usize = 16;
+
+/// The requests that wait for a reply. Each [`ReplyTo`] is used once, so a reply to a canceled request is dropped.
+pub struct PendingReplies {
+    next: AtomicU64,
+    shards: [Mutex<BTreeMap<u64, oneshot::Sender<Reply>>>; SHARDS],
+}
+
+impl Default for PendingReplies {
+    fn default() -> Self {
+        Self { next: AtomicU64::new(1), shards: std::array::from_fn(|_| Mutex::new(BTreeMap::new())) }
+    }
+}
+
+/// One request's entry in [`PendingReplies`]. Dropping it removes the entry.
+pub struct PendingReply<'a> {
+    replies: &'a PendingReplies,
+    pub to: ReplyTo,
+    reply: oneshot::Receiver<Reply>,
+}
+
+impl PendingReplies {
+    pub fn register(&self) -> PendingReply<'_> {
+        let number = self.next.fetch_add(1, Ordering::Relaxed);
+        let (sender, reply) = oneshot::channel();
+        if let Some(shard) = self.shard(number) {
+            shard.lock().insert(number, sender);
+        }
+        PendingReply { replies: self, to: ReplyTo(number), reply }
+    }
+
+    pub fn deliver(&self, to: ReplyTo, reply: Reply) {
+        let waiting = self.shard(to.0).and_then(|shard| shard.lock().remove(&to.0));
+        if let Some(sender) = waiting {
+            // The send fails only if the request was canceled.
+            drop(sender.send(reply));
+        }
+    }
+
+    fn shard(&self, number: u64) -> Option<&Mutex<BTreeMap<u64, oneshot::Sender<Reply>>>> {
+        let shards = u64::try_from(SHARDS).unwrap_or(1);
+        self.shards.get(usize::try_from(number % shards).unwrap_or(0))
+    }
+}
+
+impl PendingReply<'_> {
+    /// Waits for the reply. Returns `None` if the sender was dropped at shutdown.
+    pub async fn receive(mut self) -> Option<Reply> {
+        (&mut self.reply).await.ok()
+    }
+}
+
+impl Drop for PendingReply<'_> {
+    fn drop(&mut self) {
+        if let Some(shard) = self.replies.shard(self.to.0) {
+            shard.lock().remove(&self.to.0);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Spans on their way out: a bounded queue, a thread that sends batches, and what becomes of them.
+//! Exports spans through a bounded queue and a thread that sends batches, and counts the spans that are lost.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -15,40 +15,36 @@ use opentelemetry_sdk::trace::{
 use super::collector::Collector;
 use crate::config::{Endpoint, Ratio};
 
-/// How long the process waits at its end for spans to be taken.
+/// How long shutdown waits for the collector to accept the remaining spans.
 pub(super) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-/// Spans that wait to be sent, unless the environment says otherwise; a few megabytes.
+/// The default queue length in spans, which amounts to a few megabytes.
 const QUEUE: usize = 4_096;
-/// Where the environment says so.
 const QUEUE_VARIABLE: &str = "OTEL_BSP_MAX_QUEUE_SIZE";
 
-/// What becomes of spans.
 #[derive(Debug, Default)]
 pub(super) struct SpanCounts {
     queued: AtomicUsize,
     dropped: AtomicU64,
-    /// Whether the last batch was not taken; its change is said once.
+    /// Whether the last export failed. Only changes of this flag are logged.
     unreachable: AtomicBool,
 }
 
 impl SpanCounts {
-    /// Spans that are on their way.
     pub(super) fn queued(&self) -> usize {
         self.queued.load(Ordering::Relaxed)
     }
 
-    /// Spans, or transactions that were not followed, lost since this was asked last.
+    /// Returns the number of spans dropped and transactions left untraced since the last call.
     pub(super) fn take_dropped(&self) -> u64 {
         self.dropped.swap(0, Ordering::Relaxed)
     }
 
-    /// Some will never arrive.
     pub(super) fn add_dropped(&self, count: usize) {
         self.dropped.fetch_add(u64::try_from(count).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    fn enter(&self, most: usize) -> bool {
-        let entered = self.queued.fetch_add(1, Ordering::Relaxed) < most;
+    fn enter(&self, capacity: usize) -> bool {
+        let entered = self.queued.fetch_add(1, Ordering::Relaxed) < capacity;
         if !entered {
             self.leave(1);
             self.add_dropped(1);
@@ -64,7 +60,7 @@ impl SpanCounts {
         if let Err(error) = result {
             self.add_dropped(count);
             if !self.unreachable.swap(true, Ordering::Relaxed) {
-                tracing::warn!(%error, "the collector of traces cannot be reached; said once until it can be");
+                tracing::warn!(%error, "the collector of traces cannot be reached; logged once per outage");
             }
         } else if self.unreachable.swap(false, Ordering::Relaxed) {
             tracing::info!("the collector of traces can be reached again");
@@ -72,10 +68,7 @@ impl SpanCounts {
     }
 }
 
-/// Everything that sends spans to `endpoint`, under the `OTEL_…` variables that have a meaning for it.
-///
-/// # Errors
-/// What cannot be had, in words.
+/// Builds the pipeline that sends spans to `endpoint`. It honors the applicable `OTEL_…` variables.
 pub(super) fn provider(
     endpoint: &Endpoint,
     ratio: Option<Ratio>,
@@ -89,11 +82,11 @@ pub(super) fn provider(
         .with_endpoint(endpoint.as_str())
         .build()
         .map_err(|error| cannot(error.to_string()))?;
-    let most = std::env::var(QUEUE_VARIABLE).ok().and_then(|set| set.trim().parse().ok()).unwrap_or(QUEUE);
-    let watched = CountingExporter { exporter, counts: Arc::clone(counts) };
-    let config = BatchConfigBuilder::default().with_max_queue_size(most).build();
-    let batches = BatchSpanProcessor::builder(watched).with_batch_config(config).build();
-    let queue = Queue { batches, most, counts: Arc::clone(counts) };
+    let capacity = std::env::var(QUEUE_VARIABLE).ok().and_then(|set| set.trim().parse().ok()).unwrap_or(QUEUE);
+    let counting = CountingExporter { exporter, counts: Arc::clone(counts) };
+    let config = BatchConfigBuilder::default().with_max_queue_size(capacity).build();
+    let batches = BatchSpanProcessor::builder(counting).with_batch_config(config).build();
+    let queue = Queue { batches, capacity, counts: Arc::clone(counts) };
     let mut provider = SdkTracerProvider::builder().with_resource(resource()).with_span_processor(queue);
     if let Some(ratio) = ratio {
         let sampler = Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(ratio.share())));
@@ -102,25 +95,25 @@ pub(super) fn provider(
     Ok(provider.build())
 }
 
-/// Who we are. What `OTEL_SERVICE_NAME` and `OTEL_RESOURCE_ATTRIBUTES` say comes first.
+/// Describes this service. `OTEL_SERVICE_NAME` and `OTEL_RESOURCE_ATTRIBUTES` take precedence.
 fn resource() -> Resource {
-    let said = Resource::builder().build();
-    let own = [
+    let configured = Resource::builder().build();
+    let defaults = [
         ("service.name", "oncelog".to_owned()),
         ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
         ("service.instance.id", uuid::Uuid::new_v4().to_string()),
     ];
-    let nameless = |value: Option<Value>| value.is_none_or(|value| value.as_str().starts_with("unknown_service"));
-    let missing = own.into_iter().filter(|(key, _)| nameless(said.get(&Key::from_static_str(key))));
+    let is_unset = |value: Option<Value>| value.is_none_or(|value| value.as_str().starts_with("unknown_service"));
+    let missing = defaults.into_iter().filter(|(key, _)| is_unset(configured.get(&Key::from_static_str(key))));
     let missing = missing.map(|(key, value)| KeyValue::new(key, value));
     Resource::builder().with_attributes(missing.collect::<Vec<_>>()).build()
 }
 
-/// Takes spans from whoever ends them, never waits, and counts those there is no room for.
+/// Accepts finished spans without blocking, and counts those that do not fit.
 #[derive(Debug)]
 struct Queue {
     batches: BatchSpanProcessor,
-    most: usize,
+    capacity: usize,
     counts: Arc<SpanCounts>,
 }
 
@@ -130,7 +123,7 @@ impl SpanProcessor for Queue {
     }
 
     fn on_end(&self, span: SpanData) {
-        if self.counts.enter(self.most) {
+        if self.counts.enter(self.capacity) {
             self.batches.on_end(span);
         }
     }
@@ -148,7 +141,7 @@ impl SpanProcessor for Queue {
     }
 }
 
-/// Sends batches, and says once when they are not taken and once when they are again.
+/// Sends batches and records each result in [`SpanCounts`].
 #[derive(Debug)]
 struct CountingExporter {
     exporter: Otlp,

@@ -1,4 +1,4 @@
-//! What the process says of itself: lines on standard error, and traces to a collector if one is set.
+//! Sets up logging to standard error, and tracing if a collector is configured.
 
 mod collector;
 mod export;
@@ -25,21 +25,21 @@ use export::SpanCounts;
 pub use request::{Traces, stage};
 use throttle::Throttle;
 
-/// The target of spans that are sent to the collector. Lines of the log do not show them.
+/// The target of spans that are sent to the collector. Log lines do not show these spans.
 const SENT: &str = "oncelog::sent";
-/// The name under which the collector is told of our spans.
+/// The OpenTelemetry instrumentation scope.
 const SCOPE: &str = "oncelog";
 
-/// What has been started, to be ended when nothing runs any more.
+/// The running exporter, if any. Call [`finish`](Self::finish) after everything else has stopped.
 pub struct Telemetry {
     tracing: Option<(SdkTracerProvider, Arc<Traces>)>,
     counts: Arc<SpanCounts>,
 }
 
-/// Starts logging and tracing for the whole process. To be called once, before anything logs.
+/// Starts logging and tracing for the whole process. Call it once, before anything logs.
 ///
 /// # Errors
-/// In words, if `log.level` cannot be read, the exporter cannot be made, or logging has been started before.
+/// Fails if `log.level` is invalid, the exporter cannot be created, or logging was already started.
 pub fn init(config: &Config) -> Result<Telemetry, String> {
     let log = &config.log;
     let filter = EnvFilter::try_new(&log.level).map_err(|error| format!("log.level {:?}: {error}", log.level))?;
@@ -54,14 +54,15 @@ pub fn init(config: &Config) -> Result<Telemetry, String> {
     };
     let provider = export::provider(endpoint, config.tracing.sample_ratio, &counts)?;
     let tracer = provider.tracer(SCOPE);
-    let lines = lines(log, throttle, true).with_filter(filter).with_filter(filter_fn(|shown| shown.target() != SENT));
+    let lines =
+        lines(log, throttle, true).with_filter(filter).with_filter(filter_fn(|metadata| metadata.target() != SENT));
     tracing_subscriber::registry().with(lines).with(spans(tracer.clone())).try_init().map_err(cannot)?;
     tracing::info!(%endpoint, "traces are sent");
     let traces = Arc::new(Traces::new(tracer, Arc::clone(&counts)));
     Ok(Telemetry { tracing: Some((provider, traces)), counts })
 }
 
-/// Lines for people, or JSON; with the spans they were written in, once there are any.
+/// Builds the layer that writes log lines as text or JSON. With `in_spans`, a JSON line names its current span.
 fn lines<S>(log: &Log, throttle: Arc<Throttle>, in_spans: bool) -> Box<dyn Layer<S> + Send + Sync>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
@@ -77,7 +78,7 @@ where
     }
 }
 
-/// Spans of ours to OpenTelemetry, and with them what is logged in them.
+/// Builds the layer that passes our spans, and the lines logged inside them, to OpenTelemetry.
 fn spans<S>(tracer: SdkTracer) -> impl Layer<S>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
@@ -88,19 +89,19 @@ where
         .with_threads(false)
         .with_tracked_inactivity(false)
         .with_context_activation(false)
-        .with_filter(filter_fn(|about| {
-            if about.is_span() { about.target() == SENT } else { *about.level() <= tracing::Level::INFO }
+        .with_filter(filter_fn(|metadata| {
+            if metadata.is_span() { metadata.target() == SENT } else { *metadata.level() <= tracing::Level::INFO }
         }))
 }
 
 impl Telemetry {
-    /// Whoever keeps traces, if they are kept.
+    /// Returns `None` if tracing is off.
     #[must_use]
     pub fn traces(&self) -> Option<Arc<Traces>> {
         self.tracing.as_ref().map(|(_, traces)| Arc::clone(traces))
     }
 
-    /// Sends what is left, and waits for that within a bound. Not to be called by a thread that drives tasks: it blocks.
+    /// Sends the remaining spans, with a timeout. This blocks, so it must not run on an async worker thread.
     pub fn finish(self) {
         let Some((provider, traces)) = self.tracing else { return };
         traces.stop();

@@ -1,4 +1,4 @@
-//! Spans of requests.
+//! Builds a span for each sampled Kafka request.
 
 use std::sync::Arc;
 
@@ -16,12 +16,12 @@ use crate::api::service::{Incoming, Peer, Reply, ReplyFuture};
 use crate::api::traces::{self as api, Trace, TraceFact};
 use crate::engine::batch::Header;
 use crate::engine::{Producer, Refusal, TransactionalId};
-use crate::runtime::tracks::{Moment, TxnTracer};
+use crate::runtime::events::{Event, TxnTracer};
 
-/// Longest text of a client that is passed on, in characters: a name of a topic has 249 at most.
+/// Text from a client is cut to this many characters. A topic name has at most 249.
 const TEXT_CHARS: usize = 256;
 
-/// Keeps traces of requests and of transactions, and knows which belong together.
+/// Traces requests and transactions, and links them to each other.
 pub struct Traces {
     transactions: Arc<Transactions>,
     counts: Arc<SpanCounts>,
@@ -32,24 +32,24 @@ impl Traces {
         Self { transactions: Arc::new(Transactions::new(tracer, Arc::clone(&counts))), counts }
     }
 
-    /// Spans that were lost since this was asked last: there was no room for them, or nobody took them.
+    /// Returns the number of spans lost since the last call, because the queue was full or the export failed.
     #[must_use]
     pub fn take_dropped(&self) -> u64 {
         self.counts.take_dropped()
     }
 
-    /// Nothing more will be told: what is open is sent as it stands.
+    /// Sends the traces of unfinished transactions at shutdown.
     pub(super) fn stop(&self) {
         self.transactions.stop();
     }
 }
 
 impl TxnTracer for Traces {
-    fn note(&self, moment: &Moment<'_>) {
-        self.transactions.record(moment);
+    fn record(&self, event: &Event<'_>) {
+        self.transactions.record(event);
     }
 
-    fn follows(&self, number: u64) -> bool {
+    fn is_traced(&self, number: u64) -> bool {
         self.transactions.is_traced(number)
     }
 
@@ -58,7 +58,7 @@ impl TxnTracer for Traces {
     }
 }
 
-/// A span of the broker's own work, such as a start; what happens in it belongs to it.
+/// Returns a span for the broker's own work, such as startup.
 #[must_use]
 pub fn stage(name: &'static str) -> Span {
     tracing::info_span!(target: SENT, "stage", otel.name = name)
@@ -72,7 +72,7 @@ impl api::Traces for Traces {
         if !context.is_sampled() {
             return None;
         }
-        let shown = tracing::error_span!(parent: None, "request", api, trace_id = %context.trace_id());
+        let log_span = tracing::error_span!(parent: None, "request", api, trace_id = %context.trace_id());
         span.set_attribute("messaging.system", "kafka");
         span.set_attribute("kafka.api_version", i64::from(request.version));
         span.set_attribute("kafka.correlation_id", i64::from(request.correlation_id));
@@ -82,30 +82,28 @@ impl api::Traces for Traces {
         if let Some(client_id) = &request.client_id {
             span.set_attribute("messaging.client.id", shorten(client_id));
         }
-        let known = Mutex::new(RequestFacts::default());
+        let facts = Mutex::new(RequestFacts::default());
         let transactions = Arc::clone(&self.transactions);
-        Some(Arc::new(Request { span, log_span: shown, context, transactions, facts: known }))
+        Some(Arc::new(Request { span, log_span, context, transactions, facts }))
     }
 }
 
-/// One request that is traced.
 struct Request {
     span: Span,
-    /// What lines of the log show of it.
+    /// The span that adds the API name and trace id to log lines.
     log_span: Span,
     context: SpanContext,
     transactions: Arc<Transactions>,
     facts: Mutex<RequestFacts>,
 }
 
-/// What is known of a request so far.
 #[derive(Default)]
 struct RequestFacts {
     id: Option<TransactionalId>,
-    /// The transaction that it points to.
+    /// The transaction that the request's span links to.
     linked: Option<SpanContext>,
     topics: Topics,
-    /// How many partitions it names, and the index of the last one.
+    /// How many partitions the request names, and the index of the last one.
     partitions: (i64, i32),
     messages: Option<i64>,
     refused: Option<Refusal>,
@@ -133,8 +131,8 @@ impl Trace for Request {
             TraceFact::Partition { topic, index } => self.facts.lock().record_partition(topic, index),
             TraceFact::Batch { header, bytes } => self.record_batch(header, bytes),
             TraceFact::Refused(refusal) => {
-                let mut known = self.facts.lock();
-                known.refused = known.refused.or(Some(refusal));
+                let mut facts = self.facts.lock();
+                facts.refused = facts.refused.or(Some(refusal));
             }
         }
     }
@@ -152,12 +150,12 @@ impl Request {
         self.span.set_attribute("kafka.transactional_id", shorten(id));
         let id = TransactionalId::from(id);
         let linked = self.link(&id);
-        let mut known = self.facts.lock();
-        known.linked = linked;
-        known.id = Some(id);
+        let mut facts = self.facts.lock();
+        facts.linked = linked;
+        facts.id = Some(id);
     }
 
-    /// Points to the id's transaction, if there is one that is followed.
+    /// Links the request to the id's transaction, if that is traced.
     fn link(&self, id: &TransactionalId) -> Option<SpanContext> {
         let context = self.transactions.context(id)?;
         self.span.add_link(context.clone());
@@ -174,13 +172,13 @@ impl Request {
         for context in &contexts {
             self.span.add_link(context.clone());
         }
-        let mut known = self.facts.lock();
-        let first = known.messages.is_none();
-        known.messages = Some(known.messages.unwrap_or(0).saturating_add(i64::from(header.count)));
-        if let Some(id) = known.id.as_ref().filter(|_| header.is_transactional()) {
+        let mut facts = self.facts.lock();
+        let first = facts.messages.is_none();
+        facts.messages = Some(facts.messages.unwrap_or(0).saturating_add(i64::from(header.count)));
+        if let Some(id) = facts.id.as_ref().filter(|_| header.is_transactional()) {
             self.transactions.produced(id, first.then_some(&self.context), contexts);
         }
-        drop(known);
+        drop(facts);
         if let Some(producer) = header.producer().filter(|_| first) {
             self.record_producer(producer);
         }
@@ -199,31 +197,31 @@ impl RequestFacts {
 }
 
 impl Drop for Request {
-    /// The end: what only now is known, or counted, of the request.
+    /// Sets the attributes that are known only when the request has ended.
     fn drop(&mut self) {
-        let known = std::mem::take(self.facts.get_mut());
-        if let Some(id) = known.id.filter(|_| known.linked.is_none()) {
-            // The request that began the transaction could not point to it before.
+        let facts = std::mem::take(self.facts.get_mut());
+        if let Some(id) = facts.id.filter(|_| facts.linked.is_none()) {
+            // A request that began the transaction could not link to it earlier.
             drop(self.link(&id));
         }
-        let (places, index) = known.partitions;
-        if places > 0 {
-            self.span.set_attribute("kafka.partitions", places);
+        let (partitions, index) = facts.partitions;
+        if partitions > 0 {
+            self.span.set_attribute("kafka.partitions", partitions);
         }
-        if places == 1 {
+        if partitions == 1 {
             self.span.set_attribute("messaging.destination.partition.id", index.to_string());
         }
-        if let Topics::One(topic) = known.topics {
+        if let Topics::One(topic) = facts.topics {
             self.span.set_attribute("messaging.destination.name", shorten(&topic));
         }
-        if let Some(messages) = known.messages {
+        if let Some(messages) = facts.messages {
             self.span.set_attribute("messaging.batch.message_count", messages);
         }
-        if let Some(refusal) = known.refused {
+        if let Some(refusal) = facts.refused {
             self.span.set_attribute("error.type", crate::wire::codes::name(refusal));
             self.span.set_status(Status::error(refusal.to_string()));
         }
-        if !known.answered {
+        if !facts.answered {
             self.span.set_attribute("kafka.answered", false);
         }
     }

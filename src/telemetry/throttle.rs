@@ -1,4 +1,4 @@
-//! `log.max_lines_per_second`: clients that provoke a line with every request cannot fill the disk with them.
+//! Enforces `log.max_lines_per_second`, so that a client that causes a line with every request cannot fill the disk.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -10,18 +10,18 @@ use tracing::{Level, Metadata};
 
 /// Decides which lines are written.
 pub(super) struct Throttle {
-    /// Lines in a second; 0 for no limit.
+    /// Lines per second, or 0 for no limit.
     limit: u32,
     second: Mutex<Second>,
     begun: Condvar,
 }
 
-/// What was logged in the current second, which begins with its first line.
+/// The counters of the current second, which begins with its first line.
 #[derive(Default)]
 struct Second {
     written: u32,
     dropped: u64,
-    /// The places in the code that have written.
+    /// The call sites that have logged.
     sources: BTreeSet<&'static str>,
 }
 
@@ -30,8 +30,8 @@ impl Throttle {
     pub(super) fn start(limit: u32) -> io::Result<Arc<Self>> {
         let throttle = Arc::new(Self { limit, second: Mutex::default(), begun: Condvar::new() });
         if limit > 0 {
-            let own = Arc::clone(&throttle);
-            std::thread::Builder::new().name("log-limit".to_owned()).spawn(move || own.keep_time())?;
+            let timer = Arc::clone(&throttle);
+            std::thread::Builder::new().name("log-limit".to_owned()).spawn(move || timer.keep_time())?;
         }
         Ok(throttle)
     }
@@ -47,9 +47,9 @@ impl Throttle {
         }
     }
 
-    /// Whether a line is written. The first from each place in the code always is, so that a flood hides nothing else.
+    /// Whether a line is written. The first from each call site always is, so that a flood hides nothing else.
     pub(super) fn admits(&self, line: &Metadata<'_>) -> bool {
-        // Debug lines are there only because the operator asked for them, and no client causes those of the start.
+        // Debug lines appear only at the operator's request, and clients cannot cause startup lines.
         let is_exempt =
             line.target().ends_with("audit") || line.target() == "oncelog::server" || *line.level() > Level::INFO;
         if self.limit == 0 || is_exempt {

@@ -1,26 +1,24 @@
-//! The `traceparent` header of a record: text of strangers, read by W3C's rules and by nothing else.
+//! Parses the W3C `traceparent` header of records. The value is untrusted, so only the exact format is accepted.
 
 use opentelemetry::trace::{SpanContext, SpanId, TraceFlags, TraceId, TraceState};
 
 use crate::engine::batch::headers::{Search, header_values};
 
-/// The header's name.
 const NAME: &[u8] = b"traceparent";
-/// Length of its only form.
+/// The length of a version 00 value.
 const LENGTH: usize = 55;
-/// A batch is looked through within these bounds: packed records are unpacked for nothing else.
+/// Limits the search in one batch, because compressed records are decompressed just for this.
 const SEARCH: Search =
     Search { plain_bytes: 256 << 10, decompressed_bytes: 64 << 10, values: MAX_PER_BATCH, value_bytes: LENGTH };
-/// Different contexts that are taken from one batch.
 const MAX_PER_BATCH: usize = 8;
 
-/// The different contexts that the records of a batch carry, as far as they are looked for.
+/// Returns the distinct trace contexts in a batch's records, within the limits of [`SEARCH`].
 pub(super) fn of_batch(batch: &[u8]) -> Vec<SpanContext> {
     header_values(batch, NAME, &SEARCH).iter().filter_map(|value| read(value)).collect()
 }
 
-/// `00-<32 digits>-<16 digits>-<2 digits>`, lower case; neither id all zeros. Later versions begin the same way, but may
-/// be longer; those are not taken.
+/// Parses `00-<32 digits>-<16 digits>-<2 digits>` in lowercase hexadecimal. Neither id may be all zeros. Later versions
+/// are accepted only if they have the same length.
 fn read(value: &[u8]) -> Option<SpanContext> {
     let text = std::str::from_utf8(value).ok().filter(|text| text.len() == LENGTH)?;
     let mut fields = text.split('-');

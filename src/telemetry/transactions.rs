@@ -1,7 +1,7 @@
-//! One trace for each transaction: the transaction itself, the phases of its end, and a marker for each partition.
+//! Builds one trace for each transaction, with spans for the phases of its end and for each partition's marker.
 //!
-//! While a transaction goes on only moments are kept, under a lock that is held for no longer than it takes to look one
-//! up; its spans are made when it is over, outside the lock, with the times that were kept.
+//! While a transaction runs, only the times of its events are stored, under a lock that is held for one lookup. The
+//! spans are built from those times when the transaction has finished, outside the lock.
 
 mod spans;
 
@@ -10,28 +10,28 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use opentelemetry::KeyValue;
-use opentelemetry::trace::{Event, Span as _, SpanContext, Tracer};
+use opentelemetry::trace::{Event as SpanEvent, Span as _, SpanContext, Tracer};
 use opentelemetry_sdk::trace::{SdkTracer, Span};
 use parking_lot::Mutex;
 
 use super::export::SpanCounts;
 use crate::engine::txn::end::EndCause;
 use crate::engine::{Outcome, PartitionId, Producer, TransactionalId};
+use crate::runtime::events::{Decision, Event, NamedPartition};
+use crate::runtime::fencing::Fencing;
 use crate::runtime::messages::MarkerStatus;
-use crate::runtime::tracks::{Moment, NamedPartition};
 
-/// Transactions that are followed at one time.
+/// The limit on transactions that are traced at the same time.
 const MAX_TRACED: usize = 4_096;
-/// Produce requests, and contexts of producers, that one transaction points to: the latest.
+/// A transaction links to at most this many of its latest Produce requests, and as many producer contexts.
 const MAX_LINKS: usize = 32;
-/// Events of one transaction that are kept.
+/// The limit on span events for one transaction.
 const MAX_EVENTS: usize = 64;
-/// Failed tries of one marker that are kept: a full disk gives one a second.
+/// The limit on recorded failures of one marker. A full disk causes one every second.
 const MAX_FAILURES: usize = 4;
-/// Partitions of one transaction whose markers get spans.
+/// The limit on marker spans for one transaction.
 const MAX_MARKERS: usize = 256;
 
-/// The transactions that are followed.
 pub(super) struct Transactions {
     tracer: SdkTracer,
     counts: Arc<SpanCounts>,
@@ -41,39 +41,38 @@ pub(super) struct Transactions {
 #[derive(Default)]
 struct TracedTxns {
     by_number: BTreeMap<u64, TxnTrace>,
-    /// The latest of each id.
+    /// The number of each id's latest transaction.
     by_id: BTreeMap<TransactionalId, u64>,
     by_decision: BTreeMap<u64, u64>,
 }
 
-/// What is known of one transaction so far.
+/// The data collected so far for one transaction's trace.
 struct TxnTrace {
     id: TransactionalId,
     span: Span,
-    /// When its end was first wanted; again if nothing came of it.
+    /// When the end was first requested. The next request after an abandoned seal round resets it.
     requested: Option<SystemTime>,
-    undone: bool,
-    /// How many events came before that.
+    is_abandoned: bool,
+    /// How many of `events` came before that request.
     earlier: usize,
     decided: Option<Decided>,
-    /// The oldest go first.
+    /// Links to Produce requests, oldest first.
     requests: VecDeque<SpanContext>,
     producers: VecDeque<SpanContext>,
-    /// Where all of it is on disk.
+    /// The partitions in which all of the transaction's records are on disk.
     sealed: Vec<(PartitionId, SystemTime)>,
-    /// What else happened.
-    events: Vec<Event>,
+    events: Vec<SpanEvent>,
 }
 
 struct Decided {
     at: SystemTime,
-    debt: Option<u64>,
+    decision_id: Option<u64>,
     outcome: Outcome,
     cause: EndCause,
-    /// When the first marker was ordered. The decision may reach the disk later, with the markers.
+    /// When the first marker was requested. The decision may reach the disk later, with the markers.
     first_request: Option<SystemTime>,
     markers: BTreeMap<PartitionId, Marker>,
-    /// Partitions in all, those without a marker's span included.
+    /// The total number of partitions, including those without a marker span.
     partitions: usize,
 }
 
@@ -82,11 +81,11 @@ struct Marker {
     requested: Option<SystemTime>,
     appended: Option<SystemTime>,
     ended: Option<(SystemTime, MarkerStatus)>,
-    failures: Vec<Event>,
+    failures: Vec<SpanEvent>,
 }
 
-/// Now, as spans are timed everywhere.
-#[expect(clippy::disallowed_methods, reason = "nothing is decided by it, and the clock's milliseconds are too coarse")]
+/// Reads the clock that OpenTelemetry uses for all other spans.
+#[expect(clippy::disallowed_methods, reason = "only spans use it, and they need more precision than milliseconds")]
 fn now() -> SystemTime {
     SystemTime::now()
 }
@@ -96,89 +95,94 @@ impl Transactions {
         Self { tracer, counts, traced: Mutex::default() }
     }
 
-    /// The id's latest transaction, if it is followed.
+    /// Returns the span context of the id's latest transaction, if it is traced.
     pub(super) fn context(&self, id: &TransactionalId) -> Option<SpanContext> {
-        let followed = self.traced.lock();
-        let track = followed.by_number.get(followed.by_id.get(id)?)?;
-        Some(track.span.span_context().clone())
+        let traced = self.traced.lock();
+        let trace = traced.by_number.get(traced.by_id.get(id)?)?;
+        Some(trace.span.span_context().clone())
     }
 
-    /// A Produce of the id's transaction, and what its records say of where they come from.
+    /// Links the id's transaction to a Produce request and to the trace contexts in its records.
     pub(super) fn produced(&self, id: &TransactionalId, request: Option<&SpanContext>, producers: Vec<SpanContext>) {
-        let mut followed = self.traced.lock();
-        let Some(number) = followed.by_id.get(id).copied() else { return };
-        let Some(track) = followed.by_number.get_mut(&number) else { return };
+        let mut traced = self.traced.lock();
+        let Some(number) = traced.by_id.get(id).copied() else { return };
+        let Some(trace) = traced.by_number.get_mut(&number) else { return };
         if let Some(request) = request {
-            push_link(&mut track.requests, request.clone());
+            push_link(&mut trace.requests, request.clone());
         }
         for producer in producers {
-            if !track.producers.contains(&producer) {
-                push_link(&mut track.producers, producer);
+            if !trace.producers.contains(&producer) {
+                push_link(&mut trace.producers, producer);
             }
         }
     }
 
-    pub(super) fn record(&self, moment: &Moment<'_>) {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "each reader of the stream picks the events that it needs")]
+    pub(super) fn record(&self, event: &Event<'_>) {
         let at = now();
-        match *moment {
-            Moment::Begun { number, id, producer, found_since_wall_ms } => {
-                self.begin(number, id, producer, found_since_wall_ms);
+        match *event {
+            Event::Begun { number, ref id, producer, .. } => self.begin(number, id, producer, None),
+            Event::FoundOpen { id, producer, ongoing } => {
+                self.begin(ongoing.number, id, producer, Some(ongoing.started_wall_ms))
             }
-            Moment::EndRequested { number, outcome, cause } => self.change(number, |track| {
-                if track.requested.is_none() || track.undone {
-                    (track.requested, track.undone, track.earlier) = (Some(at), false, track.events.len());
+            Event::EndRequested { number, outcome, cause } => self.change(number, |trace| {
+                if trace.requested.is_none() || trace.is_abandoned {
+                    (trace.requested, trace.is_abandoned, trace.earlier) = (Some(at), false, trace.events.len());
                 }
-                track.event(Event::new("asked", at, spans::end_attributes(outcome, cause).into(), 0));
+                trace.event(SpanEvent::new("asked", at, spans::end_attributes(outcome, cause).into(), 0));
             }),
-            Moment::Sealed { number, part } => self.change(number, |track| {
-                if track.sealed.len() < MAX_MARKERS {
-                    track.sealed.push((part, at));
+            Event::Sealed { number, part } => self.change(number, |trace| {
+                if trace.sealed.len() < MAX_MARKERS {
+                    trace.sealed.push((part, at));
                 }
             }),
-            Moment::Undone { number } => self.change(number, |track| {
-                track.undone = true;
-                track.sealed.clear();
-                track.event(Event::new("undone", at, Vec::new(), 0));
+            Event::SealRoundAbandoned { number } => self.change(number, |trace| {
+                trace.is_abandoned = true;
+                trace.sealed.clear();
+                trace.event(SpanEvent::new("undone", at, Vec::new(), 0));
             }),
-            Moment::Decided { number, debt, outcome, cause, places, partitions } => {
-                let decided = Decided::new(at, debt, outcome, cause, places, partitions);
-                self.decide(number, decided);
+            Event::Decided { decision, named, .. } => {
+                let Decision { number, decision_id, outcome, cause, partitions, .. } = decision;
+                self.decide(number, Decided::new(at, decision_id, outcome, cause, named, partitions));
             }
-            Moment::MarkerRequested { debt, part } => self.change_decided(debt, part, |decided, part| {
+            Event::Discarded { number } => {
+                self.decide(number, Decided::new(at, None, Outcome::Abort, EndCause::Admin, &[], 0))
+            }
+            Event::MarkerRequested { decision_id, part } => self.change_decided(decision_id, |decided| {
                 decided.first_request.get_or_insert(at);
                 decided.change(part, |marker| marker.requested = marker.requested.or(Some(at)));
             }),
-            Moment::MarkerAppended { debt, part } => self.change_decided(debt, part, |decided, part| {
+            Event::MarkerAppended { decision_id, part } => self.change_decided(decision_id, |decided| {
                 decided.change(part, |marker| marker.appended = marker.appended.or(Some(at)));
             }),
-            Moment::MarkerReported { debt, part, result } => {
-                self.change_decided(debt, part, |decided, part| {
-                    decided.change(part, |marker| marker.record(at, result))
-                });
+            Event::MarkerReported { decision_id, part, result, .. } => {
+                self.change_decided(decision_id, |decided| decided.change(part, |marker| marker.record(at, result)));
             }
-            Moment::Finished { debt } => {
-                let number = self.traced.lock().by_decision.get(&debt).copied();
+            Event::Finished { decision_id, .. } => {
+                let number = self.traced.lock().by_decision.get(&decision_id).copied();
                 number.into_iter().for_each(|number| self.end(number, at));
             }
-            Moment::Fenced { id, old, new, reason } => {
+            Event::Fenced { fencing, .. } if !fencing.is_idle_takeover() => {
+                let Fencing { ref id, old, new, reason, .. } = *fencing;
                 let number = self.traced.lock().by_id.get(id).copied();
-                let fenced = || Event::new("fenced", at, spans::fenced(old, new, reason), 0);
-                number.into_iter().for_each(|number| self.change(number, |track| track.event(fenced())));
+                let fenced = || SpanEvent::new("fenced", at, spans::fenced(old, new, reason), 0);
+                number.into_iter().for_each(|number| self.change(number, |trace| trace.event(fenced())));
             }
+            _ => {}
         }
     }
 
-    /// Nothing more will be told of them: those that are open are sent as they stand.
+    /// Sends the traces of unfinished transactions at shutdown.
     pub(super) fn stop(&self) {
         let TracedTxns { by_number, .. } = std::mem::take(&mut *self.traced.lock());
         let at = now();
-        for (_, mut track) in by_number {
-            track.event(Event::new("broker stops", at, Vec::new(), 0));
-            spans::send(&self.tracer, track, at);
+        for (_, mut trace) in by_number {
+            trace.event(SpanEvent::new("broker stops", at, Vec::new(), 0));
+            spans::send(&self.tracer, trace, at);
         }
     }
 
-    /// Whether a transaction is followed is decided when it begins, and for all of it.
+    /// Starts a trace. The sampling decision made here applies to the whole transaction.
     fn begin(&self, number: u64, id: &TransactionalId, producer: Producer, found_since_wall_ms: Option<i64>) {
         let started = found_since_wall_ms
             .and_then(|ms| SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(u64::try_from(ms).ok()?)));
@@ -195,34 +199,34 @@ impl Transactions {
         if started.is_some() {
             span.set_attribute(KeyValue::new("oncelog.transaction.found_at_start", true));
         }
-        let mut followed = self.traced.lock();
-        followed.by_number.insert(number, TxnTrace::new(id.clone(), span));
-        followed.by_id.insert(id.clone(), number);
+        let mut traced = self.traced.lock();
+        traced.by_number.insert(number, TxnTrace::new(id.clone(), span));
+        traced.by_id.insert(id.clone(), number);
     }
 
     fn decide(&self, number: u64, decided: Decided) {
-        let (at, debt) = (decided.at, decided.debt);
-        let mut followed = self.traced.lock();
-        let Some(track) = followed.by_number.get_mut(&number) else { return };
-        track.decided = Some(decided);
-        if let Some(debt) = debt {
-            followed.by_decision.insert(debt, number);
+        let (at, decision_id) = (decided.at, decided.decision_id);
+        let mut traced = self.traced.lock();
+        let Some(trace) = traced.by_number.get_mut(&number) else { return };
+        trace.decided = Some(decided);
+        if let Some(decision_id) = decision_id {
+            traced.by_decision.insert(decision_id, number);
             return;
         }
-        drop(followed);
+        drop(traced);
         self.end(number, at);
     }
 
     fn end(&self, number: u64, at: SystemTime) {
-        let track = self.traced.lock().take(number);
-        if let Some(track) = track {
-            spans::send(&self.tracer, track, at);
+        let trace = self.traced.lock().take(number);
+        if let Some(trace) = trace {
+            spans::send(&self.tracer, trace, at);
         }
     }
 
     fn change(&self, number: u64, change: impl FnOnce(&mut TxnTrace)) {
-        if let Some(track) = self.traced.lock().by_number.get_mut(&number) {
-            change(track);
+        if let Some(trace) = self.traced.lock().by_number.get_mut(&number) {
+            change(trace);
         }
     }
 
@@ -230,25 +234,25 @@ impl Transactions {
         self.traced.lock().by_number.contains_key(&number)
     }
 
-    fn change_decided(&self, debt: u64, part: PartitionId, change: impl FnOnce(&mut Decided, PartitionId)) {
-        let mut followed = self.traced.lock();
-        let Some(number) = followed.by_decision.get(&debt).copied() else { return };
-        if let Some(decided) = followed.by_number.get_mut(&number).and_then(|track| track.decided.as_mut()) {
-            change(decided, part);
+    fn change_decided(&self, decision_id: u64, change: impl FnOnce(&mut Decided)) {
+        let mut traced = self.traced.lock();
+        let Some(number) = traced.by_decision.get(&decision_id).copied() else { return };
+        if let Some(decided) = traced.by_number.get_mut(&number).and_then(|trace| trace.decided.as_mut()) {
+            change(decided);
         }
     }
 }
 
 impl TracedTxns {
     fn take(&mut self, number: u64) -> Option<TxnTrace> {
-        let track = self.by_number.remove(&number)?;
-        if self.by_id.get(&track.id) == Some(&number) {
-            self.by_id.remove(&track.id);
+        let trace = self.by_number.remove(&number)?;
+        if self.by_id.get(&trace.id) == Some(&number) {
+            self.by_id.remove(&trace.id);
         }
-        if let Some(debt) = track.decided.as_ref().and_then(|decided| decided.debt) {
-            self.by_decision.remove(&debt);
+        if let Some(decision_id) = trace.decided.as_ref().and_then(|decided| decided.decision_id) {
+            self.by_decision.remove(&decision_id);
         }
-        Some(track)
+        Some(trace)
     }
 }
 
@@ -258,7 +262,7 @@ impl TxnTrace {
             id,
             span,
             requested: None,
-            undone: false,
+            is_abandoned: false,
             earlier: 0,
             decided: None,
             requests: VecDeque::new(),
@@ -268,7 +272,7 @@ impl TxnTrace {
         }
     }
 
-    fn event(&mut self, event: Event) {
+    fn event(&mut self, event: SpanEvent) {
         if self.events.len() < MAX_EVENTS {
             self.events.push(event);
         }
@@ -278,15 +282,15 @@ impl TxnTrace {
 impl Decided {
     fn new(
         at: SystemTime,
-        debt: Option<u64>,
+        decision_id: Option<u64>,
         outcome: Outcome,
         cause: EndCause,
-        places: &[NamedPartition],
+        named: &[NamedPartition],
         partitions: usize,
     ) -> Self {
-        let shown = places.iter().take(MAX_MARKERS);
-        let markers = shown.map(|place| (place.part, Marker::at(place.clone()))).collect();
-        Self { at, debt, outcome, cause, first_request: None, markers, partitions }
+        let first = named.iter().take(MAX_MARKERS);
+        let markers = first.map(|partition| (partition.part, Marker::at(partition.clone()))).collect();
+        Self { at, decision_id, outcome, cause, first_request: None, markers, partitions }
     }
 
     fn change(&mut self, part: PartitionId, change: impl FnOnce(&mut Marker)) {
@@ -297,30 +301,30 @@ impl Decided {
 }
 
 impl Marker {
-    fn at(place: NamedPartition) -> Self {
-        Self { partition: place, requested: None, appended: None, ended: None, failures: Vec::new() }
+    fn at(partition: NamedPartition) -> Self {
+        Self { partition, requested: None, appended: None, ended: None, failures: Vec::new() }
     }
 
     fn record(&mut self, at: SystemTime, result: MarkerStatus) {
         match result {
             MarkerStatus::Synced | MarkerStatus::Gone | MarkerStatus::Parked => self.ended = Some((at, result)),
             MarkerStatus::Failed(refusal) => {
-                // Not in the file after all; the next try is another order.
+                // The marker is not in the file, and will be requested again.
                 self.appended = None;
                 if self.failures.len() < MAX_FAILURES {
                     let why = KeyValue::new("error.type", crate::wire::codes::name(refusal));
-                    self.failures.push(Event::new("not written, to be tried again", at, vec![why], 0));
+                    self.failures.push(SpanEvent::new("not written, to be tried again", at, vec![why], 0));
                 }
             }
         }
     }
 }
 
-fn push_link(kept: &mut VecDeque<SpanContext>, context: SpanContext) {
-    if kept.len() >= MAX_LINKS {
-        kept.pop_front();
+fn push_link(links: &mut VecDeque<SpanContext>, context: SpanContext) {
+    if links.len() >= MAX_LINKS {
+        links.pop_front();
     }
-    kept.push_back(context);
+    links.push_back(context);
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! Runs the coordinator's turns: on its own thread, or on the sender's.
+//! Runs the coordinator's turns, either on its own thread or on the sender's.
 //!
-//! With few transactions open, waking a thread takes longer than a turn, so the sender of a transaction's request runs the
-//! turn itself. With many, the thread gathers their requests into one commit. The thread that runs a turn takes the owner out of
-//! the inbox until the turn's outgoing messages are delivered, so turns and their outgoing messages stay in order.
+//! With few transactions open, waking a thread takes longer than a turn, so the sender of a transaction's request runs
+//! the turn itself. With many, the coordinator's thread batches their requests into one commit. The thread that runs a
+//! turn takes the owner out of the inbox until the turn's messages are delivered, which keeps them in order.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -16,16 +16,16 @@ use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::meta::CoordinatorStore;
 
-/// Most messages of one turn: bounds how long the first of them waits for the last.
+/// Limits the messages of one turn, and so how long the first of them waits for the last.
 const MESSAGES_MAX: usize = 512;
-/// Silence after which quiet work is done, in milliseconds.
+/// After this long without a message, the coordinator counts as idle and the store may do maintenance.
 const IDLE_MS: u16 = 200;
-/// Senders run turns while at most this many transactions are under way.
+/// Senders run turns while at most this many transactions are active.
 const INLINE_TRANSACTIONS: usize = 4;
 /// A sender runs at most this many turns in a row. An EndTxn needs two.
 const INLINE_TURNS: usize = 3;
 
-/// The coordinator's messages, and its owner while no turn runs.
+/// Holds the coordinator's messages, and the coordinator itself between turns.
 pub struct Inbox {
     state: Mutex<InboxState>,
     changed: Condvar,
@@ -36,14 +36,14 @@ pub struct Inbox {
 struct InboxState {
     messages: VecDeque<CoordinatorMessage>,
     owner: Option<Box<Coordinator>>,
-    /// When the thread wakes by itself.
+    /// When the thread's current wait times out.
     wakes_mono_ms: i64,
     /// Counts the turns that senders ran.
     inline_turns: u64,
     has_failed: bool,
 }
 
-/// Whether a message is a step of an ordinary transaction, which takes little time.
+/// Whether a message belongs to an ordinary transaction and is quick to handle.
 fn is_light(message: &CoordinatorMessage) -> bool {
     matches!(
         message,
@@ -60,18 +60,18 @@ impl InboxState {
 }
 
 impl Inbox {
-    /// An inbox whose messages wait until [`run`](Self::run) is called.
+    /// Creates an inbox whose messages wait until [`run`](Self::run) is called.
     #[must_use]
     pub fn new(clock: Clock) -> Self {
         Self { state: Mutex::default(), changed: Condvar::new(), clock }
     }
 
-    /// Adds a message. The caller must call [`run_or_wake`](Self::run_or_wake) after its last one.
+    /// Queues a message. The caller must call [`run_or_wake`](Self::run_or_wake) after its last one.
     pub fn push(&self, message: CoordinatorMessage) {
         self.state.lock().messages.push_back(message);
     }
 
-    /// Runs the turns for light messages here, and wakes the thread for everything else.
+    /// Runs turns for light messages on the calling thread, and wakes the coordinator's thread for all others.
     pub fn run_or_wake(&self, router: &Router) {
         let mut state = self.state.lock();
         for _ in 0..INLINE_TURNS {
@@ -103,14 +103,14 @@ impl Inbox {
             }
             state.owner = result.is_ok().then_some(owner);
         }
-        // If the owner is away, the thread that has it looks at the messages when it is done.
+        // If another thread has the owner, that thread checks for messages when its turn ends.
         if state.owner.is_some() && !state.messages.is_empty() {
             drop(state);
             self.changed.notify_one();
         }
     }
 
-    /// Drives the owner until it is told to stop. Gives the store back for a clean stop; `None` if storage failed.
+    /// Runs turns until `Stop` arrives. Returns the store for a clean shutdown, or `None` if storage failed.
     pub fn run(&self, owner: Coordinator, router: &Router) -> Option<Box<dyn CoordinatorStore>> {
         let (mut owner, backups) = (Box::new(owner), router.partitions.backups());
         loop {
@@ -130,7 +130,7 @@ impl Inbox {
         }
     }
 
-    /// Leaves the owner to senders until a message or a deadline needs the thread. Also says whether the coordinator was idle.
+    /// Lends the owner to senders until a message or deadline needs this thread. The flag is true after an idle period.
     fn wait_for_work(&self, owner: Box<Coordinator>) -> Option<(Box<Coordinator>, Vec<CoordinatorMessage>, bool)> {
         let (deadline, idle) = (owner.deadline_mono_ms(), Duration::from_millis(IDLE_MS.into()));
         let wait = deadline.and_then(|at| self.clock.sleep_until(at)).map_or(idle, |until| until.min(idle));
@@ -152,7 +152,7 @@ fn turn(
     router: &Router,
 ) -> Result<(), StoreError> {
     let turn = owner.turn(messages, clock.now())?;
-    // Before any answer, so that a client that is refused can be told why.
+    // This is set before any reply is sent, so that a refused client can be given the reason.
     router.set_disk_full(owner.disk_full_reason());
     let commits = router.partitions.commits();
     commits.set_transactions(owner.state.active_transactions());

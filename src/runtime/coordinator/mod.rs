@@ -1,23 +1,27 @@
-//! The coordinator's owner: takes messages in order, decides on one state, stores once, answers after.
+//! The coordinator owns transactions, groups, offsets, topics and ACLs, and is the only writer of `meta.db`.
 //!
-//! A turn is: take in what others report (in memory only) → run the steps on the upper layer → one commit → the upper
-//! layer becomes the state → outgoing messages. A outgoing message that rests on this commit or an earlier one is *held* until the commit is
-//! flushed; the exceptions leave at once: an add's grants and answer (its row is written, and the transaction's first
-//! Produce waits for the flush), unless a partition is in a transaction for the first time ever; seals; and the success
-//! of an EndTxn whose markers are on disk.
+//! [`Coordinator::turn`] handles all messages that have arrived:
+//!
+//! 1. `accept` records the reports of partitions in memory, and makes a [`Step`] of each request. `add_due_steps` adds
+//!    the timers.
+//! 2. `store_steps` runs the steps on an uncommitted layer over the state, and stores their rows in one commit. If the
+//!    commit fails, the layer is discarded.
+//! 3. `apply` executes the [`Effects`] of the steps, and `send_markers` requests the markers that are due.
+//!
+//! An outgoing message that depends on this commit or an earlier one is *held* until the commit is flushed. These are
+//! sent at once instead:
+//!
+//! - The grants and the reply for AddPartitionsToTxn or AddOffsetsToTxn, unless a partition joins its first transaction
+//!   ever. The row is written, and the transaction's first Produce waits for its flush.
+//! - Seals.
+//! - The success reply to an EndTxn whose markers are on disk.
 
-mod access;
-mod administration;
-pub(in crate::runtime) mod answers;
-pub mod ending;
-mod fencing;
-mod forced;
+pub(super) mod admin;
+mod end_txn;
+mod groups;
 pub mod inbox;
-mod phases;
-pub mod steps;
-mod tools;
-pub mod wait;
-pub mod work;
+mod open_txn;
+mod operator;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,123 +30,127 @@ use crate::engine::catalog::Defaults;
 use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::coordinator::{CoordinatorState, Timer};
-use crate::engine::group;
 use crate::engine::partition::MarkerRequest;
-use crate::engine::txn::Addition;
+use crate::engine::txn::TxnClaim;
 use crate::engine::txn::end::EndCause;
-use crate::engine::{GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
+use crate::engine::txn::init::InitRequest;
+use crate::engine::{GroupId, Now, Offset, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId, group};
 use crate::known_bugs::{Bug, is_in};
-use crate::runtime::events::{Event, Events};
+use crate::runtime::events::{Decision, Event, Events};
 use crate::runtime::faults::Faults;
-use crate::runtime::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
-use crate::runtime::tracks::Moment;
+use crate::runtime::fencing::Fencing;
+use crate::runtime::messages::{
+    Command, CommitOffsets, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply,
+};
 use crate::store::StoreError;
 use crate::store::meta::CoordinatorStore;
-use ending::{EndRequest, Ending};
-use phases::Phases;
-use wait::WaitingRequest;
+use end_txn::{EndRequest, Ending, WaitingRequest};
 
-/// What the coordinator's owner is told once.
+/// The delay before a group's timer runs again after a full disk.
+const GROUP_RETRY_MS: i64 = 1_000;
+
+/// How long the removal of a completed decision waits to share another commit.
+const REMOVE_DELAY_MS: i64 = 1_000;
+
 #[derive(Debug, Clone)]
 pub struct CoordinatorSettings {
-    /// The coordinator epoch that markers carry: this start's number.
+    /// The number of this startup. Markers carry it as the coordinator epoch.
     pub incarnation: i32,
-    /// Upper limit of a transaction's timeout, in milliseconds.
+    /// The longest transaction timeout that a producer may request.
     pub max_timeout_ms: i32,
-    /// Idle transactional ids are forgotten after this, in milliseconds.
+    /// How long an idle transactional id is kept.
     pub id_expiration_ms: i64,
-    /// Committed offsets of idle groups are forgotten after this, in milliseconds.
+    /// How long the committed offsets of an idle group are kept.
     pub offsets_retention_ms: i64,
-    /// How often idle ids and offsets are looked at, in milliseconds.
+    /// The interval between checks for expired ids and offsets.
     pub upkeep_ms: i64,
-    /// Limits of groups.
     pub groups: group::GroupConfig,
-    /// What a topic gets that does not say.
     pub topics: Defaults,
 }
 
-/// The owner. A plain value: whoever drives it carries its messages.
+/// The owner of the coordinator's state. It has no thread of its own: [`inbox::Inbox`] or a test calls
+/// [`turn`](Self::turn).
+///
+/// This file has the turn and the dispatch of commands. The other methods are grouped by job:
+///
+/// - `open_txn.rs`: InitProducerId, AddPartitionsToTxn, the check of a Produce without a grant, TxnOffsetCommit.
+/// - `end_txn.rs`: the end of a transaction, from the request through seals, decision and markers to the reply.
+/// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
+/// - `groups.rs`: group membership and committed offsets.
+/// - `admin.rs`: topics, log starts, ACLs, credentials and read-only queries.
 pub struct Coordinator {
     pub(crate) state: CoordinatorState,
     store: Box<dyn CoordinatorStore>,
     settings: CoordinatorSettings,
     events: Events,
     endings: BTreeMap<TransactionalId, Ending>,
-    /// Decisions being carried out, as far as metrics tell of them.
-    phases: BTreeMap<u64, Phases>,
-    /// Transactions whose end a step of this turn began.
+    /// The numbers of the transactions that a step of this turn has requested to end.
     ending_this_turn: BTreeSet<u64>,
-    /// Gathers so far.
+    /// The number of seal rounds started so far.
     rounds: u64,
-    /// Partitions whose first permission ever rests on a row that is not flushed yet: others wait with it.
+    /// Partitions whose "holds transactions" flag is not flushed yet. All their grants wait for that flush.
     first_unflushed: BTreeSet<PartitionId>,
     waiting: BTreeMap<TransactionalId, Vec<WaitingRequest>>,
-    /// Decided ends whose last change of stage has not been looked at.
+    /// The decisions with marker reports that `complete_decisions` has not checked yet.
     progressed: BTreeSet<u64>,
-    /// Debts on disk everywhere, to be forgotten with the next commit.
+    /// The decisions whose markers are all on disk. Their rows are removed with a later commit.
     completed: BTreeSet<u64>,
     remove_by_mono_ms: Option<i64>,
     next_upkeep_mono_ms: i64,
     disk_full: Option<String>,
-    /// The process stops: nobody is to wait.
+    /// Set during shutdown, when no request may be left waiting.
     stopping: bool,
-    /// Faults that somebody tests an application with, where they are switched on.
     faults: Option<Arc<Faults>>,
 }
 
-/// How far a turn's commit must have come.
+/// How durable a turn's commit must be before its held messages are sent.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FlushLevel {
-    /// As far as `durability` asks of any answer.
+    /// As the `durability` setting requires.
     #[default]
     Configured,
-    /// On disk under `durability = "relaxed"` too: files go when it is stored, and their loss is not to be met by a row
-    /// that still counts on them.
+    /// Flushed even with `durability = "relaxed"`. For example, files are deleted after such a commit, and a power cut
+    /// must not bring back a row that refers to them.
     Disk,
 }
 
-/// What a turn sends.
+/// The output of one turn.
 #[derive(Debug, Default)]
 pub struct CoordinatorTurn {
-    /// Leaves now.
+    /// Messages to send now.
     pub at_once: Vec<Outgoing>,
-    /// Leaves when all commits so far are on disk.
+    /// Messages to send when all commits so far are on disk.
     pub held: Vec<Outgoing>,
-    /// The markers to be written, which must not become durable before those commits.
+    /// The markers to write, by decision id. They must not become durable before those commits.
     pub markers: BTreeMap<PartitionId, Vec<(u64, MarkerRequest)>>,
     /// How many commits the turn made. It is more than one only on a full disk.
     pub commits: u64,
-    /// The last of them, encoded for the journal.
+    /// The last commit, encoded for the journal.
     pub redo: Option<Vec<u8>>,
-    /// How far the commits must have come for `held` to leave.
     pub needs: FlushLevel,
 }
 
-/// One step of a turn.
+/// A unit of work in a turn. On a full disk each step is stored or refused separately.
 #[derive(Debug, Clone)]
 enum Step {
-    /// A request.
     Request(ReplyTo, Command),
-    /// Everything a decision needs has been gathered.
+    /// The transaction's seals allow a decision.
     Decide(TransactionalId),
-    /// An open transaction outlived its timeout.
     TimeOut(TransactionalId),
-    /// A group's timer is due.
     GroupTimer(GroupId),
-    /// A debt is paid everywhere.
+    /// Removes the row of a decision whose markers are all on disk.
     RemoveCompleted(u64),
-    /// A partition's recovery point, and its first offset.
+    /// Stores a partition's recovery point and log start.
     Checkpoint(PartitionId, RecoveryPoint, Offset),
-    /// A partition's new first offset.
     MoveLogStart(MoveLogStart),
-    /// Expiry of ids and offsets.
+    /// Expires idle transactional ids and offsets.
     Upkeep,
-    /// The last step: everyone who is parked is told to go elsewhere.
+    /// Replies `NotCoordinator` to waiting group members.
     Stop,
 }
 
 impl Step {
-    /// Whether a commit comes of it in any case, for paid debts to go with.
+    /// Whether the step is expected to write rows, so that `RemoveCompleted` can share its commit.
     fn always_commits(&self) -> bool {
         match self {
             Self::Decide(_) | Self::Checkpoint(..) | Self::MoveLogStart(_) => true,
@@ -152,18 +160,34 @@ impl Step {
     }
 }
 
-/// What follows from a step once it is stored.
+/// The effects of a step. They are applied only after the step is stored.
 #[derive(Debug, Default)]
 struct Effects {
-    /// Posts that need only be written, not flushed.
-    pub(super) at_once: Vec<Outgoing>,
-    /// Posts that wait for the flush.
-    pub(super) held: Vec<Outgoing>,
-    /// Something to do in the owner's own memory.
-    pub(super) after_commit: Vec<AfterCommit>,
+    /// Messages that need the commit written, but not flushed.
+    at_once: Vec<Outgoing>,
+    /// Messages that wait for the flush.
+    held: Vec<Outgoing>,
+    after_commit: Vec<AfterCommit>,
 }
 
-/// What became of topics and partitions.
+impl Effects {
+    fn reply(&mut self, to: ReplyTo, reply: Reply) {
+        self.held.push(Outgoing::Reply(to, reply));
+    }
+
+    fn reply_result(&mut self, to: ReplyTo, result: Result<(), Refusal>) {
+        self.reply(to, result.map_or_else(Reply::Refused, |()| Reply::Done));
+    }
+
+    fn emit(&mut self, event: Event<'static>) {
+        self.after_commit.push(AfterCommit::Emit(event));
+    }
+
+    fn fenced(&mut self, fencing: Fencing) {
+        self.after_commit.push(AfterCommit::Fenced(Box::new(fencing)));
+    }
+}
+
 #[derive(Debug, Default)]
 struct CatalogChange {
     created: Vec<(PartitionId, PartitionRow)>,
@@ -171,33 +195,32 @@ struct CatalogChange {
     changed: Vec<TopicId>,
 }
 
-/// A change of the owner's memory, made only after the commit.
+/// An action outside the layered state. It cannot be rolled back, so it runs only after the commit.
 #[derive(Debug)]
 enum AfterCommit {
-    /// A transaction has begun; only traces and the history are told.
-    Begun { id: TransactionalId, number: u64, producer: Producer },
-    /// Partitions, a group, or so many offsets of a group have joined a transaction; only the history is told.
-    Added { producer: Producer, addition: Addition, offsets: usize },
-    /// Begin, or join, the end of an open transaction.
-    StartEnding { id: TransactionalId, number: u64, want: EndRequest },
-    /// A decision is stored.
-    Decided { id: TransactionalId, seq: Option<u64>, outcome: Outcome, cause: EndCause, took_ms: i64 },
-    /// The request waits until the id's decision is carried out.
-    Wait { id: TransactionalId, waiting: WaitingRequest },
-    /// The gather is void: what was open is not any more.
+    /// Starts or joins a seal round.
+    StartEnding {
+        id: TransactionalId,
+        number: u64,
+        request: EndRequest,
+    },
+    Decided(TransactionalId, Decision),
+    /// Makes a request wait until the id's decision is complete.
+    Wait {
+        id: TransactionalId,
+        waiting: WaitingRequest,
+    },
+    /// Drops a seal round whose transaction is no longer open.
     Void(TransactionalId),
-    /// The catalog changed.
     Catalog(CatalogChange),
-    /// Everything is gone.
     Reset(ResetSummary),
-    /// Answered behind what was said before it.
+    /// Sends a reply after the messages of earlier actions, such as a catalog update.
     Reply(ReplyTo, Reply),
-    /// Say it: log line and metric.
-    Emit(Event),
+    Fenced(Box<Fencing>),
+    Emit(Event<'static>),
 }
 
 impl Coordinator {
-    /// The owner of `coordinator`, storing into `store`.
     #[must_use]
     pub fn new(
         state: CoordinatorState,
@@ -206,19 +229,19 @@ impl Coordinator {
         events: Events,
     ) -> Self {
         for (id, txn, ongoing) in state.open_transactions() {
-            let (number, producer, found_since_wall_ms) = (ongoing.number, txn.producer, Some(ongoing.started_wall_ms));
-            events.note(&Moment::Begun { number, id, producer, found_since_wall_ms });
-            events.history().inspect(|history| history.found_open(id, producer, ongoing));
-            events.connected().expected.add(id, producer);
+            events.emit(&Event::FoundOpen { id, producer: txn.producer, ongoing });
+            events.connected().expected.add(id, txn.producer);
         }
-        let phases = Phases::inherited(&state);
+        for (decision_id, pending) in state.pending_decisions().filter(|(_, pending)| state.is_completing(&pending.id))
+        {
+            events.emit(&Event::FoundDecided { decision_id, pending });
+        }
         Self {
             state,
             store,
             settings,
             events,
             endings: BTreeMap::new(),
-            phases,
             ending_this_turn: BTreeSet::new(),
             rounds: 0,
             first_unflushed: BTreeSet::new(),
@@ -233,10 +256,10 @@ impl Coordinator {
         }
     }
 
-    /// One turn.
+    /// Handles `messages` and all due timers, and returns the messages to send.
     ///
     /// # Errors
-    /// `Broken` or `Damaged`: it is not known what is stored; the process starts over, nobody is answered.
+    /// After `Broken` or `Damaged` the stored state is unknown. The caller must send no reply and restart the process.
     pub fn turn(&mut self, messages: Vec<CoordinatorMessage>, now: Now) -> Result<CoordinatorTurn, StoreError> {
         self.events.log_suppressed(now);
         let (mut turn, written_before) = (CoordinatorTurn::default(), self.store.written());
@@ -244,7 +267,7 @@ impl Coordinator {
         for message in messages {
             self.accept(message, now, &mut turn, &mut steps);
         }
-        // A request that was on its way when it was said that the process stops waits for nobody either.
+        // A request that arrives after shutdown has begun must not be left waiting either.
         if self.stopping && steps.iter().any(|step| matches!(step, Step::Request(..))) {
             steps.push(Step::Stop);
         }
@@ -256,8 +279,8 @@ impl Coordinator {
         let access = Arc::clone(self.state.access());
         let effects = self.store_steps(&steps, now)?;
         self.publish_access(&access, &mut turn);
-        let mut changes = administration::changes(&effects);
-        // Files are made and removed by what these say; a row that a power cut took back would leave files that nobody knows.
+        let mut changes = admin::catalog_changes(&effects);
+        // These rows cause files to be created or deleted. If a power cut lost them, rows and files would disagree.
         if changes.is_some() || steps.iter().any(|step| matches!(step, Step::MoveLogStart(_))) {
             turn.needs = FlushLevel::Disk;
         }
@@ -272,32 +295,29 @@ impl Coordinator {
         self.state.commit();
         (turn.commits, turn.redo) = (self.store.written() - written_before, self.store.take_redo());
         if is_in(Bug::AnswerBeforeStore) {
-            let (answers, held) = turn.held.into_iter().partition(|outgoing| matches!(outgoing, Outgoing::Reply(..)));
+            let (replies, held) = turn.held.into_iter().partition(|outgoing| matches!(outgoing, Outgoing::Reply(..)));
             turn.held = held;
-            turn.at_once.extend::<Vec<Outgoing>>(answers);
+            turn.at_once.extend::<Vec<Outgoing>>(replies);
         }
         Ok(turn)
     }
 
-    /// The next moment at which a turn is due without a message, on the monotonic clock.
+    /// Returns when the next turn is due if no message arrives.
     #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
-        let own = self.state.deadline_mono_ms();
+        let timers = self.state.deadline_mono_ms();
         let waits = self.waiting.values().flatten().map(|waiting| waiting.until_mono_ms).min();
         let retries = self.endings.values().filter_map(|ending| ending.retry_mono_ms).min();
-        [own, waits, retries, self.remove_by_mono_ms, Some(self.next_upkeep_mono_ms)].into_iter().flatten().min()
+        [timers, waits, retries, self.remove_by_mono_ms, Some(self.next_upkeep_mono_ms)].into_iter().flatten().min()
     }
 
-    /// Why the coordinator refuses to store, while it does: the disk is full.
+    /// Returns the store's error text while commits fail because the disk is full.
     #[must_use]
     pub fn disk_full_reason(&self) -> Option<&str> {
         self.disk_full.as_deref()
     }
 
-    /// Work for quiet moments.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Lets the store do maintenance between turns. A full or busy store is not an error here.
     pub fn maintain(&mut self, idle: bool) -> Result<(), StoreError> {
         match self.store.checkpoint_if_due(idle) {
             Err(StoreError::Full(_) | StoreError::Busy(_)) | Ok(()) => Ok(()),
@@ -305,15 +325,11 @@ impl Coordinator {
         }
     }
 
-    /// What of the store's write-ahead log is to be copied with the database.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Returns how many bytes of the write-ahead log a backup must copy with the database.
     pub fn wal_bytes(&self) -> Result<u64, StoreError> {
         self.store.wal_bytes()
     }
 
-    /// The store, for a clean stop.
     #[must_use]
     pub fn into_store(self) -> Box<dyn CoordinatorStore> {
         self.store
@@ -327,7 +343,9 @@ impl Coordinator {
                     steps.push(step);
                 }
             }
-            CoordinatorMessage::MarkersWritten(part, debts, result) => self.on_marker_result(part, &debts, result, now),
+            CoordinatorMessage::MarkersWritten(part, decision_ids, result) => {
+                self.on_marker_result(part, &decision_ids, result, now)
+            }
             CoordinatorMessage::Checkpoint(part, point, log_start) => {
                 steps.push(Step::Checkpoint(part, point, log_start))
             }
@@ -344,19 +362,19 @@ impl Coordinator {
     }
 
     fn add_due_steps(&mut self, now: Now, turn: &mut CoordinatorTurn, steps: &mut Vec<Step>) {
-        for who in self.state.due(now.mono_ms) {
-            match who {
+        for timer in self.state.due(now.mono_ms) {
+            match timer {
                 Timer::Txn(id) if self.is_being_fenced(&id) => self.state.pause_timeout(&id),
                 Timer::Txn(id) => steps.push(Step::TimeOut(id)),
                 Timer::Markers(_) => {}
                 Timer::Group(id) => steps.push(Step::GroupTimer(id)),
             }
         }
-        let again: Vec<TransactionalId> = (self.endings.iter())
+        let retries: Vec<TransactionalId> = (self.endings.iter())
             .filter(|(_, ending)| ending.retry_mono_ms.is_some_and(|at| at <= now.mono_ms))
             .map(|(id, _)| id.clone())
             .collect();
-        steps.extend(again.into_iter().map(Step::Decide));
+        steps.extend(retries.into_iter().map(Step::Decide));
         self.expire_waiting(now, turn);
         if now.mono_ms >= self.next_upkeep_mono_ms {
             self.next_upkeep_mono_ms = now.mono_ms.saturating_add(self.settings.upkeep_ms);
@@ -371,12 +389,8 @@ impl Coordinator {
         }
     }
 
-    fn is_being_fenced(&self, id: &TransactionalId) -> bool {
-        self.endings.get(id).is_some_and(|ending| ending.fencing().is_some())
-    }
-
-    /// Stores all steps in one commit. If there is no room, each is tried once alone, and what then finds none is
-    /// refused: nothing changed for it.
+    /// Runs all steps and stores them in one commit. If the disk is full, each step is tried once more alone, and a
+    /// step that still fails is refused and changes nothing.
     fn store_steps(&mut self, steps: &[Step], now: Now) -> Result<Vec<Effects>, StoreError> {
         let effects: Vec<Effects> = steps.iter().map(|step| self.run(step, now)).collect();
         if self.state.rows().is_empty() {
@@ -389,11 +403,11 @@ impl Coordinator {
                 self.disk_full = None;
                 Ok(effects)
             }
-            Err(StoreError::Full(why) | StoreError::Busy(why)) => {
+            Err(StoreError::Full(reason) | StoreError::Busy(reason)) => {
                 self.state.discard();
                 self.ending_this_turn.clear();
                 self.events.metrics().coordinator_refused();
-                self.disk_full = Some(why);
+                self.disk_full = Some(reason);
                 self.store_one_by_one(steps, now)
             }
             Err(error @ (StoreError::Broken(_) | StoreError::Damaged(_))) => Err(error),
@@ -401,10 +415,10 @@ impl Coordinator {
     }
 
     fn store_one_by_one(&mut self, steps: &[Step], now: Now) -> Result<Vec<Effects>, StoreError> {
-        // What a refused decision gives up leaves before anything that another step begins again: a permission that is opened
-        // behind the seal of the next gathering would admit what its end does not know of.
+        // The `Unseal` of a refused decision must be sent before another step starts a new seal round. A grant reopened
+        // after the new seal would admit batches that the next decision does not cover.
         let (mut undone, mut all) = (Vec::new(), Vec::with_capacity(steps.len()));
-        let why = self.disk_full.take();
+        let reason = self.disk_full.take();
         for step in steps {
             let effects = self.run(step, now);
             let stored = if self.state.rows().is_empty() { Ok(0) } else { self.store.commit(self.state.rows()) };
@@ -415,7 +429,7 @@ impl Coordinator {
                 }
                 Err(StoreError::Full(_) | StoreError::Busy(_)) => {
                     self.state.discard();
-                    self.disk_full.clone_from(&why);
+                    self.disk_full.clone_from(&reason);
                     let refused = self.refuse(step, now);
                     let first = matches!(step, Step::Decide(_));
                     if first { &mut undone } else { &mut all }.push(refused);
@@ -427,15 +441,98 @@ impl Coordinator {
         Ok(undone)
     }
 
-    /// A step that found no room: the client is told to ask again; what nobody asked for is tried again later.
+    /// Runs a step on the uncommitted layer. A refusal is held like any reply, because it may depend on this turn's
+    /// rows.
+    fn run(&mut self, step: &Step, now: Now) -> Effects {
+        let mut effects = Effects::default();
+        match step {
+            Step::Request(to, command) => self.dispatch(*to, command, now, &mut effects),
+            Step::Decide(id) => self.decide(id, now, &mut effects),
+            Step::TimeOut(id) => self.time_out(id, &mut effects),
+            Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
+            Step::RemoveCompleted(decision_id) => self.state.remove_pending_markers(*decision_id),
+            Step::Checkpoint(part, point, log_start) => {
+                if let Some(stored) = self.state.part(*part).copied() {
+                    let log_start = stored.log_start.max(*log_start);
+                    self.state.put_part(*part, PartitionRow { point: Some(*point), log_start, ..stored });
+                }
+            }
+            Step::MoveLogStart(moved) => self.move_log_start(moved, &mut effects),
+            Step::Upkeep => {
+                for id in self.state.expire_ids(self.settings.id_expiration_ms, now) {
+                    effects.emit(Event::IdExpired { id });
+                }
+                self.state.expire_offsets(self.settings.offsets_retention_ms, now);
+            }
+            Step::Stop => effects.reply_group(self.state.stop_groups()),
+        }
+        if let Some((limit, name)) = self.state.take_reached_limit() {
+            self.events.warnings().limit_reached(limit, &name, now);
+        }
+        effects
+    }
+
+    fn dispatch(&mut self, to: ReplyTo, command: &Command, now: Now, effects: &mut Effects) {
+        match command {
+            Command::InitProducer { id: None, .. } => {
+                let id = self.state.allocate_producer_id();
+                effects.reply(to, Reply::Producer(Producer { id, epoch: 0 }));
+            }
+            Command::InitProducer { id: Some(id), timeout_ms, expected, .. } => {
+                let init = InitRequest { timeout_ms: *timeout_ms, expected: *expected };
+                self.init_producer(to, command, id, init, now, effects);
+            }
+            Command::Add { id, producer, addition, .. } => {
+                self.add_to_txn(to, command, TxnClaim { id, producer: *producer }, addition, now, effects);
+            }
+            Command::Verify { id, producer, part } => {
+                self.verify_partition(to, TxnClaim { id, producer: *producer }, *part, now, effects);
+            }
+            Command::Reconnected { id, producer, client } => {
+                self.record_reconnect(TxnClaim { id, producer: *producer }, client, now);
+            }
+            Command::StageOffsets(stage) => self.stage_offsets(to, command, stage, now, effects),
+            Command::EndTxn { id, producer, outcome, .. } => {
+                self.end_txn(to, command, TxnClaim { id, producer: *producer }, *outcome, now, effects)
+            }
+            Command::WriteMarkers { mark, parts } => {
+                parts.iter().for_each(|(part, to)| self.write_admin_marker(*part, *to, mark, now, effects));
+            }
+            Command::Join(id, join) => effects.reply_group(self.state.join(id, join, to, &self.settings.groups, now)),
+            Command::Sync(id, sync) => effects.reply_group(self.state.sync(id, sync, to, now)),
+            Command::Heartbeat(id, claim) => effects.reply_group(self.state.heartbeat(id, claim, to, now)),
+            Command::Leave(id, leaving) => effects.reply_group(self.state.leave(id, leaving, to, now)),
+            Command::CommitOffsets(CommitOffsets { group, claim, offsets, retention_ms }) => {
+                effects.reply_result(to, self.state.commit_offsets(group, claim, offsets, *retention_ms, now));
+            }
+            Command::FetchOffsets { group, parts, require_stable } => {
+                effects.reply(to, Reply::Offsets(self.fetch_offsets(group, parts.as_deref(), *require_stable)));
+            }
+            Command::DeleteGroups(ids) => self.delete_groups(to, ids, effects),
+            Command::DeleteOffsets(group, parts) => self.delete_offsets(to, group, parts, effects),
+            Command::ResetOffsets(id, resets) => effects.reply_result(to, self.state.reset_offsets(id, resets, now)),
+            Command::AbortTxn { id } => self.abort_on_request(to, command, id, EndCause::Admin, now, effects),
+            Command::Fault(fault) => self.inject_fault(to, command, fault, now, effects),
+            Command::Query(query) => effects.reply(to, self.query(query, now)),
+            Command::ChangeAccess(by, change) => self.change_access(to, by, change, effects),
+            Command::CreateTopics(specs) => self.create_topics(to, specs, effects),
+            Command::DeleteTopics(keys) => self.delete_topics(to, keys, effects),
+            Command::GrowTopics { specs, validate_only } => self.grow_topics(to, specs, *validate_only, effects),
+            Command::ChangeConfigs { resources, validate_only } => {
+                self.change_configs(to, resources, *validate_only, effects);
+            }
+        }
+    }
+
+    /// Handles a step that could not be stored. A client is told to retry, and internal work is tried again later.
     fn refuse(&mut self, step: &Step, now: Now) -> Effects {
         let mut effects = Effects::default();
         match step {
             Step::Request(to, Command::ChangeAccess(..)) => effects.reply_result(*to, Err(Refusal::KafkaStorageError)),
             Step::Request(to, _) => effects.held.push(Outgoing::Reply(*to, Reply::Refused(Refusal::NotCoordinator))),
             Step::Decide(id) => effects.at_once = self.on_decision_refused(id, now),
-            Step::RemoveCompleted(seq) => {
-                self.completed.insert(*seq);
+            Step::RemoveCompleted(decision_id) => {
+                self.completed.insert(*decision_id);
             }
             Step::GroupTimer(id) => {
                 self.state.postpone(Timer::Group(id.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));
@@ -451,22 +548,12 @@ impl Coordinator {
     fn apply(&mut self, effects: Effects, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
         turn.at_once.extend(effects.at_once);
         turn.held.extend(effects.held);
-        for then in effects.after_commit {
-            match then {
-                AfterCommit::Begun { id, number, producer } => {
-                    self.events.note(&Moment::Begun { number, id: &id, producer, found_since_wall_ms: None });
-                    self.events.history().inspect(|history| history.begun(number, id, producer, now.wall_ms));
+        for action in effects.after_commit {
+            match action {
+                AfterCommit::StartEnding { id, number, request } => {
+                    self.start_seal_round(&id, number, request, now, turn)
                 }
-                AfterCommit::Added { producer, addition, offsets } => {
-                    self.events.history().inspect(|history| history.added(producer.id, &addition, offsets));
-                }
-                AfterCommit::StartEnding { id, number, want } => self.start_seal_round(&id, number, want, now, turn),
-                AfterCommit::Decided { id, seq, outcome, cause, took_ms } => {
-                    self.events.emit(&Event::Decided { id: id.clone(), outcome, cause, open_ms: took_ms });
-                    self.begin_phases(&id, seq, outcome, cause, took_ms, now);
-                    self.on_decided(&id, seq, outcome, cause, now, turn);
-                    self.apply_marker_fault(&id, seq, outcome, now);
-                }
+                AfterCommit::Decided(id, decision) => self.on_decided(&id, decision, turn),
                 AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
                 AfterCommit::Void(id) => self.void_seal_round(&id, turn),
                 AfterCommit::Catalog(_) => {
@@ -474,15 +561,14 @@ impl Coordinator {
                     turn.held.extend(self.cancel_markers(&all.deleted));
                     turn.held.push(self.catalog_update(all));
                 }
-                AfterCommit::Reset(emptied) => self.on_reset(emptied, now, turn),
-                AfterCommit::Reply(to, answer) => turn.held.push(Outgoing::Reply(to, answer)),
+                AfterCommit::Reset(summary) => self.on_reset(summary, now, turn),
+                AfterCommit::Reply(to, reply) => turn.held.push(Outgoing::Reply(to, reply)),
+                AfterCommit::Fenced(fencing) => {
+                    let previous = self.events.previous_client(&fencing);
+                    self.events.emit(&Event::Fenced { fencing: &fencing, previous });
+                }
                 AfterCommit::Emit(event) => self.events.emit(&event),
             }
         }
     }
 }
-
-/// How long a group's timer that found no room waits for its next try, in milliseconds.
-const GROUP_RETRY_MS: i64 = 1_000;
-/// How long a paid debt waits for another commit to go with, in milliseconds.
-const REMOVE_DELAY_MS: i64 = 1_000;

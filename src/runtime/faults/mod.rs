@@ -1,10 +1,9 @@
-//! Faults on demand: what somebody asks the broker to get wrong, to see how an application bears it.
+//! Fault injection, for testing how an application handles failures.
 //!
-//! A fault changes what clients see and when, never what is stored or promised: a lost answer was true, markers that are held
-//! back are written, a request that is answered with an error is not carried out. Each fault ends by itself. A broker on which
-//! they are not switched on has no [`Faults`], and asks for none.
+//! A fault changes what clients see and when, but breaks no guarantee. A lost response was true, delayed markers are
+//! written eventually, and a request that gets an injected error is not executed. Every fault expires. Unless fault
+//! injection is enabled, the broker has no [`Faults`] and checks for none.
 
-mod ask;
 #[cfg(test)]
 mod tests;
 
@@ -14,47 +13,50 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 
 use crate::engine::catalog::TopicPlan;
-use crate::engine::{Now, TopicId, TransactionalId};
+use crate::engine::coordinator::reset::ResetSummary;
+use crate::engine::{Now, Refusal, TopicId, TransactionalId};
 use crate::metrics::{FaultKind, Metrics};
+use crate::runtime::broker::{Broker, new_topic_id, unexpected_reply};
+use crate::runtime::messages::{Command, Reply};
 
-/// Most faults that wait or last at one time.
+/// The limit on active faults.
 pub const MAX_FAULTS: usize = 100;
-/// Most requests that one fault meets.
+/// The limit on requests that one fault affects.
 pub const MAX_FAULT_COUNT: u32 = 10_000;
-/// Longest that a fault waits for what it is to meet, or lasts, in milliseconds.
+/// The limit on how long a fault lasts or waits to be triggered.
 pub const MAX_FAULT_MS: i64 = 600_000;
 
-/// A fault that the coordinator carries out by itself.
+/// A fault that the coordinator executes immediately.
 #[derive(Debug, Clone)]
 pub enum CoordinatorFault {
     /// The id's open transaction ends as if its timeout had passed.
     TimeOut(TransactionalId),
-    /// Markers of these decisions were held back; they are to be written now.
+    /// Writes the delayed markers of these decisions now.
     ReleaseMarkers(Vec<u64>),
-    /// Topics, groups, offsets and open transactions go, all at once, and these topics come in the same step.
+    /// Deletes all topics, groups, offsets and open transactions, and creates these topics in the same commit.
     Reset(Vec<(TopicId, String, TopicPlan)>),
 }
 
-/// A fault that waits for something to meet, or lasts for a time.
+/// A fault that waits for a matching request or lasts for some time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// The markers of the next commit are held back.
     HoldMarkers {
-        /// Of this id's next commit; of anybody's if `None`.
+        /// `None` matches any transactional id.
         id: Option<TransactionalId>,
-        /// For so long after the decision, in milliseconds.
+        /// The delay, counted from the decision.
         hold_ms: i64,
     },
-    /// Requests are carried out, and their connection is closed instead of an answer.
+    /// The request is executed, and then its connection is closed without a response.
     LoseAnswer(RequestPattern),
-    /// Requests are answered with this error code, and not carried out.
+    /// The request gets this error code and is not executed.
     Error(RequestPattern, i16),
     /// Records and new topics are refused as on a full disk.
     DiskFull,
 }
 
 impl Fault {
-    /// Its name, by which it is asked for.
+    /// Returns the name that operators use for the fault.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -65,7 +67,7 @@ impl Fault {
         }
     }
 
-    /// Its kind, by which it is counted.
+    /// Returns the metric label.
     #[must_use]
     pub fn kind(&self) -> FaultKind {
         match self {
@@ -77,41 +79,35 @@ impl Fault {
     }
 }
 
-/// Which requests a fault meets.
+/// The requests that a fault applies to. A field that is `None` matches any request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestPattern {
-    /// Of this API, by its key.
+    /// The Kafka API key.
     pub api: i16,
-    /// That name this transactional id; any if `None`.
     pub transactional_id: Option<String>,
-    /// Of clients that call themselves so; of any if `None`.
     pub client_id: Option<String>,
 }
 
 impl RequestPattern {
-    /// Whether this request is one of them; each wish that is left open is met.
     fn matches(&self, request: &Self) -> bool {
-        let fits = |wish: &Option<String>, is: &Option<String>| wish.is_none() || wish == is;
+        let fits = |spec: &Option<String>, is: &Option<String>| spec.is_none() || spec == is;
         self.api == request.api
             && fits(&self.transactional_id, &request.transactional_id)
             && fits(&self.client_id, &request.client_id)
     }
 }
 
-/// A fault that waits or lasts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ActiveFault {
-    /// By which it is lifted.
+    /// Identifies the fault for removal.
     pub number: u64,
-    /// What it is.
     pub fault: Fault,
-    /// How often it is still to strike.
+    /// How many more times the fault can trigger.
     pub left: u32,
-    /// When it ends in any case, on the monotonic clock.
+    /// When the fault expires, even if it never triggered.
     pub until_mono_ms: i64,
-    /// Who asked for it.
     pub operator: String,
-    /// The decision whose markers it holds back.
+    /// The id of the decision whose markers the fault is holding back.
     pub held: Option<u64>,
 }
 
@@ -121,23 +117,21 @@ impl ActiveFault {
     }
 }
 
-/// A fault as somebody asks for it.
+/// An operator's request for a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FaultSpec {
-    /// What it is.
     pub fault: Fault,
-    /// How often it strikes, up to [`MAX_FAULT_COUNT`].
+    /// How many times the fault triggers, up to [`MAX_FAULT_COUNT`].
     pub count: u32,
-    /// How long it lasts, or waits, up to [`MAX_FAULT_MS`].
+    /// How long the fault lasts or waits, up to [`MAX_FAULT_MS`].
     pub duration_ms: i64,
-    /// Who asks.
     pub operator: String,
 }
 
-/// The faults that wait or last. Shared by all who may meet one.
+/// The active faults, shared by the request handlers and the coordinator.
 pub struct Faults {
     metrics: Arc<Metrics>,
-    /// How many there are: where there is none, nobody waits for the lock.
+    /// The length of the list, so that callers can skip the lock while it is empty.
     count: AtomicUsize,
     state: Mutex<FaultList>,
 }
@@ -149,22 +143,21 @@ struct FaultList {
 }
 
 impl Faults {
-    /// None yet.
     #[must_use]
     pub fn new(metrics: Arc<Metrics>) -> Self {
         Self { metrics, count: AtomicUsize::new(0), state: Mutex::default() }
     }
 
-    /// Adds a fault; `None` when there are [`MAX_FAULTS`] already.
+    /// Adds a fault. Returns `None` if there are already [`MAX_FAULTS`].
     #[must_use]
-    pub fn add(&self, wish: FaultSpec, now: Now) -> Option<ActiveFault> {
-        let FaultSpec { fault, count, duration_ms: lasts_ms, operator } = wish;
+    pub fn add(&self, spec: FaultSpec, now: Now) -> Option<ActiveFault> {
+        let FaultSpec { fault, count, duration_ms, operator } = spec;
         self.change(now, |state| {
             if state.active.len() >= MAX_FAULTS {
                 return None;
             }
             state.last = state.last.saturating_add(1);
-            let until_mono_ms = now.mono_ms.saturating_add(lasts_ms.min(MAX_FAULT_MS));
+            let until_mono_ms = now.mono_ms.saturating_add(duration_ms.min(MAX_FAULT_MS));
             let left = count.min(MAX_FAULT_COUNT);
             let added = ActiveFault { number: state.last, fault, left, until_mono_ms, operator, held: None };
             if added.fault == Fault::DiskFull {
@@ -175,13 +168,13 @@ impl Faults {
         })
     }
 
-    /// Those that wait or last, in the order in which they came.
+    /// Returns the active faults, oldest first.
     #[must_use]
     pub fn active(&self, now: Now) -> Vec<ActiveFault> {
         self.change(now, |state| state.active.clone())
     }
 
-    /// Takes away the fault of this number, or all. Markers that one of them holds are the caller's to release.
+    /// Removes one fault, or all for `None`. The caller must release the markers that they hold.
     #[must_use]
     pub fn remove(&self, number: Option<u64>, now: Now) -> Vec<ActiveFault> {
         self.change(now, |state| {
@@ -189,7 +182,7 @@ impl Faults {
         })
     }
 
-    /// Whether a fault may meet requests of this API.
+    /// Whether any fault may apply to requests of this API.
     #[must_use]
     pub fn affects(&self, api: i16) -> bool {
         self.is_any()
@@ -199,7 +192,7 @@ impl Faults {
             })
     }
 
-    /// The error code that this request is to be answered with. It counts once [`Faults::trigger`] has been told.
+    /// Returns the number and error code of a matching fault. The caller must then call [`Faults::trigger`].
     #[must_use]
     pub fn error_for(&self, request: &RequestPattern, now: Now) -> Option<(u64, i16)> {
         self.find(now, |fault| match fault {
@@ -208,7 +201,7 @@ impl Faults {
         })
     }
 
-    /// Whether the answer to this request, which was carried out, is to be lost. It counts as lost then.
+    /// Whether the response to this executed request must be dropped. If so, the fault counts as triggered.
     #[must_use]
     pub fn loses_response(&self, request: &RequestPattern, now: Now) -> bool {
         let found = self.find(now, |fault| match fault {
@@ -218,7 +211,7 @@ impl Faults {
         found.is_some_and(|(number, ())| self.trigger(number, now))
     }
 
-    /// The fault strikes once more; false if another request came first and it is over.
+    /// Triggers the fault once. Returns false if it has expired or another request has used it up.
     #[must_use]
     pub fn trigger(&self, number: u64, now: Now) -> bool {
         self.change(now, |state| {
@@ -229,49 +222,48 @@ impl Faults {
         })
     }
 
-    /// Until when the markers of this commit are to be held back, on the monotonic clock.
+    /// If a fault matches this commit, returns the monotonic time until which its markers are held back.
     #[must_use]
-    pub fn hold_markers(&self, id: &TransactionalId, debt: u64, now: Now) -> Option<i64> {
+    pub fn hold_markers(&self, id: &TransactionalId, decision_id: u64, now: Now) -> Option<i64> {
         if !self.is_any() {
             return None;
         }
         self.change(now, |state| {
             let (active, hold_ms) = state.active.iter_mut().find_map(|active| match &active.fault {
                 Fault::HoldMarkers { id: of, hold_ms } => {
-                    let meets = active.left > 0 && of.as_ref().is_none_or(|of| of == id);
+                    let matches = active.left > 0 && of.as_ref().is_none_or(|of| of == id);
                     let hold_ms = *hold_ms;
-                    meets.then_some((active, hold_ms))
+                    matches.then_some((active, hold_ms))
                 }
                 Fault::Error(..) | Fault::LoseAnswer(_) | Fault::DiskFull => None,
             })?;
             let until_mono_ms = now.mono_ms.saturating_add(hold_ms);
-            (active.left, active.held, active.until_mono_ms) = (0, Some(debt), until_mono_ms);
+            (active.left, active.held, active.until_mono_ms) = (0, Some(decision_id), until_mono_ms);
             self.report(active);
             Some(until_mono_ms)
         })
     }
 
-    /// Whether a full disk is pretended.
     #[must_use]
     pub fn is_disk_full(&self, now: Now) -> bool {
-        let pretends = |fault: &Fault| (*fault == Fault::DiskFull).then_some(());
-        self.find(now, pretends).is_some()
+        let is_disk_full = |fault: &Fault| (*fault == Fault::DiskFull).then_some(());
+        self.find(now, is_disk_full).is_some()
     }
 
     fn is_any(&self) -> bool {
         self.count.load(Ordering::Relaxed) > 0
     }
 
-    fn find<T>(&self, now: Now, wanted: impl Fn(&Fault) -> Option<T>) -> Option<(u64, T)> {
+    fn find<T>(&self, now: Now, filter: impl Fn(&Fault) -> Option<T>) -> Option<(u64, T)> {
         if !self.is_any() {
             return None;
         }
         let state = self.state.lock();
-        let lasting = state.active.iter().filter(|active| !active.is_expired(now));
-        lasting.filter_map(|active| Some((active.number, wanted(&active.fault)?))).next()
+        let unexpired = state.active.iter().filter(|active| !active.is_expired(now));
+        unexpired.filter_map(|active| Some((active.number, filter(&active.fault)?))).next()
     }
 
-    /// Changes the list. What is over is taken out before and after.
+    /// Changes the list, and removes expired faults before and after the change.
     fn change<T>(&self, now: Now, change: impl FnOnce(&mut FaultList) -> T) -> T {
         let mut state = self.state.lock();
         state.active.retain(|active| !active.is_expired(now));
@@ -285,6 +277,45 @@ impl Faults {
         self.metrics.fault(active.fault.kind());
         let ActiveFault { number, left, operator, .. } = active;
         let fault = active.fault.name();
-        tracing::warn!(target: "oncelog::audit", number, fault, left, ?operator, "a fault that was asked for takes effect");
+        tracing::warn!(target: "oncelog::audit", number, fault, left, ?operator, "injected fault triggered");
+    }
+}
+
+impl Broker {
+    /// Returns `None` unless fault injection is enabled.
+    #[must_use]
+    pub fn faults(&self) -> Option<&Arc<Faults>> {
+        self.faults.as_ref()
+    }
+
+    #[must_use]
+    pub fn simulates_full_disk(&self) -> bool {
+        self.faults.as_ref().is_some_and(|faults| faults.is_disk_full(self.clock().now()))
+    }
+
+    /// Aborts an open transaction as its timeout would. Waits and fails like [`Broker::abort_txn`].
+    pub async fn time_out_txn(&self, id: TransactionalId) -> Result<(), Refusal> {
+        self.request(Command::Fault(CoordinatorFault::TimeOut(id))).await.map(drop)
+    }
+
+    /// Removes one fault, or all for `None`, and releases the markers that they held back.
+    pub async fn remove_faults(&self, number: Option<u64>) -> Result<Vec<ActiveFault>, Refusal> {
+        let Some(faults) = &self.faults else { return Ok(Vec::new()) };
+        let removed = faults.remove(number, self.clock().now());
+        let held: Vec<u64> = removed.iter().filter_map(|active| active.held).collect();
+        if !held.is_empty() {
+            self.request(Command::Fault(CoordinatorFault::ReleaseMarkers(held))).await?;
+        }
+        Ok(removed)
+    }
+
+    /// Deletes all topics, groups, offsets, open transactions and faults, and creates the `declared` topics in the same
+    /// commit. The commit is on disk when this returns. Log files are removed later.
+    pub async fn reset(&self, declared: Vec<(String, TopicPlan)>) -> Result<ResetSummary, Refusal> {
+        self.remove_faults(None).await?;
+        let with_ids = declared.into_iter().map(|(name, planned)| (new_topic_id(), name, planned)).collect();
+        let reset = Command::Fault(CoordinatorFault::Reset(with_ids));
+        let Reply::Reset(summary) = self.request(reset).await? else { return Err(unexpected_reply()) };
+        Ok(*summary)
     }
 }

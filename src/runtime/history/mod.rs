@@ -1,6 +1,7 @@
-//! The newest transactions and fencings, for the console. They are kept in bounded memory only, and nothing is decided by
-//! them. Owners call in the middle of their turns, so they only append a report to a queue. Reports are applied hundreds
-//! at a time, which keeps the maps in one core's cache, or when somebody looks.
+//! Keeps recent transactions and fencings for the console, in bounded memory. No decision depends on them.
+//!
+//! Owners emit events in the middle of their turns, so recording one only appends a report to a queue. Reports are
+//! applied when the console reads, or hundreds at a time, which keeps the maps in one core's cache.
 
 mod timeline;
 mod timelines;
@@ -15,25 +16,25 @@ pub use timeline::{InGroup, InPartition, TimedEnd, Timeline};
 use crate::clock::Clock;
 use crate::engine::batch::Header;
 use crate::engine::coordinator::clients::TxnClient;
+use crate::engine::txn::end::EndCause;
 use crate::engine::txn::{Addition, Ongoing};
-use crate::engine::{PartitionId, Producer, TransactionalId};
-use crate::metrics::FencingReason;
+use crate::engine::{Outcome, PartitionId, Producer, TransactionalId};
+use crate::metrics::{FencingReason, PreviousClient};
+use crate::runtime::events::{Decision, Event};
 use crate::runtime::fencing::Fencing;
-use crate::runtime::tracks::Moment;
 use timelines::{Report, Timelines};
 
-const TRANSACTIONS: usize = 10_000;
+const MAX_TRANSACTIONS: usize = 10_000;
 const MAX_QUEUED: usize = 1_024;
 /// A report with a longer name is applied at once, so that the queue holds little memory.
 const LONG_NAME_BYTES: usize = 256;
-const FENCINGS: usize = 1_000;
-/// Bytes of transactional ids in all fencings together.
+const MAX_FENCINGS: usize = 1_000;
+/// The limit on the total length of the transactional ids in all stored fencings.
 const FENCED_ID_BYTES: usize = 256 << 10;
 
-/// What the broker remembers for the console.
 pub struct History {
     clock: Clock,
-    most_bytes: usize,
+    max_bytes: usize,
     queue: Mutex<Vec<(i64, Report)>>,
     timelines: Mutex<Timelines>,
     fencings: Mutex<VecDeque<PastFencing>>,
@@ -42,48 +43,45 @@ pub struct History {
 /// A producer that lost its transactional id.
 #[derive(Debug, Clone)]
 pub struct PastFencing {
-    /// When it happened.
     pub wall_ms: i64,
-    /// The id that it lost.
     pub id: TransactionalId,
-    /// Why it was fenced.
     pub reason: FencingReason,
     /// The fenced producer.
     pub old: Producer,
     /// The producer id and epoch that replaced it.
     pub new: Producer,
-    /// The client that has the id since then.
+    /// The client that took over the id.
     pub client: Option<Arc<TxnClient>>,
-    /// The operator who asked for it.
+    /// The operator who requested the fencing.
     pub operator: Option<String>,
 }
 
 impl History {
-    /// An empty history whose transactions take at most `most_bytes`.
+    /// Creates an empty history whose transactions use at most `max_bytes`.
     #[must_use]
-    pub fn new(clock: Clock, most_bytes: usize) -> Self {
-        Self { clock, most_bytes, queue: Mutex::default(), timelines: Mutex::default(), fencings: Mutex::default() }
+    pub fn new(clock: Clock, max_bytes: usize) -> Self {
+        Self { clock, max_bytes, queue: Mutex::default(), timelines: Mutex::default(), fencings: Mutex::default() }
     }
 
-    /// Copies of the newest `most` transactions that are `wanted`, the newest first.
-    pub fn timelines(&self, most: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
+    /// Returns copies of up to `limit` transactions that pass `filter`, newest first.
+    pub fn timelines(&self, limit: usize, filter: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
         let all = self.current();
         let newest = all.finished.iter().chain(all.running.values()).rev().map(Box::as_ref);
-        newest.filter(|own| wanted(own)).take(most).cloned().collect()
+        newest.filter(|entry| filter(entry)).take(limit).cloned().collect()
     }
 
-    /// Up to when transactions have been forgotten, if any have.
+    /// Returns when the newest evicted transaction began.
     pub fn forgotten_wall_ms(&self) -> Option<i64> {
         self.current().forgotten_wall_ms
     }
 
-    /// The fencings of one id or of all, the newest first.
+    /// Returns the fencings of one id or of all ids, newest first.
     pub fn fencings(&self, id: Option<&str>) -> Vec<PastFencing> {
-        self.fencings.lock().iter().filter(|own| id.is_none_or(|id| own.id.as_str() == id)).cloned().collect()
+        self.fencings.lock().iter().filter(|entry| id.is_none_or(|id| entry.id.as_str() == id)).cloned().collect()
     }
 
-    /// Remembers a fencing. One that is known is replaced: a zombie that keeps trying does not push the others out, and an
-    /// operator's name is added to what the coordinator reported.
+    /// Stores a fencing and replaces an equal one. That way a retrying zombie does not evict the others, and an
+    /// operator's name can be added to the coordinator's report.
     pub fn add_fencing(&self, fencing: PastFencing) {
         let mut all = self.fencings.lock();
         all.retain(|known| (known.old, known.new, known.reason) != (fencing.old, fencing.new, fencing.reason));
@@ -93,28 +91,57 @@ impl History {
             bytes += known.id.as_str().len();
             bytes > FENCED_ID_BYTES
         });
-        all.truncate(too_long.unwrap_or(FENCINGS));
+        all.truncate(too_long.unwrap_or(MAX_FENCINGS));
     }
 
-    pub(super) fn fenced(&self, fencing: &Fencing) {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "each reader of the stream picks the events that it needs")]
+    pub(super) fn record(&self, event: &Event<'_>) {
+        match *event {
+            Event::Begun { number, ref id, producer, now } => {
+                self.report(Report::Begun { number, id: id.clone(), producer, wall_ms: now.wall_ms })
+            }
+            Event::FoundOpen { id, producer, ongoing } => self.found_open(id, producer, ongoing),
+            Event::Added { producer, ref addition, offsets } => self.added(producer.id, addition, offsets),
+            Event::BatchesAppended { part, batches } => self.wrote(part, batches),
+            Event::EndRequested { number, outcome, cause } => {
+                self.report(Report::EndRequested { number, outcome, cause })
+            }
+            Event::Sealed { number, part } => self.report(Report::Sealed { number, part }),
+            Event::Decided { decision: Decision { number, decision_id, outcome, cause, partitions, .. }, .. } => {
+                self.report(Report::Decided { number, decision_id, outcome, cause, partitions });
+            }
+            Event::Discarded { number } => {
+                let (outcome, cause) = (Outcome::Abort, EndCause::Admin);
+                self.report(Report::Decided { number, decision_id: None, outcome, cause, partitions: 0 });
+            }
+            Event::MarkerReported { decision_id, part, result, .. } => {
+                self.report(Report::MarkerReported { decision_id, part, result })
+            }
+            Event::Finished { decision_id, .. } => self.report(Report::Finished { decision_id }),
+            Event::Fenced { fencing, previous }
+                if !fencing.is_idle_takeover() || previous == Some(PreviousClient::Connected) =>
+            {
+                self.fenced(fencing)
+            }
+            _ => {}
+        }
+    }
+
+    fn fenced(&self, fencing: &Fencing) {
         let Fencing { old, new, reason, now, .. } = *fencing;
         let (id, client) = (fencing.id.clone(), fencing.new_client.clone());
         self.add_fencing(PastFencing { wall_ms: now.wall_ms, id, reason, old, new, client, operator: None });
     }
 
-    pub(super) fn begun(&self, number: u64, id: TransactionalId, producer: Producer, wall_ms: i64) {
-        self.report(Report::Begun { number, id, producer, wall_ms });
-    }
-
-    /// Of a transaction that was open at the start only the beginning and the partitions are known.
-    pub(super) fn found_open(&self, id: &TransactionalId, producer: Producer, open: &Ongoing) {
+    /// Records a transaction that was open at startup. Only its start time and partitions are known.
+    fn found_open(&self, id: &TransactionalId, producer: Producer, open: &Ongoing) {
         let began_us = self.now_us().saturating_sub(open.age_ms(self.clock.now()).saturating_mul(1_000));
         let mut timeline = Timeline::new(id.clone(), producer, open.started_wall_ms, began_us);
         open.parts.iter().for_each(|part| timeline.add_part(*part, 0));
-        self.current().insert(open.number, Timeline { records: None, ..timeline }, self.most_bytes);
+        self.current().insert(open.number, Timeline { records: None, ..timeline }, self.max_bytes);
     }
 
-    pub(super) fn added(&self, producer_id: i64, addition: &Addition, offsets: usize) {
+    fn added(&self, producer_id: i64, addition: &Addition, offsets: usize) {
         match addition {
             Addition::Parts(parts) => {
                 parts.iter().for_each(|&part| self.report(Report::Partition { producer_id, part }))
@@ -125,8 +152,7 @@ impl History {
         }
     }
 
-    /// These batches are in the partition's file, at the offsets that their headers name.
-    pub(super) fn wrote(&self, part: PartitionId, batches: &[Header]) {
+    fn wrote(&self, part: PartitionId, batches: &[Header]) {
         for batch in batches.iter().filter(|batch| batch.is_transactional()) {
             self.report(Report::Wrote {
                 producer_id: batch.producer_id,
@@ -136,31 +162,13 @@ impl History {
         }
     }
 
-    /// Takes the moments of a transaction's end.
-    pub(super) fn note(&self, moment: &Moment<'_>) {
-        self.report(match *moment {
-            Moment::EndRequested { number, outcome, cause } => Report::EndRequested { number, outcome, cause },
-            Moment::Sealed { number, part } => Report::Sealed { number, part },
-            Moment::Decided { number, debt: seq, outcome, cause, partitions, .. } => {
-                Report::Decided { number, seq, outcome, cause, partitions }
-            }
-            Moment::MarkerReported { debt: seq, part, result } => Report::MarkerReported { seq, part, result },
-            Moment::Finished { debt: seq } => Report::Finished { seq },
-            Moment::Begun { .. }
-            | Moment::MarkerRequested { .. }
-            | Moment::Undone { .. }
-            | Moment::MarkerAppended { .. }
-            | Moment::Fenced { .. } => return,
-        });
-    }
-
     fn report(&self, report: Report) {
         let limit = if matches!(&report, Report::Begun { id, .. } if id.as_str().len() > LONG_NAME_BYTES)
             || matches!(&report, Report::Group { group, .. } if group.as_str().len() > LONG_NAME_BYTES)
         {
             0
         } else if matches!(report, Report::Wrote { .. }) {
-            // Partitions have many threads and the coordinator has one, so they do the work if they can.
+            // Partitions have many threads and the coordinator has one, so partitions drain the queue first.
             MAX_QUEUED / 2
         } else {
             MAX_QUEUED
@@ -173,11 +181,11 @@ impl History {
         }
     }
 
-    /// The timelines with all reports so far. Their lock is taken first, so that reports are applied in order.
+    /// Applies all queued reports and returns the timelines. Their lock is taken first to keep the reports in order.
     fn current(&self) -> MutexGuard<'_, Timelines> {
         let (mut all, empty) = (self.timelines.lock(), Vec::with_capacity(MAX_QUEUED));
         let queued = std::mem::replace(&mut *self.queue.lock(), empty);
-        queued.into_iter().for_each(|(at_us, report)| all.apply(report, at_us, self.most_bytes));
+        queued.into_iter().for_each(|(at_us, report)| all.apply(report, at_us, self.max_bytes));
         all
     }
 

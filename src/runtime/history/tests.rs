@@ -1,17 +1,19 @@
 use super::*;
-use crate::engine::Outcome;
-use crate::engine::txn::end::EndCause;
+use crate::engine::Now;
 
 fn begin(history: &History, number: u64, id: &str) {
     let producer = Producer { id: number.cast_signed(), epoch: 0 };
-    history.begun(number, id.into(), producer, 0);
-    history.added(producer.id, &Addition::Parts([PartitionId(1), PartitionId(2)].into()), 0);
+    history.record(&Event::Begun { number, id: id.into(), producer, now: Now::default() });
+    let addition = Addition::Parts([PartitionId(1), PartitionId(2)].into());
+    history.record(&Event::Added { producer, addition, offsets: 0 });
 }
 
 fn commit(history: &History, number: u64) {
     let (outcome, cause) = (Outcome::Commit, EndCause::Client);
-    history.note(&Moment::Decided { number, debt: Some(number), outcome, cause, places: &[], partitions: 2 });
-    history.note(&Moment::Finished { debt: number });
+    let (decision_id, now) = (Some(number), Now::default());
+    let decision = Decision { number, decision_id, outcome, cause, partitions: 2, open_ms: 0, sealing_ms: 0, now };
+    history.record(&Event::Decided { id: &"unused".into(), decision, named: &[] });
+    history.record(&Event::Finished { decision_id: number, all_synced: true, now });
 }
 
 #[test]
@@ -22,9 +24,9 @@ fn an_open_transaction_outlives_any_number_of_later_ones() {
         begin(&history, number, "busy");
         commit(&history, number);
     }
-    assert_eq!(history.timelines(9, |own| own.id.as_str() == "hangs").len(), 1);
+    assert_eq!(history.timelines(9, |txn| txn.id.as_str() == "hangs").len(), 1);
     let all = history.current();
-    assert!((TRANSACTIONS..=TRANSACTIONS + 1).contains(&all.finished.len()));
+    assert!((MAX_TRANSACTIONS..=MAX_TRANSACTIONS + 1).contains(&all.finished.len()));
     assert_eq!((all.running.len(), all.by_producer.len(), all.by_decision.len()), (1, 1, 0));
 }
 
@@ -40,7 +42,7 @@ fn long_ids_stay_within_the_memory_whether_their_transactions_end_or_not() {
             }
         }
         let all = history.current();
-        let bytes: usize = all.finished.iter().chain(all.running.values()).map(|own| own.bytes()).sum();
+        let bytes: usize = all.finished.iter().chain(all.running.values()).map(|txn| txn.bytes()).sum();
         assert!(bytes.abs_diff(1 << 20) < 32_000, "{bytes}");
         assert_eq!(all.bytes, bytes);
     }
@@ -48,7 +50,7 @@ fn long_ids_stay_within_the_memory_whether_their_transactions_end_or_not() {
 
 #[test]
 fn fencings_are_bounded_and_a_repeated_one_is_kept_once() {
-    for (id_bytes, producers, kept) in [(5, 2_000, FENCINGS), (32 << 10, 2_000, 8), (5, 3, 3)] {
+    for (id_bytes, producers, kept) in [(5, 2_000, MAX_FENCINGS), (32 << 10, 2_000, 8), (5, 3, 3)] {
         let history = History::new(Clock::manual(0), 0);
         let id = TransactionalId::from("x".repeat(id_bytes));
         for wall_ms in 0..2_000 {

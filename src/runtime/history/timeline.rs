@@ -1,4 +1,4 @@
-//! What is remembered of one transaction. Times are microseconds since it began.
+//! The history of one transaction. Times are in microseconds since it began.
 
 use std::ops::Range;
 
@@ -6,32 +6,29 @@ use crate::engine::txn::end::EndCause;
 use crate::engine::{GroupId, Offset, Outcome, PartitionId, Producer, TransactionalId};
 use crate::runtime::messages::MarkerStatus;
 
-/// Partitions, and groups, of one transaction that are remembered one by one. Further ones are only counted.
+/// How many partitions, and how many groups, of one transaction are recorded individually.
 const MAX_DETAILED: usize = 64;
 
 /// One transaction from its beginning to its last marker.
 #[derive(Debug, Clone)]
 pub struct Timeline {
-    /// Its transactional id.
     pub id: TransactionalId,
-    /// The producer that began it.
     pub producer: Producer,
-    /// When it began, as the coordinator has stored it.
+    /// The start time that the coordinator has stored.
     pub began_wall_ms: i64,
     pub(super) began_mono_us: i64,
-    /// Its records in all partitions; `None` if it began before the broker started.
+    /// The record count over all partitions, or `None` if the transaction began before startup.
     pub records: Option<i64>,
-    /// The first of its partitions.
+    /// The first [`MAX_DETAILED`] partitions.
     pub parts: Vec<InPartition>,
-    /// The first of the groups whose offsets it carries.
+    /// The first [`MAX_DETAILED`] groups.
     pub groups: Vec<InGroup>,
-    /// The last request to end it.
+    /// The last request to end the transaction.
     pub requested: Option<TimedEnd>,
     /// When the last partition was sealed.
     pub sealed_us: Option<i64>,
-    /// The decision.
     pub decided: Option<TimedEnd>,
-    /// How many partitions it had at the decision.
+    /// The total number of partitions at the decision.
     pub partitions: usize,
     /// When the first marker was on disk, and the decision with it.
     pub flushed_us: Option<i64>,
@@ -42,41 +39,33 @@ pub struct Timeline {
 /// A request to end a transaction, or the decision.
 #[derive(Debug, Clone, Copy)]
 pub struct TimedEnd {
-    /// When it came.
     pub at_us: i64,
-    /// Commit or abort.
     pub outcome: Outcome,
-    /// Who wanted it.
     pub cause: EndCause,
 }
 
-/// A transaction in one partition.
+/// A transaction's activity in one partition.
 #[derive(Debug, Clone)]
 pub struct InPartition {
-    /// The partition.
     pub part: PartitionId,
-    /// When it was added.
     pub added_us: i64,
-    /// How many records were written.
     pub records: i64,
-    /// From the first record to just after the last one; empty before the first.
+    /// The range from the first record through the last. It is empty until a record is written.
     pub offsets: Range<Offset>,
     /// When the last record was written.
     pub wrote_us: i64,
-    /// When it was sealed.
     pub sealed_us: Option<i64>,
-    /// The last news of its marker, and when that came.
+    /// The time and status of the latest marker report.
     pub marker: Option<(i64, MarkerStatus)>,
 }
 
-/// A transaction's offsets of one group.
+/// A transaction's offsets for one group.
 #[derive(Debug, Clone)]
 pub struct InGroup {
-    /// The group.
     pub group: GroupId,
-    /// When it was added, or last got offsets.
+    /// When the group was added, or last received offsets.
     pub at_us: i64,
-    /// The most offsets that one request brought.
+    /// The largest number of offsets in one request.
     pub offsets: usize,
 }
 
@@ -99,15 +88,15 @@ impl Timeline {
         }
     }
 
-    /// The memory that it takes, names included: clients choose how long they are.
+    /// Returns the memory used, including names, because clients choose their length.
     pub(super) fn bytes(&self) -> usize {
-        let names: usize = self.groups.iter().map(|own| own.group.as_str().len()).sum();
+        let names: usize = self.groups.iter().map(|entry| entry.group.as_str().len()).sum();
         let lists = self.parts.capacity() * size_of::<InPartition>() + self.groups.capacity() * size_of::<InGroup>();
         size_of::<Self>() + self.id.as_str().len() + names + lists
     }
 
     pub(super) fn part(&mut self, part: PartitionId) -> Option<&mut InPartition> {
-        self.parts.iter_mut().find(|own| own.part == part)
+        self.parts.iter_mut().find(|entry| entry.part == part)
     }
 
     pub(super) fn add_part(&mut self, part: PartitionId, added_us: i64) {
@@ -126,7 +115,7 @@ impl Timeline {
     }
 
     pub(super) fn add_group(&mut self, group: &GroupId, offsets: usize, at_us: i64) {
-        if let Some(known) = self.groups.iter_mut().find(|own| own.group == *group) {
+        if let Some(known) = self.groups.iter_mut().find(|entry| entry.group == *group) {
             (known.at_us, known.offsets) = (at_us, known.offsets.max(offsets));
         } else if self.groups.len() < MAX_DETAILED {
             self.groups.reserve_exact(1);
@@ -137,9 +126,9 @@ impl Timeline {
     pub(super) fn add_records(&mut self, part: PartitionId, offsets: Range<Offset>, at_us: i64) {
         let count = offsets.end.saturating_sub(offsets.start);
         self.records = self.records.map(|records| records.saturating_add(count));
-        if let Some(own) = self.part(part) {
-            own.offsets = if own.records == 0 { offsets } else { own.offsets.start..offsets.end };
-            (own.records, own.wrote_us) = (own.records.saturating_add(count), at_us);
+        if let Some(entry) = self.part(part) {
+            entry.offsets = if entry.records == 0 { offsets } else { entry.offsets.start..offsets.end };
+            (entry.records, entry.wrote_us) = (entry.records.saturating_add(count), at_us);
         }
     }
 }

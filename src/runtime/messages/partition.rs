@@ -1,4 +1,4 @@
-//! What a partition's owner is sent.
+//! The messages that a partition's owner receives.
 
 use bytes::Bytes;
 
@@ -8,81 +8,66 @@ use crate::engine::log::{Retention, SegmentSettings};
 use crate::engine::partition::{AdminMarker, Grant, MarkerRequest};
 use crate::engine::{Offset, ReplyTo, TransactionalId};
 
-/// To a partition's owner.
 #[derive(Debug)]
 pub enum PartitionMessage {
-    /// Store one batch.
     Append(Box<Append>),
-    /// A batch was refused on its way here, and its producer may send it again.
+    /// A batch was refused before it reached the partition, and its producer may send it again.
     Missed(Box<Header>),
-    /// A transaction may write here.
+    /// Allows a transaction to write to the partition.
     Grant(Grant),
-    /// Close a transaction's permission, at this place of the mailbox.
+    /// Closes the grant of transaction `number`. Batches that are behind this message in the mailbox are refused.
     Seal {
-        /// Its id.
         id: TransactionalId,
-        /// Its producer id.
         producer_id: i64,
-        /// Its number.
         number: u64,
-        /// Which gather asks.
         round: u64,
     },
-    /// No decision came of the seal: the permission is open again.
+    /// Reopens the grant, because the decision could not be stored.
     Unseal {
-        /// Its producer id.
         producer_id: i64,
-        /// Its number.
         number: u64,
     },
-    /// Write these markers; all of one commit travel in one message.
+    /// Writes markers, each given with its decision id.
     WriteMarkers(Vec<(u64, MarkerRequest)>),
-    /// Write a marker that a tool asks for; the coordinator has nothing against it.
+    /// Writes a marker for a WriteTxnMarkers request that the coordinator has validated.
     AdminMarker {
-        /// The marker.
         mark: AdminMarker,
-        /// Who waits.
         to: ReplyTo,
     },
     /// DescribeProducers.
     Describe(ReplyTo),
-    /// The topic wants its logs kept otherwise, from the next append on.
+    /// Applies new topic settings from the next append on.
     Configure(PartitionConfig),
-    /// Let go what has expired, by what the topic wants when this is read: the sweep may have looked before a change.
+    /// Deletes expired segments. The owner uses its current settings, which may have changed since the retention check.
     ApplyRetention,
-    /// DeleteRecords: everything below this offset goes; -1 for all that readers may have.
+    /// Deletes all records below `offset`. An offset of -1 means the high watermark.
     DeleteRecords {
-        /// The first offset that stays.
         offset: Offset,
-        /// Who waits.
         to: ReplyTo,
     },
-    /// The log is on disk up to a snapshot's place: the snapshot is to be written, then the log start moved.
+    /// The log is on disk up to the snapshot's offset. The owner writes the snapshot and then moves the log start.
     Trim(Box<Trim>),
-    /// A new log start is on disk: what lies below it goes.
+    /// The new log start is on disk, so the data below it can be deleted.
     LogStartStored {
-        /// The log start.
         log_start: Offset,
-        /// Who waits.
         to: Option<ReplyTo>,
     },
-    /// A new log start found no room: everything stays as it is.
+    /// The new log start could not be stored because the disk is full. Nothing is deleted.
     LogStartRefused {
-        /// Who waits.
         to: Option<ReplyTo>,
     },
-    /// Remove more files of segments that have left the log.
+    /// Removes more files of segments that are no longer part of the log.
     Unlink,
-    /// Make the partition ready to be read.
+    /// Opens the partition so that it can be read.
     Load,
-    /// Its topic is deleted.
+    /// The topic was deleted.
     Drop,
-    /// Write what a clean stop writes.
+    /// Prepares the files for a clean shutdown.
     Close,
 }
 
 impl PartitionMessage {
-    /// The bytes that it appends, if it asks nothing else of the disk.
+    /// Returns how many bytes the message appends, or `None` if it may need other disk work.
     #[must_use]
     pub fn light_bytes(&self) -> Option<usize> {
         match self {
@@ -105,44 +90,37 @@ impl PartitionMessage {
     }
 }
 
-/// How a topic wants its partitions' logs kept.
+/// The topic settings that a partition's owner needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionConfig {
-    /// Segment and index settings in effect.
     pub log: SegmentSettings,
-    /// Whose timestamps the topic keeps.
     pub timestamp_type: TimestampType,
-    /// What goes by age or size, if anything does.
+    /// `None` if no segments are deleted by age or size.
     pub retention: Option<Retention>,
 }
 
-/// A log start on its way up over whole segments. What is known of producers must outlive their records (T-542), so a
-/// snapshot comes first.
+/// A move of the log start past whole segments. Producer state must outlive the deleted records (T-542), so a snapshot
+/// is written first.
 #[derive(Debug)]
 pub struct Trim {
-    /// The new log start.
     pub log_start: Offset,
-    /// The producers.
+    /// The encoded producer state.
     pub snapshot: Vec<u8>,
-    /// The log end that the snapshot stands for.
+    /// The log end at which the snapshot was taken.
     pub at: Offset,
-    /// Who waits.
     pub to: Option<ReplyTo>,
 }
 
-/// One batch on its way into a partition.
+/// A request to store one validated batch.
 #[derive(Debug)]
 pub struct Append {
-    /// Who waits; nobody with acks=0.
+    /// `None` if no reply is needed.
     pub to: Option<ReplyTo>,
-    /// The batch's header, checked.
     pub header: Header,
-    /// Its bytes, exactly one batch.
     pub batch: Bytes,
     /// The transactional id that the request named.
     pub id: Option<TransactionalId>,
-    /// Whether the answer must wait for the disk: acks=all; transactional batches always do.
+    /// Whether the reply waits for the disk (acks=all). The reply to a transactional batch always does.
     pub durable: bool,
-    /// Whose timestamps the topic keeps.
     pub timestamp_type: TimestampType,
 }

@@ -3,10 +3,10 @@ use opentelemetry_sdk::error::OTelSdkError;
 use super::*;
 
 #[test]
-fn what_finds_no_room_or_no_collector_is_counted_once() {
+fn dropped_and_undelivered_spans_are_counted_once() {
     let counts = SpanCounts::default();
     assert!(counts.enter(2) && counts.enter(2));
-    assert!(!counts.enter(2), "there is room for two");
+    assert!(!counts.enter(2), "the capacity is two");
     assert_eq!((counts.queued(), counts.take_dropped()), (2, 1));
     counts.leave(2);
     counts.sent(2, &Err(OTelSdkError::InternalFailure("refused".to_owned())));

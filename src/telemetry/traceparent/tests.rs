@@ -3,7 +3,7 @@ use super::*;
 const GOOD: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
 #[test]
-fn only_the_form_of_w3c_is_read() {
+fn only_the_w3c_format_is_accepted() {
     let context = read(GOOD.as_bytes()).unwrap();
     assert_eq!(context.trace_id().to_string(), "0af7651916cd43dd8448eb211c80319c");
     assert_eq!(context.span_id().to_string(), "b7ad6b7169203331");

@@ -1,8 +1,8 @@
-//! From what was kept of a transaction to its spans.
+//! Builds the spans of a transaction from its recorded times.
 
 use std::time::SystemTime;
 
-use opentelemetry::trace::{Event, Span as _, Status, TraceContextExt, Tracer};
+use opentelemetry::trace::{Event as SpanEvent, Span as _, Status, TraceContextExt, Tracer};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::{SdkTracer, Span};
 
@@ -10,10 +10,9 @@ use super::{Decided, Marker, TxnTrace};
 use crate::engine::txn::end::EndCause;
 use crate::engine::{Outcome, PartitionId, Producer, TopicName, TransactionalId};
 use crate::metrics::FencingReason;
+use crate::runtime::events::NamedPartition;
 use crate::runtime::messages::MarkerStatus;
-use crate::runtime::tracks::NamedPartition;
 
-/// Whose transaction it is.
 pub(super) fn txn_attributes(id: &TransactionalId, producer: Producer) -> [KeyValue; 4] {
     [
         KeyValue::new("messaging.system", "kafka"),
@@ -23,7 +22,6 @@ pub(super) fn txn_attributes(id: &TransactionalId, producer: Producer) -> [KeyVa
     ]
 }
 
-/// How it ends, and why.
 pub(super) fn end_attributes(outcome: Outcome, cause: EndCause) -> [KeyValue; 2] {
     let outcome = match outcome {
         Outcome::Commit => "commit",
@@ -44,7 +42,6 @@ const fn cause_name(cause: EndCause) -> &'static str {
     }
 }
 
-/// Who was fenced by whom.
 pub(super) fn fenced(old: Producer, new: Producer, reason: FencingReason) -> Vec<KeyValue> {
     vec![
         KeyValue::new("oncelog.fencing.reason", format!("{reason:?}")),
@@ -55,13 +52,14 @@ pub(super) fn fenced(old: Producer, new: Producer, reason: FencingReason) -> Vec
     ]
 }
 
-/// Sends the spans of a transaction that is over, or that nothing more will be heard of.
-pub(super) fn send(tracer: &SdkTracer, track: TxnTrace, over: SystemTime) {
-    let TxnTrace { mut span, requested: asked, earlier, decided, requests, producers, sealed, mut events, .. } = track;
-    let within = Context::new().with_remote_span_context(span.span_context().clone());
-    // Without a decision there are no phases, and everything happened to the transaction as a whole.
+/// Sends the spans of a transaction that has finished or was interrupted by shutdown.
+pub(super) fn send(tracer: &SdkTracer, trace: TxnTrace, finished: SystemTime) {
+    let TxnTrace { mut span, requested, earlier, decided, requests, producers, sealed, mut events, .. } = trace;
+    let parent = Context::new().with_remote_span_context(span.span_context().clone());
+    // Without a decision there are no phases, so all events belong to the root span.
     let later = if decided.is_some() { events.split_off(earlier.min(events.len())) } else { Vec::new() };
-    let (whole, in_prepare): (Vec<Event>, Vec<Event>) = later.into_iter().partition(|event| event.name == "fenced");
+    let (whole, in_prepare): (Vec<SpanEvent>, Vec<SpanEvent>) =
+        later.into_iter().partition(|event| event.name == "fenced");
     events.into_iter().chain(whole).for_each(|event| add(&mut span, event));
     if let Some(decided) = decided {
         span.set_attributes(end_attributes(decided.outcome, decided.cause));
@@ -72,57 +70,60 @@ pub(super) fn send(tracer: &SdkTracer, track: TxnTrace, over: SystemTime) {
         span.set_attribute(KeyValue::new("kafka.partitions", partitions));
         let seals = sealed.into_iter().filter_map(|(part, at)| decided.sealed(part, at));
         let events = in_prepare.into_iter().chain(seals).collect();
-        phases(tracer, &within, asked.unwrap_or(decided.at), over, decided, events);
+        phases(tracer, &parent, requested.unwrap_or(decided.at), finished, decided, events);
     }
     for context in requests.into_iter().chain(producers) {
         span.add_link(context, Vec::new());
     }
-    span.end_with_timestamp(over);
+    span.end_with_timestamp(finished);
 }
 
 impl Decided {
-    fn sealed(&self, part: PartitionId, at: SystemTime) -> Option<Event> {
+    fn sealed(&self, part: PartitionId, at: SystemTime) -> Option<SpanEvent> {
         let NamedPartition { topic, index, .. } = &self.markers.get(&part)?.partition;
-        Some(Event::new("sealed, and all before it on disk", at, partition_attributes(topic, *index), 0))
+        Some(SpanEvent::new("sealed, and all before it on disk", at, partition_attributes(topic, *index), 0))
     }
 }
 
 fn phases(
     tracer: &SdkTracer,
-    within: &Context,
-    asked: SystemTime,
-    over: SystemTime,
+    parent: &Context,
+    requested: SystemTime,
+    finished: SystemTime,
     decided: Decided,
-    mut events: Vec<Event>,
+    mut events: Vec<SpanEvent>,
 ) {
-    let first_order = decided.first_request.unwrap_or(decided.at);
-    events.push(Event::new("decision stored", decided.at, Vec::new(), 0));
-    let mut prepare = begin(tracer, within, "prepare", asked);
+    let first_request = decided.first_request.unwrap_or(decided.at);
+    events.push(SpanEvent::new("decision stored", decided.at, Vec::new(), 0));
+    let mut prepare = begin(tracer, parent, "prepare", requested);
     events.into_iter().for_each(|event| add(&mut prepare, event));
-    prepare.end_with_timestamp(first_order);
-    if decided.debt.is_none() {
+    prepare.end_with_timestamp(first_request);
+    if decided.decision_id.is_none() {
         return;
     }
     let last = |marker: &Marker| marker.appended.or(marker.ended.map(|(at, _)| at));
-    let written = decided.markers.values().filter_map(last).max().unwrap_or(over);
-    let mut markers = begin(tracer, within, "markers", first_order);
-    let in_markers = within.with_remote_span_context(markers.span_context().clone());
+    let written = decided.markers.values().filter_map(last).max().unwrap_or(finished);
+    let mut markers = begin(tracer, parent, "markers", first_request);
+    let in_markers = parent.with_remote_span_context(markers.span_context().clone());
     for marker in decided.markers.values() {
-        send_marker(tracer, &in_markers, marker, first_order, over);
+        send_marker(tracer, &in_markers, marker, first_request, finished);
     }
     markers.end_with_timestamp(written);
-    let mut complete = begin(tracer, within, "complete", written);
-    for Marker { partition: place, ended, .. } in decided.markers.into_values() {
+    let mut complete = begin(tracer, parent, "complete", written);
+    for Marker { partition, ended, .. } in decided.markers.into_values() {
         if let Some((at, result)) = ended {
-            add(&mut complete, Event::new(status_text(result), at, partition_attributes(&place.topic, place.index), 0));
+            add(
+                &mut complete,
+                SpanEvent::new(status_text(result), at, partition_attributes(&partition.topic, partition.index), 0),
+            );
         }
     }
-    complete.end_with_timestamp(over);
+    complete.end_with_timestamp(finished);
 }
 
-/// From the order for a marker to its bytes in the log's file; that they are on disk is told with the last phase.
-fn send_marker(tracer: &SdkTracer, within: &Context, marker: &Marker, first_order: SystemTime, over: SystemTime) {
-    let mut span = begin(tracer, within, "marker", marker.requested.unwrap_or(first_order));
+/// Sends the span from a marker's request to its append. The flush belongs to the `complete` span.
+fn send_marker(tracer: &SdkTracer, parent: &Context, marker: &Marker, first_request: SystemTime, finished: SystemTime) {
+    let mut span = begin(tracer, parent, "marker", marker.requested.unwrap_or(first_request));
     span.set_attributes(partition_attributes(&marker.partition.topic, marker.partition.index));
     marker.failures.iter().cloned().for_each(|event| add(&mut span, event));
     match marker.ended {
@@ -130,7 +131,7 @@ fn send_marker(tracer: &SdkTracer, within: &Context, marker: &Marker, first_orde
         Some((_, result)) => span.set_status(Status::error(status_text(result))),
         None => span.set_status(Status::error("not heard of again")),
     }
-    span.end_with_timestamp(marker.appended.or(marker.ended.map(|(at, _)| at)).unwrap_or(over));
+    span.end_with_timestamp(marker.appended.or(marker.ended.map(|(at, _)| at)).unwrap_or(finished));
 }
 
 const fn status_text(result: MarkerStatus) -> &'static str {
@@ -149,10 +150,10 @@ fn partition_attributes(topic: &TopicName, index: i32) -> Vec<KeyValue> {
     ]
 }
 
-fn begin(tracer: &SdkTracer, within: &Context, name: &'static str, at: SystemTime) -> Span {
-    tracer.build_with_context(tracer.span_builder(name).with_start_time(at), within)
+fn begin(tracer: &SdkTracer, parent: &Context, name: &'static str, at: SystemTime) -> Span {
+    tracer.build_with_context(tracer.span_builder(name).with_start_time(at), parent)
 }
 
-fn add(span: &mut Span, Event { name, timestamp, attributes, .. }: Event) {
+fn add(span: &mut Span, SpanEvent { name, timestamp, attributes, .. }: SpanEvent) {
     span.add_event_with_timestamp(name, timestamp, attributes);
 }

@@ -1,0 +1,308 @@
+//! The coordinator's steps for topics, log starts, ACLs and credentials, and its read-only queries.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel};
+use crate::engine::access::{Access, Acl, CredentialChange, Principal, SaltSecret};
+use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic, Topic, TopicPlan};
+use crate::engine::coordinator::describe::KafkaTxnState;
+use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::group::STATE_NAMES;
+use crate::engine::txn::LAST_EPOCH;
+use crate::engine::txn::end::MarkerState;
+use crate::engine::{Now, PartitionId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId};
+use crate::runtime::access::AccessChange;
+use crate::runtime::events::Event;
+use crate::runtime::messages::{
+    CatalogUpdate, CoordinatorGauges, CreateResult, CreatedTopic, MoveLogStart, Outgoing, PartitionMessage, Reply,
+    StateQuery, TopicKey,
+};
+
+// ---- Topics and partitions ----
+
+impl Coordinator {
+    /// Validates the whole request, then creates each topic that passed.
+    pub(super) fn create_topics(&mut self, to: ReplyTo, specs: &[(CreateTopic, TopicId)], effects: &mut Effects) {
+        let specs_only: Vec<CreateTopic> = specs.iter().map(|(spec, _)| spec.clone()).collect();
+        let planned = self.state.catalog().plan_create(&specs_only, |_| Ok(()), &self.settings.topics);
+        let mut created = Vec::new();
+        let mut results = Vec::with_capacity(planned.len());
+        for (name, plan) in planned {
+            results.push(self.create_topic(specs, &name, plan, &mut created));
+        }
+        if !created.is_empty() {
+            effects.after_commit.push(AfterCommit::Catalog(CatalogChange { created, ..CatalogChange::default() }));
+        }
+        effects.after_commit.push(AfterCommit::Reply(to, Reply::Created(results)));
+    }
+
+    fn create_topic(
+        &mut self,
+        specs: &[(CreateTopic, TopicId)],
+        name: &str,
+        plan: Result<TopicPlan, CatalogError>,
+        created: &mut Vec<(PartitionId, PartitionRow)>,
+    ) -> CreateResult {
+        let result = plan.map_err(|refused| (refused.refusal, refused.message)).and_then(|planned| {
+            let (spec, id) = specs.iter().find(|(spec, _)| spec.name == name).ok_or_else(not_in_request)?;
+            let partitions = planned.partitions;
+            if !spec.validate_only {
+                created.extend(self.state.create_topic(*id, name, planned));
+            }
+            Ok(CreatedTopic { name: TopicName::from(name), id: *id, partitions })
+        });
+        (name.to_owned(), result)
+    }
+
+    pub(super) fn delete_topics(&mut self, to: ReplyTo, keys: &[TopicKey], effects: &mut Effects) {
+        let mut deleted = Vec::new();
+        let results = keys.iter().map(|key| self.delete_topic(key, &mut deleted)).collect();
+        if !deleted.is_empty() {
+            effects.after_commit.push(AfterCommit::Catalog(CatalogChange { deleted, ..CatalogChange::default() }));
+        }
+        effects.after_commit.push(AfterCommit::Reply(to, Reply::Deleted(results)));
+    }
+
+    fn delete_topic(
+        &mut self,
+        key: &TopicKey,
+        deleted: &mut Vec<PartitionId>,
+    ) -> Result<(TopicId, TopicName), Refusal> {
+        let topic = match key {
+            TopicKey::Name(name) => self.state.deletable(name.as_str())?,
+            TopicKey::Id(id) => self.state.deletable_by_id(*id)?,
+        };
+        let topic: &Topic = &topic;
+        self.state.delete_topic(topic);
+        deleted.extend(topic.parts.iter().copied());
+        Ok((topic.id, topic.name.clone()))
+    }
+
+    /// CreatePartitions. Validates the whole request, then grows each topic that passed.
+    pub(super) fn grow_topics(&mut self, to: ReplyTo, specs: &[GrowTopic], validate_only: bool, effects: &mut Effects) {
+        let planned = self.state.catalog().plan_grow(specs, &self.settings.topics);
+        let mut created = Vec::new();
+        let results = planned.into_iter().map(|(name, planned)| {
+            let grown = planned.map(|added| {
+                let topic = self.state.catalog().topic(&name).map(Arc::clone);
+                if let Some(topic) = topic.filter(|_| !validate_only) {
+                    created.extend(self.state.grow_topic(&topic, added));
+                }
+            });
+            (name, grown)
+        });
+        let results = results.collect();
+        if !created.is_empty() {
+            effects.after_commit.push(AfterCommit::Catalog(CatalogChange { created, ..CatalogChange::default() }));
+        }
+        effects.after_commit.push(AfterCommit::Reply(to, Reply::Grown(results)));
+    }
+
+    /// AlterConfigs and IncrementalAlterConfigs. Validates the whole request, then changes each topic that passed.
+    pub(super) fn change_configs(
+        &mut self,
+        to: ReplyTo,
+        resources: &[ChangeConfigs],
+        validate_only: bool,
+        effects: &mut Effects,
+    ) {
+        let planned = self.state.catalog().plan_change(resources, &self.settings.topics);
+        let mut changed = Vec::new();
+        let results = planned.into_iter().map(|planned| {
+            planned.map(|change| {
+                if let Some((topic, settings)) = change.filter(|_| !validate_only)
+                    && self.state.set_topic_settings(&topic, settings)
+                {
+                    changed.push(topic.id);
+                }
+            })
+        });
+        let results = results.collect();
+        if !changed.is_empty() {
+            effects.after_commit.push(AfterCommit::Catalog(CatalogChange { changed, ..CatalogChange::default() }));
+        }
+        effects.after_commit.push(AfterCommit::Reply(to, Reply::Changed(results)));
+    }
+
+    /// Builds the message that publishes the stored catalog. It must wait for the flush, or a client could see a topic
+    /// that a power cut then removes.
+    pub(super) fn catalog_update(&self, change: CatalogChange) -> Outgoing {
+        let CatalogChange { created, deleted, changed } = change;
+        let catalog = Arc::clone(self.state.stored_catalog());
+        Outgoing::Catalog(CatalogUpdate { catalog, created, deleted, changed })
+    }
+
+    /// Stores a new log start. It never decreases, because an older checkpoint can arrive after it has moved.
+    pub(super) fn move_log_start(&mut self, moved: &MoveLogStart, effects: &mut Effects) {
+        let MoveLogStart { part, log_start, point, to } = *moved;
+        let Some(stored) = self.state.part(part).copied() else {
+            // The topic was deleted in the meantime.
+            let gone = Reply::Refused(Refusal::UnknownTopicOrPartition);
+            effects.held.extend(to.map(|to| Outgoing::Reply(to, gone)));
+            return;
+        };
+        let row = PartitionRow { point: point.or(stored.point), log_start: stored.log_start.max(log_start), ..stored };
+        self.state.put_part(part, row);
+        effects.held.push(Outgoing::Partition(part, PartitionMessage::LogStartStored { log_start, to }));
+    }
+}
+
+/// Merges a turn's catalog changes into one. The published catalog contains all of them, so separate updates would
+/// expose a topic before its partitions exist.
+pub(super) fn catalog_changes(effects: &[Effects]) -> Option<CatalogChange> {
+    let mut all: Option<CatalogChange> = None;
+    for then in effects.iter().flat_map(|effect| &effect.after_commit) {
+        if let AfterCommit::Catalog(CatalogChange { created, deleted, changed }) = then {
+            let all = all.get_or_insert_default();
+            all.created.extend_from_slice(created);
+            all.deleted.extend_from_slice(deleted);
+            all.changed.extend_from_slice(changed);
+        }
+    }
+    if let Some(CatalogChange { created, deleted, .. }) = &mut all {
+        created.retain(|(part, _)| !deleted.contains(part));
+    }
+    all
+}
+
+fn not_in_request() -> (Refusal, String) {
+    (Refusal::InvalidRequest, "The topic is not in the request.".to_owned())
+}
+
+// ---- ACLs and credentials ----
+
+impl Coordinator {
+    /// The coordinator writes the audit lines, so a client cannot avoid them by disconnecting before the response.
+    pub(super) fn change_access(&mut self, to: ReplyTo, by: &Principal, change: &AccessChange, effects: &mut Effects) {
+        let mut audit = |change| effects.emit(Event::AccessChanged { by: by.clone(), change });
+        let reply = match change {
+            AccessChange::CreateAcls(acls) => self.create_acls(acls, audit),
+            AccessChange::DeleteAcls(filters) => {
+                let matched = self.state.delete_acls(filters);
+                let deleted: BTreeSet<&Acl> = matched.iter().flatten().flatten().collect();
+                deleted.into_iter().for_each(|acl| audit(format!("ACL deleted: {acl}")));
+                matched.map_or_else(Reply::Refused, Reply::AclsDeleted)
+            }
+            AccessChange::AlterCredentials(changes, secret) => self.alter_users(changes, *secret, audit),
+        };
+        effects.reply(to, reply);
+    }
+
+    /// Publishes a changed access snapshot ahead of the turn's replies. It waits for the disk even with relaxed
+    /// durability, because a power cut must not bring back a revoked permission or password.
+    pub(super) fn publish_access(&self, before: &Arc<Access>, turn: &mut CoordinatorTurn) {
+        if !Arc::ptr_eq(before, self.state.access()) {
+            turn.needs = FlushLevel::Disk;
+            turn.held.push(Outgoing::Access(Arc::clone(self.state.access())));
+        }
+    }
+
+    fn create_acls(&mut self, acls: &[Acl], mut audit: impl FnMut(String)) -> Reply {
+        let results = acls.iter().map(|acl| {
+            if self.state.create_acl(acl)? {
+                audit(format!("ACL created: {acl}"));
+            }
+            Ok(())
+        });
+        Reply::AclsCreated(results.collect())
+    }
+
+    fn alter_users(
+        &mut self,
+        changes: &[CredentialChange],
+        secret: SaltSecret,
+        mut audit: impl FnMut(String),
+    ) -> Reply {
+        let mut by_user: BTreeMap<&str, Vec<&CredentialChange>> = BTreeMap::new();
+        changes.iter().for_each(|change| by_user.entry(&change.user).or_default().push(change));
+        let results = by_user.into_iter().map(|(user, changes)| {
+            let result = self.state.alter_user(&changes, secret);
+            for change in changes.iter().filter(|_| result.is_ok()) {
+                let verb = if change.credential.is_some() { "set" } else { "deleted" };
+                audit(format!("credential {verb}: {} of user {user:?}", change.mechanism));
+            }
+            (user.to_owned(), result)
+        });
+        Reply::UsersAltered(results.collect())
+    }
+}
+
+// ---- Queries ----
+
+/// Offsets are returned in pages of this size, so that other requests can run in between.
+pub(in crate::runtime) const OFFSETS_PER_QUERY: usize = 4_096;
+/// Groups are returned in smaller pages, because the query parses the metadata of every member.
+pub(in crate::runtime) const GROUPS_PER_QUERY: usize = 256;
+/// An id with fewer epochs left than this is reported as nearly exhausted.
+const FEW_EPOCHS: i16 = 1_000;
+
+impl Coordinator {
+    pub(super) fn query(&self, query: &StateQuery, now: Now) -> Reply {
+        match query {
+            StateQuery::Txns(ids) => self.describe_txns(ids),
+            StateQuery::AllTxns => Reply::Txns(self.state.describe_txns().map(Ok).collect()),
+            StateQuery::Find(find) => {
+                let (total, found) = self.state.find_txns(find, now);
+                Reply::FoundTxns(total, found)
+            }
+            StateQuery::Owners(producers) => {
+                let owners = producers.iter().filter_map(|producer| self.state.owner_of(*producer).cloned());
+                self.describe_txns(&owners.collect::<Vec<_>>())
+            }
+            StateQuery::Offsets(from) => {
+                Reply::VisibleOffsets(self.state.visible_offsets(from.as_ref(), OFFSETS_PER_QUERY))
+            }
+            StateQuery::Reads(from) => Reply::Reads(self.state.group_topics(from.as_ref(), GROUPS_PER_QUERY)),
+            StateQuery::Groups(ids) => self.describe_groups(ids),
+            StateQuery::Progress(ids) => Reply::Progress(self.state.group_progress(ids, now)),
+            StateQuery::AllGroups => self.list_groups(),
+            StateQuery::Gauges => Reply::Gauges(Box::new(self.gauges(now))),
+        }
+    }
+
+    fn describe_txns(&self, ids: &[TransactionalId]) -> Reply {
+        let one = |id: &TransactionalId| self.state.describe_txn(id).map_err(|refusal| (id.clone(), refusal));
+        Reply::Txns(ids.iter().map(one).collect())
+    }
+
+    fn gauges(&self, now: Now) -> CoordinatorGauges {
+        let mut gauges = CoordinatorGauges::default();
+        for (id, txn) in self.state.txns.iter() {
+            gauges.ids = gauges.ids.saturating_add(1);
+            if LAST_EPOCH.saturating_sub(txn.producer.epoch) < FEW_EPOCHS {
+                gauges.exhausted_soon = gauges.exhausted_soon.saturating_add(1);
+            }
+            let kafka_state = self.state.kafka_state(id, txn);
+            let gauge = KafkaTxnState::ALL.iter().zip(gauges.txns.iter_mut()).find(|(state, _)| **state == kafka_state);
+            if let Some((_, gauge)) = gauge {
+                *gauge = gauge.saturating_add(1);
+            }
+            if let Some(ongoing) = txn.ongoing() {
+                let oldest = gauges.oldest_open_wall_ms.unwrap_or(i64::MAX).min(ongoing.started_wall_ms);
+                gauges.oldest_open_wall_ms = Some(oldest);
+                gauges.oldest_open_age_ms = gauges.oldest_open_age_ms.max(ongoing.age_ms(now));
+            }
+        }
+        for (_, pending) in self.state.pending_decisions() {
+            let open = pending.parts.values().filter(|part| part.state != MarkerState::Synced).count();
+            gauges.markers_pending = gauges.markers_pending.saturating_add(count(open));
+            if open > 0 {
+                gauges.oldest_marker_ms = gauges.oldest_marker_ms.max(pending.age_ms(now));
+            }
+        }
+        gauges.pending_offsets = count(self.state.pending_offsets());
+        for (_, group) in self.state.groups.iter() {
+            let gauge = STATE_NAMES.iter().zip(gauges.groups.iter_mut()).find(|(name, _)| **name == group.state_name());
+            if let Some((_, gauge)) = gauge {
+                *gauge = gauge.saturating_add(1);
+            }
+            gauges.members = gauges.members.saturating_add(count(group.member_count()));
+        }
+        gauges
+    }
+}
+
+fn count(n: usize) -> u64 {
+    u64::try_from(n).unwrap_or(u64::MAX)
+}

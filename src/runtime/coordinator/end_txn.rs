@@ -1,0 +1,624 @@
+//! The end of a transaction, from the request to the reply. The sections of this file follow the steps below.
+//!
+//! **A transaction may commit** when three checks pass: `engine::txn::end::check_end` accepts the request,
+//! [`Ending::ready_decision`] finds its records on disk in every partition, and it is still open when
+//! [`Coordinator::decide`] stores the decision.
+//!
+//! `api/end_txn.rs` decodes an EndTxn and calls `Broker::end_txn`. The `Router` registers a pending reply and puts the
+//! command into the coordinator's `Inbox`, and [`Coordinator::turn`] dispatches it to this file.
+//!
+//! 1. **Validate.** `end_txn` checks the producer id, the epoch and the transaction's state. A repeat of a completed
+//!    decision succeeds. A timeout, a new producer (`open_txn.rs`) and an operator (`operator.rs`) join at
+//!    `request_end` with an abort that raises the epoch. From here on nothing can be added to the transaction.
+//! 2. **Seal.** `start_seal_round` sends `Seal` to each partition. `PartitionOwner::handle` closes the grant, so no
+//!    later batch belongs to the transaction. The partition reports its log end to `on_sealed`, and whether the log is
+//!    on disk up to there. Seals decide nothing and can be undone.
+//! 3. **Decide.** `decide` calls `CoordinatorState::decide`, and `store_steps` writes the outcome, the transaction's
+//!    offsets and the list of pending markers in one SQLite commit. That commit is the point of no return. Then
+//!    `on_decided` makes the request wait for the markers. On a full disk, `on_decision_refused` runs instead.
+//! 4. **Write markers.** `send_markers` adds them to the turn. `GroupCommit::commit` queues the decision in the journal
+//!    before it releases them to `PartitionOwner::write_marker`, so one flush normally covers both. Readers then see
+//!    the new last stable offset, and the partition reports to `on_marker_result`. After a crash, `runtime/recovery.rs`
+//!    writes the markers that are still pending.
+//! 5. **Complete and reply.** `complete_decisions` frees the id and publishes the offsets. `reply_to_waiting` sends the
+//!    reply, which `Router::deliver` hands to `Broker::end_txn`. A later commit removes the list of markers.
+//!
+//! Steps 2 to 5 each emit an [`Event`], which log lines, metrics, traces and the console's history read. For a commit
+//! the order is `EndRequested`, `Sealed`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
+//! `Completed`, `Finished`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step};
+use crate::engine::coordinator::Timer;
+use crate::engine::coordinator::clients::TxnClient;
+use crate::engine::txn::end::{
+    EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, after_failure,
+};
+use crate::engine::txn::{Txn, TxnClaim};
+use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
+use crate::known_bugs::{Bug, is_in};
+use crate::metrics::FencingReason;
+use crate::runtime::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
+use crate::runtime::faults::CoordinatorFault;
+use crate::runtime::fencing::Fencing;
+use crate::runtime::messages::{
+    Command, CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
+};
+
+// ---- 1. Validate ----
+
+#[derive(Debug, Clone)]
+pub(super) struct EndRequest {
+    /// The waiting caller and its command. A timeout has no caller, and a new producer is told to retry instead.
+    pub(super) caller: Option<(ReplyTo, Command)>,
+    pub(super) outcome: Outcome,
+    pub(super) cause: EndCause,
+    /// The client that is taking over the transactional id, if any.
+    pub(super) client: Option<Arc<TxnClient>>,
+}
+
+impl Coordinator {
+    /// Validates a client's EndTxn (T-253).
+    pub(super) fn end_txn(
+        &mut self,
+        to: ReplyTo,
+        command: &Command,
+        claimed: TxnClaim<'_>,
+        outcome: Outcome,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let id = claimed.id;
+        match self.state.check_end(claimed, outcome) {
+            Ok((EndCheck::Decide, number)) => {
+                let caller = Some((to, command.clone()));
+                let request = EndRequest { caller, outcome, cause: EndCause::Client, client: None };
+                self.request_end(id, number, request, effects);
+            }
+            Ok((EndCheck::Repeated, _)) => effects.reply(to, Reply::Done),
+            Ok((EndCheck::InProgress { same: true }, _)) => {
+                let until_mono_ms = now.mono_ms.saturating_add(WAIT_MS);
+                let on_completion = OnCompletion::Succeed { outcome, command: command.clone() };
+                let waiting = WaitingRequest { to, on_completion, until_mono_ms };
+                effects.after_commit.push(AfterCommit::Wait { id: id.clone(), waiting });
+            }
+            Ok((EndCheck::InProgress { same: false }, _)) => {
+                effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
+            }
+            Err(refusal) => {
+                self.report_stale_producer(command, claimed, refusal, now, effects);
+                effects.reply(to, Reply::Refused(refusal));
+            }
+        }
+    }
+
+    /// Aborts a transaction that has outlived its timeout.
+    pub(super) fn time_out(&mut self, id: &TransactionalId, effects: &mut Effects) {
+        if let Some(number) = self.state.txns.get(id).and_then(Txn::ongoing).map(|ongoing| ongoing.number) {
+            let request = EndRequest { caller: None, outcome: Outcome::Abort, cause: EndCause::Timeout, client: None };
+            self.request_end(id, number, request, effects);
+        }
+    }
+
+    /// Starts every end of a transaction. Later steps of this turn must already see the id as ending, or they could
+    /// send a grant that arrives after the seals.
+    pub(super) fn request_end(
+        &mut self,
+        id: &TransactionalId,
+        number: u64,
+        request: EndRequest,
+        effects: &mut Effects,
+    ) {
+        self.ending_this_turn.insert(number);
+        effects.after_commit.push(AfterCommit::StartEnding { id: id.clone(), number, request });
+    }
+
+    /// Whether the id's transaction is being sealed, has pending markers, or has an end request from earlier in this
+    /// turn.
+    pub(super) fn is_ending(&self, id: &TransactionalId) -> bool {
+        let open = self.state.txns.get(id).and_then(Txn::ongoing).map(|ongoing| ongoing.number);
+        let is_sealing = self.endings.get(id).is_some_and(|ending| Some(ending.number) == open);
+        is_sealing || open.is_some_and(|number| self.ending_this_turn.contains(&number)) || self.state.is_completing(id)
+    }
+
+    pub(super) fn is_being_fenced(&self, id: &TransactionalId) -> bool {
+        self.endings.get(id).is_some_and(|ending| ending.fencing().is_some())
+    }
+}
+
+// ---- 2. Seal ----
+
+/// An open transaction between the first request to end it and the decision.
+#[derive(Debug)]
+pub(super) struct Ending {
+    number: u64,
+    /// Identifies the seal round, so that late reports from an abandoned round are ignored.
+    round: u64,
+    producer_id: i64,
+    seals: BTreeMap<PartitionId, SealState>,
+    /// The requests to end the transaction. The first one sets the outcome, unless a later one fences the producer.
+    requests: Vec<EndRequest>,
+    /// When to attempt the decision without a further seal report, for example after a full disk.
+    pub(super) retry_mono_ms: Option<i64>,
+    tries: u32,
+    requested_mono_ms: i64,
+}
+
+impl Coordinator {
+    /// Sends `Seal` to every partition of transaction `number`, or joins the round in progress. The transaction's
+    /// timeout keeps running during a client's request, and is paused by a request that fences.
+    pub(super) fn start_seal_round(
+        &mut self,
+        id: &TransactionalId,
+        number: u64,
+        request: EndRequest,
+        now: Now,
+        turn: &mut CoordinatorTurn,
+    ) {
+        let fences = request.cause != EndCause::Client;
+        if let Some(ending) = self.endings.get_mut(id).filter(|ending| ending.number == number) {
+            let differs =
+                |earlier: &EndRequest| earlier.cause == EndCause::Client && earlier.outcome != request.outcome;
+            if fences {
+                self.state.pause_timeout(id);
+                self.events.emit(&Event::EndRequested { number, outcome: request.outcome, cause: request.cause });
+            }
+            if !fences && ending.requests.iter().any(differs) {
+                refuse(turn, &request, Refusal::ConcurrentTransactions);
+            } else {
+                ending.requests.push(request);
+                let ready = ending.ready_decision().is_some();
+                self.decide_soon(id, ready, turn);
+            }
+            return;
+        }
+        let Some((producer_id, parts)) = self.state.txns.get(id).and_then(|txn| {
+            let ongoing = txn.ongoing().filter(|ongoing| ongoing.number == number)?;
+            Some((txn.producer.id, Arc::clone(&ongoing.parts)))
+        }) else {
+            refuse(turn, &request, Refusal::ConcurrentTransactions);
+            return;
+        };
+        if fences {
+            self.state.pause_timeout(id);
+        }
+        self.events.emit(&Event::EndRequested { number, outcome: request.outcome, cause: request.cause });
+        self.rounds = self.rounds.saturating_add(1);
+        let round = self.rounds;
+        let skips_seals = is_in(Bug::DecisionAtReceipt);
+        for part in parts.iter().filter(|_| !skips_seals) {
+            let message = PartitionMessage::Seal { id: id.clone(), producer_id, number, round };
+            turn.at_once.push(Outgoing::Partition(*part, message));
+        }
+        let state = if skips_seals { SealState::Durable(Offset::MAX) } else { SealState::Requested };
+        let seals = parts.iter().map(|part| (*part, state)).collect();
+        let (requests, requested_mono_ms) = (vec![request], now.mono_ms);
+        let ending =
+            Ending { number, round, producer_id, seals, requests, retry_mono_ms: None, tries: 0, requested_mono_ms };
+        self.endings.insert(id.clone(), ending);
+        self.decide_soon(id, skips_seals || parts.is_empty(), turn);
+    }
+
+    /// Schedules another turn for a decision that became ready after this turn's commit.
+    fn decide_soon(&mut self, id: &TransactionalId, ready: bool, turn: &mut CoordinatorTurn) {
+        if ready {
+            if let Some(ending) = self.endings.get_mut(id) {
+                ending.retry_mono_ms = Some(i64::MIN);
+            }
+            turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Wake));
+        }
+    }
+
+    /// Records a partition's seal report, and returns the `Decide` step if the decision is now ready.
+    pub(super) fn on_sealed(&mut self, Sealed { id, number, round, part, state }: Sealed) -> Option<Step> {
+        let is_current = |ending: &&mut Ending| ending.number == number && ending.round == round;
+        let ending = self.endings.get_mut(&id).filter(is_current)?;
+        let seal = ending.seals.get_mut(&part)?;
+        if !matches!(seal, SealState::Durable(_)) {
+            *seal = state;
+            if matches!(state, SealState::Durable(_) | SealState::Gone) {
+                self.events.emit(&Event::Sealed { number, part });
+            }
+        }
+        ending.ready_decision().map(|_| Step::Decide(id))
+    }
+
+    /// Drops a seal round whose transaction is no longer open. Its requests are validated again in the next turn.
+    pub(super) fn void_seal_round(&mut self, id: &TransactionalId, turn: &mut CoordinatorTurn) {
+        let Some(Ending { number, requests, .. }) = self.endings.remove(id) else { return };
+        self.events.emit(&Event::SealRoundAbandoned { number });
+        for (to, command) in requests.into_iter().filter_map(|request| request.caller) {
+            turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Request(to, command)));
+        }
+    }
+}
+
+fn refuse(turn: &mut CoordinatorTurn, request: &EndRequest, refusal: Refusal) {
+    if let Some((to, _)) = &request.caller {
+        turn.held.push(Outgoing::Reply(*to, Reply::Refused(refusal)));
+    }
+}
+
+// ---- 3. Decide ----
+
+impl Ending {
+    /// Returns the decision if the seals allow it now. A commit needs all of the transaction's records on disk. An
+    /// abort only needs every grant closed.
+    fn ready_decision(&self) -> Option<(Outcome, EndCause)> {
+        let request = self.fencing().or_else(|| self.requests.first())?;
+        let ready = |state: &SealState| match state {
+            SealState::Requested => false,
+            SealState::Closed(_) => request.outcome == Outcome::Abort,
+            SealState::Durable(_) | SealState::Gone => true,
+        };
+        self.seals.values().all(ready).then_some((request.outcome, request.cause))
+    }
+
+    /// Returns the first request that fences the producer.
+    fn fencing(&self) -> Option<&EndRequest> {
+        self.requests.iter().find(|request| request.cause != EndCause::Client)
+    }
+
+    /// Returns each partition's log end at its seal, or `None` for a deleted partition.
+    fn log_ends(&self) -> BTreeMap<PartitionId, Option<Offset>> {
+        let end = |state: &SealState| match state {
+            SealState::Requested | SealState::Gone => None,
+            SealState::Closed(end) | SealState::Durable(end) => Some(*end),
+        };
+        self.seals.iter().map(|(part, state)| (*part, end(state))).collect()
+    }
+}
+
+impl Coordinator {
+    /// Commits or aborts the transaction. This uses the current state, so the seal round is void if the transaction has
+    /// ended in another way since the request.
+    pub(super) fn decide(&mut self, id: &TransactionalId, now: Now, effects: &mut Effects) {
+        let Some(ending) = self.endings.get(id) else { return };
+        let Some((outcome, cause)) = ending.ready_decision() else { return };
+        let (number, sealed) = (ending.number, ending.log_ends());
+        let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
+        let open = self.state.txns.get(id).and_then(Txn::ongoing);
+        let open_ms = open.map_or(0, |open| open.age_ms(now));
+        let before = self.state.txns.get(id).map(|txn| txn.producer);
+        let Ok(decision_id) = self.state.decide(id, number, outcome, cause, &sealed, now) else {
+            effects.after_commit.push(AfterCommit::Void(id.clone()));
+            return;
+        };
+        before.into_iter().for_each(|old| self.record_fencing_abort(id, old, cause, now, effects));
+        let partitions = sealed.len();
+        let decision = Decision { number, decision_id, outcome, cause, partitions, open_ms, sealing_ms, now };
+        effects.after_commit.push(AfterCommit::Decided(id.clone(), decision));
+    }
+
+    /// Records that the producer was fenced, unless it ended the transaction itself.
+    fn record_fencing_abort(
+        &mut self,
+        id: &TransactionalId,
+        old: Producer,
+        cause: EndCause,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        self.events.connected().expected.forget(id);
+        let reason = match cause {
+            EndCause::Client => return,
+            EndCause::Timeout => FencingReason::TimeoutBump,
+            EndCause::NewOwner => FencingReason::InitProducerId,
+            EndCause::Admin => FencingReason::Admin,
+        };
+        let fencing = self.endings.get(id).and_then(|ending| ending.fencing());
+        let new_client = fencing.and_then(|request| request.client.clone());
+        let old_client = self.state.client_of(id).cloned();
+        match &new_client {
+            // The new client will retry InitProducerId, and that retry must not count as a second takeover.
+            Some(client) => drop(self.state.record_takeover(id, client, now)),
+            None => self.state.record_fenced(id),
+        }
+        let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
+        effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now });
+    }
+
+    /// Finishes the seal round after its decision is stored. Requests for this outcome now wait for the markers, and
+    /// the others are validated again.
+    pub(super) fn on_decided(&mut self, id: &TransactionalId, decision: Decision, turn: &mut CoordinatorTurn) {
+        let Decision { number, decision_id, outcome, cause, now, .. } = decision;
+        let ending = self.endings.remove(id);
+        let traced = ending.as_ref().filter(|_| self.events.is_traced(number));
+        let named = traced.map(|ending| self.named_partitions(ending)).unwrap_or_default();
+        self.events.emit(&Event::Decided { id, decision, named: &named });
+        for request in ending.map(|ending| ending.requests).unwrap_or_default() {
+            let Some((to, command)) = request.caller else { continue };
+            // Any abort satisfies an operator. A client succeeds only if the decision was its own.
+            let same = request.outcome == outcome && (cause == EndCause::Client || request.cause != EndCause::Client);
+            match (same, decision_id) {
+                (true, None) => turn.held.push(Outgoing::Reply(to, Reply::Done)),
+                (true, Some(_)) => {
+                    let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(&command));
+                    let waiting =
+                        WaitingRequest { to, on_completion: OnCompletion::Succeed { outcome, command }, until_mono_ms };
+                    self.waiting.entry(id.clone()).or_default().push(waiting);
+                }
+                (false, _) => turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Request(to, command))),
+            }
+        }
+        if decision_id.is_none() {
+            turn.at_once.extend(self.retry_waiting(id));
+        }
+        if let (Some(faults), Some(decision_id), Outcome::Commit) = (&self.faults, decision_id, outcome)
+            && let Some(until_mono_ms) = faults.hold_markers(id, decision_id, now)
+        {
+            // An injected fault delays the markers. Clients see the same as with a slow disk.
+            self.reschedule_markers(decision_id, until_mono_ms);
+        }
+    }
+
+    /// Returns the names of a transaction's partitions for its trace. Deleted partitions are left out.
+    fn named_partitions(&self, ending: &Ending) -> Vec<NamedPartition> {
+        let catalog = self.state.stored_catalog();
+        let named = |part: &PartitionId| {
+            let (topic, index) = catalog.part(*part)?;
+            Some(NamedPartition { part: *part, topic: topic.name.clone(), index })
+        };
+        ending.seals.keys().take(MAX_NAMED_PARTITIONS).filter_map(named).collect()
+    }
+
+    /// Handles a decision that could not be stored because the disk is full. All callers are told to retry.
+    ///
+    /// If only clients or operators requested the end, the grants are reopened, and then the waiting requests run
+    /// again. After a timeout, a new producer or WriteTxnMarkers, the seals stay and the decision is retried with
+    /// backoff.
+    pub(super) fn on_decision_refused(&mut self, id: &TransactionalId, now: Now) -> Vec<Outgoing> {
+        let Some(mut ending) = self.endings.remove(id) else { return Vec::new() };
+        self.events.emit(&Event::SealRoundAbandoned { number: ending.number });
+        // A client or operator that is refused must not find later that its request took effect.
+        let is_kept = |request: &EndRequest| {
+            let is_operator = request
+                .caller
+                .as_ref()
+                .is_some_and(|(_, command)| matches!(command, Command::AbortTxn { .. } | Command::Fault(_)));
+            request.cause != EndCause::Client && !is_operator
+        };
+        let (mut kept, dropped): (Vec<EndRequest>, Vec<EndRequest>) =
+            std::mem::take(&mut ending.requests).into_iter().partition(is_kept);
+        let mut outbox: Vec<Outgoing> = (kept.iter_mut().filter_map(|request| request.caller.take()))
+            .chain(dropped.into_iter().filter_map(|request| request.caller))
+            .map(|(to, _)| Outgoing::Reply(to, Reply::Refused(Refusal::NotCoordinator)))
+            .collect();
+        ending.requests = kept;
+        if ending.requests.is_empty() {
+            self.state.resume_timeout(id);
+            let (producer_id, number) = (ending.producer_id, ending.number);
+            let unseal =
+                |part: &PartitionId| Outgoing::Partition(*part, PartitionMessage::Unseal { producer_id, number });
+            outbox.extend(ending.seals.keys().map(unseal));
+            outbox.extend(self.retry_waiting(id));
+            return outbox;
+        }
+        let pause = RETRY_FIRST_MS.saturating_mul(1 << ending.tries.min(10)).min(RETRY_MAX_MS);
+        ending.tries = ending.tries.saturating_add(1);
+        ending.retry_mono_ms = Some(now.mono_ms.saturating_add(pause));
+        self.endings.insert(id.clone(), ending);
+        outbox
+    }
+}
+
+// ---- 4. Write markers ----
+
+impl Coordinator {
+    /// Requests the markers that are due, grouped by partition.
+    pub(super) fn send_markers(&mut self, now: Now, turn: &mut CoordinatorTurn) {
+        for decision_id in self.state.due(now.mono_ms).into_iter().filter_map(decision_of) {
+            let Some(pending) = self.state.pending_markers.get(&decision_id).cloned() else { continue };
+            for (part, marker) in pending.due(now.mono_ms) {
+                let tries = match marker.state {
+                    MarkerState::Due { tries, .. } => tries,
+                    MarkerState::Requested { .. }
+                    | MarkerState::Parked
+                    | MarkerState::Deferred
+                    | MarkerState::Synced => 0,
+                };
+                let request = pending.request(&marker, self.settings.incarnation, tries > 0);
+                if self.first_unflushed.contains(&part) {
+                    // This marker must wait for its decision's flush, because startup removes a marker without a
+                    // decision only from partitions that are stored as transactional.
+                    let message = PartitionMessage::WriteMarkers(vec![(decision_id, request)]);
+                    turn.held.push(Outgoing::Partition(part, message));
+                } else {
+                    turn.markers.entry(part).or_default().push((decision_id, request));
+                }
+                self.state.set_marker_state(decision_id, part, MarkerState::Requested { tries });
+            }
+        }
+    }
+
+    /// Records a partition's report on its markers. A failed marker is retried with backoff, and the decision is final.
+    pub(super) fn on_marker_result(&mut self, part: PartitionId, decision_ids: &[u64], result: MarkerStatus, now: Now) {
+        for decision_id in decision_ids {
+            let pending = self.state.pending_markers.get(decision_id);
+            self.events.emit(&Event::MarkerReported { decision_id: *decision_id, part, result, pending });
+            let state = match result {
+                MarkerStatus::Synced | MarkerStatus::Gone => MarkerState::Synced,
+                MarkerStatus::Parked => MarkerState::Parked,
+                MarkerStatus::Failed(_) => {
+                    let Some(marker) = pending.and_then(|pending| pending.parts.get(&part)) else { continue };
+                    after_failure(marker.state, now.mono_ms)
+                }
+            };
+            self.state.set_marker_state(*decision_id, part, state);
+            self.progressed.insert(*decision_id);
+        }
+    }
+
+    /// Reports the pending markers of deleted partitions as gone. A damaged partition would never report this itself,
+    /// because its markers are not requested again.
+    pub(super) fn cancel_markers(&self, deleted: &[PartitionId]) -> Vec<Outgoing> {
+        let pending_in = |part: &PartitionId| -> Vec<u64> {
+            let decisions = self.state.pending_decisions().filter(|(_, pending)| pending.parts.contains_key(part));
+            decisions.map(|(decision_id, _)| decision_id).collect()
+        };
+        let gone =
+            |(part, ids)| Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(part, ids, MarkerStatus::Gone));
+        deleted.iter().map(|part| (*part, pending_in(part))).filter(|(_, ids)| !ids.is_empty()).map(gone).collect()
+    }
+}
+
+fn decision_of(timer: Timer) -> Option<u64> {
+    match timer {
+        Timer::Markers(decision_id) => Some(decision_id),
+        Timer::Txn(_) | Timer::Group(_) => None,
+    }
+}
+
+// ---- 5. Complete and reply ----
+
+/// How long a client's request waits for a decision to complete before it gets `ConcurrentTransactions`. Some clients
+/// retry that error badly, so ordinary traffic should never see it (C-27, C-28).
+const WAIT_MS: i64 = 500;
+
+/// An operator's request waits longer, because its retry would find a newer epoch than the one it knows.
+const ADMIN_WAIT_MS: i64 = 20_000;
+
+pub(super) fn max_wait_ms(command: &Command) -> i64 {
+    if matches!(command, Command::WriteMarkers { .. } | Command::AbortTxn { .. } | Command::Fault(_)) {
+        ADMIN_WAIT_MS
+    } else {
+        WAIT_MS
+    }
+}
+
+/// A request that waits until its transactional id's decision is complete.
+#[derive(Debug)]
+pub(super) struct WaitingRequest {
+    pub(super) to: ReplyTo,
+    pub(super) on_completion: OnCompletion,
+    pub(super) until_mono_ms: i64,
+}
+
+#[derive(Debug)]
+pub(super) enum OnCompletion {
+    /// The request asked for `outcome`, and succeeds if that was the decision.
+    Succeed { outcome: Outcome, command: Command },
+    /// The request runs again.
+    Retry(Command),
+}
+
+impl Coordinator {
+    /// Completes the decisions whose markers are on disk or deferred. This frees the id, publishes the transaction's
+    /// offsets and replies to the waiting requests.
+    ///
+    /// A marker for a damaged partition is first *parked*, which keeps the id busy. After `PARKED_TIMEOUT_MS` it is
+    /// *deferred* to the next startup, so that the producer can continue.
+    pub(super) fn complete_decisions(&mut self, now: Now, turn: &mut CoordinatorTurn, steps: &mut Vec<Step>) {
+        // The timers add the decisions whose parked markers are now due to be deferred.
+        self.progressed.extend(self.state.due(now.mono_ms).into_iter().filter_map(decision_of));
+        for decision_id in std::mem::take(&mut self.progressed) {
+            let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
+            let (id, outcome, all_synced) = (pending.id.clone(), pending.outcome, pending.all_synced());
+            let completed = self.state.complete_if_ready(decision_id, now);
+            if completed {
+                self.events.emit(&Event::Completed { decision_id, now });
+                self.reply_to_waiting(&id, outcome, turn, steps);
+            }
+            // A deferred marker may never be written, so traces and the history do not wait for it.
+            if all_synced || completed && self.is_deferred(decision_id) {
+                self.events.emit(&Event::Finished { decision_id, all_synced, now });
+            }
+            if all_synced {
+                self.completed.insert(decision_id);
+            }
+        }
+    }
+
+    fn is_deferred(&self, decision_id: u64) -> bool {
+        let pending = self.state.pending_markers.get(&decision_id);
+        pending.is_some_and(|pending| pending.parts.values().any(|part| part.state == MarkerState::Deferred))
+    }
+
+    /// Replies to the requests that waited for this outcome, and runs the other waiting requests again in this turn.
+    fn reply_to_waiting(
+        &mut self,
+        id: &TransactionalId,
+        outcome: Outcome,
+        turn: &mut CoordinatorTurn,
+        steps: &mut Vec<Step>,
+    ) {
+        for waiting in self.waiting.remove(id).unwrap_or_default() {
+            match waiting.on_completion {
+                OnCompletion::Succeed { outcome: requested, command } if requested == outcome => {
+                    let reply = if self.has_deferred_marker(&command) {
+                        Reply::Refused(Refusal::KafkaStorageError)
+                    } else {
+                        Reply::Done
+                    };
+                    turn.at_once.push(Outgoing::Reply(waiting.to, reply));
+                }
+                OnCompletion::Succeed { command, .. } | OnCompletion::Retry(command) => {
+                    steps.push(Step::Request(waiting.to, command))
+                }
+            }
+        }
+    }
+
+    /// Whether an operator's request covers a marker that was deferred because its partition is damaged.
+    fn has_deferred_marker(&self, command: &Command) -> bool {
+        if let Command::AbortTxn { id } | Command::Fault(CoordinatorFault::TimeOut(id)) = command {
+            let is_deferred = |pending: &PendingMarkers| {
+                pending.id == *id && pending.parts.values().any(|part| part.state == MarkerState::Deferred)
+            };
+            return self.state.pending_decisions().any(|(_, pending)| is_deferred(pending));
+        }
+        let Command::WriteMarkers { mark, parts } = command else { return false };
+        let check = |part| self.state.check_admin_marker(mark, part);
+        parts.iter().any(|(part, _)| check(*part) == Err(Refusal::KafkaStorageError))
+    }
+
+    /// Makes a request wait for the id's decision to complete, and then run again.
+    pub(super) fn wait(&self, to: ReplyTo, command: &Command, id: &TransactionalId, now: Now, effects: &mut Effects) {
+        let until_mono_ms = now.mono_ms.saturating_add(WAIT_MS);
+        let waiting = WaitingRequest { to, on_completion: OnCompletion::Retry(command.clone()), until_mono_ms };
+        effects.after_commit.push(AfterCommit::Wait { id: id.clone(), waiting });
+    }
+
+    /// Sends the id's waiting requests back to the coordinator, to run again in the next turn.
+    pub(super) fn retry_waiting(&mut self, id: &TransactionalId) -> Vec<Outgoing> {
+        let again = |waiting: WaitingRequest| match waiting.on_completion {
+            OnCompletion::Succeed { command, .. } | OnCompletion::Retry(command) => {
+                Outgoing::Coordinator(CoordinatorMessage::Request(waiting.to, command))
+            }
+        };
+        self.waiting.remove(id).unwrap_or_default().into_iter().map(again).collect()
+    }
+
+    /// Tells the requests that have waited too long to retry.
+    pub(super) fn expire_waiting(&mut self, now: Now, turn: &mut CoordinatorTurn) {
+        self.waiting.retain(|_, all| {
+            all.retain(|waiting| {
+                let stays = waiting.until_mono_ms > now.mono_ms;
+                if !stays {
+                    let refused = Reply::Refused(Refusal::ConcurrentTransactions);
+                    turn.held.push(Outgoing::Reply(waiting.to, refused));
+                }
+                stays
+            });
+            !all.is_empty()
+        });
+    }
+
+    /// At shutdown, replies `NotCoordinator` to all requests that wait for a decision or for its markers.
+    pub(super) fn refuse_unfinished(&mut self, turn: &mut CoordinatorTurn) {
+        self.refuse_waiters(turn);
+        let undecided = self.endings.values_mut().flat_map(|ending| std::mem::take(&mut ending.requests));
+        for to in undecided.filter_map(|request| request.caller.map(|(to, _)| to)) {
+            turn.held.push(Outgoing::Reply(to, Reply::Refused(Refusal::NotCoordinator)));
+        }
+        self.endings.clear();
+    }
+
+    pub(super) fn refuse_waiters(&mut self, turn: &mut CoordinatorTurn) {
+        for waiting in std::mem::take(&mut self.waiting).into_values().flatten() {
+            turn.held.push(Outgoing::Reply(waiting.to, Reply::Refused(Refusal::NotCoordinator)));
+        }
+    }
+}
