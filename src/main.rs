@@ -17,15 +17,15 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Tells the allocator to give back what is free at once. It would keep it for a second, which comes to several times what
-/// is in use.
-const GIVE_BACK: [(&str, &str); 2] = [("MIMALLOC_PURGE_DELAY", "0"), ("MIMALLOC_ALLOW_THP", "0")];
+/// Makes the allocator return free memory at once. By default it waits a second, and can hold several times the memory
+/// in use.
+const ALLOCATOR_ENV: [(&str, &str); 2] = [("MIMALLOC_PURGE_DELAY", "0"), ("MIMALLOC_ALLOW_THP", "0")];
 
-/// With less memory than this, it is worth the time that giving back takes.
+/// Below this memory limit, returning memory at once is worth its CPU cost.
 const LITTLE_MEMORY_BYTES: i64 = 2 << 30;
 
-/// How long the end waits for threads that are still reading files.
-const FAREWELL: Duration = Duration::from_secs(5);
+/// How long shutdown waits for threads that are still reading files.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why the program ends with a code other than 0.
 #[derive(Debug, thiserror::Error)]
@@ -63,83 +63,83 @@ impl Failure {
 }
 
 fn main() -> ExitCode {
-    match act() {
+    match run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) if failure.is_reader_gone() => ExitCode::SUCCESS,
         Err(failure) => {
-            // Nowhere is left to say that standard error is closed; the exit code still does.
-            let said = writeln!(io::stderr(), "oncelog: {failure}");
+            // If standard error is closed, only the exit code can report it.
+            let output = writeln!(io::stderr(), "oncelog: {failure}");
             let is_usage = matches!(failure, Failure::Config(_) | Failure::Verify(verify::VerifyError::Denied(_)));
-            if is_usage && said.is_ok() { ExitCode::from(2) } else { ExitCode::FAILURE }
+            if is_usage && output.is_ok() { ExitCode::from(2) } else { ExitCode::FAILURE }
         }
     }
 }
 
-fn act() -> Result<(), Failure> {
+fn run() -> Result<(), Failure> {
     let (command, flags) = cli::parse(std::env::args_os().skip(1))?;
     match command {
         Command::Serve => {
             let loaded = load(&flags)?;
-            // Before signals are listened to: what came in between would be lost.
-            spare_memory(loaded.config.memory.limit_bytes);
+            // This may replace the process, which would lose a signal that a handler had already recorded.
+            tune_allocator(loaded.config.memory.limit_bytes);
             server::register_signals()
-                .map_err(|error| Failure::System(format!("signals cannot be listened to: {error}")))?;
+                .map_err(|error| Failure::System(format!("cannot register signal handlers: {error}")))?;
             serve(loaded)
         }
-        Command::Config => Ok(show(&load(&flags)?)?),
+        Command::Config => Ok(print_config(&load(&flags)?)?),
         Command::Healthcheck(credentials) => {
-            let said = credentials
+            let output = credentials
                 .local_port(&load(&flags)?.config)
                 .and_then(|port| probe::ready(&port))
                 .map_err(Failure::Health)?;
-            Ok(io::stdout().write_all(said.as_bytes())?)
+            Ok(io::stdout().write_all(output.as_bytes())?)
         }
-        Command::Txn(own) => {
-            let (admin, operator) = admin(own.admin.as_ref(), &own.credentials, &flags)?;
-            tell(txn::run(&own, &admin, &operator))
+        Command::Txn(args) => {
+            let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
+            print(txn::run(&args, &admin, &operator))
         }
-        Command::Fault(own) => {
-            let (admin, operator) = admin(own.admin.as_ref(), &own.credentials, &flags)?;
-            tell(fault::run(&own, &admin, &operator))
+        Command::Fault(args) => {
+            let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
+            print(fault::run(&args, &admin, &operator))
         }
-        Command::Backup(own) => back_up(&own, &flags),
-        Command::Restore(own) => {
-            let data_dir = own.data_dir.map_or_else(|| Ok(load(&flags)?.config.data_dir), Ok::<_, Failure>)?;
-            let old = if own.replace { backup::OldData::Replace } else { backup::OldData::Keep };
-            tell(backup::restore(&own.backup, &data_dir, old))
+        Command::Backup(args) => back_up(&args, &flags),
+        Command::Restore(args) => {
+            let data_dir = args.data_dir.map_or_else(|| Ok(load(&flags)?.config.data_dir), Ok::<_, Failure>)?;
+            let old = if args.replace { backup::OldData::Replace } else { backup::OldData::Keep };
+            print(backup::restore(&args.backup, &data_dir, old))
         }
-        Command::Topic(own) => tell(own.run()),
-        Command::Group(own) => tell(own.run()),
-        Command::User(own) => tell(own.run()),
-        Command::Acl(own) => tell(own.run()),
-        Command::DevCerts(own) => tell(dev_certs::run(&load(&flags)?.config, &own.hosts)),
-        Command::Doctor(own) => Ok(doctor::run(&own, &mut io::stdout())?),
-        Command::Demo(own) => Ok(demo::run(&own, &mut io::stdout())?),
-        Command::Verify(own) => {
-            let root = match &own.dir {
+        Command::Topic(args) => print(args.run()),
+        Command::Group(args) => print(args.run()),
+        Command::User(args) => print(args.run()),
+        Command::Acl(args) => print(args.run()),
+        Command::DevCerts(args) => print(dev_certs::run(&load(&flags)?.config, &args.hosts)),
+        Command::Doctor(args) => Ok(doctor::run(&args, &mut io::stdout())?),
+        Command::Demo(args) => Ok(demo::run(&args, &mut io::stdout())?),
+        Command::Verify(args) => {
+            let root = match &args.dir {
                 Some(dir) => dir.clone(),
                 None => load(&flags)?.config.data_dir,
             };
-            Ok(verify::run(&own, &root, &mut io::stdout())?)
+            Ok(verify::run(&args, &root, &mut io::stdout())?)
         }
-        Command::Completions(own) => Ok(io::stdout().write_all(&own.script())?),
+        Command::Completions(args) => Ok(io::stdout().write_all(&args.script())?),
         Command::Version => Ok(writeln!(io::stdout(), "oncelog {}", env!("CARGO_PKG_VERSION"))?),
         Command::Help(text) => Ok(io::stdout().write_all(text.as_bytes())?),
     }
 }
 
-fn back_up(own: &cli::Backup, flags: &Flags) -> Result<(), Failure> {
-    // The broker says where its data are; this is where else they may be.
-    let data_dir = match (load(flags), &own.admin) {
+fn back_up(args: &cli::Backup, flags: &Flags) -> Result<(), Failure> {
+    // The broker reports its data directory. The configured one is a fallback.
+    let data_dir = match (load(flags), &args.admin) {
         (Ok(loaded), _) => Some(loaded.config.data_dir),
         (Err(_), Some(_)) => None,
         (Err(error), None) => return Err(error.into()),
     };
-    let (port, operator) = admin(own.admin.as_ref(), &own.credentials, flags)?;
-    tell(backup::backup(&own.target, &backup::AdminAccess { port, operator }, data_dir.as_deref()))
+    let (port, operator) = admin(args.admin.as_ref(), &args.credentials, flags)?;
+    print(backup::backup(&args.target, &backup::AdminAccess { port, operator }, data_dir.as_deref()))
 }
 
-/// The admin port that is named, or the one that this configuration describes, and who asks there.
+/// Returns the admin port, from the argument or else the configuration, and the operator's name.
 fn admin(named: Option<&HostPort>, credentials: &Credentials, flags: &Flags) -> Result<(AdminPort, String), Failure> {
     let admin = match named {
         Some(admin) => credentials.named_admin(admin),
@@ -151,25 +151,25 @@ fn admin(named: Option<&HostPort>, credentials: &Credentials, flags: &Flags) -> 
     Ok((admin, if user.trim().is_empty() { "oncelog".to_owned() } else { user }))
 }
 
-fn tell(said: Result<String, String>) -> Result<(), Failure> {
-    Ok(io::stdout().write_all(said.map_err(Failure::System)?.as_bytes())?)
+fn print(output: Result<String, String>) -> Result<(), Failure> {
+    Ok(io::stdout().write_all(output.map_err(Failure::System)?.as_bytes())?)
 }
 
-/// Lets the process have as many files open as it is allowed to: each segment that is read and each client takes one.
+/// Raises the limit of open files to its maximum. Each connection and each segment being read needs one.
 fn raise_open_files() {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
     match setrlimit(Resource::Nofile, raised) {
         Ok(()) => tracing::info!(from = limit.current, to = limit.maximum, "limit of open files"),
-        Err(error) => tracing::warn!(limit = limit.current, %error, "the limit of open files stays"),
+        Err(error) => tracing::warn!(limit = limit.current, %error, "cannot raise the limit of open files"),
     }
 }
 
-/// The allocator reads its environment before `main`, so the process begins again with it. Whoever set one of these
-/// knows better.
-fn spare_memory(limit_bytes: i64) {
-    let is_told = GIVE_BACK.iter().any(|(name, _)| std::env::var_os(name).is_some());
-    if is_told || !(1..LITTLE_MEMORY_BYTES).contains(&limit_bytes) {
+/// Executes the program again with the allocator's variables, which are read before `main`. It does nothing if one of
+/// them is already set.
+fn tune_allocator(limit_bytes: i64) {
+    let is_set = ALLOCATOR_ENV.iter().any(|(name, _)| std::env::var_os(name).is_some());
+    if is_set || !(1..LITTLE_MEMORY_BYTES).contains(&limit_bytes) {
         return;
     }
     let (Ok(program), mut words) = (std::env::current_exe(), std::env::args_os()) else { return };
@@ -177,16 +177,19 @@ fn spare_memory(limit_bytes: i64) {
     if let Some(name) = words.next() {
         command.arg0(name);
     }
-    // Comes back only where the system does not let it: the broker then works as it is.
-    let error = command.args(words).envs(GIVE_BACK).exec();
-    drop(writeln!(io::stderr(), "oncelog: takes more memory than it needs to: cannot begin anew: {error}"));
+    // `exec` returns only if it fails. The broker then runs with the allocator's defaults.
+    let error = command.args(words).envs(ALLOCATOR_ENV).exec();
+    drop(writeln!(
+        io::stderr(),
+        "oncelog: uses more memory than necessary: cannot restart with allocator settings: {error}"
+    ));
 }
 
-/// How much memory the broker may take, who says so, and what that makes of the largest shares.
-fn say_memory(loaded: &LoadedConfig) {
+/// Logs the memory limit, its origin and its largest shares.
+fn log_memory(loaded: &LoadedConfig) {
     let Config { memory, net, .. } = &loaded.config;
-    let limit = loaded.values.iter().find(|shown| shown.key == "memory.limit_bytes");
-    let from = limit.map(|shown| shown.origin.to_string()).unwrap_or_default();
+    let limit = loaded.values.iter().find(|setting| setting.key == "memory.limit_bytes");
+    let from = limit.map(|setting| setting.origin.to_string()).unwrap_or_default();
     let mib = |bytes: usize| bytes >> 20;
     tracing::info!(
         limit_mib = memory.limit_bytes >> 20,
@@ -201,11 +204,11 @@ fn load(flags: &Flags) -> Result<LoadedConfig, ConfigError> {
     Config::load(flags, &Environment::of_process())
 }
 
-fn show(loaded: &LoadedConfig) -> io::Result<()> {
+fn print_config(loaded: &LoadedConfig) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    for shown in &loaded.values {
-        let value = if shown.value.is_empty() { "(not set)" } else { &shown.value };
-        writeln!(out, "{:<38} {value:<24} {:<16} {}", shown.key, shown.origin.to_string(), shown.description)?;
+    for setting in &loaded.values {
+        let value = if setting.value.is_empty() { "(not set)" } else { &setting.value };
+        writeln!(out, "{:<38} {value:<24} {:<16} {}", setting.key, setting.origin.to_string(), setting.description)?;
     }
     loaded.notes.iter().try_for_each(|note| writeln!(out, "note: {note}"))
 }
@@ -215,16 +218,16 @@ fn serve(loaded: LoadedConfig) -> Result<(), Failure> {
     for note in &loaded.notes {
         tracing::warn!("{note}");
     }
-    say_memory(&loaded);
+    log_memory(&loaded);
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("oncelog")
         .build()
         .map_err(|error| Failure::System(format!("the threads that serve clients cannot start: {error}")))?;
-    let parts = Dependencies { traces: telemetry.traces(), ..Dependencies::real(&loaded.config) };
-    let ended = runtime.block_on(server::serve(loaded.config, parts));
-    runtime.shutdown_timeout(FAREWELL);
+    let dependencies = Dependencies { traces: telemetry.traces(), ..Dependencies::real(&loaded.config) };
+    let ended = runtime.block_on(server::serve(loaded.config, dependencies));
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     telemetry.finish();
     Ok(ended?)
 }

@@ -1,4 +1,4 @@
-//! Topics that the configuration declares are made, and set as declared, before clients are served.
+//! Creates and updates the topics that the configuration declares, before clients are served.
 
 use super::{StartError, declared_access};
 use crate::config::{Config, DeclaredTopic};
@@ -6,75 +6,70 @@ use crate::engine::Refusal;
 use crate::engine::catalog::{Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicPlan};
 use crate::runtime::broker::Broker;
 
-/// Puts the declared topics, users and ACLs in place.
+/// Applies the declared topics, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
     declare_topics(broker, &config.create_topics).await?;
     declared_access::declare(broker, config).await
 }
 
-/// Asks the coordinator for everything that is declared and is not so. All of it is judged before anything is changed.
-///
-/// # Errors
-/// The first declaration that cannot be.
+/// Applies the differences between the declarations and the catalog. All are validated before any is applied.
 async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(), StartError> {
     if topics.is_empty() {
         return Ok(());
     }
-    let declared = broker.catalog().declare(&topics.iter().map(wanted).collect::<Vec<_>>());
-    carry_out(broker, &declared, true).await?;
+    let declared = broker.catalog().declare(&topics.iter().map(topic_spec).collect::<Vec<_>>());
+    apply(broker, &declared, true).await?;
     for difference in &declared.differences {
-        say(difference);
+        log_difference(difference);
     }
-    carry_out(broker, &declared, false).await
+    apply(broker, &declared, false).await
 }
 
-/// The declared topics as a start on an empty directory makes them.
-///
-/// # Errors
-/// The first declaration that cannot be: some are taken only where their topic exists, as that of the broker's own.
+/// Plans the declared topics for an empty catalog. This can fail although startup succeeded, because some declarations,
+/// such as that of an internal topic, are valid only if the topic exists.
 pub(super) fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(String, TopicPlan)>, StartError> {
-    let specs: Vec<CreateTopic> = topics.iter().map(wanted).collect();
+    let specs: Vec<CreateTopic> = topics.iter().map(topic_spec).collect();
     let planned = Catalog::default().plan_create(&specs, |_| Ok(()), broker.defaults());
-    let judged = planned.into_iter().map(|(name, planned)| match planned {
+    let validated = planned.into_iter().map(|(name, planned)| match planned {
         Ok(planned) => Ok((name, planned)),
-        Err(CatalogError { message, .. }) => Err(cannot(&name, &message)),
+        Err(CatalogError { message, .. }) => Err(invalid(&name, &message)),
     });
-    judged.collect()
+    validated.collect()
 }
 
-fn wanted(topic: &DeclaredTopic) -> CreateTopic {
+fn topic_spec(topic: &DeclaredTopic) -> CreateTopic {
     let configs = topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
     CreateTopic { partitions: topic.partitions, configs, ..CreateTopic::by_defaults(&topic.name) }
 }
 
-async fn carry_out(broker: &Broker, declared: &DeclarationPlan, validate_only: bool) -> Result<(), StartError> {
+async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool) -> Result<(), StartError> {
     let DeclarationPlan { create, grow, change, differences: _ } = declared;
     if !create.is_empty() {
         let specs = create.iter().map(|spec| CreateTopic { validate_only, ..spec.clone() }).collect();
-        for (name, created) in broker.create_topics(specs).await.map_err(stopped)? {
+        for (name, created) in broker.create_topics(specs).await.map_err(failed)? {
             match created {
                 Ok(made) if !validate_only => {
-                    tracing::info!(topic = name, partitions = made.partitions, "declared topic made");
+                    tracing::info!(topic = name, partitions = made.partitions, "declared topic created");
                 }
                 Ok(_) => {}
                 Err((Refusal::KafkaStorageError, why)) => {
-                    tracing::warn!(topic = name, why, "a declared topic is not made before the next start");
+                    tracing::warn!(topic = name, why, "a declared topic is not created until the next startup");
                 }
-                Err((_, why)) => return Err(cannot(&name, &why)),
+                Err((_, why)) => return Err(invalid(&name, &why)),
             }
         }
     }
     if !change.is_empty() {
-        let changed = broker.change_configs(change.clone(), validate_only).await.map_err(stopped)?;
-        for (asked, result) in change.iter().zip(changed) {
-            result.map_err(|refused| cannot(&asked.name, &refused.message))?;
+        let changed = broker.change_configs(change.clone(), validate_only).await.map_err(failed)?;
+        for (request, result) in change.iter().zip(changed) {
+            result.map_err(|refused| invalid(&request.name, &refused.message))?;
         }
     }
     if !grow.is_empty() {
         match broker.grow_topics(grow.clone(), validate_only).await {
             Ok(grown) => {
                 for (name, result) in grown {
-                    result.map_err(|CatalogError { message, .. }| cannot(&name, &message))?;
+                    result.map_err(|CatalogError { message, .. }| invalid(&name, &message))?;
                     if !validate_only {
                         tracing::info!(topic = name, "declared topic has more partitions now");
                     }
@@ -83,13 +78,13 @@ async fn carry_out(broker: &Broker, declared: &DeclarationPlan, validate_only: b
             Err(Refusal::KafkaStorageError) => {
                 tracing::warn!("the disk is nearly full: declared topics get no more partitions before the next start");
             }
-            Err(refusal) => return Err(stopped(refusal)),
+            Err(refusal) => return Err(failed(refusal)),
         }
     }
     Ok(())
 }
 
-fn say(difference: &Difference) {
+fn log_difference(difference: &Difference) {
     match difference {
         Difference::Setting { topic, key, was, declared } => {
             let was = was.as_deref().unwrap_or("not set");
@@ -101,10 +96,10 @@ fn say(difference: &Difference) {
     }
 }
 
-fn cannot(name: &str, why: &str) -> StartError {
-    StartError(format!("create_topics declares {name:?}, which cannot be: {why}"))
+fn invalid(name: &str, why: &str) -> StartError {
+    StartError(format!("create_topics declares {name:?}, which is invalid: {why}"))
 }
 
-fn stopped(refusal: Refusal) -> StartError {
-    StartError(format!("the topics of create_topics cannot be made: {refusal:?}"))
+fn failed(refusal: Refusal) -> StartError {
+    StartError(format!("the topics of create_topics cannot be created: {refusal:?}"))
 }

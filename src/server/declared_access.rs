@@ -1,5 +1,5 @@
-//! Development certificates and the declared users and ACLs are put in place before clients are served. A change that
-//! cannot be stored stops the start, because it may have been meant to lock somebody out.
+//! Creates development certificates and the declared users and ACLs before clients are served. Startup fails if a
+//! change cannot be stored, because it may have been meant to revoke access.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::runtime::broker::Broker;
 /// How many undeclared users or ACLs the log names.
 const NAMED: usize = 20;
 
-/// Makes the development certificates, if they are wanted.
+/// Creates the development certificates if they are enabled.
 pub(super) fn certificates(config: &Config) -> Result<(), StartError> {
     if config.dev_certs.is_some() {
         let written = dev_certs::ensure(&config.data_dir, &dev_certs::hosts(config)).map_err(StartError)?;
@@ -23,7 +23,7 @@ pub(super) fn certificates(config: &Config) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Stores what differs from the declaration. A start with an unchanged declaration writes nothing.
+/// Stores the differences from the declaration. An unchanged declaration writes nothing.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
     undeclared(broker, config).await?;
     let access = broker.access();
@@ -57,7 +57,7 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
     Ok(())
 }
 
-/// Deletes what is stored and not declared, or says that it stays.
+/// Deletes undeclared users and ACLs, or warns that they stay.
 async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> {
     let access = broker.access();
     let names: BTreeSet<_> = config.users.iter().map(|user| user.name.as_str()).collect();

@@ -1,4 +1,5 @@
-//! What a process that starts itself over tells the next one of its data directory, so that it is known again.
+//! The fingerprint of a data directory. A process that restarts itself passes it on, so that the next one can recognize
+//! the directory or a complete copy of it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,17 +20,16 @@ pub(super) struct ServedDir {
 }
 
 impl ServedDir {
-    /// The one behind `disk`, which holds the data of this cluster.
     pub(super) fn new(cluster_id: &str, disk: &Arc<dyn Disk>) -> Self {
         let identity = disk.identity().unwrap_or_default();
         Self { cluster_id: cluster_id.to_owned(), identity, disk: Arc::clone(disk) }
     }
 
-    /// What is known of it now. Only of one that went away is it read what it holds: a disk that failed may not answer.
+    /// Takes the fingerprint. It lists the files only if the directory has moved, because a failed disk may hang.
     pub(super) fn fingerprint(&self, now: Now) -> DirFingerprint {
         let disk = &*self.disk;
         let is_moved = disk.is_in_place().is_ok_and(|is_in_place| !is_in_place);
-        // One that was emptied does not say what it held.
+        // An emptied directory no longer shows what it held.
         let is_emptied = disk.exists(Path::new("meta.db")).is_ok_and(|exists| !exists);
         let logs = if is_moved && !is_emptied { TreeDigest::of(disk).map(|tree| tree.logs) } else { None };
         let (cluster_id, identity) = (self.cluster_id.clone(), self.identity.clone());
@@ -37,17 +37,17 @@ impl ServedDir {
     }
 }
 
-/// A data directory that a process had.
+/// Identifies the data directory of the previous process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct DirFingerprint {
     pub(super) cluster_id: String,
-    /// As [`Disk::identity`] gives it.
+    /// See [`Disk::identity`].
     pub(super) identity: String,
-    /// Whether it went away. What lies in the place of one that did may be a copy, and half of one.
+    /// Whether the directory was moved or emptied. If so, its path may now hold an incomplete copy.
     pub(super) went_away: bool,
-    /// What was in it, if it went away and that could be seen.
+    /// The directory's logs, if it was moved and could still be listed.
     pub(super) logs: Option<LogsDigest>,
-    /// When the process had written its last.
+    /// The wall-clock time at which the process stopped writing.
     pub(super) left_ms: i64,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct DirFingerprint {
 const TICK_MS: i64 = 10;
 
 impl DirFingerprint {
-    /// Whether a copy was begun when nothing was written any more; its logs are held against ours by their bytes.
+    /// Whether the copies of `meta.db` and the journal were created after the last write. Logs are compared by size.
     pub(super) fn is_older_than(&self, copy: &dyn Disk) -> bool {
         ["meta.db", "meta.db-wal"].iter().chain(&FILES).all(|name| match copy.created_ns(Path::new(name)) {
             Ok(Some(born_ns)) => born_ns / 1_000_000 >= self.left_ms.saturating_sub(TICK_MS),
@@ -64,10 +64,10 @@ impl DirFingerprint {
     }
 }
 
-/// The files that hold records: segments and the journal.
+/// A summary of the files that hold records: segments and the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct LogsDigest {
-    /// A checksum of their names: of ten thousand partitions they are too long to be passed on.
+    /// A checksum of the names, which would be too long for an environment variable.
     names: u32,
     files: u64,
     bytes: u64,
@@ -80,7 +80,7 @@ impl LogsDigest {
     }
 }
 
-/// All files of a data directory at one moment.
+/// A summary of all files in a data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct TreeDigest {
     pub(super) logs: LogsDigest,
@@ -89,13 +89,13 @@ pub(super) struct TreeDigest {
 }
 
 impl TreeDigest {
-    /// What there is now; nothing if the directory cannot be read.
+    /// Returns `None` if the directory cannot be read.
     pub(super) fn of(disk: &dyn Disk) -> Option<Self> {
         let mut tree = Self::default();
         for name in disk.list(Path::new("")).ok()? {
             let path = Path::new(&name);
             tree.add(disk, path, is_journal_file(&name));
-            // What cannot be listed is a file.
+            // An entry that cannot be listed is a file.
             for file in disk.list(path).unwrap_or_default() {
                 let is_log = is_partition(&name) && matches!(parse_file_name(&file), Some((_, FileKind::Log)));
                 tree.add(disk, &path.join(file), is_log);
@@ -110,7 +110,7 @@ impl TreeDigest {
         for part in [name, &[0], &size.to_be_bytes(), &modified_ms.to_be_bytes()] {
             self.state = crc32c::crc32c_append(self.state, part);
         }
-        // An empty one too: its name says where the partition goes on.
+        // An empty segment counts too, because its name holds the partition's next offset.
         if is_log {
             self.logs.names = crc32c::crc32c_append(crc32c::crc32c_append(self.logs.names, name), &[0]);
             self.logs.files = self.logs.files.saturating_add(1);

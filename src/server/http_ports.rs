@@ -1,4 +1,4 @@
-//! The console's socket, and the TLS of both HTTP ports. A port that the user did not choose never keeps the broker from starting.
+//! The console's socket, and the TLS of both HTTP ports. If the console's default port is taken, startup continues.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,14 +7,15 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::{StartError, bind, ops};
+use super::sockets::bind;
+use super::{StartError, ops};
 use crate::auth::tls::Acceptor;
 use crate::config::{Config, Console, ConsoleBind, HostPort, Tls};
 use crate::http::console::SignIn;
 use crate::http::{self, Gate};
 use crate::net::Network;
 
-/// Bound, and not yet listened on.
+/// A socket that is bound but not listening yet.
 pub(super) struct ConsolePort {
     socket: TcpSocket,
     at: HostPort,
@@ -28,21 +29,24 @@ impl ConsolePort {
             ConsoleBind::IfFree(at) => (at, false),
             ConsoleBind::Required(at) => (at, true),
         };
-        or_without(bind("console.bind", at).map(|socket| Self { socket, at: at.clone(), is_required }), is_required)
+        unless_optional(
+            bind("console.bind", at).map(|socket| Self { socket, at: at.clone(), is_required }),
+            is_required,
+        )
     }
 
-    /// To be called after all other ports listen. Two sockets can be bound to one port, and the second to listen fails.
+    /// Call this after all other ports listen. Two sockets can be bound to one port, and the second to listen fails.
     pub(super) fn listen(self) -> Result<Option<(TcpListener, SocketAddr)>, StartError> {
         let Self { socket, at, is_required } = self;
-        let listening = socket.local_addr().and_then(|own| Ok((socket.listen(1024)?, own)));
-        or_without(
+        let listening = socket.local_addr().and_then(|address| Ok((socket.listen(1024)?, address)));
+        unless_optional(
             listening.map_err(|why| StartError(format!("console.bind = {at} cannot be bound: {why}"))),
             is_required,
         )
     }
 }
 
-fn or_without<T>(opened: Result<T, StartError>, is_required: bool) -> Result<Option<T>, StartError> {
+fn unless_optional<T>(opened: Result<T, StartError>, is_required: bool) -> Result<Option<T>, StartError> {
     match opened {
         Err(why) if !is_required => {
             tracing::warn!("the broker runs without its console: {why}");
@@ -66,8 +70,10 @@ impl HttpTls {
 
     pub(super) fn serve(
         self,
-        (admin, console): (TcpListener, Option<TcpListener>),
-        (operations, edge): (Arc<ops::Ops>, Arc<Network>),
+        admin: TcpListener,
+        console: Option<TcpListener>,
+        operations: Arc<ops::Ops>,
+        network: Arc<Network>,
         tasks: &mut JoinSet<()>,
         stopping: watch::Receiver<bool>,
     ) {
@@ -75,7 +81,7 @@ impl HttpTls {
         self.admin.iter().chain(&self.console).for_each(|tls| tls.report_to(broker.metrics()));
         let gate = Gate::new(&config, self.admin, Some(Arc::clone(&broker)));
         if let Some(listener) = console {
-            let backend = Arc::new(ops::Console::new(Arc::clone(&operations), edge));
+            let backend = Arc::new(ops::Console::new(Arc::clone(&operations), network));
             tasks.spawn(http::console::serve(
                 listener,
                 backend,

@@ -1,5 +1,5 @@
-//! Data of Apache Kafka where ours are to be: an image was exchanged and the volume kept. Records are stored in the same
-//! form, but what is decided about them is not, so they are copied over by clients, and the files are left alone.
+//! Detects Apache Kafka's data in `data_dir`, as when a container's image was replaced and its volume kept. The record
+//! format is the same but the metadata is not, so the files are left alone and clients must copy the records.
 
 use std::fs::read_to_string;
 use std::io::ErrorKind;
@@ -7,47 +7,46 @@ use std::path::Path;
 
 use super::StartError;
 
-/// What Kafka keeps in each of its log directories.
+/// Kafka keeps this file in each of its log directories.
 const FILE: &str = "meta.properties";
-/// Where Kafka's images keep their data below the place that people mount a volume at.
-const BELOW: &[&str] = &["", "data", "kafka/data", "kafka-logs", "kraft-combined-logs"];
-/// Where they keep it unless told otherwise.
-const USUAL: &[&str] = &["/var/lib/kafka/data", "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
+/// The data directories of Kafka's images, relative to common mount points.
+const SUBDIRS: &[&str] = &["", "data", "kafka/data", "kafka-logs", "kraft-combined-logs"];
+/// The default data directories of those images.
+const DEFAULT_DIRS: &[&str] =
+    &["/var/lib/kafka/data", "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
 const ADVICE: &str = "start oncelog with an empty data_dir beside it and copy the records, see docs/from-kafka.md";
 
-/// Refuses a directory that Kafka has used and oncelog has not. Nothing is changed in it.
-///
-/// # Errors
-/// One sentence that says whose it is and what to do.
+/// Refuses a directory that Kafka has used and oncelog has not. Nothing in it is changed.
 pub(super) fn refuse(root: &Path) -> Result<(), StartError> {
     if root.join("meta.db").exists() {
         return Ok(());
     }
-    match BELOW.iter().find_map(|below| found(&root.join(below))) {
-        Some(whose) => {
-            Err(StartError(format!("data_dir = {} holds {whose}, and is left as it is: {ADVICE}", root.display())))
-        }
+    match SUBDIRS.iter().find_map(|below| kafka_data(&root.join(below))) {
+        Some(description) => Err(StartError(format!(
+            "data_dir = {} holds {description}, and is left as it is: {ADVICE}",
+            root.display()
+        ))),
         None => {
-            look_around(root);
+            warn_about_default_dirs(root);
             Ok(())
         }
     }
 }
 
-/// Says that there are data of Kafka in a place that oncelog does not look at, before it begins with nothing.
-fn look_around(root: &Path) {
-    for place in USUAL.iter().map(Path::new).filter(|place| *place != root) {
-        if let Some(whose) = found(place) {
-            tracing::warn!("{} holds {whose}, which are not served here: {ADVICE}", place.display());
+/// Warns about Kafka's data outside `data_dir` before the broker starts empty.
+fn warn_about_default_dirs(root: &Path) {
+    for dir in DEFAULT_DIRS.iter().map(Path::new).filter(|dir| *dir != root) {
+        if let Some(description) = kafka_data(dir) {
+            tracing::warn!("{} holds {description}, which are not served here: {ADVICE}", dir.display());
         }
     }
 }
 
-/// Whose data are in a directory, if they are Kafka's.
-fn found(dir: &Path) -> Option<String> {
+/// Describes the data in a directory if it is Kafka's.
+fn kafka_data(dir: &Path) -> Option<String> {
     let path = dir.join(FILE);
     match read_to_string(&path) {
-        Ok(text) => Some(whose(&text)),
+        Ok(text) => Some(describe(&text)),
         Err(error) if error.kind() == ErrorKind::PermissionDenied && path.exists() => {
             Some("data of Apache Kafka".to_owned())
         }
@@ -55,8 +54,8 @@ fn found(dir: &Path) -> Option<String> {
     }
 }
 
-/// What `meta.properties` says: version 0 was written by a broker with ZooKeeper, version 1 by one with KRaft.
-fn whose(text: &str) -> String {
+/// Describes a `meta.properties` file. Version 0 comes from a broker with ZooKeeper, and version 1 from one with KRaft.
+fn describe(text: &str) -> String {
     let value = |key: &str| {
         let pairs = text.lines().filter_map(|line| line.split_once('='));
         pairs.map(|(key, value)| (key.trim(), value.trim())).find(|(known, _)| *known == key).map(|(_, value)| value)
@@ -77,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whose_data_they_are() {
+    fn meta_properties_are_described() {
         let kraft = "#\n#Thu Jan 01 00:00:00 UTC 2026\ncluster.id=4L6g3nShT-eMCtK--X86sw\nversion=1\nnode.id=1\n";
         let zookeeper = "version=0\r\nbroker.id=1001\r\ncluster.id = uQ7bYw\r\n";
         for (text, want) in [
@@ -86,7 +85,7 @@ mod tests {
             ("version=7", "data of Apache Kafka (meta.properties version 7, cluster id unknown)"),
             ("", "data of Apache Kafka (meta.properties without a version, cluster id unknown)"),
         ] {
-            assert_eq!(whose(text), want);
+            assert_eq!(describe(text), want);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! TLS and SASL of the Kafka listeners. Files are read before recovery, so that a mistake in them ends the start early.
+//! TLS and SASL of the Kafka listeners. Files are read before recovery, so that a mistake in them fails startup early.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ impl Keys {
         Ok(Self { listeners, tokens })
     }
 
-    /// What each listener asks of its clients, in the order of `config.listeners`.
+    /// Returns the security settings of each listener, in the order of `config.listeners`.
     pub(super) fn into_security(self, config: &Config, broker: &Arc<Broker>) -> Vec<Security> {
         let users = Arc::clone(broker);
         let authenticator = Arc::new(Authenticator { access: Box::new(move || users.access()), tokens: self.tokens });

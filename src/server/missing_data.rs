@@ -1,5 +1,5 @@
-//! A process that has started itself over and does not find its data: the volume was unmounted, or the directory moved. It
-//! waits for them and says so, for a broker begun in the empty place would look as if all records were lost.
+//! Waits for a data directory that is missing after a self-restart, because it was moved or its volume unmounted.
+//! Starting on the empty path would look to clients as if all records were lost.
 
 use std::io;
 use std::path::Path;
@@ -9,9 +9,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::StartError;
 use super::fingerprint::{DirFingerprint, TreeDigest};
 use super::http_ports::http_tls;
-use super::{StartError, bind};
+use super::sockets::bind;
 use crate::config::Config;
 use crate::http::backup::{BackupResponse, BackupStep};
 use crate::http::faults::{FaultRequest, FaultResponse, FaultView};
@@ -24,26 +25,22 @@ use crate::store::disk::Disk;
 use crate::store::meta::{accept_copy, read_cluster_id};
 use crate::store::os_disk::OsDisk;
 
-/// Between two looks.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Looks in a row that must find a copy as it was before it counts as whole: five seconds.
+/// A copy counts as complete after this many polls without a change, which is five seconds.
 const STABLE_POLLS: u32 = 20;
-/// Connections to the admin port that may wait to be accepted.
+/// The listen backlog of the admin port.
 const BACKLOG: u32 = 64;
 
-/// Returns when the data that the process had are where `data_dir` says. Until then the admin port is served, and nothing else.
-///
-/// # Errors
-/// One sentence, if the admin port cannot be served.
-pub(super) async fn wait_for_data(config: &Config, known: DirFingerprint) -> Result<(), StartError> {
-    let mut watch = DirWatcher { root: &config.data_dir, known, last: None, still: 0 };
+/// Returns when the previous process's data is back at `data_dir`. Until then only the admin port is served.
+pub(super) async fn wait_for_data(config: &Config, fingerprint: DirFingerprint) -> Result<(), StartError> {
+    let mut watch = DirWatcher { root: &config.data_dir, fingerprint, last: None, stable_polls: 0 };
     let Some(why) = watch.absence() else { return Ok(()) };
     tracing::error!("{why}");
     let metrics = Metrics::new(config, &[]).map_err(|error| StartError(format!("metrics: {error}")))?;
     metrics.hide_state();
     let absent = Arc::new(WaitingAdmin { metrics, why: Mutex::new(why) });
     let failed = |error: io::Error| StartError(format!("admin.bind = {}: {error}", config.admin.bind));
-    // Certificates that lie in the data directory went away with it. The port is never served without its TLS.
+    // Certificates in the data directory are missing too. The port is never served without its TLS.
     let gate = http_tls("admin", config.admin.tls.as_ref()).map(|tls| Gate::new(config, tls, None));
     let listener = bind("admin.bind", &config.admin.bind)?.listen(BACKLOG).map_err(failed)?;
     let admin = listener.local_addr().map_err(failed)?;
@@ -68,7 +65,7 @@ pub(super) async fn wait_for_data(config: &Config, known: DirFingerprint) -> Res
             }
         }
     };
-    // What comes first ends the other, and with it the use of the port.
+    // Leaving the `select!` drops the server, which frees the port for startup.
     tokio::select! {
         () = waiting => {}
         () = serving => {}
@@ -77,55 +74,54 @@ pub(super) async fn wait_for_data(config: &Config, known: DirFingerprint) -> Res
     Ok(())
 }
 
-/// Looks at the place where the data were.
 struct DirWatcher<'a> {
     root: &'a Path,
-    known: DirFingerprint,
-    /// What a copy held at the last look.
+    fingerprint: DirFingerprint,
+    /// The contents of a copy at the last poll.
     last: Option<TreeDigest>,
-    /// Looks in a row since which it has not changed.
-    still: u32,
+    /// The number of consecutive polls without a change.
+    stable_polls: u32,
 }
 
 impl DirWatcher<'_> {
-    /// Why the data cannot be opened, if it is for their absence. All else is for the start to say.
+    /// Returns a message if the data is still missing. Other problems are left for startup to report.
     fn absence(&mut self) -> Option<String> {
-        let there = OsDisk::existing(self.root);
-        let identity = there.as_ref().map(Disk::identity);
-        if identity.is_ok_and(|found| found.is_ok_and(|found| found == self.known.identity)) {
+        let disk = OsDisk::existing(self.root);
+        let identity = disk.as_ref().map(Disk::identity);
+        if identity.is_ok_and(|found| found.is_ok_and(|found| found == self.fingerprint.identity)) {
             return None;
         }
         let found = match read_cluster_id(self.root) {
-            Ok(Some(found)) if found == self.known.cluster_id && !self.known.went_away => return None,
-            Err(_) if !self.known.went_away => return None,
-            Ok(Some(found)) if found == self.known.cluster_id => match self.copy_problem(there.as_ref().ok()) {
-                Some(wants) => wants.to_owned(),
+            Ok(Some(found)) if found == self.fingerprint.cluster_id && !self.fingerprint.went_away => return None,
+            Err(_) if !self.fingerprint.went_away => return None,
+            Ok(Some(found)) if found == self.fingerprint.cluster_id => match self.copy_problem(disk.as_ref().ok()) {
+                Some(problem) => problem.to_owned(),
                 None => format!("a copy is there that cannot be opened ({})", accept_copy(self.root).err()?),
             },
             Ok(Some(found)) => format!("those of another one ({found}) are there"),
             Ok(None) => "there are none".to_owned(),
-            // Half a copy looks like this too.
+            // An incomplete copy also causes this error.
             Err(error) => format!("what is there cannot be read ({error})"),
         };
-        self.known.went_away = true;
+        self.fingerprint.went_away = true;
         Some(format!(
             "data_dir = {} does not hold the data of this broker (cluster id {}) any more, {found}: move or mount the directory \
              back and the broker goes on; to copy it, stop the broker first. Restart it to begin with what is there",
             self.root.display(),
-            self.known.cluster_id
+            self.fingerprint.cluster_id
         ))
     }
 
-    /// What a copy of the data still wants. Opened half-way it would lose the records that come later.
+    /// Returns why a copy cannot be used yet. Opening an incomplete copy would lose the records that are still to come.
     fn copy_problem(&mut self, copy: Option<&OsDisk>) -> Option<&'static str> {
         let found = copy.and_then(|disk| TreeDigest::of(disk));
-        self.still = if found == self.last { self.still.saturating_add(1) } else { 0 };
+        self.stable_polls = if found == self.last { self.stable_polls.saturating_add(1) } else { 0 };
         self.last = found;
-        match (self.known.logs, found) {
-            (None, _) | (_, None) => Some("a copy is there, and it is not known whether it is whole"),
-            (Some(logs), Some(tree)) if !logs.are_in(&tree.logs) => Some("a copy is there that is not whole"),
-            (Some(_), Some(_)) if self.still < STABLE_POLLS => Some("a copy is there that changed a moment ago"),
-            (Some(_), Some(_)) if !copy.is_some_and(|copy| self.known.is_older_than(copy)) => {
+        match (self.fingerprint.logs, found) {
+            (None, _) | (_, None) => Some("a copy is there, and it may be incomplete"),
+            (Some(logs), Some(tree)) if !logs.are_in(&tree.logs) => Some("an incomplete copy is there"),
+            (Some(_), Some(_)) if self.stable_polls < STABLE_POLLS => Some("a copy is there that changed a moment ago"),
+            (Some(_), Some(_)) if !copy.is_some_and(|copy| self.fingerprint.is_older_than(copy)) => {
                 Some("a copy is there that was begun while this broker still wrote")
             }
             (Some(_), Some(_)) => None,

@@ -1,7 +1,8 @@
-//! Starting over, when it is not known any more what is on disk.
+//! Restarts the process after a storage failure.
 //!
-//! A failed sync leaves pages that look written and are not (storage rule 3.5). Nothing that runs may be believed, so
-//! the process replaces itself: no destructor runs, nothing is flushed, and the new one reads from the device.
+//! A failed flush leaves cached pages that look written but are not (docs/durability.md, "A flush fails"). No state in
+//! memory can be trusted, so the process replaces itself without running destructors or flushing. The new process reads
+//! from the device.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -19,105 +20,98 @@ use crate::engine::Now;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 
-/// Says how often in a row the process has replaced itself. Not a setting.
+/// An internal variable that counts consecutive restarts.
 const COUNT: &str = "_ONCELOG_RESTARTS";
-/// Tells the new process what data the old one had. Not a setting.
+/// An internal variable that passes the data directory's fingerprint to the new process.
 const DATA: &str = "_ONCELOG_DATA";
-/// A process that lived this long starts counting again, in milliseconds.
+/// The count is reset if the process has run this long.
 const LONG_LIFE_MS: i64 = 60_000;
-/// Longest pause before a new try.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// The exit code when storage has failed.
 const STORAGE_FAILED: i32 = 70;
-/// The exit code of a process that was told to stop. The next start recovers what this one could not finish.
+/// The exit code after a stop signal. The next startup recovers any unfinished work.
 const STOPPED: i32 = 0;
 
 /// The data that this process serves.
 static SERVED: OnceLock<ServedDir> = OnceLock::new();
-/// Signals belong to the process, and so does what they said.
+/// Signal handlers are process-wide, so their state is too.
 static SIGNALS: LazyLock<Signals> = LazyLock::new(Signals::default);
 
-/// What SIGTERM and SIGINT do besides telling the broker to stop. A new process knows nothing of a signal that the old one
-/// was sent, so none may be lost on the way from one to the other.
+/// Keeps SIGTERM and SIGINT from being lost in a restart. The new process would not know that the old one got a signal.
 #[derive(Default)]
 struct Signals {
-    /// One has come.
-    came: Arc<AtomicBool>,
-    /// The next one ends the process at once.
-    end: Arc<AtomicBool>,
+    /// Whether a signal has arrived.
+    received: Arc<AtomicBool>,
+    /// Whether the next signal exits the process at once.
+    exits: Arc<AtomicBool>,
 }
 
-/// Notes SIGTERM and SIGINT from here on, which end a process otherwise, or are ignored if it is the first of a container. To be
-/// called as early as can be, and once more by whoever reacts to them.
-///
-/// # Errors
-/// The system's.
+/// Starts recording SIGTERM and SIGINT, which otherwise kill the process, or are ignored by PID 1 in a container. Call
+/// it as early as possible. Further calls do nothing.
 pub fn register_signals() -> io::Result<()> {
-    static HEARD: OnceLock<()> = OnceLock::new();
-    if HEARD.get().is_some() {
+    static REGISTERED: OnceLock<()> = OnceLock::new();
+    if REGISTERED.get().is_some() {
         return Ok(());
     }
     for signal in [SIGTERM, SIGINT] {
-        flag::register(signal, Arc::clone(&SIGNALS.came))?;
-        flag::register_conditional_shutdown(signal, STOPPED, Arc::clone(&SIGNALS.end))?;
+        flag::register(signal, Arc::clone(&SIGNALS.received))?;
+        flag::register_conditional_shutdown(signal, STOPPED, Arc::clone(&SIGNALS.exits))?;
     }
-    // The process before this one may have kept them waiting.
+    // The previous process blocks them before it replaces itself.
     stop_signals().thread_unblock()?;
-    HEARD.get_or_init(|| ());
+    REGISTERED.get_or_init(|| ());
     Ok(())
 }
 
-/// The signals that tell the process to stop.
 fn stop_signals() -> SigSet {
     SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT])
 }
 
-/// Whether the process was told to stop.
 pub(super) fn is_stop_requested() -> bool {
-    SIGNALS.came.load(Ordering::SeqCst)
+    SIGNALS.received.load(Ordering::SeqCst)
 }
 
-/// Notes whose data this process has: it never starts over without them.
+/// Records the data directory, so that a restart never continues without it.
 pub(super) fn record_data_dir(cluster_id: &str, disk: &Arc<dyn Disk>) {
-    // A process serves one directory; tests serve many, and do not start over.
+    // Only tests open several directories in one process, and they do not restart.
     SERVED.get_or_init(|| ServedDir::new(cluster_id, disk));
 }
 
-/// The data that the process had before it replaced itself.
+/// Returns the fingerprint that the previous process passed on.
 pub(super) fn previous_data_dir() -> Option<DirFingerprint> {
     serde_json::from_str(&std::env::var(DATA).ok()?).ok()
 }
 
-/// Says what happened, in one line, and does not come back.
+/// Logs the failure, then restarts or exits. It never returns.
 pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
-    SIGNALS.end.store(true, Ordering::SeqCst);
+    SIGNALS.exits.store(true, Ordering::SeqCst);
     if is_stop_requested() {
         tracing::error!(%error, "storage failed while the broker stopped: ended without finishing, the next start recovers");
         std::process::exit(STOPPED);
     }
     tracing::error!(%error, ?policy, "storage failed: what is on disk is not known any more, starting over");
-    let known = SERVED.get().map(|served| served.fingerprint(now));
-    let went_away = known.as_ref().is_some_and(|known| known.went_away);
+    let fingerprint = SERVED.get().map(|served| served.fingerprint(now));
+    let went_away = fingerprint.as_ref().is_some_and(|fingerprint| fingerprint.went_away);
     let code = match policy {
-        // A supervisor's next process would know nothing of the data, and begin without them.
+        // Exit only if the data is in place. A process that a supervisor starts has no fingerprint and would start
+        // empty.
         OnSyncFailure::Exit if !went_away => STORAGE_FAILED,
-        OnSyncFailure::Exit | OnSyncFailure::Restart => replace(now, known.as_ref()),
+        OnSyncFailure::Exit | OnSyncFailure::Restart => replace(now, fingerprint.as_ref()),
     };
     std::process::exit(code);
 }
 
-/// Replaces the process by a new one of its own kind; gives an exit code if the system does not let it.
-fn replace(now: Now, known: Option<&DirFingerprint>) -> i32 {
+/// Executes the same program again. Returns an exit code if that fails.
+fn replace(now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
     let before = if now.mono_ms >= LONG_LIFE_MS { 0 } else { count() };
     match std::env::current_exe() {
         Ok(exe) => {
             let mut command = std::process::Command::new(exe);
             command.args(std::env::args_os().skip(1)).env(COUNT, before.saturating_add(1).to_string());
-            if let Some(known) = known.and_then(|known| serde_json::to_string(known).ok()) {
-                command.env(DATA, known);
+            if let Some(fingerprint) = fingerprint.and_then(|fingerprint| serde_json::to_string(fingerprint).ok()) {
+                command.env(DATA, fingerprint);
             }
-            // A new process has no handlers at first. A signal that comes then would end it as if it had failed, so it waits
-            // until there are some.
+            // Block the signals until the new process has handlers, or a request to stop would look like a failure.
             if let Err(error) = stop_signals().thread_block() {
                 tracing::warn!(%error, "a signal to stop that comes now ends the process with the signal's own code");
             }
@@ -132,7 +126,7 @@ fn count() -> u32 {
     std::env::var(COUNT).ok().and_then(|count| count.parse().ok()).unwrap_or(0)
 }
 
-/// Waits before a start that follows a failure: a second, doubling to thirty.
+/// Backs off before a startup that follows a failure: one second, doubling up to thirty.
 pub(super) async fn pause() {
     let times = count();
     if times > 0 {

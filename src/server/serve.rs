@@ -1,43 +1,46 @@
-//! The broker as a process: runs until a signal asks for its end.
+//! Runs the broker as a process, from startup until a signal requests shutdown.
 
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+use tracing::Instrument;
 
-use super::{Dependencies, StartError, restart, run};
-use crate::config::Config;
+use super::startup::{open, stage, thread};
+use super::{Dependencies, Running, StartError, http_ports, missing_data, restart};
+use crate::config::{Config, ListenerName};
 
-/// A signal that follows another one so soon says the same again: a terminal and the program in it may both pass it on.
-const SAME: Duration = Duration::from_secs(1);
+/// Signals within this time count as one, because a terminal and a parent process may both forward the same signal.
+const DEBOUNCE: Duration = Duration::from_secs(1);
 
-/// Runs the broker until SIGTERM or SIGINT comes, and finishes what is under way. A later second one does not wait for that.
-///
-/// # Errors
-/// What kept it from starting, or from ending in order.
-pub async fn serve(config: Config, parts: Dependencies) -> Result<(), StartError> {
-    let unheard = |error| StartError(format!("the system's signals cannot be listened to: {error}"));
-    let listen = |kind| signal(kind).map_err(unheard);
+/// Runs the broker until SIGTERM or SIGINT, then shuts it down cleanly. A second signal interrupts the shutdown.
+pub async fn serve(config: Config, dependencies: Dependencies) -> Result<(), StartError> {
+    let failed = |error| StartError(format!("cannot register signal handlers: {error}"));
+    let listen = |kind| signal(kind).map_err(failed);
     let mut signals = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
-    restart::register_signals().map_err(unheard)?;
+    restart::register_signals().map_err(failed)?;
     let (stop, stopping) = oneshot::channel::<()>();
-    let told = async {
+    let second_signal = async {
         if !restart::is_stop_requested() {
             next(&mut signals).await;
         }
         tracing::info!("asked to stop: finishing what is under way");
         drop(stop);
         let first = Instant::now();
-        while first.elapsed() < SAME {
+        while first.elapsed() < DEBOUNCE {
             next(&mut signals).await;
         }
     };
-    // The sender says what it has to say by being dropped.
+    // Dropping the sender is the request to stop.
     let stopping = async { stopping.await.unwrap_or_default() };
     tokio::select! {
-        ended = run(config, parts, stopping) => ended,
-        () = told => Err(StartError("asked to stop a second time: ended without finishing".to_owned())),
+        ended = run(config, dependencies, stopping) => ended,
+        () = second_signal => Err(StartError("asked to stop a second time: ended without finishing".to_owned())),
     }
 }
 
@@ -46,4 +49,58 @@ async fn next((terminate, interrupt): &mut (Signal, Signal)) {
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
     }
+}
+
+/// Runs the broker until `stop` completes, then shuts it down.
+async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Output = ()>) -> Result<(), StartError> {
+    let reported = config.clone();
+    let is_listening = Arc::new(AtomicBool::new(false));
+    let (mut stop, mut starting) =
+        (pin!(stop), pin!(start_in_background(config, dependencies, Arc::clone(&is_listening))));
+    let running = tokio::select! {
+        biased;
+        started = starting.as_mut() => started?,
+        () = stop.as_mut() => {
+            // Once a port is open clients may have been served, and the rest of startup does not block.
+            if is_listening.load(Ordering::SeqCst) {
+                return starting.await?.stop().await;
+            }
+            tracing::info!("stopped before any client was served: the next startup repeats the recovery");
+            return Ok(());
+        }
+    };
+    let bound: Vec<(ListenerName, u16)> =
+        running.listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
+    for line in reported.listener_summary(&bound) {
+        tracing::info!("{line}");
+    }
+    if let Some(at) = running.console {
+        http_ports::announce(at, &reported.console);
+    }
+    tracing::info!(admin = %running.admin, data_dir = %reported.data_dir.display(), "ready");
+    stop.await;
+    running.stop().await
+}
+
+/// Starts the broker. After a storage failure it first pauses and waits for the previous data directory.
+///
+/// Startup gets its own thread, because it may verify gigabytes and the process must react to signals meanwhile.
+/// Interrupting it is as safe as a crash: the next startup repeats the work.
+async fn start_in_background(
+    config: Config,
+    dependencies: Dependencies,
+    is_listening: Arc<AtomicBool>,
+) -> Result<Running, StartError> {
+    restart::pause().await;
+    if let Some(fingerprint) = restart::previous_data_dir() {
+        missing_data::wait_for_data(&config, fingerprint).await?;
+    }
+    let span = stage(dependencies.traces.as_ref(), "start");
+    let (done, started) = oneshot::channel();
+    let runtime = Handle::current();
+    thread("start", move || {
+        // The send fails only if the process is exiting.
+        drop(done.send(runtime.block_on(open(config, dependencies, &is_listening).instrument(span))));
+    })?;
+    started.await.map_err(|_| StartError("startup panicked".to_owned()))?
 }

@@ -1,4 +1,4 @@
-//! Clients that come from elsewhere through a door whose clients are told to connect to their own machine.
+//! Detects remote clients on a listener that advertises a loopback address, which sends them to their own machine.
 
 use std::fs::read_to_string;
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
@@ -10,47 +10,54 @@ use crate::metrics::Metrics;
 /// Where Linux lists the routes of IPv4.
 const ROUTES: &str = "/proc/net/route";
 
-/// The doors that only clients of this machine can use.
+/// The listeners that only local clients can use.
 pub(super) struct WrongListener {
-    doors: Vec<LoopbackListener>,
-    /// Who stands for this machine's own clients where the broker is in a container and its port is published.
+    listeners: Vec<LoopbackListener>,
+    /// In a container with a published port, clients on the host appear to come from this address.
     gateway: Option<IpAddr>,
 }
 
 struct LoopbackListener {
     name: ListenerName,
-    told: HostPort,
-    /// One line for a door is enough.
-    said: AtomicBool,
+    advertised: HostPort,
+    /// The warning is logged once per listener.
+    has_warned: AtomicBool,
 }
 
 impl WrongListener {
-    /// The doors of this configuration that advertise a loopback name. `bound` names the port that each got.
+    /// `bound` holds the actual port of each listener.
     pub(super) fn new(config: &Config, bound: &[(ListenerName, u16)]) -> Self {
-        let door = |(name, port): &(ListenerName, u16)| {
-            let told = config.listener(name)?.advertised.at(*port);
-            told.is_loopback().then_some(LoopbackListener { name: name.clone(), told, said: AtomicBool::new(false) })
+        let loopback = |(name, port): &(ListenerName, u16)| {
+            let advertised = config.listener(name)?.advertised.at(*port);
+            advertised.is_loopback().then_some(LoopbackListener {
+                name: name.clone(),
+                advertised,
+                has_warned: AtomicBool::new(false),
+            })
         };
         let routes = read_to_string(ROUTES).unwrap_or_default();
-        Self { doors: bound.iter().filter_map(door).collect(), gateway: default_gateway(&routes).map(IpAddr::V4) }
+        Self {
+            listeners: bound.iter().filter_map(loopback).collect(),
+            gateway: default_gateway(&routes).map(IpAddr::V4),
+        }
     }
 
-    /// Counts a client that is told a wrong address, and says once what to change.
+    /// Counts a client that will get an unusable address, and logs once which setting to change.
     pub(super) fn check(&self, listener: &ListenerName, from: IpAddr, metrics: &Metrics) {
         let from = from.to_canonical();
-        let Some(door) = self.doors.iter().find(|door| door.name == *listener) else { return };
-        if from.is_loopback() || self.gateway == Some(from) || is_own(from) {
+        let Some(loopback) = self.listeners.iter().find(|loopback| loopback.name == *listener) else { return };
+        if from.is_loopback() || self.gateway == Some(from) || is_local(from) {
             return;
         }
         metrics.wrong_listener(listener);
-        if !door.said.swap(true, Ordering::Relaxed) {
-            let (name, told) = (listener.as_str(), &door.told);
+        if !loopback.has_warned.swap(true, Ordering::Relaxed) {
+            let (name, advertised) = (listener.as_str(), &loopback.advertised);
             let setting = format!("ONCELOG_LISTENERS__{}__ADVERTISED", name.to_ascii_uppercase());
             tracing::warn!(
                 listener = name,
                 %from,
                 "a client of another machine or container came through the {name} listener, which tells its clients to \
-                 connect to {told}, their own machine: set {setting} (listeners.{name}.advertised) to an address that \
+                 connect to {advertised}, their own machine: set {setting} (listeners.{name}.advertised) to an address that \
                  reaches this broker from there, or let clients in the same container network use the internal listener"
             );
         }
@@ -58,12 +65,11 @@ impl WrongListener {
 }
 
 /// Whether the address is one of this machine's: only those can be bound to.
-fn is_own(ip: IpAddr) -> bool {
+fn is_local(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
 
-/// The gateway of the default route: destination and mask are 0. Addresses are written as this machine holds them in
-/// memory.
+/// Finds the gateway of the route whose destination and mask are 0. The addresses are in native byte order.
 fn default_gateway(routes: &str) -> Option<Ipv4Addr> {
     let gateway = |line: &str| {
         let mut fields = line.split_whitespace().skip(1);
@@ -99,14 +105,14 @@ mod tests {
     }
 
     #[test]
-    fn only_strangers_at_a_door_for_friends_are_counted() {
+    fn only_remote_clients_of_a_loopback_listener_are_counted() {
         let metrics = |config: &Config| Metrics::new(config, &[]).unwrap();
         let mut config = Config::builtin();
         let count = |config: &Config, gateway: Option<&str>, from: &str| {
-            let mut own = WrongListener::new(config, &[(ListenerName::External, 9092)]);
-            own.gateway = gateway.map(|ip| ip.parse().unwrap());
+            let mut detector = WrongListener::new(config, &[(ListenerName::External, 9092)]);
+            detector.gateway = gateway.map(|ip| ip.parse().unwrap());
             let metrics = metrics(config);
-            own.check(&ListenerName::External, from.parse().unwrap(), &metrics);
+            detector.check(&ListenerName::External, from.parse().unwrap(), &metrics);
             let text = String::from_utf8(metrics.render().unwrap()).unwrap();
             text.contains("oncelog_wrong_door_connections_total{listener=\"external\"} 1")
         };

@@ -24,15 +24,15 @@ fn with(root: &Path, logs: Logs<'_>) -> Arc<dyn Disk> {
 #[test]
 fn a_copy_has_every_log_in_full() {
     let root = tempfile::tempdir().unwrap();
-    let place = root.path().join("data");
-    let served = ServedDir::new("cluster", &with(&place, &[("a-0", b"12"), ("a-1", b""), ("b-0", b"345")]));
-    let known = served.fingerprint(Now::default());
-    assert!(!known.went_away && known.logs.is_none(), "{known:?}");
-    rustix::fs::rename(&place, root.path().join("away")).unwrap();
-    let known = served.fingerprint(Now::default());
-    let passed_on: DirFingerprint = serde_json::from_str(&serde_json::to_string(&known).unwrap()).unwrap();
-    assert_eq!(passed_on, known);
-    let logs = known.logs.unwrap();
+    let dir = root.path().join("data");
+    let served = ServedDir::new("cluster", &with(&dir, &[("a-0", b"12"), ("a-1", b""), ("b-0", b"345")]));
+    let fingerprint = served.fingerprint(Now::default());
+    assert!(!fingerprint.went_away && fingerprint.logs.is_none(), "{fingerprint:?}");
+    rustix::fs::rename(&dir, root.path().join("away")).unwrap();
+    let fingerprint = served.fingerprint(Now::default());
+    let passed_on: DirFingerprint = serde_json::from_str(&serde_json::to_string(&fingerprint).unwrap()).unwrap();
+    assert_eq!(passed_on, fingerprint);
+    let logs = fingerprint.logs.unwrap();
     let copies: [(Logs<'_>, bool); 4] = [
         (&[("a-0", b"12"), ("a-1", b""), ("b-0", b"345")], true),
         (&[("a-0", b"12"), ("a-1", b""), ("b-0", b"34")], false),
@@ -42,10 +42,10 @@ fn a_copy_has_every_log_in_full() {
     for (nth, (copy, is_whole)) in copies.into_iter().enumerate() {
         let disk = with(&root.path().join(nth.to_string()), copy);
         assert_eq!(logs.are_in(&TreeDigest::of(&*disk).unwrap().logs), is_whole, "{copy:?}");
-        assert_ne!(disk.identity().unwrap(), known.identity);
+        assert_ne!(disk.identity().unwrap(), fingerprint.identity);
     }
     let away = OsDisk::existing(&root.path().join("away")).unwrap();
-    assert_eq!(away.identity().unwrap(), known.identity, "it stays itself");
+    assert_eq!(away.identity().unwrap(), fingerprint.identity, "it stays itself");
     away.remove(Path::new("meta.db")).unwrap();
     let emptied = served.fingerprint(Now::default());
     assert!(emptied.went_away && emptied.logs.is_none(), "{emptied:?}");

@@ -1,0 +1,90 @@
+//! Clean shutdown, in order:
+//!
+//! 1. Waiting requests are released, the ports close, and connections finish their requests.
+//! 2. The retention and disk space threads stop.
+//! 3. Every loaded partition writes a recovery point.
+//! 4. The coordinator stores those points and stops, followed by the journal's threads and the partition pool.
+//! 5. The journal is settled, and `meta.db` is marked clean. If an earlier step failed, the mark is not written.
+
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use super::{Running, StartError, Threads};
+use crate::runtime::messages::CoordinatorMessage;
+use crate::runtime::retention::SweepMessage;
+
+/// How long a clean shutdown waits for partitions to become idle.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+
+impl Running {
+    /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
+    pub async fn stop(mut self) -> Result<(), StartError> {
+        // Release waiting Fetch, JoinGroup and EndTxn requests first, or their connections would not finish.
+        self.broker.begin_shutdown();
+        self.broker.router().to_coordinator(CoordinatorMessage::PrepareStop);
+        self.stop.send_replace(true);
+        while self.tasks.join_next().await.is_some() {}
+        stop_threads(self.threads).await
+    }
+
+    /// Simulates a crash for tests. The directory is not marked clean.
+    pub async fn crash(mut self) {
+        self.tasks.shutdown().await;
+        self.threads.abandon();
+    }
+}
+
+pub(super) async fn stop_threads(threads: Threads) -> Result<(), StartError> {
+    let ended = tokio::task::spawn_blocking(move || threads.stop()).await;
+    ended.map_err(|error| StartError(format!("shutdown was interrupted: {error}")))?
+}
+
+impl Threads {
+    /// Flushes everything, stops the threads, and marks the directory clean. This blocks.
+    fn stop(self) -> Result<(), StartError> {
+        // Retention stops first. A change after the last recovery point would make the next startup scan the log.
+        drop(self.sweeps.send(SweepMessage::Stop));
+        join(self.sweeper)?;
+        if let Some((stop, thread)) = self.space_monitor {
+            drop(stop);
+            join(thread)?;
+        }
+        let partitions = &self.router.partitions;
+        partitions.close_logs();
+        let mut waited = Duration::ZERO;
+        let step = Duration::from_millis(1);
+        while !partitions.is_idle() && waited < IDLE_TIMEOUT {
+            std::thread::sleep(step);
+            waited = waited.saturating_add(step);
+        }
+        let is_idle = partitions.is_idle();
+        self.router.to_coordinator(CoordinatorMessage::Stop);
+        join(self.coordinator)?;
+        partitions.commits().close();
+        self.journal.into_iter().try_for_each(join)?;
+        partitions.close();
+        join(self.pool)?;
+        let store = self.store.lock().take();
+        match (store, is_idle, self.router.failure()) {
+            (_, _, Some(why)) => Err(StartError(format!("storage failed: {why}"))),
+            (Some(store), true, None) => Ok(partitions.commits().settle().and_then(|()| store.close())?),
+            (Some(_), false, None) => {
+                Err(StartError("partitions did not become idle, so the shutdown is not marked clean".to_owned()))
+            }
+            (None, _, None) => Err(StartError("the coordinator stopped unexpectedly".to_owned())),
+        }
+    }
+
+    /// Stops all delivery without closing the logs. The threads exit when they run out of work.
+    fn abandon(self) {
+        self.router.abandon();
+        drop(self.sweeps.send(SweepMessage::Stop));
+        self.router.partitions.close();
+        self.router.to_coordinator(CoordinatorMessage::Stop);
+        self.router.partitions.commits().close();
+    }
+}
+
+fn join(thread: JoinHandle<()>) -> Result<(), StartError> {
+    thread.join().map_err(|_| StartError("a thread of the broker ended with a panic".to_owned()))
+}

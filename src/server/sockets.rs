@@ -1,0 +1,108 @@
+//! Binds the sockets of the broker, and names the process that holds a port if one is taken.
+
+use std::net::SocketAddr;
+
+use procfs::net::{TcpState, tcp, tcp6};
+use procfs::process::{FDTarget, all_processes};
+use tokio::net::{TcpListener, TcpSocket};
+
+use super::StartError;
+use crate::config::{Config, HostPort, ListenerName};
+use crate::store::dir_lock::Process;
+
+/// The sockets of the Kafka listeners and the admin port, bound but not listening yet.
+pub(super) struct BoundSockets {
+    listeners: Vec<(ListenerName, TcpSocket)>,
+    admin: TcpSocket,
+}
+
+impl BoundSockets {
+    pub(super) fn bind(config: &Config) -> Result<Self, StartError> {
+        let mut listeners = Vec::new();
+        for (name, listener) in config.listeners.iter() {
+            let socket = bind(&format!("listeners.{}.bind", name.as_str()), &listener.bind)?;
+            limit_send_buffer(&socket, config.memory.limit_bytes);
+            listeners.push((name.clone(), socket));
+        }
+        Ok(Self { listeners, admin: bind("admin.bind", &config.admin.bind)? })
+    }
+
+    /// Returns the values of Kafka's `listeners` and `advertised.listeners` settings.
+    pub(super) fn addresses(&self, config: &Config) -> Result<(String, String), StartError> {
+        let (mut bound, mut advertised) = (Vec::new(), Vec::new());
+        for (name, socket) in &self.listeners {
+            let at = socket.local_addr().map_err(|error| StartError(format!("{}: {error}", name.as_str())))?;
+            let kafka_name = name.as_str().to_uppercase();
+            advertised.extend(
+                config.listener(name).map(|listener| format!("{kafka_name}://{}", listener.advertised.at(at.port()))),
+            );
+            bound.push(format!("{kafka_name}://{at}"));
+        }
+        Ok((bound.join(","), advertised.join(",")))
+    }
+
+    pub(super) fn listen(self) -> Result<(Vec<(ListenerName, TcpListener)>, TcpListener), StartError> {
+        let listen =
+            |socket: TcpSocket| socket.listen(1024).map_err(|error| StartError(format!("cannot listen: {error}")));
+        let mut listeners = Vec::new();
+        for (name, socket) in self.listeners {
+            listeners.push((name, listen(socket)?));
+        }
+        Ok((listeners, listen(self.admin)?))
+    }
+}
+
+pub(super) fn bind(setting: &str, at: &HostPort) -> Result<TcpSocket, StartError> {
+    let failed = |error: std::io::Error| StartError(format!("{setting} = {at} cannot be bound: {error}"));
+    let mut found = std::net::ToSocketAddrs::to_socket_addrs(&(at.host.as_str(), at.port)).map_err(failed)?;
+    let address = found.next().ok_or_else(|| StartError(format!("{setting} = {at} names no address")))?;
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }.map_err(failed)?;
+    socket.set_reuseaddr(true).map_err(failed)?;
+    socket.bind(address).map_err(|error| {
+        let is_taken = error.kind() == std::io::ErrorKind::AddrInUse;
+        let StartError(what) = failed(error);
+        if !is_taken {
+            return StartError(what);
+        }
+        let holder = listener_at(address).map_or("another process".to_owned(), |listener| listener.to_string());
+        StartError(format!("{what}; {holder} has the port: end it, or set another one"))
+    })?;
+    Ok(socket)
+}
+
+/// Below this memory limit, send buffers are capped. They count as the broker's memory and can reach megabytes per
+/// connection. The kernel limits receive buffers itself when memory is short.
+const BOUNDED_BELOW_BYTES: i64 = 512 << 20;
+
+/// Connections inherit the buffer sizes of the listening socket.
+fn limit_send_buffer(socket: &TcpSocket, memory_bytes: i64) {
+    if !(1..BOUNDED_BELOW_BYTES).contains(&memory_bytes) {
+        return;
+    }
+    let bytes = u32::try_from(memory_bytes / 512).unwrap_or(u32::MAX).max(64 << 10);
+    if let Err(error) = socket.set_send_buffer_size(bytes) {
+        tracing::warn!(%error, "cannot limit the send buffers of connections");
+    }
+}
+
+/// Finds the process that listens at an address. Processes of other users or containers are not visible.
+fn listener_at(wanted: SocketAddr) -> Option<Process> {
+    let sockets = tcp().into_iter().chain(tcp6()).flatten();
+    let found = sockets.filter(|socket| socket.state == TcpState::Listen && collide(socket.local_address, wanted));
+    let inodes: Vec<u64> = found.map(|socket| socket.inode).collect();
+    if inodes.is_empty() {
+        return None;
+    }
+    let has_it = |process: &procfs::process::Process| {
+        let targets = process.fd().into_iter().flatten().flatten().map(|open| open.target);
+        targets.into_iter().any(|target| matches!(target, FDTarget::Socket(inode) if inodes.contains(&inode)))
+    };
+    let holder = all_processes().ok()?.flatten().find(has_it)?;
+    u32::try_from(holder.pid).ok().map(Process::of)
+}
+
+/// Whether two sockets cannot listen at these addresses at the same time.
+fn collide(one: SocketAddr, other: SocketAddr) -> bool {
+    let (one_ip, other_ip) = (one.ip().to_canonical(), other.ip().to_canonical());
+    one.port() == other.port() && (one_ip == other_ip || one_ip.is_unspecified() || other_ip.is_unspecified())
+}

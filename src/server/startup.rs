@@ -1,0 +1,466 @@
+//! Startup, from the configuration to a broker that serves clients. [`open`] runs these steps in order:
+//!
+//! 1. **Bind** all ports without listening, so that a taken port is reported before the data directory is touched.
+//! 2. **Lock** the data directory, unless it holds Kafka's data or an unfinished restore. Then read the
+//!    certificates and token keys, so that a mistake in them does not wait for a long recovery.
+//! 3. **Open `meta.db`.** This assigns the incarnation and shows whether the last shutdown was clean.
+//! 4. **Replay the journal** ([`journal::start`]), which restores the commits and appends that were durable only there.
+//! 5. **Load the coordinator's state** from the replayed rows: topics, transactions, groups, offsets and ACLs.
+//! 6. **Recover the partitions** ([`PartitionRecovery::run`]). After the files of deleted topics are removed, the logs
+//!    that may hold unfinished transactions are opened. Pending markers are written, orphans are aborted and grants
+//!    are restored. The changed rows are flushed last. Every other partition is opened at its first use.
+//! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention and disk space.
+//! 8. **Apply the declared** topics, users and ACLs, with the same commands that client requests use.
+//! 9. **Listen.** No client can connect earlier, so none sees a partly recovered state.
+//!
+//! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tracing::Span;
+
+use super::http_ports::{ConsolePort, HttpTls};
+use super::listener_security::Keys;
+use super::settings::{
+    NODE_ID, PartitionSources, coordinator_limits, coordinator_settings, defaults, net_limits, partition_settings,
+    space_limits,
+};
+use super::shutdown::stop_threads;
+use super::sockets::BoundSockets;
+use super::wrong_listener::WrongListener;
+use super::{Dependencies, Running, StartError, Threads, Wrap, declared, declared_access, kafka_volume, ops, restart};
+use crate::api::{self, Ctx, Handlers};
+use crate::backup::refuse_unfinished;
+use crate::clock::Clock;
+use crate::config::{Config, Durability, ListenerName, MarkerSync};
+use crate::engine::TopicId;
+use crate::engine::catalog::{Catalog, Topic};
+use crate::engine::coordinator::CoordinatorState;
+use crate::engine::log::Incarnations;
+use crate::engine::log::epochs::topic_id_text;
+use crate::metrics::Metrics;
+use crate::net::Network;
+use crate::runtime::broker::{Broker, Identity};
+use crate::runtime::coordinator::inbox::Inbox;
+use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
+use crate::runtime::disk_space::SpaceMonitor;
+use crate::runtime::events::{Events, TxnTracer};
+use crate::runtime::faults::Faults;
+use crate::runtime::group_commit::{self, GroupCommit};
+use crate::runtime::history::History;
+use crate::runtime::messages::CoordinatorMessage;
+use crate::runtime::partition::PartitionSettings;
+use crate::runtime::partitions::Partitions;
+use crate::runtime::recovery::PartitionRecovery;
+use crate::runtime::retention::{self, SweepMessage};
+use crate::runtime::router::{OnBroken, Router, RouterParts};
+use crate::store::StoreError;
+use crate::store::dir_lock::{self, DirLock};
+use crate::store::disk::Disk;
+use crate::store::journal::{self, OpenedJournal};
+use crate::store::log::remove_leftovers;
+use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve, WalFile};
+use crate::store::os_disk::OsDisk;
+use crate::store::space::Space;
+use crate::telemetry::{self, Traces};
+use crate::wire::Api;
+
+/// How often a held directory lock is retried.
+const LOCK_TRIES: u32 = 20;
+const LOCK_PAUSE: Duration = Duration::from_millis(25);
+/// The size of the pool for partition turns and flushes. Its threads mostly wait for the disk, and file systems benefit
+/// from this many concurrent flushes.
+const PARTITION_THREADS: usize = 16;
+/// The polling interval of the disk space thread under a manual clock, which gives no real time to sleep.
+const MANUAL_CLOCK_POLL: Duration = Duration::from_millis(50);
+
+/// Starts a broker. When this returns, clients are served.
+pub async fn start(config: Config, dependencies: Dependencies) -> Result<Running, StartError> {
+    open(config, dependencies, &AtomicBool::new(false)).await
+}
+
+/// Runs all steps. It sets `is_listening` just before the first port opens.
+pub(super) async fn open(
+    config: Config,
+    dependencies: Dependencies,
+    is_listening: &AtomicBool,
+) -> Result<Running, StartError> {
+    let Dependencies { clock, wrap_disk, wrap_store, on_broken, traces } = dependencies;
+    let config = Arc::new(config);
+
+    // 1. Bind.
+    let sockets = BoundSockets::bind(&config)?;
+    let console = ConsolePort::bind(&config.console)?;
+    let history = console.is_some().then(|| ops::history(&config, &clock));
+
+    // 2. Lock the data directory and read the keys.
+    kafka_volume::refuse(&config.data_dir)?;
+    refuse_unfinished(&config.data_dir).map_err(StartError)?;
+    let lock = lock(&config.data_dir)?;
+    if config.marker_sync == MarkerSync::Redo {
+        tracing::warn!("marker_sync = redo has no effect: EndTxn always waits for its markers. Remove the setting");
+    }
+    declared_access::certificates(&config)?;
+    let http_tls = HttpTls::open(&config)?;
+    let keys = Keys::open(&config, clock.clone()).await?;
+
+    // 3 to 7. Open meta.db, recover, and start the threads.
+    let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
+    let recovered = recover(&config, &clock, data_dir, wrap_store, traces.clone(), history.clone())?;
+    let (threads, mut broker) = start_owners(&config, clock, recovered, on_broken)?;
+    let (bound, advertised) = sockets.addresses(&config)?;
+    broker.set_property("listeners", bound);
+    broker.set_property("advertised.listeners", advertised);
+    let broker = Arc::new(broker);
+
+    // 8. Apply the declarations.
+    if let Err(error) = declared::declare(&broker, &config).await {
+        stop_threads(threads).await?;
+        return Err(error);
+    }
+
+    // 9. Listen.
+    let (stop, stopping) = watch::channel(false);
+    let mut tasks = JoinSet::new();
+    is_listening.store(true, Ordering::SeqCst);
+    let (listeners, admin) = sockets.listen()?;
+    let (console, console_at) = console.map(ConsolePort::listen).transpose()?.flatten().unzip();
+    let mut listening = Vec::new();
+    for (name, listener) in &listeners {
+        let at = listener.local_addr().map_err(|error| StartError(format!("{}: {error}", name.as_str())))?;
+        listening.push((name.clone(), at));
+    }
+    let bound: Vec<(ListenerName, u16)> = listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
+    let network = network(&config, &broker, &bound, traces.clone());
+    for ((name, listener), security) in listeners.into_iter().zip(keys.into_security(&config, &broker)) {
+        tasks.spawn(crate::net::serve(listener, name, security, Arc::clone(&network), stopping.clone()));
+    }
+    let admin_at = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
+    let operations =
+        Arc::new(ops::Ops::new(Arc::clone(&broker), Arc::clone(&config), bound, traces).with_history(history));
+    tasks.spawn(ops::watch_open_transactions(Arc::clone(&operations), stopping.clone()));
+    tasks.spawn(ops::open_queued_partitions(Arc::clone(&operations), stopping.clone()));
+    http_tls.serve(admin, console, operations, network, &mut tasks, stopping);
+    broker.metrics().started(broker.clock().exact(), broker.clock().now().wall_ms);
+    Ok(Running { listening, admin: admin_at, console: console_at, broker, stop, tasks, threads, _lock: lock })
+}
+
+/// Step 2: locks the data directory against a second broker.
+fn lock(root: &Path) -> Result<DirLock, StartError> {
+    let path = root.display();
+    // Errors name the user, because in a container it often differs from the directory's owner.
+    let user = rustix::process::geteuid().as_raw();
+    OsDisk::new(root)
+        .map_err(|error| StartError(format!("data_dir = {path} cannot be used by user {user}: {error}")))?;
+    // Retry, because a child process that another thread is spawning briefly holds copies of all descriptors.
+    let mut taken = DirLock::take(root);
+    for _ in 0..LOCK_TRIES {
+        match &taken {
+            Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => std::thread::sleep(LOCK_PAUSE),
+            Ok(_) | Err(_) => break,
+        }
+        taken = DirLock::take(root);
+    }
+    taken.map_err(|error| {
+        StartError(if error.kind() == std::io::ErrorKind::WouldBlock {
+            let holder = dir_lock::holder(root);
+            format!("data_dir = {path} is in use by another broker, {holder}: end it, or set another directory")
+        } else {
+            format!("data_dir = {path} cannot be written by user {user}: {error}")
+        })
+    })
+}
+
+/// A data directory whose `meta.db` is open, before recovery.
+struct DataDir {
+    disk: Arc<dyn Disk>,
+    space: Arc<Space>,
+    meta: Meta,
+    boot: Boot,
+    wal: WalFile,
+}
+
+/// Step 3: opens or creates `meta.db`. That writes a little, so it may use the reserve on a full disk.
+fn open_data_dir(
+    config: &Config,
+    clock: &Clock,
+    wrap_disk: Wrap<Arc<dyn Disk>>,
+    traces: Option<&Arc<Traces>>,
+) -> Result<DataDir, StartError> {
+    let disk = wrap_disk(Arc::new(OsDisk::new(&config.data_dir).map_err(|error| StartError(error.to_string()))?));
+    let fresh_cluster_id = topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes()));
+    let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
+    let wall_ms = clock.now().wall_ms;
+    let open = || Meta::open(&disk, &config.data_dir, &fresh_cluster_id, wall_ms);
+    let (meta, boot, wal) = stage(traces, "open data directory").in_scope(|| match open() {
+        Err(StoreError::Full(_)) if space.spend_reserve()? => open(),
+        opened => opened,
+    })?;
+    restart::record_data_dir(&boot.cluster_id, &disk);
+    log_opened(&boot, config);
+    Ok(DataDir { disk, space, meta, boot, wal })
+}
+
+/// Logs whether the last shutdown was clean, which explains the time that recovery takes, and the durability in effect.
+fn log_opened(boot: &Boot, config: &Config) {
+    let (clean, incarnation, durability) = (boot.clean, boot.starts.current(), config.durability);
+    let (cluster_id, path) = (&boot.cluster_id, config.data_dir.display());
+    if boot.found == DirContents::Empty {
+        let hint = "if there should be data, check that its volume is mounted";
+        tracing::info!(%path, %cluster_id, "begins with an empty data directory; {hint}");
+    }
+    tracing::info!(clean, incarnation, ?durability, %cluster_id, "data directory opened");
+    if boot.cache == CacheTrust::Assumed {
+        tracing::warn!(
+            "the file system neither drops its cache of meta.db nor reads past it: startup had to trust the cache"
+        );
+    }
+}
+
+/// The recovered state, all of it on disk. No thread uses it yet.
+struct Recovered {
+    state: CoordinatorState,
+    store: Box<dyn CoordinatorStore>,
+    settings: CoordinatorSettings,
+    catalog: Arc<Catalog>,
+    partitions: Arc<Partitions>,
+    sources: PartitionSources,
+    space: Arc<Space>,
+    events: Events,
+    boot: Boot,
+}
+
+/// Steps 4 to 6: brings `meta.db` and the logs into agreement.
+fn recover(
+    config: &Config,
+    clock: &Clock,
+    data_dir: DataDir,
+    wrap_store: Wrap<Box<dyn CoordinatorStore>>,
+    traces: Option<Arc<Traces>>,
+    history: Option<Arc<History>>,
+) -> Result<Recovered, StartError> {
+    let DataDir { disk, space, mut meta, boot, wal } = data_dir;
+    let apis: Vec<(i16, &'static str)> = Api::ALL.iter().map(|api| (api.key(), api.name())).collect();
+    let metrics = Arc::new(Metrics::new(config, &apis).map_err(|error| StartError(format!("metrics: {error}")))?);
+    metrics.hide_state();
+    let span = stage(traces.as_ref(), "recover");
+    let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
+    let events = Events::new(Arc::clone(&metrics)).with_tracer(tracer).with_history(history);
+    let defaults = defaults(config);
+    defaults.levels.check().map_err(StartError)?;
+    let settings = coordinator_settings(config, boot.starts.current(), &defaults);
+
+    // 4. Replay the journal.
+    let OpenedJournal { journal, rows, logs } = span.in_scope(|| replay_journal(config, &disk, &space, &mut meta))?;
+
+    // 5. Load the coordinator's state.
+    let mut state = CoordinatorState::load(rows, &settings.groups, clock.now()).with_limits(coordinator_limits(config));
+
+    // 6. Recover the partitions.
+    let commits = GroupCommit::new(journal, storage(config, &disk, &space, &wal), clock.clone(), metrics);
+    let part_settings = partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space));
+    let mut store = with_reserve(wrap_store(Box::new(meta)), &part_settings);
+    let partitions = Arc::new(Partitions::new(part_settings.clone(), clock.clone()));
+    let catalog = Arc::clone(state.stored_catalog());
+    remove_deleted_topics(&*disk, &catalog, &boot.starts)?;
+    let sources = PartitionSources { disk, defaults, clean: boot.clean };
+    let recovery = PartitionRecovery {
+        coordinator: &mut state,
+        settings: &part_settings,
+        clean: boot.clean,
+        source: &|_, row| sources.of(&catalog, row),
+        replayed: &logs,
+        now: clock.now(),
+    };
+    span.in_scope(|| recovery.run(&partitions))?;
+    drop(span);
+    if !state.rows().is_empty() {
+        store.commit(state.rows())?;
+        wal.sync()?;
+    }
+    state.commit();
+    Ok(Recovered { state, store, settings, catalog, partitions, sources, space, events, boot })
+}
+
+fn replay_journal(
+    config: &Config,
+    disk: &Arc<dyn Disk>,
+    space: &Space,
+    meta: &mut Meta,
+) -> Result<OpenedJournal, StoreError> {
+    let bytes = match config.durability {
+        Durability::Strict => u64::try_from(config.storage.journal_bytes).unwrap_or(0),
+        Durability::Relaxed => 0,
+    };
+    journal::start(disk, space, meta, uuid::Uuid::new_v4().as_u64_pair().1, bytes)
+}
+
+fn storage(config: &Config, disk: &Arc<dyn Disk>, space: &Arc<Space>, wal: &WalFile) -> group_commit::CommitStorage {
+    let (disk, space, wal) = (Arc::clone(disk), Arc::clone(space), wal.clone());
+    group_commit::CommitStorage { disk, space, flush_rows: Box::new(move || wal.sync()), durability: config.durability }
+}
+
+/// Wraps the store so that it uses the reserve on a full disk, and skips checkpoints while a backup copies it.
+fn with_reserve(store: Box<dyn CoordinatorStore>, settings: &PartitionSettings) -> Box<dyn CoordinatorStore> {
+    let backups = Arc::clone(&settings.backups);
+    Box::new(StoreWithReserve::new(store, Arc::clone(&settings.space), Box::new(move || backups.keeps_meta())))
+}
+
+/// Removes the files of topics whose deletion the previous process did not finish.
+fn remove_deleted_topics(disk: &dyn Disk, catalog: &Catalog, starts: &Incarnations) -> Result<(), StoreError> {
+    let leftovers = remove_leftovers(disk, starts, &dirs(catalog))?;
+    if !leftovers.removed.is_empty() {
+        tracing::info!(directories = ?leftovers.removed, "removed what was left of deleted topics");
+    }
+    if !leftovers.kept.is_empty() {
+        tracing::warn!(directories = ?leftovers.kept, "directories of topics that meta.db does not know are kept");
+    }
+    Ok(())
+}
+
+/// Maps the directory of every partition to its topic.
+fn dirs(catalog: &Catalog) -> BTreeMap<String, TopicId> {
+    let of = |topic: &Arc<Topic>| {
+        let (name, id, count) = (topic.name.clone(), topic.id, topic.parts.len());
+        (0..count).map(move |index| (format!("{name}-{index}"), id))
+    };
+    catalog.iter().flat_map(of).collect()
+}
+
+/// Step 7: connects the coordinator and the partitions through a router, and starts their threads.
+fn start_owners(
+    config: &Config,
+    clock: Clock,
+    recovered: Recovered,
+    on_broken: OnBroken,
+) -> Result<(Threads, Broker), StartError> {
+    let Recovered { state, store, settings, catalog, partitions, sources, space, events, boot } = recovered;
+    let (connected, defaults) = (events.connected(), sources.defaults.clone());
+    let faults = faults(config, events.metrics());
+    // Partitions that are created from now on have nothing to recover.
+    let sources = PartitionSources { clean: true, ..sources };
+    let router_parts = RouterParts {
+        coordinator: Inbox::new(clock.clone()),
+        catalog: watch::Sender::new(catalog),
+        access: Arc::clone(state.access()),
+        metrics: Arc::clone(events.metrics()),
+        add_partitions: Box::new(move |update, partitions| sources.add(update, partitions)),
+        on_broken,
+    };
+    let router = Arc::new(Router::new(partitions, router_parts));
+    let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
+    let mut threads = spawn_threads(coordinator, config, &clock, &router)?;
+    threads.spawn_space_monitor(space, &clock)?;
+    let (cluster_id, incarnation) = (boot.cluster_id, boot.starts.current());
+    let identity = Identity { cluster_id, node_id: NODE_ID, incarnation, auto_create: config.topics.auto_create };
+    let broker = Broker::new(router, clock, identity, defaults, &config.memory);
+    Ok((threads, broker.with_faults(faults).with_connected(connected).with_authorizer(&config.acl)))
+}
+
+fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<Faults>> {
+    if !config.faults.enabled {
+        return None;
+    }
+    tracing::warn!("faults.enabled: any client that reaches admin.bind can make this broker fail, and empty it");
+    Some(Arc::new(Faults::new(Arc::clone(metrics))))
+}
+
+fn spawn_threads(
+    owner: Coordinator,
+    config: &Config,
+    clock: &Clock,
+    router: &Arc<Router>,
+) -> Result<Threads, StartError> {
+    let store = Arc::new(Mutex::new(None));
+    let coordinator = {
+        let (router, store) = (Arc::clone(router), Arc::clone(&store));
+        thread("coordinator", move || *store.lock() = router.coordinator.run(owner, &router))?
+    };
+    let spawn = |name, run: fn(&Router) -> Result<(), StoreError>| {
+        let router = Arc::clone(router);
+        thread(name, move || run(&router).unwrap_or_else(|error| router.broken(&error)))
+    };
+    let journal = [
+        spawn("journal", |router| router.partitions.commits().run_writer(router))?,
+        spawn("settle", |router| router.partitions.commits().run_settler())?,
+    ];
+    let pool = {
+        let router = Arc::clone(router);
+        thread("partitions", move || router.partitions.run_pool(&router, PARTITION_THREADS))?
+    };
+    let (sweeps, messages) = channel();
+    let sweeper = {
+        let (clock, router, levels) = (clock.clone(), Arc::clone(router), defaults(config).levels);
+        let interval_ms = config.topics.retention_check_interval_ms;
+        thread("retention", move || retention::drive(&messages, &levels, interval_ms, &clock, &router))?
+    };
+    let (waker, woken) = (Arc::downgrade(router), sweeps.clone());
+    clock.subscribe(Box::new(move || {
+        if let Some(router) = waker.upgrade() {
+            router.to_coordinator(CoordinatorMessage::Wake);
+        }
+        // The send fails only after shutdown.
+        drop(woken.send(SweepMessage::Wake));
+    }));
+    Ok(Threads { router: Arc::clone(router), coordinator, store, journal, pool, sweeper, sweeps, space_monitor: None })
+}
+
+impl Threads {
+    /// Measures the disk once before clients are served, then periodically on a new thread.
+    fn spawn_space_monitor(&mut self, space: Arc<Space>, clock: &Clock) -> Result<(), StartError> {
+        let (mut watch, router, clock) =
+            (SpaceMonitor::new(space, self.sweeps.clone()), Arc::clone(&self.router), clock.clone());
+        let mut next = watch.measure(clock.now(), &router);
+        let (stop, stopped) = channel();
+        let thread = thread("disk-space", move || {
+            loop {
+                let wait = clock.sleep_until(next).unwrap_or(MANUAL_CLOCK_POLL);
+                if !matches!(stopped.recv_timeout(wait), Err(RecvTimeoutError::Timeout)) {
+                    return;
+                }
+                next = watch.turn(clock.now(), &router);
+            }
+        })?;
+        self.space_monitor = Some((stop, thread));
+        Ok(())
+    }
+}
+
+/// Step 9: builds the request handlers and the network layer. `bound` holds the actual port of each listener.
+fn network(
+    config: &Arc<Config>,
+    broker: &Arc<Broker>,
+    bound: &[(ListenerName, u16)],
+    traces: Option<Arc<Traces>>,
+) -> Arc<Network> {
+    let mut advertised = Vec::new();
+    for (name, port) in bound {
+        let address = config.listener(name).map(|listener| listener.advertised.at(*port));
+        advertised.extend(address.map(|address| (name.clone(), address.host, address.port)));
+    }
+    let ctx = Ctx { broker: Arc::clone(broker), config: Arc::clone(config), advertised };
+    let observer = Arc::new(ops::ConnectionObserver::new(Arc::clone(broker), WrongListener::new(config, bound)));
+    let handlers = Handlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::Traces>));
+    Network::new(Arc::new(handlers), observer, net_limits(config))
+}
+
+/// Returns the span for a stage of startup, if tracing is enabled.
+pub(super) fn stage(traces: Option<&Arc<Traces>>, name: &'static str) -> Span {
+    traces.map_or_else(Span::none, |_| telemetry::stage(name))
+}
+
+pub(super) fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StartError> {
+    std::thread::Builder::new()
+        .name(name.to_owned())
+        .spawn(work)
+        .map_err(|error| StartError(format!("thread {name} cannot start: {error}")))
+}
