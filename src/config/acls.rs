@@ -14,26 +14,20 @@ pub struct DeclaredAcl(pub Acl);
 #[derive(Default)]
 struct Word {
     text: String,
-    /// A star at its end stands for itself then.
+    /// If set, a trailing `*` is literal and does not make the name a prefix.
     ends_in_quotes: bool,
 }
 
 impl DeclaredAcl {
-    /// Reads and checks rules that have semicolons or line ends between them. A rule gives one ACL for each operation.
-    ///
-    /// # Errors
-    /// The first rule that is wrong, and why.
+    /// Parses and validates rules separated by semicolons or newlines. A rule yields one ACL per operation.
     pub fn read_all(text: &str) -> Result<Vec<Self>, String> {
         let acls = Self::read_arguments(&[text.to_owned()])?;
         acls.iter().try_for_each(Self::check)?;
         Ok(acls)
     }
 
-    /// Reads one rule that a shell has split into words, or a single argument with whole rules. Only the syntax is
+    /// Parses one rule that a shell has split into words, or a single argument with whole rules. Only the syntax is
     /// checked, so that any stored ACL can be named.
-    ///
-    /// # Errors
-    /// The first rule that cannot be read, and why.
     pub fn read_arguments(arguments: &[String]) -> Result<Vec<Self>, String> {
         let rules = match arguments {
             [text] => split(text)?,
@@ -47,10 +41,7 @@ impl DeclaredAcl {
         Ok(acls)
     }
 
-    /// Refuses an ACL that can never match: a mistyped `deny` would leave open what it was meant to close.
-    ///
-    /// # Errors
-    /// The rule, and what is wrong with it.
+    /// Rejects an ACL that can never match, because a mistyped `deny` would leave its resource open.
     pub fn check(&self) -> Result<(), String> {
         let Acl { resource_type, pattern, name, operation, principal, host, .. } = &self.0;
         let wrong = |why: String| format!("in {:?}, {why}", self.to_string());
@@ -71,7 +62,7 @@ impl DeclaredAcl {
         self.0.check().map_err(|(_, why)| wrong(why))
     }
 
-    /// The principal that a name stands for: `User:` may be left out.
+    /// Adds `User:` to a name that has no principal type.
     #[must_use]
     pub fn principal(name: &str) -> String {
         if name.contains(':') { name.to_owned() } else { format!("User:{name}") }

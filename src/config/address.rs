@@ -1,4 +1,4 @@
-//! Addresses: where a door is, and where its clients are told to go.
+//! Bind addresses and advertised addresses.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
@@ -8,18 +8,17 @@ use serde::{Deserialize, Serialize};
 
 use super::sources::Environment;
 
-/// `host:port`, the host a name or a number.
+/// An address of the form `host:port`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct HostPort {
     /// A name, or an address without brackets.
     pub host: String,
-    /// The port; 0 where any free one will do.
+    /// In a bind address, 0 selects any free port.
     pub port: u16,
 }
 
 impl HostPort {
-    /// Puts the two together.
     #[must_use]
     pub fn new(host: &str, port: u16) -> Self {
         Self { host: host.to_owned(), port }
@@ -35,7 +34,7 @@ impl HostPort {
         }
     }
 
-    /// Whether it means the machine of whoever connects to it, whichever that is.
+    /// Whether the host is `localhost`, a subdomain of it, or a loopback address.
     #[must_use]
     pub fn is_loopback(&self) -> bool {
         let host = self.host.to_ascii_lowercase();
@@ -75,25 +74,25 @@ impl From<HostPort> for String {
     }
 }
 
-/// Where the clients of a door are told to connect. Never a wildcard and never empty.
+/// The address that a listener advertises to its clients. The host is never empty or a wildcard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Advertised {
     /// A name, or an address without brackets.
     pub host: String,
-    /// The port; `None` stands for the port the door is bound to.
+    /// `None` advertises the bound port.
     pub port: Option<u16>,
 }
 
 impl Advertised {
-    /// The address as clients are told it, for a door that was bound to `bound_port`.
+    /// Returns the complete address for a listener that is bound to `bound_port`.
     #[must_use]
     pub fn at(&self, bound_port: u16) -> HostPort {
         HostPort::new(&self.host, self.port.unwrap_or(bound_port))
     }
 
-    /// Reads `host` or `host:port` after its templates have been filled in.
-    fn resolve(template: &str, around: &Environment) -> Result<Self, String> {
-        let text = expand(template, around)?;
+    /// Expands the placeholders and parses `host` or `host:port`.
+    fn resolve(template: &str, environment: &Environment) -> Result<Self, String> {
+        let text = expand(template, environment)?;
         let (host, port) = split(&text)?;
         if host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
             return Err(format!("no client can connect to {host}"));
@@ -104,8 +103,8 @@ impl Advertised {
         Ok(Self { host, port })
     }
 
-    /// What to advertise when nothing was said: the bound address itself, as Kafka does, or `fallback` where that is every
-    /// address. `localhost` may be another address than the bound one, unless that is 127.0.0.1.
+    /// Returns the default: the bind address, as in Kafka, or `fallback` for a wildcard. Only 127.0.0.1 becomes
+    /// `localhost`, because that name may not resolve to any other loopback address.
     pub(super) fn automatic(bind: &HostPort, fallback: &str) -> Self {
         let host = match bind.host.parse::<IpAddr>().map(|ip| ip.to_canonical()) {
             Ok(ip) if ip.is_unspecified() => fallback,
@@ -115,17 +114,17 @@ impl Advertised {
         Self { host: host.to_owned(), port: None }
     }
 
-    /// What was said in place of this one. A port without a host, as `KAFKA_ADVERTISED_PORT` gives it, leaves the host.
-    pub(super) fn or(&self, template: &str, around: &Environment) -> Result<Self, String> {
+    /// Overrides this default with a configured address. A bare `:port`, from `KAFKA_ADVERTISED_PORT`, keeps the host.
+    pub(super) fn or(&self, template: &str, environment: &Environment) -> Result<Self, String> {
         if !template.starts_with(':') {
-            return Self::resolve(template, around);
+            return Self::resolve(template, environment);
         }
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
-        Self::resolve(&format!("{host}{template}"), around)
+        Self::resolve(&format!("{host}{template}"), environment)
     }
 }
 
-/// Host and port of `host`, `host:port`, `[v6]` or `[v6]:port`.
+/// Splits `host`, `host:port`, `[v6]` or `[v6]:port`.
 fn split(text: &str) -> Result<(String, Option<u16>), String> {
     let (host, port) = match text.strip_prefix('[') {
         Some(rest) => {
@@ -143,36 +142,36 @@ fn split(text: &str) -> Result<(String, Option<u16>), String> {
     if host.is_empty() || !host.chars().all(fits) {
         return Err(format!("{text:?} names no host"));
     }
-    let port = port.map(|port| port.parse::<u16>().map_err(|_| format!("{port:?} is no port"))).transpose()?;
+    let port = port.map(|port| port.parse::<u16>().map_err(|_| format!("{port:?} is not a port"))).transpose()?;
     Ok((host.to_owned(), port))
 }
 
 const TEMPLATES: &str = "{hostname}, {pod_name}, {pod_ip}, {node_ip} and {ordinal}";
 
-/// Fills in `{hostname}` and its like.
-fn expand(template: &str, around: &Environment) -> Result<String, String> {
+/// Replaces placeholders such as `{hostname}`.
+fn expand(template: &str, environment: &Environment) -> Result<String, String> {
     let mut out = String::new();
     let mut rest = template;
     while let Some((before, after)) = rest.split_once('{') {
         let (name, after) = after.split_once('}').ok_or("a { without its }")?;
         out.push_str(before);
-        out.push_str(&filled(name, around)?);
+        out.push_str(&filled(name, environment)?);
         rest = after;
     }
     out.push_str(rest);
     Ok(out)
 }
 
-fn filled(name: &str, around: &Environment) -> Result<String, String> {
-    let variable = |name: &str| around.vars.get(name).filter(|value| !value.is_empty()).cloned();
+fn filled(name: &str, environment: &Environment) -> Result<String, String> {
+    let variable = |name: &str| environment.vars.get(name).filter(|value| !value.is_empty()).cloned();
     let needed = |var: &str| variable(var).ok_or_else(|| format!("{{{name}}} needs the environment variable {var}"));
     match name {
-        "hostname" => Ok(around.hostname.clone()),
+        "hostname" => Ok(environment.hostname.clone()),
         "pod_name" => needed("POD_NAME"),
         "pod_ip" => needed("POD_IP"),
         "node_ip" => needed("NODE_IP"),
         "ordinal" => {
-            let pod = variable("POD_NAME").unwrap_or_else(|| around.hostname.clone());
+            let pod = variable("POD_NAME").unwrap_or_else(|| environment.hostname.clone());
             let ordinal = pod.rsplit('-').next().filter(|last| last.parse::<u32>().is_ok());
             ordinal
                 .map(str::to_owned)

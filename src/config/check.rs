@@ -1,4 +1,4 @@
-//! From what the sources say to a configuration that holds.
+//! Merges the entries of all sources and validates the result.
 
 use std::collections::BTreeMap;
 
@@ -16,18 +16,18 @@ use super::{
 };
 
 /// See [`Config::load`].
-pub(super) fn load(flags: &Flags, around: &Environment) -> Result<LoadedConfig, ConfigError> {
-    let said = collect(flags, around)?;
+pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
+    let sources = collect(flags, environment)?;
     let mut figment = Figment::from(Serialized::defaults(RawConfig::default()));
     let mut winners = BTreeMap::new();
-    for entry in said.entries {
+    for entry in sources.entries {
         winners.insert(entry.key.clone(), entry);
     }
-    let mut notes = said.notes;
-    for (entry, why) in said.invalid {
+    let mut notes = sources.notes;
+    for (entry, why) in sources.invalid {
         match winners.get(&entry.key) {
             Some(winner) if winner.origin != entry.origin => {
-                notes.push(format!("{why}; it has no effect now, for {} comes from {}", entry.key, winner.origin));
+                notes.push(format!("{why}; it has no effect now, because {} comes from {}", entry.key, winner.origin));
             }
             Some(_) | None => return Err(why),
         }
@@ -39,20 +39,20 @@ pub(super) fn load(flags: &Flags, around: &Environment) -> Result<LoadedConfig, 
         figment = figment.merge(Serialized::default(&entry.key, entry.value.clone()));
     }
     let figment = limits::reconcile(figment, &winners, &mut notes)?;
-    let (figment, derived) = shares::derive(figment, (&winners, around.memory), &mut notes);
+    let (figment, derived) = shares::derive(figment, &winners, environment.memory, &mut notes);
     let settings = figment.extract::<RawConfig>().map_err(|error| ConfigError(error.to_string()))?;
-    let listeners = listeners::resolve(&settings, &winners, around)?;
+    let listeners = listeners::resolve(&settings, &winners, environment)?;
     let set = |key: &&str| winners.get(*key).is_some_and(|entry| entry.origin != Origin::Default);
     let given = SETTINGS.iter().map(|setting| setting.key).filter(set).collect();
     let mut config = Config { given, ..settings.clone().with_listeners(listeners) };
     config.console.bind = config.console.bind.set_by(winners.get("console.bind").map(|entry| &entry.origin));
     listeners::check_distinct(&config)?;
-    securing::secure(&mut config, &settings, &around.dir).map_err(ConfigError)?;
+    securing::secure(&mut config, &settings, &environment.dir).map_err(ConfigError)?;
     notes.extend(securing::warnings(&config, &settings));
     Ok(LoadedConfig { values: effective_values(&figment, &winners, &derived), config, notes })
 }
 
-/// Whether one value can be.
+/// Validates one value against the type and range of its setting.
 fn check(setting: &Setting, entry: &Entry) -> Result<(), ConfigError> {
     let value = &entry.value;
     let wrong =
@@ -83,12 +83,12 @@ fn check(setting: &Setting, entry: &Entry) -> Result<(), ConfigError> {
     if good { Ok(()) } else { Err(refuse(entry, &expected(setting.accepts))) }
 }
 
-/// Whether a variable of Kafka's images said it.
+/// Whether the value came from a `KAFKA_…` variable.
 fn is_kafkas(origin: &Origin) -> bool {
     matches!(origin, Origin::Env(name) if name.starts_with("KAFKA_"))
 }
 
-/// Whether a list has none but these words, and none twice.
+/// Whether a comma-separated list contains only `words`, each at most once.
 fn are_words(list: &str, words: &[&str]) -> bool {
     let items = list.split(',').filter(|_| !list.is_empty()).collect::<Vec<_>>();
     items
@@ -97,21 +97,21 @@ fn are_words(list: &str, words: &[&str]) -> bool {
         .all(|(at, item)| words.contains(item) && !items.iter().take(at).any(|before| before == item))
 }
 
-/// A directive without `=` must be a level: the filter itself would take a misspelt one for the name of a module.
+/// A directive without `=` must be a level. `EnvFilter` would accept a misspelled level as a module name.
 fn is_level(text: &str) -> bool {
     let plain = |word: &str| ["off", "error", "warn", "info", "debug", "trace"].contains(&word);
     let directive = |word: &str| word.split_once('=').map_or_else(|| plain(word), |(_, level)| plain(level));
     text.split(',').all(directive) && tracing_subscriber::EnvFilter::try_new(text).is_ok()
 }
 
-/// What may be written, as the end of a sentence that begins with "write".
+/// Describes the valid values, for the reference and for errors that end in "write …".
 pub(super) fn expected(accepts: Accepts) -> String {
     match accepts {
         Accepts::Switch => "true or false".to_owned(),
         Accepts::Number { unit: "", min, max } => format!("a whole number from {min} to {max}"),
         Accepts::Number { unit, min, max: i64::MAX } => format!("a whole number of {unit}, {min} or more"),
         Accepts::Number { unit, min, max } => format!("a whole number of {unit} from {min} to {max}"),
-        Accepts::Age => "a whole number of milliseconds, 1 or more, or -1 for ever".to_owned(),
+        Accepts::Age => "a whole number of milliseconds, 1 or more, or -1 for no limit".to_owned(),
         Accepts::Choice(words) => words.join(" or "),
         Accepts::Address => "an address with a port, such as 0.0.0.0:9092 or [::1]:9092".to_owned(),
         Accepts::AddressOrOff => "an address with a port, such as 127.0.0.1:9645, or off".to_owned(),
@@ -120,7 +120,7 @@ pub(super) fn expected(accepts: Accepts) -> String {
         Accepts::Parsed(syntax) => syntax.expected().to_owned(),
         Accepts::Directory => "a directory".to_owned(),
         Accepts::Level => "error, warn, info, debug or trace, or directives like info,oncelog::net=debug".to_owned(),
-        Accepts::Endpoint => "where to post traces, such as http://localhost:4318; https is not spoken".to_owned(),
+        Accepts::Endpoint => "an OTLP/HTTP URL, such as http://localhost:4318; https is not supported".to_owned(),
         Accepts::Ratio => "a number from 0 to 1, such as 0.1".to_owned(),
         Accepts::Words(words) => format!("{}, or both with a comma between them", words.join(" or ")),
         Accepts::Topics => {
@@ -134,17 +134,17 @@ fn refuse(entry: &Entry, instead: &str) -> ConfigError {
     ConfigError(format!("{key} is {} ({origin}): write {instead}", quoted(value)))
 }
 
-/// Every setting in the order of the reference, the listeners that the user named behind the two that are always there.
+/// Lists the settings in the order of [`SETTINGS`]. Additional listener keys follow the two built-in listeners.
 fn effective_values(
     figment: &Figment,
     winners: &BTreeMap<String, Entry>,
     derived: &BTreeMap<&'static str, Origin>,
 ) -> Vec<EffectiveSetting> {
-    let nobody = |key: &str| derived.get(key).cloned().unwrap_or(Origin::Default);
+    let implicit = |key: &str| derived.get(key).cloned().unwrap_or(Origin::Default);
     let line = |key: &str, setting: &Setting| EffectiveSetting {
         key: key.to_owned(),
         value: figment.find_value(key).map(|value| readable(setting, &value)).unwrap_or_default(),
-        origin: winners.get(key).map_or_else(|| nobody(key), |entry| entry.origin.clone()),
+        origin: winners.get(key).map_or_else(|| implicit(key), |entry| entry.origin.clone()),
         description: setting.description,
     };
     let mut lines = Vec::new();
@@ -178,12 +178,12 @@ fn readable(setting: &Setting, value: &Value) -> String {
     }
 }
 
-/// A value as it is read back.
+/// Formats a value without quotes.
 pub(super) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| quoted(value), str::to_owned)
 }
 
-/// A value as it stands in a sentence: text in quotes.
+/// Formats a value for an error message, with strings in quotes.
 fn quoted(value: &Value) -> String {
     match value {
         Value::String(_, text) => format!("{text:?}"),
@@ -191,7 +191,7 @@ fn quoted(value: &Value) -> String {
         Value::Bool(_, on) => on.to_string(),
         Value::Num(_, number) => match whole(value) {
             Some(whole) => whole.to_string(),
-            None => number.to_f64().map_or_else(String::new, |broken| broken.to_string()),
+            None => number.to_f64().map_or_else(String::new, |float| float.to_string()),
         },
         Value::Empty(..) => String::new(),
         Value::Dict(..) => "a table".to_owned(),
@@ -199,7 +199,6 @@ fn quoted(value: &Value) -> String {
     }
 }
 
-/// A whole number, signed or not.
 pub(super) fn whole(value: &Value) -> Option<i128> {
     value.to_i128().or_else(|| value.to_u128().and_then(|n| i128::try_from(n).ok()))
 }

@@ -8,28 +8,25 @@ use super::{HostPort, Origin, Tls};
 /// The value of `console.bind` that switches the console off.
 pub(super) const OFF: &str = "off";
 
-/// The web console.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Console {
-    /// Where it listens.
     pub bind: ConsoleBind,
-    /// Whether every change is refused.
     pub read_only: bool,
-    /// Names by which it may be reached, beside `localhost` and IP addresses.
+    /// The accepted host names besides `localhost` and IP addresses.
     pub hosts: Vec<String>,
-    /// Set if it speaks HTTPS.
+    /// Set if the console uses HTTPS.
     pub tls: Option<Tls>,
 }
 
-/// Where the console listens, and what a taken port means.
+/// The console's address, and what happens if its port is in use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsoleBind {
-    /// There is no console, and nothing is remembered for it.
+    /// The console is disabled, and no transaction history is recorded for it.
     Off,
     /// A default. If the port is taken the broker runs without a console, so that a second broker on a machine needs no
     /// setting for it.
     IfFree(HostPort),
-    /// The user's choice. If the port is taken the start fails.
+    /// An address that the user set. Startup fails if the port is in use.
     Required(HostPort),
 }
 
@@ -43,7 +40,7 @@ impl ConsoleBind {
     }
 }
 
-/// The settings as they are written. Each has been checked when they are resolved.
+/// The unresolved `console.*` settings. Each value is validated before `resolve` runs.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawConsole {
@@ -71,7 +68,7 @@ impl RawConsole {
     }
 }
 
-/// Reads a list of host names, or a text with commas between them. `None` if one of them is not a bare name.
+/// Parses a list or a comma-separated string of host names. Returns `None` if one is not a bare name.
 pub(super) fn hosts(value: &Value) -> Option<Vec<String>> {
     let names: Vec<&str> = match value.as_array() {
         Some(list) => list.iter().map(Value::as_str).collect::<Option<_>>()?,

@@ -1,4 +1,4 @@
-//! Topics that the configuration declares: as tables in a file, or in one line as Kafka's older images take them.
+//! Parses `create_topics`, either as TOML tables or in the one-line form of older Kafka images.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,24 +10,22 @@ use super::check::plain;
 
 const POLICY: &str = "cleanup.policy";
 
-/// A topic that is there as soon as clients are served.
+/// A topic that startup creates or updates before clients are served.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeclaredTopic {
-    /// Its name.
     pub name: String,
-    /// How many partitions it has at least; the broker's default for a new topic if nothing is said.
+    /// The minimum partition count. `None` gives a new topic the broker's default.
     pub partitions: Option<i32>,
-    /// Settings that it is given at each start, by Kafka's names.
+    /// The topic configs that every startup applies, under Kafka's names.
     pub configs: BTreeMap<String, String>,
 }
 
-/// All of them, in the order they are written.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct DeclaredTopics(pub(super) Vec<DeclaredTopic>);
 
 impl DeclaredTopics {
-    /// Reads tables with `name`, `partitions` and `configs`, or `name:partitions:replicas:cleanup.policy` with commas or
-    /// line ends between topics. On error, what is wrong.
+    /// Parses tables with `name`, `partitions` and `configs`, or `name:partitions:replicas:cleanup.policy` items
+    /// separated by commas or newlines.
     pub(super) fn read(value: &Value) -> Result<Self, String> {
         let topics = match (value.as_str(), value.as_array()) {
             (Some(text), _) => from_line(text)?,
@@ -50,10 +48,10 @@ impl fmt::Display for DeclaredTopics {
 }
 
 fn from_table(value: &Value) -> Result<DeclaredTopic, String> {
-    let table = value.as_dict().ok_or("one of its items is no table")?;
+    let table = value.as_dict().ok_or("one of its items is not a table")?;
     let unknown = |name: &&String| !["name", "partitions", "configs"].contains(&name.as_str());
     if let Some(unknown) = table.keys().find(unknown) {
-        return Err(format!("{unknown:?} is nothing that a topic has"));
+        return Err(format!("{unknown:?} is not a field of a topic"));
     }
     let name = table.get("name").and_then(Value::as_str).ok_or("one of its topics has no name")?.to_owned();
     let partitions = table.get("partitions").map(|count| partitions(&name, &plain(count))).transpose()?;
@@ -61,12 +59,12 @@ fn from_table(value: &Value) -> Result<DeclaredTopic, String> {
     match table.get("configs") {
         None => {}
         Some(Value::Dict(_, given)) => flatten("", given, &mut configs),
-        Some(_) => return Err(format!("the configs of {name:?} are no table")),
+        Some(_) => return Err(format!("the configs of {name:?} are not a table")),
     }
     Ok(DeclaredTopic { name, partitions, configs })
 }
 
-/// `retention.ms` without quotes is a table in a table.
+/// TOML parses an unquoted key such as `retention.ms` as nested tables, so this joins the names again.
 fn flatten(prefix: &str, dict: &Dict, configs: &mut BTreeMap<String, String>) {
     for (name, value) in dict {
         match value {
@@ -86,7 +84,7 @@ fn flatten(prefix: &str, dict: &Dict, configs: &mut BTreeMap<String, String>) {
 fn from_line(text: &str) -> Result<Vec<DeclaredTopic>, String> {
     let mut topics: Vec<DeclaredTopic> = Vec::new();
     for item in text.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty()) {
-        // The comma of `compact,delete` is not the one between two topics.
+        // The comma in `compact,delete` does not start a new topic.
         let policy = topics.last_mut().and_then(|topic| topic.configs.get_mut(POLICY));
         match policy {
             Some(policy) if is_policy(item) => *policy = format!("{policy},{item}"),
@@ -100,7 +98,7 @@ fn is_policy(word: &str) -> bool {
     ["compact", "delete"].contains(&word)
 }
 
-/// The number of replicas is read and has no effect: there is one broker.
+/// Parses one topic of the one-line form. The replica count is ignored, because there is only one broker.
 fn one(item: &str) -> Result<DeclaredTopic, String> {
     let mut fields = item.split(':').map(str::trim);
     let name = fields.next().unwrap_or_default().to_owned();
@@ -113,7 +111,7 @@ fn one(item: &str) -> Result<DeclaredTopic, String> {
         } else if at == 0 && !field.is_empty() {
             topic.partitions = Some(partitions(&topic.name, field)?);
         } else if field.parse::<i16>().is_err() && !field.is_empty() {
-            return Err(format!("{field:?} in {item:?} is nothing that a topic has"));
+            return Err(format!("{field:?} in {item:?} is not a field of a topic"));
         }
     }
     Ok(topic)
@@ -121,7 +119,7 @@ fn one(item: &str) -> Result<DeclaredTopic, String> {
 
 fn partitions(name: &str, text: &str) -> Result<i32, String> {
     let count = text.parse().ok().filter(|count| *count > 0);
-    count.ok_or_else(|| format!("{text:?} is no number of partitions for {name:?}"))
+    count.ok_or_else(|| format!("{text:?} is not a valid partition count for {name:?}"))
 }
 
 impl Serialize for DeclaredTopics {

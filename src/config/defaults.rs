@@ -1,5 +1,5 @@
-//! The weakest source: a file of defaults that an image brings along, named by `ONCELOG_DEFAULTS`. It ranks below all
-//! that a user says, so its listeners and its data directory must give way without being in the way.
+//! The lowest-priority source: a container image's defaults file, named by `ONCELOG_DEFAULTS`. Its listeners and data
+//! directory must not conflict with the user's settings.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -7,21 +7,20 @@ use std::path::PathBuf;
 use super::sources::{Entry, Environment, Origin, SourceEntries, entry, from_toml};
 use super::{ConfigError, HostPort, listeners, volumes};
 
-/// Names the file.
 pub(super) const VARIABLE: &str = "ONCELOG_DEFAULTS";
 
-/// Ends the variables of Kafka's images that say what clients are told.
+/// The suffix of `KAFKA_ADVERTISED_LISTENERS` and its `KAFKA_CFG_` form.
 const ADVERTISED: &str = "ADVERTISED_LISTENERS";
 const EXTERNAL_BIND: &str = "listeners.external.bind";
 
-/// Created with the first start in a data directory.
+/// A directory with this file has been used by a broker.
 const META: &str = "meta.db";
 
-/// What holds where the user says nothing: the built-in listener, then what the file says, if one is named.
-pub(super) fn load(around: &Environment) -> Result<Vec<Entry>, ConfigError> {
+/// Returns the built-in listener, followed by the entries of the defaults file if there is one.
+pub(super) fn load(environment: &Environment) -> Result<Vec<Entry>, ConfigError> {
     let mut entries = vec![entry(EXTERNAL_BIND, "127.0.0.1:9092", Origin::Default)?];
-    if let Some(path) = around.vars.get(VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from) {
-        let text = std::fs::read_to_string(around.dir.join(&path)).map_err(|error| {
+    if let Some(path) = environment.vars.get(VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from) {
+        let text = std::fs::read_to_string(environment.dir.join(&path)).map_err(|error| {
             ConfigError(format!("cannot read the file of defaults {} ({VARIABLE}): {error}", path.display()))
         })?;
         entries.extend(from_toml(&path, &text, &Origin::Defaults(path.clone()))?);
@@ -29,44 +28,47 @@ pub(super) fn load(around: &Environment) -> Result<Vec<Entry>, ConfigError> {
     Ok(entries)
 }
 
-/// Takes out what would contradict the user's own words.
-pub(super) fn yield_to_user(said: &mut SourceEntries, around: &Environment) {
-    take_volume(said, around);
-    keep_data(said, around);
-    let by_user = UserListeners::of(said.entries.iter().filter(|entry| !is_default(entry)));
+/// Chooses the data directory and removes the default listeners that conflict with the user's.
+pub(super) fn yield_to_user(sources: &mut SourceEntries, environment: &Environment) {
+    take_volume(sources, environment);
+    keep_data(sources, environment);
+    let by_user = UserListeners::of(sources.entries.iter().filter(|entry| !is_default(entry)));
     let gone =
         |entry: &&Entry| is_default(entry) && listener(entry).is_some_and(|name| !by_user.keeps_default(name, entry));
-    let gone = said.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect::<BTreeSet<_>>();
-    let published = if by_user.is_secure { Vec::new() } else { published(&said.entries, &by_user.ports) };
-    said.entries.retain(|entry| !is_default(entry) || listener(entry).is_none_or(|name| !gone.contains(name)));
-    said.entries.extend(published);
+    let gone = sources.entries.iter().filter(gone).filter_map(listener).map(str::to_owned).collect::<BTreeSet<_>>();
+    let published = if by_user.is_secure { Vec::new() } else { published(&sources.entries, &by_user.ports) };
+    sources.entries.retain(|entry| !is_default(entry) || listener(entry).is_none_or(|name| !gone.contains(name)));
+    sources.entries.extend(published);
 }
 
-/// A user who says only what clients are told may have published either port of the container: the one that clients are
-/// told, on which Kafka's images listen then, or the image's own, as with `-p 19092:9092`. So that one stays open as well.
+/// Keeps the image's port open as the listener `published` if the user sets only advertised listeners. That user may
+/// have published either the advertised port, which Kafka's images bind, or the image's port (`-p 19092:9092`).
 fn published(entries: &[Entry], taken: &BTreeSet<u16>) -> Vec<Entry> {
     let last = |key: &str| entries.iter().rfind(|entry| entry.key == key);
     let guessed = |entry: &&Entry| matches!(&entry.origin, Origin::Env(name) if name.ends_with(ADVERTISED));
-    let own = entries.iter().find(|entry| entry.key == EXTERNAL_BIND && matches!(entry.origin, Origin::Defaults(_)));
-    let told = last(EXTERNAL_BIND).filter(guessed).and(last("listeners.external.advertised"));
-    let (Some(own), Some(told)) = (own.filter(|own| port(own).is_some_and(|port| !taken.contains(&port))), told) else {
+    let default =
+        entries.iter().find(|entry| entry.key == EXTERNAL_BIND && matches!(entry.origin, Origin::Defaults(_)));
+    let advertised = last(EXTERNAL_BIND).filter(guessed).and(last("listeners.external.advertised"));
+    let (Some(default), Some(advertised)) =
+        (default.filter(|default| port(default).is_some_and(|port| !taken.contains(&port))), advertised)
+    else {
         return Vec::new();
     };
-    let bind = Entry { key: "listeners.published.bind".to_owned(), ..own.clone() };
-    let advertised = Entry { key: "listeners.published.advertised".to_owned(), ..told.clone() };
+    let bind = Entry { key: "listeners.published.bind".to_owned(), ..default.clone() };
+    let advertised = Entry { key: "listeners.published.advertised".to_owned(), ..advertised.clone() };
     vec![bind, advertised]
 }
 
-/// What a user says of listeners.
+/// A summary of the user's listener settings.
 #[derive(Default)]
 struct UserListeners {
-    /// Those of which anything is said.
+    /// The listeners that have any setting.
     mentioned: BTreeSet<String>,
-    /// Those that are bound where listeners are listed.
+    /// The listeners bound by a source for which [`is_list`] is true.
     listed: BTreeSet<String>,
-    /// The ports they are bound to.
+    /// The ports that the user binds.
     ports: BTreeSet<u16>,
-    /// Whether one of them has TLS or SASL. A plaintext listener that the user never mentioned would be a way around it.
+    /// Whether any has TLS or SASL. A default plaintext listener would let clients bypass that.
     is_secure: bool,
 }
 
@@ -85,8 +87,8 @@ impl UserListeners {
         names
     }
 
-    /// Whether a default listener stays open beside those of the user. The external one does beside an internal one, as
-    /// it is open by default wherever the broker runs.
+    /// Whether a default listener stays open. The external listener stays open if the user lists only the internal one,
+    /// because it is open by default outside containers too.
     fn keeps_default(&self, name: &str, entry: &Entry) -> bool {
         let wanted = self.listed.is_empty() || (name == "external" && self.listed.iter().eq(["internal"]));
         self.mentioned.contains(name)
@@ -107,7 +109,7 @@ fn is_default(entry: &Entry) -> bool {
     matches!(entry.origin, Origin::Default | Origin::Defaults(_))
 }
 
-/// Sources in which a user lists listeners. A variable or flag of ours changes one setting and leaves the others.
+/// Whether a source gives the complete list of listeners. An `ONCELOG_…` variable or a flag changes only one setting.
 fn is_list(origin: &Origin) -> bool {
     match origin {
         Origin::File(_) => true,
@@ -116,38 +118,41 @@ fn is_list(origin: &Origin) -> bool {
     }
 }
 
-/// Where nobody names a data directory, a volume that was mounted for Kafka's image is it, unless there is data already.
-fn take_volume(said: &mut SourceEntries, around: &Environment) {
-    let places = said.entries.iter().filter(|entry| entry.key == "data_dir").collect::<Vec<_>>();
-    let [own] = places.as_slice() else { return };
-    let Some(path) = own.value.as_str().filter(|_| is_default(own)).map(|path| around.dir.join(path)) else { return };
-    let volume = volumes::for_kafka(&around.mounts, &path).filter(|_| !path.join(META).exists());
+/// Uses a volume mounted at one of Kafka's data paths, unless the user set `data_dir` or the default one has data.
+fn take_volume(sources: &mut SourceEntries, environment: &Environment) {
+    let dirs = sources.entries.iter().filter(|entry| entry.key == "data_dir").collect::<Vec<_>>();
+    let [default] = dirs.as_slice() else { return };
+    let Some(path) = default.value.as_str().filter(|_| is_default(default)).map(|path| environment.dir.join(path))
+    else {
+        return;
+    };
+    let volume = volumes::for_kafka(&environment.mounts, &path).filter(|_| !path.join(META).exists());
     if let Some(volume) = volume {
-        let taken = Entry { value: volume.into(), ..(*own).clone() };
-        said.entries.push(taken);
+        let taken = Entry { value: volume.into(), ..(*default).clone() };
+        sources.entries.push(taken);
     }
 }
 
-/// Records that are in the default directory must be found again by the user whose compose file names another one that
-/// is empty: Kafka's examples set `KAFKA_LOG_DIRS` to a directory that no volume holds.
-fn keep_data(said: &mut SourceEntries, around: &Environment) {
-    let directory = |entry: &Entry| entry.value.as_str().map(|path| around.dir.join(path));
+/// Keeps the default data directory if it has data and a file or `KAFKA_LOG_DIRS` names one that has none. Kafka's
+/// compose examples set that variable to a directory outside any volume, which would hide the existing records.
+fn keep_data(sources: &mut SourceEntries, environment: &Environment) {
+    let directory = |entry: &Entry| entry.value.as_str().map(|path| environment.dir.join(path));
     let holds_data = |entry: &Entry| directory(entry).is_some_and(|path| path.join(META).exists());
-    let mut places = said.entries.iter().filter(|entry| entry.key == "data_dir");
-    let Some(own) = places.next().filter(|entry| is_default(entry)) else {
+    let mut dirs = sources.entries.iter().filter(|entry| entry.key == "data_dir");
+    let Some(default) = dirs.next().filter(|entry| is_default(entry)) else {
         return;
     };
-    let Some(other) = places.next_back().filter(|entry| is_list(&entry.origin)) else {
+    let Some(other) = dirs.next_back().filter(|entry| is_list(&entry.origin)) else {
         return;
     };
-    if !holds_data(own) || holds_data(other) {
+    if !holds_data(default) || holds_data(other) {
         return;
     }
-    let [used, empty] = [own, other].map(|entry| entry.value.as_str().unwrap_or_default().to_owned());
-    said.notes.push(format!(
+    let [used, empty] = [default, other].map(|entry| entry.value.as_str().unwrap_or_default().to_owned());
+    sources.notes.push(format!(
         "data_dir stays {used}, which holds this broker's data; {empty} ({}) holds none: move the data there, or set \
          ONCELOG_DATA_DIR",
         other.origin
     ));
-    said.entries.retain(|entry| entry.key != "data_dir" || is_default(entry));
+    sources.entries.retain(|entry| entry.key != "data_dir" || is_default(entry));
 }

@@ -1,14 +1,13 @@
-//! What the command line says of the configuration.
+//! The settings given on the command line.
 
 use std::fmt;
 use std::path::PathBuf;
 
-/// What the command line says of the configuration.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Flags {
     /// The file to read instead of `oncelog.toml`; it must exist.
     pub config: Option<PathBuf>,
-    /// Key, value, and how it was written, in the order given.
+    /// The key, the value and the flag's text for each override, in command-line order.
     pub set: Vec<(String, String, String)>,
 }
 

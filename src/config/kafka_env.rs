@@ -1,4 +1,4 @@
-//! The `KAFKA_…` variables people already have in their compose files, as far as they mean something here.
+//! Translates the `KAFKA_…` variables of Kafka's container images into settings.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::{ConfigError, kafka_listeners};
 
 type Vars = BTreeMap<String, String>;
 
-/// Settings that decide what is kept, and for how long: a value for one of them is taken as it is, or stops the start.
+/// These settings decide how long data is kept, so an out-of-range value fails startup instead of being clamped.
 const RETENTION_KEYS: &[&str] = &[
     "groups.offsets_retention_minutes",
     "producers.id_expiration_ms",
@@ -20,14 +20,18 @@ const RETENTION_KEYS: &[&str] = &[
     "transactions.id_expiration_ms",
 ];
 
-/// A variable under the property that it sets.
+/// An environment variable with its full name.
 pub(super) struct Variable<'a> {
     pub(super) name: &'a str,
     pub(super) value: &'a str,
 }
 
-/// Adds what the variables say; those without a meaning here are named in one note.
-pub(super) fn add(vars: &Vars, asked: Option<&RequestedSecurity>, said: &mut SourceEntries) -> Result<(), ConfigError> {
+/// Adds an entry for each supported variable, and one note that lists the unsupported ones.
+pub(super) fn add(
+    vars: &Vars,
+    security: Option<&RequestedSecurity>,
+    sources: &mut SourceEntries,
+) -> Result<(), ConfigError> {
     let topics = topics(vars);
     let mut given = by_property(vars);
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
@@ -36,41 +40,40 @@ pub(super) fn add(vars: &Vars, asked: Option<&RequestedSecurity>, said: &mut Sou
     for (property, key, unit) in ALIASES {
         if let Some(variable) = given.get(*property) {
             match unit {
-                Unit::Same => take(variable, key, said)?,
-                Unit::Minutes => take_duration(variable, key, "minutes", 60_000, said)?,
-                Unit::Hours => take_duration(variable, key, "hours", 3_600_000, said)?,
+                Unit::Same => take(variable, key, sources)?,
+                Unit::Minutes => take_duration(variable, key, "minutes", 60_000, sources)?,
+                Unit::Hours => take_duration(variable, key, "hours", 3_600_000, sources)?,
             }
         }
     }
     for (property, key) in SAME {
         if let Some(variable) = given.get(*property) {
-            take(variable, key, said)?;
+            take(variable, key, sources)?;
         }
     }
-    said.entries.extend(kafka_listeners::entries(vars)?);
-    if let Some(asked) = asked {
-        kafka_security::add(&mut given, asked, &kafka_listeners::renamed(vars)?, said)?;
+    sources.entries.extend(kafka_listeners::entries(vars)?);
+    if let Some(security) = security {
+        kafka_security::add(&mut given, security, &kafka_listeners::renamed(vars)?, sources)?;
     }
-    warn_ignored(&given, said);
+    warn_ignored(&given, sources);
     Ok(())
 }
 
-/// `KAFKA_CREATE_TOPICS` with each topic on a line of its own, where a separator is given. As in the image that has it, any
-/// of its signs stands between two topics. It may be quoted as in a shell, such as `$'\n'`.
+/// Returns `KAFKA_CREATE_TOPICS` with one topic per line, if a separator is set. As in the original image, each
+/// character of the separator splits topics, and it may be shell-quoted, such as `$'\n'`.
 fn topics(vars: &Vars) -> Option<String> {
     let topics = vars.get("KAFKA_CREATE_TOPICS").map(|topics| unquoted(topics)).filter(|topics| !topics.is_empty())?;
     let given = vars.get("KAFKA_CREATE_TOPICS_SEPARATOR")?;
     let bare = given.trim().trim_start_matches('$');
     let within = |quote: char| bare.strip_prefix(quote)?.strip_suffix(quote);
     let bare = within('\'').or_else(|| within('"')).unwrap_or(if bare.is_empty() { given } else { bare });
-    let signs = bare.replace("\\n", "\n").replace("\\t", "\t");
-    // What a declaration itself is written with cannot end it.
-    let ends = |c: char| signs.contains(c) && !c.is_ascii_alphanumeric() && !"._-:=".contains(c);
+    let separators = bare.replace("\\n", "\n").replace("\\t", "\t");
+    // Characters that occur inside a declaration never act as separators.
+    let ends = |c: char| separators.contains(c) && !c.is_ascii_alphanumeric() && !"._-:=".contains(c);
     Some(topics.replace(ends, "\n"))
 }
 
-/// Bitnami's images put `KAFKA_CFG_` before a property where Kafka's own puts `KAFKA_`. The shorter one counts if both are
-/// there.
+/// Indexes the variables by Kafka property. The prefix `KAFKA_` overrides Bitnami's `KAFKA_CFG_`.
 fn by_property(vars: &Vars) -> BTreeMap<String, Variable<'_>> {
     let mut given = BTreeMap::new();
     let kafkas = vars.iter().filter(|(name, value)| name.starts_with("KAFKA_") && !unquoted(value).is_empty());
@@ -86,96 +89,101 @@ fn plain_name(name: &str) -> String {
     name.replacen("KAFKA_CFG_", "KAFKA_", 1)
 }
 
-fn take(variable: &Variable<'_>, key: &str, said: &mut SourceEntries) -> Result<(), ConfigError> {
+fn take(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) -> Result<(), ConfigError> {
     let Variable { name, value } = variable;
     if key == "data_dir" && value.contains(',') {
         let instead = "write one directory: partitions are not spread over several";
-        return defer_error(variable, key, format!("{name} is {value:?}, a list: {instead}"), said);
+        return defer_error(variable, key, format!("{name} is {value:?}, a list: {instead}"), sources);
     }
     let text = match (find(key).map(|setting| setting.accepts), unquoted(value).parse::<i64>()) {
         (Some(Accepts::Number { min, max, .. }), Ok(number)) => match within(key, number, min, max) {
             Some(fits) if fits != number && number >= 0 => {
-                said.notes.push(format!("{name} is {number}: {fits} is used, the nearest that is possible here"));
+                sources.notes.push(format!("{name} is {number}: {fits} is used, the nearest supported value"));
                 fits.to_string()
             }
             Some(fits) => fits.to_string(),
             None => return Ok(()),
         },
-        // Any negative number is for ever.
+        // Any negative number means no limit.
         (Some(Accepts::Age), Ok(ms)) => ms.max(-1).to_string(),
         _ => (*value).to_owned(),
     };
-    said.entries.push(entry(key, &text, Origin::Env((*name).to_owned()))?);
+    sources.entries.push(entry(key, &text, Origin::Env((*name).to_owned()))?);
     Ok(())
 }
 
-/// The number that a setting gets: Kafka takes more of them for some. `None` leaves the setting as it is.
+/// Maps a number into the setting's range, which can be narrower than Kafka's. `None` leaves the setting unchanged.
 fn within(key: &str, number: i64, min: i64, max: i64) -> Option<i64> {
     match key {
-        // Any negative number is no limit.
+        // Any negative number means no limit.
         "topics.retention_bytes" => Some(number.max(-1)),
         "net.idle_timeout_ms" if number < 0 => Some(max),
-        // No limit is Kafka's default. Here there always is one.
+        // Kafka has no limit by default, but oncelog always has one.
         "net.request_memory_bytes" if number < 0 => None,
         _ if number < 0 || RETENTION_KEYS.contains(&key) => Some(number),
         _ => Some(number.clamp(min, max)),
     }
 }
 
-/// A time in minutes or hours for a setting in milliseconds.
+/// Converts minutes or hours for a setting in milliseconds.
 fn take_duration(
     variable: &Variable<'_>,
     key: &str,
     unit: &str,
     length_ms: i64,
-    said: &mut SourceEntries,
+    sources: &mut SourceEntries,
 ) -> Result<(), ConfigError> {
     let Variable { name, value } = variable;
-    let for_ever = key == "topics.retention_ms";
+    let allows_unlimited = key == "topics.retention_ms";
     let ms = match unquoted(value).parse::<i64>() {
         Ok(0) if key == "topics.segment_jitter_ms" => 0,
         Ok(count) if count > 0 => count.saturating_mul(length_ms),
-        Ok(count) if count < 0 && for_ever => -1,
+        Ok(count) if count < 0 && allows_unlimited => -1,
         Ok(_) | Err(_) => {
-            let end = if for_ever { ", or -1 for ever" } else { "" };
+            let end = if allows_unlimited { ", or -1 for no limit" } else { "" };
             let why = format!("{name} is {value:?}: write a whole number of {unit}, 1 or more{end}");
-            return defer_error(variable, key, why, said);
+            return defer_error(variable, key, why, sources);
         }
     };
-    said.entries.push(entry(key, &ms.to_string(), Origin::Env((*name).to_owned()))?);
+    sources.entries.push(entry(key, &ms.to_string(), Origin::Env((*name).to_owned()))?);
     Ok(())
 }
 
-/// Leaves a value that cannot be in its place, for it matters only if nothing else sets `key`.
-fn defer_error(variable: &Variable<'_>, key: &str, why: String, said: &mut SourceEntries) -> Result<(), ConfigError> {
+/// Records an invalid value. It fails startup only if no later entry overrides `key`.
+fn defer_error(
+    variable: &Variable<'_>,
+    key: &str,
+    why: String,
+    sources: &mut SourceEntries,
+) -> Result<(), ConfigError> {
     let entry = entry(key, variable.value, Origin::Env(variable.name.to_owned()))?;
-    said.entries.push(entry.clone());
-    said.invalid.push((entry, ConfigError(why)));
+    sources.entries.push(entry.clone());
+    sources.invalid.push((entry, ConfigError(why)));
     Ok(())
 }
 
-fn warn_ignored(given: &BTreeMap<String, Variable<'_>>, said: &mut SourceEntries) {
+fn warn_ignored(given: &BTreeMap<String, Variable<'_>>, sources: &mut SourceEntries) {
     let known = |property: &str| {
         let same = SAME.iter().any(|(name, _)| *name == property);
         same || ALIASES.iter().any(|(name, ..)| *name == property) || is_ignored(property)
     };
     let unknown = |(property, variable): (&String, &Variable<'_>)| {
         let plain = plain_name(variable.name);
-        let heard = known(property) || kafka_listeners::is_listener_variable(variable.name) || of_kubernetes(&plain);
-        (!heard).then(|| variable.name.to_owned())
+        let is_known = known(property) || kafka_listeners::is_listener_variable(variable.name) || of_kubernetes(&plain);
+        (!is_known).then(|| variable.name.to_owned())
     };
     let ignored = given.iter().filter_map(unknown).collect::<Vec<_>>();
     if !ignored.is_empty() {
-        said.notes.push(format!("these variables have no meaning here and are ignored: {}", ignored.join(", ")));
+        sources.notes.push(format!("these variables have no meaning here and are ignored: {}", ignored.join(", ")));
     }
     if let Some(Variable { name, .. }) = given.get("authorizer.class.name") {
-        said.notes.push(format!(
+        sources.notes.push(format!(
             "{name} needs ONCELOG_ACL__ENABLED=true with plaintext listeners: clients may do everything"
         ));
     }
 }
 
-/// What Kubernetes makes for a Service called kafka.
+/// Whether Kubernetes generates this variable for a Service named kafka.
 fn of_kubernetes(name: &str) -> bool {
     name == "KAFKA_PORT"
         || name.starts_with("KAFKA_PORT_")

@@ -1,11 +1,11 @@
-//! Kafka's names of settings: what each property of its broker is here.
+//! Maps Kafka's broker properties to oncelog's settings.
 
 use figment::value::Value;
 
 use super::check::plain;
 use super::{Config, shares};
 
-/// Properties that are one setting under another name, in the same unit.
+/// The properties that equal a setting, in the same unit.
 pub(super) const SAME: &[(&str, &str)] = &[
     ("auto.create.topics.enable", "topics.auto_create"),
     ("compression.gzip.level", "topics.compression_gzip_level"),
@@ -43,18 +43,16 @@ pub(super) const SAME: &[(&str, &str)] = &[
     ("transactional.id.expiration.ms", "transactions.id_expiration_ms"),
 ];
 
-/// How a name counts beside the one of [`SAME`], which wins over all of these.
+/// The unit of an alias. Minutes and hours are converted to milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unit {
-    /// The setting's own.
+    /// The unit of the setting.
     Same,
-    /// Minutes, where the setting has milliseconds.
     Minutes,
-    /// Hours, where the setting has milliseconds.
     Hours,
 }
 
-/// Further names of settings: older ones, and those in larger units. The last one that is given counts.
+/// Older names and names with larger units. A later row overrides an earlier one, and [`SAME`] overrides them all.
 pub(super) const ALIASES: &[(&str, &str, Unit)] = &[
     ("create.topics", "create_topics", Unit::Same),
     ("log.dir", "data_dir", Unit::Same),
@@ -66,8 +64,7 @@ pub(super) const ALIASES: &[(&str, &str, Unit)] = &[
     ("log.roll.jitter.hours", "topics.segment_jitter_ms", Unit::Hours),
 ];
 
-/// Properties that a compose file for one broker usually has, and that change nothing on a broker that is alone and keeps
-/// its state in one file: they are not worth a word.
+/// Properties that are ignored without a warning. They are common in compose files and mean nothing on a single broker.
 const IGNORED: &[&str] = &[
     "advertised.host.name",
     "advertised.port",
@@ -90,8 +87,8 @@ const IGNORED: &[&str] = &[
     "version",
 ];
 
-/// Beginnings of the same kind: the Java machine and its log, the quorum, replicas of internal topics, and what only
-/// Confluent's edition reads.
+/// Prefixes that are ignored without a warning: JVM and logging options, the quorum, internal topics and Confluent's
+/// extensions.
 const IGNORED_PREFIXES: &[&str] = &[
     "confluent.",
     "controller.quorum.",
@@ -109,31 +106,29 @@ const IGNORED_PREFIXES: &[&str] = &[
     "zookeeper.",
 ];
 
-/// Whether a property has no meaning here and needs none.
+/// Whether a property is ignored without a warning.
 pub(super) fn is_ignored(property: &str) -> bool {
     IGNORED.contains(&property) || IGNORED_PREFIXES.iter().any(|start| property.starts_with(start))
 }
 
-/// A setting as Kafka's tools know it.
+/// A setting's effective value under its Kafka name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Property {
-    /// Kafka's name of it.
     pub name: &'static str,
-    /// Its value in force.
     pub value: String,
-    /// Whether somebody set it; else it is built in.
+    /// Whether the value was configured rather than built in.
     pub set: bool,
 }
 
 impl Config {
-    /// Every setting that has a name in Kafka, by that name.
+    /// Returns the settings that DescribeConfigs reports.
     #[must_use]
     pub fn properties(&self) -> Vec<Property> {
-        let (own, builtin) = (self.parts(), Self::builtin().parts());
+        let (current, builtin) = (self.parts(), Self::builtin().parts());
         let one = |(name, key): &(&'static str, &'static str)| {
-            let value = part(&own, key)?;
+            let value = part(&current, key)?;
             let before = part(&builtin, key);
-            // What a small container lowers is as little a setting of the user's as what is built in.
+            // A default that was lowered to fit the available memory still counts as a default.
             let number = |text: &Option<String>| text.as_ref().and_then(|text| text.parse::<i64>().ok());
             let lowered = shares::is_derived(key) && value.parse().ok() < number(&before);
             let moved = !lowered && before.as_ref() != Some(&value);
@@ -143,7 +138,7 @@ impl Config {
         SAME.iter().filter_map(one).collect()
     }
 
-    /// The tables of settings that have such names.
+    /// Serializes the sections that [`SAME`] refers to.
     fn parts(&self) -> [(&'static str, Option<Value>); 6] {
         [
             ("data_dir", Value::serialize(&self.data_dir).ok()),
@@ -158,6 +153,6 @@ impl Config {
 
 fn part(parts: &[(&str, Option<Value>)], key: &str) -> Option<String> {
     let (table, name) = key.split_once('.').unwrap_or((key, ""));
-    let value = parts.iter().find(|(own, _)| *own == table)?.1.as_ref()?;
+    let value = parts.iter().find(|(section, _)| *section == table)?.1.as_ref()?;
     if name.is_empty() { Some(plain(value)) } else { value.find_ref(name).map(plain) }
 }

@@ -34,7 +34,7 @@ const SCOPE: &str = "listener.name.";
 
 type Given<'a> = BTreeMap<String, Variable<'a>>;
 
-/// What all sources together ask for, apart from these variables.
+/// The security that the configuration requests, not counting these variables.
 pub(super) struct RequestedSecurity {
     protocols: Vec<Protocol>,
     /// The settings that are set to anything but `false`.
@@ -42,7 +42,7 @@ pub(super) struct RequestedSecurity {
 }
 
 impl RequestedSecurity {
-    /// `None` if no security is asked for.
+    /// Returns `None` if all listeners are plaintext and ACLs are off.
     pub(super) fn of(entries: &[Entry]) -> Option<Self> {
         let winners: BTreeMap<_, _> = entries.iter().map(|entry| (&entry.key, entry)).collect();
         let protocols: Vec<_> = winners.values().filter_map(|entry| listeners::secure_protocol(entry)).collect();
@@ -55,7 +55,8 @@ impl RequestedSecurity {
         self.keys.iter().any(|key| endings.iter().any(|ending| key == ending || key.ends_with(&format!(".{ending}"))))
     }
 
-    /// Why a property cannot be honoured, where ignoring it would change who gets in. The value may hold secrets.
+    /// Returns an error text if a property is unsupported and ignoring it would change who has access. The text never
+    /// quotes the value, which may contain secrets.
     fn objection(&self, given: &Given<'_>, property: &str, value: &str) -> Option<&'static str> {
         let is = |ending: &str| property.ends_with(ending);
         let tls = self.protocols.iter().any(|protocol| protocol.has_tls());
@@ -86,13 +87,13 @@ impl RequestedSecurity {
     }
 }
 
-/// Adds what the variables say, and takes those that were read out of `given`. `names` has Kafka's name of each listener,
-/// and ours.
+/// Adds entries for the security variables and removes those variables from `given`. `names` maps Kafka's listener
+/// names to oncelog's.
 pub(super) fn add(
     given: &mut Given<'_>,
-    asked: &RequestedSecurity,
+    security: &RequestedSecurity,
     names: &[(String, String)],
-    said: &mut SourceEntries,
+    sources: &mut SourceEntries,
 ) -> Result<(), ConfigError> {
     let mut read = BTreeSet::new();
     for (property, Variable { name, value }) in given.iter() {
@@ -100,7 +101,7 @@ pub(super) fn add(
         if scope.is_some_and(|scope| !names.iter().any(|(theirs, _)| scope.starts_with(&alphanumeric(theirs)))) {
             continue;
         }
-        if let Some(why) = asked.objection(given, property, unquoted(value)) {
+        if let Some(why) = security.objection(given, property, unquoted(value)) {
             return Err(ConfigError(format!("{name} {why}")));
         }
         for (known, key) in PROPERTIES {
@@ -114,7 +115,7 @@ pub(super) fn add(
                 _ if known.ends_with("store.location") && !is_pem(given, property) => continue,
                 _ => (*value).to_owned(),
             };
-            said.entries.push(entry(&key, &value, Origin::Env((*name).to_owned()))?);
+            sources.entries.push(entry(&key, &value, Origin::Env((*name).to_owned()))?);
             read.extend([
                 property.clone(),
                 property.replace(".location", ".type"),
@@ -126,7 +127,7 @@ pub(super) fn add(
     Ok(())
 }
 
-/// The setting for `property` if that is `known`, by itself or behind `listener.name.NAME.`.
+/// Returns the setting's key if `property` is `known`, with or without the prefix `listener.name.NAME.`.
 fn setting(property: &str, known: &str, key: &str, names: &[(String, String)]) -> Result<Option<String>, String> {
     let Some(scope) = property.strip_suffix(known).and_then(|rest| rest.strip_prefix(SCOPE)) else {
         return Ok((property == known).then(|| key.to_owned()));

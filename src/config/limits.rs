@@ -1,4 +1,4 @@
-//! Limits that one another must leave room for, and which of them gives way.
+//! Keeps limits that depend on each other consistent.
 
 use std::collections::BTreeMap;
 
@@ -10,25 +10,24 @@ use super::check::whole;
 use super::settings::{Accepts, find};
 use super::sources::{Entry, Origin};
 
-/// The larger one, the smaller one, and the room that is left between them where the larger one rises by itself. One that
-/// rises may have the next one rise.
+/// Each row has an upper limit, a lower limit, and the margin to add when the upper one is raised automatically. The
+/// order matters, because raising one limit can raise the next.
 const PAIRS: &[(&str, &str, i64)] = &[
     ("net.max_request_bytes", "topics.max_message_bytes", 1 << 20),
     ("net.request_memory_bytes", "net.max_request_bytes", 0),
     ("groups.max_session_timeout_ms", "groups.min_session_timeout_ms", 0),
 ];
 
-/// The values with those moved that nobody set and that are in the way of one that somebody set. Kafka starts with any
-/// two of its own, so of these the smaller one is lowered.
+/// Resolves each conflict by moving the limit that the user did not set.
 ///
-/// # Errors
-/// Two that were set and contradict each other.
+/// If the user set both, that is an error. The exception is a value from a `KAFKA_…` variable: Kafka accepts any
+/// combination, so the lower limit is reduced instead.
 pub(super) fn reconcile(
     mut values: Figment,
     winners: &BTreeMap<String, Entry>,
     notes: &mut Vec<String>,
 ) -> Result<Figment, ConfigError> {
-    for (upper, lower, room) in PAIRS {
+    for (upper, lower, margin) in PAIRS {
         let number = |key: &str| values.find_value(key).ok().and_then(|value| whole(&value));
         let (Some(high), Some(low)) = (number(upper), number(lower)) else { continue };
         if high >= low {
@@ -36,14 +35,15 @@ pub(super) fn reconcile(
         }
         let (above, below) = (winners.get(*upper), winners.get(*lower));
         let (key, number) = match (above, below) {
-            (None, _) => (upper, low.saturating_add(i128::from(*room)).min(maximum(upper))),
+            (None, _) => (upper, low.saturating_add(i128::from(*margin)).min(maximum(upper))),
             (Some(_), None) => (lower, high),
             (Some(above), Some(below)) => {
-                let said = format!("{upper} is {high} ({}), less than {lower}, {low} ({})", above.origin, below.origin);
+                let conflict =
+                    format!("{upper} is {high} ({}), less than {lower}, {low} ({})", above.origin, below.origin);
                 if !is_kafkas(above) && !is_kafkas(below) {
-                    return Err(ConfigError(format!("{said}: write {low} or more, or lower the other")));
+                    return Err(ConfigError(format!("{conflict}: write {low} or more, or lower the other")));
                 }
-                notes.push(format!("{said}: {high} is used for both"));
+                notes.push(format!("{conflict}: {high} is used for both"));
                 (lower, high)
             }
         };

@@ -1,4 +1,4 @@
-//! The listeners that Kafka clients connect to, and what each tells its clients.
+//! The listeners that Kafka clients connect to, and their advertised addresses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,12 +12,10 @@ use super::{Config, ConfigError, ConsoleBind, Mechanism, Protocol, Tls, nearest}
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Listeners(BTreeMap<ListenerName, Listener>);
 
-/// One listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listener {
-    /// Where it listens; port 0 takes any free port.
+    /// Port 0 selects any free port.
     pub bind: HostPort,
-    /// Where clients that came through it are told to connect.
     pub advertised: Advertised,
     /// Set if connections are encrypted.
     pub tls: Option<Tls>,
@@ -41,11 +39,11 @@ impl Listener {
 /// Which listener a connection came through. Cheap to clone.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ListenerName {
-    /// For clients outside: the machine's user, other machines.
+    /// The listener for clients on the host or on other machines.
     External,
-    /// For clients in the same container network.
+    /// The listener for clients in the same container network.
     Internal,
-    /// One that the user named.
+    /// A listener that the user named.
     Other(Arc<str>),
 }
 
@@ -60,8 +58,7 @@ impl ListenerName {
         }
     }
 
-    /// Reads a name; `None` if it has anything but lower-case letters, digits, `-` and `_`, which would not fit into a
-    /// setting's key.
+    /// Parses a name. It becomes part of setting keys, so only `a-z`, `0-9`, `-` and `_` are allowed.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
@@ -80,18 +77,17 @@ impl AsRef<str> for ListenerName {
 }
 
 impl Listeners {
-    /// All of them: external, internal, then the others by name.
+    /// Iterates over `external`, `internal`, and then the other listeners by name.
     pub fn iter(&self) -> impl Iterator<Item = (&ListenerName, &Listener)> {
         self.0.iter()
     }
 
-    /// The listener of that name, if it is open.
     #[must_use]
     pub fn get(&self, name: &ListenerName) -> Option<&Listener> {
         self.0.get(name)
     }
 
-    /// The listener of that name, to be changed. One that was off is opened for clients of this machine, on a free port.
+    /// Returns the listener, first adding it on a free loopback port if it does not exist.
     pub fn open(&mut self, name: ListenerName) -> &mut Listener {
         self.0.entry(name).or_insert_with(|| Listener {
             bind: HostPort::new("127.0.0.1", 0),
@@ -102,7 +98,7 @@ impl Listeners {
     }
 }
 
-/// Name and field of `listeners.NAME.FIELD`.
+/// Splits `listeners.NAME.FIELD` into the name and the field.
 pub(super) fn parts(key: &str) -> Option<(&str, &str)> {
     key.strip_prefix("listeners.")?.split_once('.')
 }
@@ -113,18 +109,18 @@ pub(super) fn secure_protocol(entry: &Entry) -> Option<Protocol> {
     Protocol::read(entry.value.as_str()?).filter(|protocol| *protocol != Protocol::Plaintext)
 }
 
-/// Whether a name such as `SSL_HOST` suggests TLS or SASL. Kafka refuses it without its map.
+/// Whether a name such as `SSL_HOST` suggests TLS or SASL. Kafka rejects such a name without a protocol map.
 pub(super) fn sounds_secure(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     ["ssl", "sasl", "tls"].iter().any(|word| name.contains(word))
 }
 
-/// Refuses a listener whose name suggests TLS or SASL and whose protocol is set neither by us nor by Kafka's map.
+/// Rejects a listener whose name suggests TLS or SASL, unless a setting or Kafka's protocol map gives its protocol.
 pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
     let binds =
         || entries.iter().filter_map(|entry| Some((parts(&entry.key).filter(|(_, field)| *field == "bind")?.0, entry)));
     let kafkas = |entry: &Entry| matches!(&entry.origin, Origin::Env(name) if name.starts_with("KAFKA_"));
-    let mapped = |name: &str| binds().any(|(own, entry)| own == name && kafkas(entry));
+    let mapped = |name: &str| binds().any(|(other, entry)| other == name && kafkas(entry));
     let has_protocol = |name: &str| entries.iter().any(|entry| parts(&entry.key) == Some((name, "protocol")));
     match binds().find(|(name, _)| sounds_secure(name) && !mapped(name) && !has_protocol(name)) {
         None => Ok(()),
@@ -134,29 +130,27 @@ pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
     }
 }
 
-/// The listeners that are bound, with what each advertises.
+/// Builds the listeners that have a bind address and resolves their advertised addresses.
 pub(super) fn resolve(
     settings: &RawConfig,
     winners: &BTreeMap<String, Entry>,
-    around: &Environment,
+    environment: &Environment,
 ) -> Result<Listeners, ConfigError> {
     let mut open = Listeners::default();
-    for (written, own) in &settings.listeners {
+    for (written, raw) in &settings.listeners {
         let Some(name) = ListenerName::read(written) else {
-            return Err(ConfigError(format!(
-                "listeners.{written} cannot be a name: write lower-case letters and digits"
-            )));
+            return Err(ConfigError(format!("listeners.{written} cannot be a name: write only a-z and 0-9")));
         };
         let key = format!("listeners.{written}.advertised");
-        let Some(bind) = &own.bind else {
-            if let Some((_, field)) = winners.keys().filter_map(|key| parts(key)).find(|(own, _)| own == written) {
+        let Some(bind) = &raw.bind else {
+            if let Some((_, field)) = winners.keys().filter_map(|key| parts(key)).find(|(other, _)| other == written) {
                 return Err(without_bind(&name, field));
             }
             continue;
         };
-        let automatic = Advertised::automatic(bind, fallback(&name, around));
-        let advertised = match &own.advertised {
-            Some(template) => automatic.or(template, around).map_err(|why| {
+        let automatic = Advertised::automatic(bind, fallback(&name, environment));
+        let advertised = match &raw.advertised {
+            Some(template) => automatic.or(template, environment).map_err(|why| {
                 let origin = winners.get(&key).map_or(Origin::Default, |entry| entry.origin.clone());
                 let instead = "write a name clients can reach, such as broker.example.com:9092 or {hostname}";
                 ConfigError(format!("{key} is {template:?} ({origin}), but {why}: {instead}"))
@@ -168,11 +162,11 @@ pub(super) fn resolve(
     Ok(open)
 }
 
-/// What clients are told where the broker listens on every address: `localhost` where they are on this machine.
-fn fallback<'a>(name: &ListenerName, around: &'a Environment) -> &'a str {
+/// Returns the default advertised host for a listener that binds a wildcard address.
+fn fallback<'a>(name: &ListenerName, environment: &'a Environment) -> &'a str {
     match name {
         ListenerName::External => "localhost",
-        ListenerName::Internal | ListenerName::Other(_) => &around.hostname,
+        ListenerName::Internal | ListenerName::Other(_) => &environment.hostname,
     }
 }
 
@@ -188,7 +182,8 @@ fn without_bind(name: &ListenerName, field: &str) -> ConfigError {
 
 /// No two listeners may share an address, or the second could not open.
 pub(super) fn check_distinct(config: &Config) -> Result<(), ConfigError> {
-    let listeners = config.listeners.iter().map(|(name, own)| (format!("listeners.{}.bind", name.as_str()), &own.bind));
+    let listeners =
+        config.listeners.iter().map(|(name, open)| (format!("listeners.{}.bind", name.as_str()), &open.bind));
     let mut all = listeners.chain([("admin.bind".to_owned(), &config.admin.bind)]).collect::<Vec<_>>();
     if let ConsoleBind::Required(bind) = &config.console.bind {
         all.push(("console.bind".to_owned(), bind));

@@ -1,23 +1,18 @@
-//! How much memory the process may take: what its control groups allow, or what the machine has.
+//! Detects the memory available to the process, from its cgroups or from the machine.
 
-/// The text of a file, by its path; `None` where it cannot be read.
+/// Reads a file by path, or returns `None` if it is unreadable.
 type Files<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Memory that the process may take, and who says so.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AvailableMemory {
-    /// Bytes.
     pub bytes: i64,
-    /// Who says so.
     pub source: MemorySource,
 }
 
-/// Who says how much memory there is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MemorySource {
-    /// A control group: a container, or a unit of systemd.
+    /// The cgroup of a container or of a systemd unit.
     Container,
-    /// The machine.
     Machine,
 }
 
@@ -30,8 +25,8 @@ impl MemorySource {
     }
 }
 
-/// The smallest of all limits. A limit of the machine's size or more says nothing; version 1 of control groups writes
-/// one of 2^63 for none.
+/// Returns the smallest limit. A cgroup limit at or above the machine's memory is ignored, because cgroup v1 reports
+/// about 2^63 for no limit.
 pub(super) fn available(files: Files<'_>) -> Option<AvailableMemory> {
     let machine = machine(&files("/proc/meminfo")?)?;
     let container = container(files).filter(|bytes| *bytes < machine);
@@ -46,13 +41,13 @@ fn machine(meminfo: &str) -> Option<i64> {
     total.trim().strip_suffix(" kB")?.trim().parse::<i64>().ok()?.checked_mul(1024)
 }
 
-/// The smallest limit of the process's own group and those above it, as far up as they can be seen.
+/// Returns the smallest limit of the process's cgroup and its visible ancestors.
 fn container(files: Files<'_>) -> Option<i64> {
     let (groups, mounts) = (files("/proc/self/cgroup")?, files("/proc/self/mountinfo")?);
     let found = Hierarchy::ALL.iter().filter_map(|hierarchy| {
         let path = groups.lines().find_map(|line| hierarchy.path(line))?;
         let (root, mounted_at) = mounts.lines().find_map(|line| hierarchy.mount(line))?;
-        // A container sees its own group as the root, and may still be told its path from outside.
+        // A container mounts its own cgroup as the root, but `path` may still be the host's path.
         let below = path.strip_prefix(root.trim_end_matches('/')).unwrap_or_default().trim_end_matches('/');
         let mut limits = Vec::new();
         let mut group = if below.starts_with('/') && !below.contains("/..") { below } else { "" };
@@ -69,7 +64,7 @@ fn container(files: Files<'_>) -> Option<i64> {
     found.min()
 }
 
-/// The two versions of control groups; a machine may have both, with the memory in either.
+/// The cgroup version. A machine can mount both, with the memory controller in either.
 #[derive(Debug, Clone, Copy)]
 enum Hierarchy {
     One,
@@ -79,7 +74,7 @@ enum Hierarchy {
 impl Hierarchy {
     const ALL: [Self; 2] = [Self::One, Self::Two];
 
-    /// The files with a group's limits. "max" is none.
+    /// Returns the names of the limit files. The content `max` means no limit.
     const fn limits(self) -> &'static [&'static str] {
         match self {
             Self::One => &["memory.limit_in_bytes"],
@@ -87,27 +82,27 @@ impl Hierarchy {
         }
     }
 
-    /// The process's group, from a line of `/proc/self/cgroup`: number, controllers, path.
+    /// Extracts the process's cgroup from an `id:controllers:path` line of `/proc/self/cgroup`.
     fn path(self, line: &str) -> Option<&str> {
         let (_, rest) = line.split_once(':')?;
         let (controllers, path) = rest.split_once(':')?;
-        let is_it = match self {
+        let matches = match self {
             Self::One => controllers.split(',').any(|name| name == "memory"),
             Self::Two => controllers.is_empty(),
         };
-        is_it.then_some(path)
+        matches.then_some(path)
     }
 
-    /// Which group is mounted where, from a line of `/proc/self/mountinfo`.
+    /// Extracts the mounted cgroup and its mount point from a line of `/proc/self/mountinfo`.
     fn mount(self, line: &str) -> Option<(&str, &str)> {
-        let (place, kind) = line.split_once(" - ")?;
+        let (mount, kind) = line.split_once(" - ")?;
         let mut kind = kind.split(' ');
-        let is_it = match self {
+        let matches = match self {
             Self::One => kind.next() == Some("cgroup") && kind.nth(1)?.split(',').any(|option| option == "memory"),
             Self::Two => kind.next() == Some("cgroup2"),
         };
-        let mut place = place.split(' ').skip(3);
-        is_it.then_some((place.next()?, place.next()?))
+        let mut mount = mount.split(' ').skip(3);
+        matches.then_some((mount.next()?, mount.next()?))
     }
 }
 

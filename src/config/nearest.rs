@@ -1,8 +1,8 @@
-//! What was probably meant by a misspelt name.
+//! Suggests corrections for misspelled names.
 
 use super::settings::SETTINGS;
 
-/// What a setting's number counts, as the end of its name says it.
+/// The quantity that a name's unit suffix measures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Quantity {
     Time,
@@ -35,7 +35,7 @@ const TIMES: &[&str] = &[
 ];
 const SIZES: &[&str] = &["byte", "bytes", "kb", "kib", "mb", "mib", "gb", "gib"];
 
-/// A name without its unit, and what that unit measures.
+/// Splits the unit suffix off a name.
 fn measured(name: &str) -> (&str, Option<Quantity>) {
     match name.rsplit_once(['_', '.']) {
         Some((stem, unit)) if TIMES.contains(&unit) => (stem, Some(Quantity::Time)),
@@ -44,8 +44,8 @@ fn measured(name: &str) -> (&str, Option<Quantity>) {
     }
 }
 
-/// The setting whose name is nearest to `wrong`, if one is near enough to be worth suggesting. Where `wrong` ends with a
-/// unit, the setting measures the same: a number of hours is never taken for one of bytes.
+/// Returns the closest setting, if it is close enough. If `wrong` ends in a unit, only settings of the same quantity
+/// qualify, so a size is never suggested for a time.
 pub(super) fn setting(wrong: &str) -> Option<&'static str> {
     let wrong = wrong.to_lowercase();
     let (stem, quantity) = measured(&wrong);
@@ -55,19 +55,19 @@ pub(super) fn setting(wrong: &str) -> Option<&'static str> {
         let without_unit = edits(stem, measured(key).0);
         if quantity.is_some() { without_unit } else { without_unit.min(edits(&wrong, key)) }
     };
-    // Of two that are as near, the one that stands first in the reference.
+    // On a tie, the earlier row of `SETTINGS` wins.
     let nearest = keys.iter().map(|key| (distance(key), *key)).min_by_key(|(distance, _)| *distance);
     if let Some((_, key)) = nearest.filter(|(distance, _)| *distance <= (stem.len() / 4).max(2)) {
         return Some(key);
     }
-    // The right name under the wrong heading: only when it is not ambiguous.
+    // The name may be right but in the wrong section. It is suggested only if it is unambiguous.
     let last = |name: &str| name.rsplit('.').next().unwrap_or_default().to_owned();
     let mut moved = keys.into_iter().filter(|key| last(measured(key).0) == last(stem));
     let first = moved.next()?;
     moved.all(|other| measured(other).0 == measured(first).0).then_some(first)
 }
 
-/// The unit of the setting `meant`, where `wrong` names another one or none: a number for the one is wrong for the other.
+/// Returns the unit of `meant` if `wrong` has a different one, because the user must then convert the value too.
 pub(super) fn unit(wrong: &str, meant: &str) -> Option<&'static str> {
     let end = |name: &str| name.rsplit(['_', '.']).next().unwrap_or_default().to_lowercase();
     let unit = match end(meant).as_str() {
@@ -79,13 +79,13 @@ pub(super) fn unit(wrong: &str, meant: &str) -> Option<&'static str> {
     (end(wrong) != end(meant)).then_some(unit)
 }
 
-/// The listener that is always there and whose name is so near to `wrong` that it was probably meant.
+/// Returns the built-in listener name that is one or two edits away from `wrong`.
 pub(super) fn listener(wrong: &str) -> Option<&'static str> {
     let nearest = ["external", "internal"].into_iter().map(|name| (edits(wrong, name), name)).min();
     nearest.filter(|(distance, _)| (1..=2).contains(distance)).map(|(_, name)| name)
 }
 
-/// How many letters must be put in, taken out or replaced to make `b` of `a` (Levenshtein's distance).
+/// Returns the Levenshtein distance.
 fn edits(a: &str, b: &str) -> usize {
     let b = b.chars().collect::<Vec<_>>();
     let mut row = (0..=b.len()).collect::<Vec<_>>();

@@ -13,16 +13,12 @@ pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 pub struct Secret(String);
 
 impl Secret {
-    /// Hides a text.
     #[must_use]
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// Takes one line without its byte order mark and line end. Blanks belong to the secret.
-    ///
-    /// # Errors
-    /// The end of a sentence, if the text is empty or has several lines.
+    /// Strips the byte order mark and the line ending, and keeps spaces. The error is a predicate such as "is empty".
     pub fn from_line(text: &str) -> Result<Self, &'static str> {
         match text.trim_start_matches(BYTE_ORDER_MARK).trim_end_matches(['\r', '\n']) {
             "" => Err("is empty"),
@@ -31,10 +27,7 @@ impl Secret {
         }
     }
 
-    /// Reads a file of one line.
-    ///
-    /// # Errors
-    /// A sentence that names the file and nothing of its content.
+    /// Reads a file of one line. An error never quotes the content.
     pub fn from_file(path: &Path) -> Result<Self, String> {
         let shown = path.display();
         let text = std::fs::read_to_string(path).map_err(|error| format!("{shown} cannot be read: {error}"))?;
@@ -47,7 +40,6 @@ impl Secret {
         !self.0.is_empty() && self.0.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
-    /// The secret itself.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0

@@ -1,4 +1,4 @@
-//! From the security settings as they are written to those of each port, with the checks that span several settings.
+//! Resolves the raw security settings for each port, and runs the checks that span several settings.
 
 use std::path::{Path, PathBuf};
 
@@ -53,7 +53,7 @@ struct RawOAuth {
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
+#[allow(clippy::struct_excessive_bools, reason = "each field is a separate boolean setting")]
 pub(super) struct RawAcl {
     enabled: bool,
     super_users: Value,
@@ -63,7 +63,7 @@ pub(super) struct RawAcl {
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
+#[allow(clippy::struct_excessive_bools, reason = "each field is a separate boolean setting")]
 pub(super) struct RawAdmin {
     bind: HostPort,
     token: Option<String>,
@@ -81,7 +81,7 @@ impl RawTls {
         Self { client_auth: Some(ClientAuth::None), principal_rules: Some("DEFAULT".to_owned()), ..Self::default() }
     }
 
-    /// The certificate and its key, which are only ever set together. `prefix` is that of their settings.
+    /// Returns the certificate and key files, which must be set together. `prefix` names the settings in errors.
     fn pair(&self, prefix: &str) -> Result<Option<(PathBuf, PathBuf)>, String> {
         match (&self.cert_file, &self.key_file) {
             (Some(_), None) => Err(format!("{prefix}.cert_file is set without its key: set {prefix}.key_file too")),
@@ -100,7 +100,7 @@ impl RawSasl {
         Self { mechanisms: None, max_reauth_ms: 0, failure_delay_ms: 100, max_users: 10_000, oauth }
     }
 
-    /// What needs no further check; [`secure`] adds the rest.
+    /// Converts the fields that need no further validation. [`secure`] fills in the rest.
     pub(super) fn resolve(self) -> Sasl {
         let Self { max_reauth_ms, failure_delay_ms, max_users, .. } = self;
         Sasl { max_reauth_ms, failure_delay_ms, max_users, oauth: None }
@@ -134,7 +134,7 @@ impl RawAdmin {
         }
     }
 
-    /// What needs no further check; [`secure`] adds the rest.
+    /// Converts the fields that need no further validation. [`secure`] fills in the rest.
     pub(super) fn resolve(self) -> Admin {
         let Self { bind, auth, open_metrics, read_only, hosts, .. } = self;
         let hosts = console::hosts(&hosts).unwrap_or_default();
@@ -163,9 +163,9 @@ pub(super) fn secure(config: &mut Config, settings: &RawConfig, dir: &Path) -> R
     let hosts = tls.dev_hosts.as_ref().map(syntax::certificate_hosts).transpose()?.unwrap_or_default();
     config.dev_certs = tls.dev_certs.then_some(hosts);
     config.sasl.oauth = oauth(settings.sasl.oauth.clone())?;
-    for (name, written) in &settings.listeners {
-        if let Some(open) = ListenerName::read(name).filter(|_| written.bind.is_some()) {
-            listener(config.listeners.open(open), &format!("listeners.{name}"), written, settings)?;
+    for (name, raw) in &settings.listeners {
+        if let Some(open) = ListenerName::read(name).filter(|_| raw.bind.is_some()) {
+            listener(config.listeners.open(open), &format!("listeners.{name}"), raw, settings)?;
         }
     }
     if !admin.tls && admin.client_auth != ClientAuth::None {
@@ -192,8 +192,8 @@ pub(super) fn secure(config: &mut Config, settings: &RawConfig, dir: &Path) -> R
     Ok(())
 }
 
-fn oauth(written: RawOAuth) -> Result<Option<OAuth>, String> {
-    let RawOAuth { jwks, ca_file, issuer, audience, subject_claim } = written;
+fn oauth(raw: RawOAuth) -> Result<Option<OAuth>, String> {
+    let RawOAuth { jwks, ca_file, issuer, audience, subject_claim } = raw;
     let audience = syntax::list(&audience, ',')?;
     match jwks {
         None if ca_file.is_none() && issuer.is_none() && audience.is_empty() => Ok(None),
@@ -206,26 +206,26 @@ fn oauth(written: RawOAuth) -> Result<Option<OAuth>, String> {
     }
 }
 
-fn listener(open: &mut Listener, key: &str, written: &RawListener, settings: &RawConfig) -> Result<(), String> {
-    let protocol = written.protocol.as_deref().and_then(Protocol::read).unwrap_or_default();
+fn listener(open: &mut Listener, key: &str, raw: &RawListener, settings: &RawConfig) -> Result<(), String> {
+    let protocol = raw.protocol.as_deref().and_then(Protocol::read).unwrap_or_default();
     let unused = |part: &str, protocols: &str| {
         Err(format!("{key}.{part} has no effect with {}: set {key}.protocol to {protocols}", protocol.as_str()))
     };
     if protocol.has_tls() {
-        let own = written.tls.clone().unwrap_or_default();
-        // KIP-684: the general setting does not reach a SASL_SSL listener.
+        let overrides = raw.tls.clone().unwrap_or_default();
+        // The broker-wide setting does not apply to SASL_SSL listeners (KIP-684).
         let general = settings.tls.client_auth.filter(|_| protocol == Protocol::Ssl);
-        open.tls = Some(port_tls(settings, key, &own, own.client_auth.or(general).unwrap_or_default())?);
-    } else if written.tls.is_some() {
+        open.tls = Some(port_tls(settings, key, &overrides, overrides.client_auth.or(general).unwrap_or_default())?);
+    } else if raw.tls.is_some() {
         return unused("tls", "SSL or SASL_SSL");
     }
     if !protocol.has_sasl() {
-        return if written.sasl.is_some() { unused("sasl", "SASL_SSL or SASL_PLAINTEXT") } else { Ok(()) };
+        return if raw.sasl.is_some() { unused("sasl", "SASL_SSL or SASL_PLAINTEXT") } else { Ok(()) };
     }
     let is_possible =
         |mechanism: &Mechanism| *mechanism != Mechanism::OAuthBearer || settings.sasl.oauth.jwks.is_some();
-    let own = written.sasl.as_ref().and_then(|sasl| sasl.mechanisms.as_ref());
-    open.mechanisms = match own.or(settings.sasl.mechanisms.as_ref()) {
+    let overrides = raw.sasl.as_ref().and_then(|sasl| sasl.mechanisms.as_ref());
+    open.mechanisms = match overrides.or(settings.sasl.mechanisms.as_ref()) {
         Some(named) => syntax::mechanisms(named)?,
         None => Mechanism::ALL.into_iter().filter(is_possible).collect(),
     };
@@ -235,34 +235,35 @@ fn listener(open: &mut Listener, key: &str, written: &RawListener, settings: &Ra
     Ok(())
 }
 
-/// A port's own settings win over `tls.*`, and those over the development certificates.
-fn port_tls(settings: &RawConfig, port: &str, own: &RawTls, client_auth: ClientAuth) -> Result<Tls, String> {
+/// A port's own settings override `tls.*`, which overrides the development certificates.
+fn port_tls(settings: &RawConfig, port: &str, overrides: &RawTls, client_auth: ClientAuth) -> Result<Tls, String> {
     let general = &settings.tls;
     let dev = general.dev_certs.then(|| Tls::dev(&settings.data_dir));
     let (dev_pair, dev_ca) = dev.map(|dev| ((dev.cert_file, dev.key_file), dev.client_ca_file)).unzip();
-    let Some((cert_file, key_file)) = own.pair(&format!("{port}.tls"))?.or(general.pair("tls")?).or(dev_pair) else {
+    let Some((cert_file, key_file)) = overrides.pair(&format!("{port}.tls"))?.or(general.pair("tls")?).or(dev_pair)
+    else {
         return Err(format!(
             "{port} uses TLS and has no certificate: set tls.cert_file and tls.key_file, or tls.dev_certs = true for tests"
         ));
     };
-    let client_ca_file = own.client_ca_file.clone().or(general.client_ca_file.clone()).or(dev_ca.flatten());
+    let client_ca_file = overrides.client_ca_file.clone().or(general.client_ca_file.clone()).or(dev_ca.flatten());
     if client_auth != ClientAuth::None && client_ca_file.is_none() {
         return Err(format!(
             "{port} asks clients for a certificate and has no CA to check it with: set tls.client_ca_file"
         ));
     }
-    let principal_rules = own.principal_rules.clone().or(general.principal_rules.clone()).unwrap_or_default();
+    let principal_rules = overrides.principal_rules.clone().or(general.principal_rules.clone()).unwrap_or_default();
     Ok(Tls { cert_file, key_file, client_ca_file, client_auth, principal_rules })
 }
 
 /// Warnings about settings that are valid but protect less than they seem to.
 pub(super) fn warnings(config: &Config, settings: &RawConfig) -> Vec<String> {
     let mut notes = Vec::new();
-    let is_certain = |own: &Listener| own.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-    let authenticates = |own: &Listener| own.protocol().has_sasl() || is_certain(own);
-    let any = |test: &dyn Fn(&Listener) -> bool| config.listeners.iter().any(|(_, own)| test(own));
+    let requires_cert = |open: &Listener| open.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+    let authenticates = |open: &Listener| open.protocol().has_sasl() || requires_cert(open);
+    let any = |test: &dyn Fn(&Listener) -> bool| config.listeners.iter().any(|(_, open)| test(open));
     if !config.acl.enabled && (any(&authenticates) || !config.users.is_empty()) {
-        notes.extend(config.listeners.iter().filter(|(_, own)| !authenticates(own)).map(|(name, _)| {
+        notes.extend(config.listeners.iter().filter(|(_, open)| !authenticates(open)).map(|(name, _)| {
             let name = name.as_str();
             format!(
                 "clients of the {name} listener need no credential and may do everything, even change passwords: set \
@@ -270,11 +271,11 @@ pub(super) fn warnings(config: &Config, settings: &RawConfig) -> Vec<String> {
             )
         }));
     }
-    let has_tls = any(&|own| own.tls.is_some()) || config.admin.tls.is_some() || config.console.tls.is_some();
+    let has_tls = any(&|open| open.tls.is_some()) || config.admin.tls.is_some() || config.console.tls.is_some();
     let general = [
         (
             (settings.sasl.mechanisms.is_some() || config.sasl.oauth.is_some())
-                && !any(&|own| own.protocol().has_sasl()),
+                && !any(&|open| open.protocol().has_sasl()),
             "no listener uses the SASL settings: set listeners.external.protocol to SASL_SSL or SASL_PLAINTEXT",
         ),
         (
@@ -282,7 +283,7 @@ pub(super) fn warnings(config: &Config, settings: &RawConfig) -> Vec<String> {
             "no port uses the TLS certificate: set listeners.external.protocol to SSL or SASL_SSL",
         ),
         (
-            settings.tls.client_auth == Some(ClientAuth::Required) && !any(&is_certain),
+            settings.tls.client_auth == Some(ClientAuth::Required) && !any(&requires_cert),
             "tls.client_auth applies to SSL listeners only: a SASL_SSL listener needs listeners.NAME.tls.client_auth",
         ),
         (

@@ -12,19 +12,14 @@ pub const CERTS_DIR: &str = "certs";
 /// Kafka's `security.protocol`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Protocol {
-    /// Neither encryption nor authentication.
     #[default]
     Plaintext,
-    /// TLS, where a client certificate may name the client.
     Ssl,
-    /// SASL without encryption.
     SaslPlaintext,
-    /// SASL inside TLS.
     SaslSsl,
 }
 
 impl Protocol {
-    /// Kafka's name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -42,13 +37,11 @@ impl Protocol {
         all.into_iter().find(|protocol| protocol.as_str().eq_ignore_ascii_case(text))
     }
 
-    /// Whether connections are encrypted.
     #[must_use]
     pub const fn has_tls(self) -> bool {
         matches!(self, Self::Ssl | Self::SaslSsl)
     }
 
-    /// Whether clients must authenticate with SASL.
     #[must_use]
     pub const fn has_sasl(self) -> bool {
         matches!(self, Self::SaslPlaintext | Self::SaslSsl)
@@ -62,7 +55,7 @@ pub enum Mechanism {
     Plain,
     /// The client proves that it knows its password (RFC 7677).
     ScramSha256,
-    /// The same with SHA-512.
+    /// SCRAM with SHA-512.
     ScramSha512,
     /// The client sends a signed token (RFC 7628).
     OAuthBearer,
@@ -83,7 +76,7 @@ impl Mechanism {
         }
     }
 
-    /// Reads that name, which is in upper case.
+    /// Parses the name, which must be in upper case.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mechanism| mechanism.as_str() == text)
@@ -104,7 +97,6 @@ pub enum ClientAuth {
 }
 
 impl ClientAuth {
-    /// The value of the setting.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -124,7 +116,6 @@ pub struct Tls {
     pub key_file: PathBuf,
     /// The CAs of client certificates. It is set wherever clients are asked for one.
     pub client_ca_file: Option<PathBuf>,
-    /// Whether clients are asked for a certificate.
     pub client_auth: ClientAuth,
     /// Kafka's `ssl.principal.mapping.rules`.
     pub principal_rules: String,
@@ -145,16 +136,12 @@ impl Tls {
     }
 }
 
-/// What all SASL listeners share.
+/// The settings that all SASL listeners share, including re-authentication (KIP-368).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sasl {
-    /// A client must authenticate again after this many milliseconds (KIP-368); 0 never.
     pub max_reauth_ms: i64,
-    /// A failed authentication is answered after this many milliseconds.
     pub failure_delay_ms: i64,
-    /// Most users with a stored password.
     pub max_users: usize,
-    /// How OAUTHBEARER tokens are checked.
     pub oauth: Option<OAuth>,
 }
 
@@ -165,7 +152,7 @@ pub struct OAuth {
     pub jwks: Jwks,
     /// The CAs of an https URL, in place of the system's.
     pub ca_file: Option<PathBuf>,
-    /// What `iss` must be.
+    /// The required value of the `iss` claim.
     pub issuer: Option<String>,
     /// `aud` must name one of these.
     pub audience: Vec<String>,
@@ -173,65 +160,57 @@ pub struct OAuth {
     pub subject_claim: String,
 }
 
-/// Where a JSON Web Key Set is.
+/// The location of a JSON Web Key Set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Jwks {
-    /// In a file.
     File(PathBuf),
-    /// At an http or https URL.
     Url(String),
 }
 
 /// How requests are authorized.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
+#[allow(clippy::struct_excessive_bools, reason = "each field is a separate boolean setting")]
 pub struct Authorizer {
-    /// Whether ACLs are enforced.
     pub enabled: bool,
     /// Principals that may do everything, such as `User:admin`.
     pub super_users: Vec<String>,
-    /// Whether a resource without any ACL is open to everybody.
     pub allow_everyone_if_no_acl_found: bool,
-    /// Most stored ACLs.
     pub max_acls: usize,
 }
 
-/// When the HTTP ports ask for a credential beyond loopback.
+/// When the HTTP ports require a credential.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AdminAuth {
-    /// If [`Config::is_secured`].
+    /// Like `Required` if [`Config::is_secured`], and otherwise like `Off`.
     Auto,
-    /// Whatever else is set.
+    /// Clients need a credential except on loopback.
     Required,
-    /// On loopback too.
+    /// Clients need a credential on loopback too.
     Always,
-    /// Never.
+    /// Clients never need a credential.
     Off,
 }
 
 /// The HTTP port for metrics, health and operators.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(clippy::struct_excessive_bools, reason = "each is a setting by itself, written as true or false")]
+#[allow(clippy::struct_excessive_bools, reason = "each field is a separate boolean setting")]
 pub struct Admin {
-    /// Where it listens; port 0 takes any free port.
+    /// Port 0 selects any free port.
     pub bind: HostPort,
     /// The bearer token that allows everything.
     pub token: Option<Secret>,
-    /// When a credential is needed.
     pub auth: AdminAuth,
-    /// Whether `/metrics` needs no credential.
     pub open_metrics: bool,
-    /// Whether every change is refused.
     pub read_only: bool,
-    /// Names by which a browser may reach it, beside `localhost` and IP addresses.
+    /// The host names that browsers may use besides `localhost` and IP addresses.
     pub hosts: Vec<String>,
-    /// Set if the port speaks HTTPS.
+    /// Set if the port uses HTTPS.
     pub tls: Option<Tls>,
 }
 
 impl Config {
-    /// Whether the broker tells its clients apart: by SASL, client certificates, ACLs or a credential of the admin port.
+    /// Whether any access control is configured: SASL, client certificates, ACLs or an admin credential.
     #[must_use]
     pub fn is_secured(&self) -> bool {
         let is_mutual = |tls: &Option<Tls>| tls.as_ref().is_some_and(|tls| tls.client_auth != ClientAuth::None);
@@ -239,6 +218,6 @@ impl Config {
             || self.admin.token.is_some()
             || matches!(self.admin.auth, AdminAuth::Required | AdminAuth::Always)
             || is_mutual(&self.admin.tls)
-            || self.listeners.iter().any(|(_, own)| own.protocol().has_sasl() || is_mutual(&own.tls))
+            || self.listeners.iter().any(|(_, open)| open.protocol().has_sasl() || is_mutual(&open.tls))
     }
 }

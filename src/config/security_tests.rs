@@ -7,7 +7,8 @@ use super::*;
 const SECRET: &str = "hunter2";
 
 fn protocols(config: &Config) -> String {
-    let all = config.listeners.iter().map(|(name, own)| format!("{}:{}", name.as_str(), own.protocol().as_str()));
+    let all =
+        config.listeners.iter().map(|(name, listener)| format!("{}:{}", name.as_str(), listener.protocol().as_str()));
     all.collect::<Vec<_>>().join(" ")
 }
 
@@ -25,8 +26,9 @@ fn a_listener_overrides_the_general_settings() {
         internal = { bind = '127.0.0.1:1', protocol = 'SSL', tls = { cert_file = 'c2', key_file = 'k2' } }
         sasl_port = { bind = '127.0.0.1:2', sasl.mechanisms = ['plain'] }";
     let config = load(&["ONCELOG_LISTENERS__SASL_PORT__PROTOCOL=SASL_PLAINTEXT"], text, &[]).unwrap().config;
-    let summary =
-        |(_, own): (_, &Listener)| (own.tls.clone().map(|tls| (tls.cert_file, tls.client_auth)), own.mechanisms.len());
+    let summary = |(_, listener): (_, &Listener)| {
+        (listener.tls.clone().map(|tls| (tls.cert_file, tls.client_auth)), listener.mechanisms.len())
+    };
     let wanted = [(Some(("c".into(), ClientAuth::None)), 3), (Some(("c2".into(), ClientAuth::Required)), 0), (None, 1)];
     assert_eq!(config.listeners.iter().map(summary).collect::<Vec<_>>(), wanted);
 }
@@ -71,8 +73,8 @@ fn mistakes_are_explained_without_secrets() {
         ("acls = 'deny a Read topic t u'", "may follow the name"),
         ("acls = 'deny \"a Read topic t'", "quote is not closed"),
     ] {
-        let said = load(&[], text, &[]).unwrap_err().to_string();
-        assert!(said.contains(wanted) && !said.contains(SECRET) && !said.contains('\n'), "{text}: {said}");
+        let error = load(&[], text, &[]).unwrap_err().to_string();
+        assert!(error.contains(wanted) && !error.contains(SECRET) && !error.contains('\n'), "{text}: {error}");
     }
 }
 
@@ -161,7 +163,7 @@ fn kafkas_variables_count_where_a_listener_is_secure() {
 }
 
 #[test]
-fn kafkas_variables_that_cannot_be_honoured_stop_the_start() {
+fn unsupported_security_variables_fail_startup() {
     let jaas = "KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_SASL_JAAS_CONFIG=Module required user_a=\"hunter2\";";
     for (variable, wanted, remedy) in [
         ("KAFKA_SSL_KEYSTORE_TYPE=JKS", "type PEM", Some("ONCELOG_TLS__DEV_CERTS=true")),
@@ -172,8 +174,8 @@ fn kafkas_variables_that_cannot_be_honoured_stop_the_start() {
         ("KAFKA_SSL_ENABLED_PROTOCOLS=TLSv1.3", "cannot be honoured", None),
         ("KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_CONNECTIONS_MAX_REAUTH_MS=1", "for one listener", None),
     ] {
-        let said = env(&[KAFKA, &[SECURE, variable]].concat()).unwrap_err().to_string();
-        assert!(said.contains(wanted) && !said.contains(SECRET), "{variable}: {said}");
+        let error = env(&[KAFKA, &[SECURE, variable]].concat()).unwrap_err().to_string();
+        assert!(error.contains(wanted) && !error.contains(SECRET), "{variable}: {error}");
         if let Some(remedy) = remedy {
             env(&[KAFKA, &[SECURE, variable, remedy]].concat()).unwrap();
         }

@@ -1,4 +1,4 @@
-//! The reference of settings: key, what it accepts, what it is for. Whatever is not in this table is not a setting.
+//! The key, valid values, description and default of every setting. `docs/settings.md` is generated from this file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -16,7 +16,6 @@ use super::{
     OnSyncFailure, Producers, Storage, Topics, Tracing, Transactions, listeners,
 };
 
-/// One line of the reference.
 #[derive(Debug)]
 pub(super) struct Setting {
     pub(super) key: &'static str,
@@ -24,7 +23,7 @@ pub(super) struct Setting {
     pub(super) description: &'static str,
 }
 
-/// What a setting accepts, and so how text from the environment is read.
+/// The valid values of a setting. This also determines how text from a variable or flag is parsed.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Accepts {
     Switch,
@@ -33,8 +32,7 @@ pub(super) enum Accepts {
         min: i64,
         max: i64,
     },
-    /// How long records are kept, in milliseconds; -1 for ever. 0 lets all go at once: our own setting takes
-    /// it, Kafka's variables do not, as in Kafka.
+    /// A retention time in milliseconds, or -1 for no limit. 0 is valid except in `KAFKA_…` variables, as in Kafka.
     Age,
     Choice(&'static [&'static str]),
     Address,
@@ -45,7 +43,7 @@ pub(super) enum Accepts {
     Level,
     Endpoint,
     Ratio,
-    /// Words of these, commas between them; none of them is fine too.
+    /// A comma-separated list of these words, which may be empty.
     Words(&'static [&'static str]),
     /// Topics, as a list of tables or in one line.
     Topics,
@@ -53,8 +51,8 @@ pub(super) enum Accepts {
     Parsed(Syntax),
 }
 
-const fn row(key: &'static str, accepts: Accepts, meaning: &'static str) -> Setting {
-    Setting { key, accepts, description: meaning }
+const fn row(key: &'static str, accepts: Accepts, description: &'static str) -> Setting {
+    Setting { key, accepts, description }
 }
 
 const fn ms(min: i64, max: i64) -> Accepts {
@@ -71,7 +69,7 @@ const fn count(unit: &'static str, min: i64, max: i64) -> Accepts {
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
 const INT: i64 = i32::MAX as i64;
-/// Ten years: longer is a mistake in the unit.
+/// Ten years. A larger value probably has the wrong unit.
 const YEARS: i64 = 10 * 365 * 24 * 3_600_000;
 const MIB: i64 = 1 << 20;
 
@@ -81,133 +79,141 @@ const FILE: Accepts = Parsed(Syntax::File);
 const PROTOCOL: Accepts = Parsed(Syntax::Protocol);
 const CLIENT_AUTH: Accepts = Choice(&["none", "requested", "required"]);
 
-/// Every setting, in the order it is shown.
+/// Every setting, in the order that `oncelog config` prints.
 pub(super) const SETTINGS: &[Setting] = &[
-    row("data_dir", Directory, "where everything is kept"),
-    row("listeners.external.bind", Address, "where clients from outside connect"),
-    row("listeners.external.advertised", Advertised, "where they are told to connect; localhost unless set"),
-    row("listeners.external.protocol", PROTOCOL, "their security.protocol; PLAINTEXT unless set"),
-    row("listeners.internal.bind", Address, "where clients of the same container network connect; off unless set"),
-    row("listeners.internal.advertised", Advertised, "where they are told to connect; this host's name unless set"),
-    row("listeners.internal.protocol", PROTOCOL, "their security.protocol; PLAINTEXT unless set"),
-    row("admin.bind", Address, "HTTP for metrics, health and operators"),
+    row("data_dir", Directory, "directory for partition logs and metadata"),
+    row("listeners.external.bind", Address, "bind address for clients outside the container network"),
+    row("listeners.external.advertised", Advertised, "advertised address; default: the bind address, or localhost"),
+    row("listeners.external.protocol", PROTOCOL, "security protocol of this listener; default: PLAINTEXT"),
+    row("listeners.internal.bind", Address, "bind address for clients in the container network; default: disabled"),
+    row("listeners.internal.advertised", Advertised, "advertised address; default: the bind address or host name"),
+    row("listeners.internal.protocol", PROTOCOL, "security protocol of this listener; default: PLAINTEXT"),
+    row("admin.bind", Address, "bind address of the HTTP port for metrics, health checks and the admin API"),
     row(
         "admin.auth",
         Choice(&["auto", "required", "always", "off"]),
-        "required: a credential is needed beyond loopback; auto: so if secured; always: on loopback too",
+        "required: authenticate except on loopback; always: on loopback too; auto: required if the broker is secured",
     ),
-    row("admin.token", Parsed(Syntax::Token), "bearer token that allows everything on the admin port"),
-    row("admin.token_file", FILE, "file that holds that token"),
-    row("admin.open_metrics", Switch, "/metrics needs no credential"),
-    row("admin.read_only", Switch, "the admin port changes nothing and makes no backups"),
-    row("admin.hosts", Accepts::Hosts, "names a browser may reach it by, beside localhost and IP addresses"),
-    row("admin.tls", Switch, "the admin port speaks HTTPS, with the certificate of tls"),
+    row("admin.token", Parsed(Syntax::Token), "bearer token with full access to the admin port"),
+    row("admin.token_file", FILE, "file that contains the admin token"),
+    row("admin.open_metrics", Switch, "serve /metrics without authentication"),
+    row("admin.read_only", Switch, "reject changes and backups on the admin port"),
+    row("admin.hosts", Accepts::Hosts, "admin host names allowed in browsers, besides localhost and IP addresses"),
+    row("admin.tls", Switch, "serve the admin port over HTTPS with the broker's certificate"),
     row("admin.client_auth", CLIENT_AUTH, "whether the admin port asks for client certificates"),
-    row("console.bind", Accepts::AddressOrOff, "where the web console listens"),
-    row("console.read_only", Switch, "the console changes nothing; unless set, true beyond loopback without sign-in"),
-    row("console.hosts", Accepts::Hosts, "names the console may be reached by, beside localhost and IP addresses"),
-    row("console.tls", Switch, "the console speaks HTTPS, with the certificate of tls"),
-    row("tls.cert_file", FILE, "PEM certificate chain of the broker; read again when it changes"),
-    row("tls.key_file", FILE, "PEM private key of that certificate, not encrypted"),
+    row("console.bind", Accepts::AddressOrOff, "bind address of the web console"),
+    row("console.read_only", Switch, "reject changes in the console; default: true if unsecured and not on loopback"),
+    row("console.hosts", Accepts::Hosts, "allowed console host names, besides localhost and IP addresses"),
+    row("console.tls", Switch, "serve the console over HTTPS with the broker's certificate"),
+    row("tls.cert_file", FILE, "PEM certificate chain of the broker; reloaded when it changes"),
+    row("tls.key_file", FILE, "unencrypted PEM private key of the broker"),
     row("tls.client_ca_file", FILE, "PEM certificates of the CAs that sign client certificates"),
     row("tls.client_auth", CLIENT_AUTH, "whether SSL listeners ask for client certificates"),
-    row("tls.principal_rules", Parsed(Syntax::Text("Kafka's mapping rules")), "how a certificate names its user"),
-    row("tls.dev_certs", Switch, "make and use a CA and certificates for tests, in certs of the data directory"),
-    row("tls.dev_hosts", Parsed(Syntax::CertificateHosts), "names they hold beside localhost and advertised hosts"),
-    row("sasl.mechanisms", Parsed(Syntax::Mechanisms), "what is offered; unless set all, OAUTHBEARER only with a JWKS"),
-    row("sasl.max_reauth_ms", ms(0, YEARS), "time after which a client must authenticate again; 0 never"),
-    row("sasl.failure_delay_ms", ms(0, INT), "delay before a failed authentication is answered"),
-    row("sasl.max_users", count("users", 1, INT), "most users with a stored password"),
-    row("sasl.oauth.jwks", Parsed(Syntax::Jwks), "the keys that sign OAUTHBEARER tokens"),
-    row("sasl.oauth.ca_file", FILE, "PEM certificates of the CAs of that URL; the system's unless set"),
-    row("sasl.oauth.issuer", Parsed(Syntax::Text("an issuer's name")), "what a token's iss must be; any unless set"),
-    row("sasl.oauth.audience", Parsed(Syntax::Audience), "a token's aud must name one of these; needed with a JWKS"),
-    row("sasl.oauth.subject_claim", Parsed(Syntax::Text("a claim's name")), "the claim that names the user"),
-    row("acl.enabled", Switch, "clients may do only what ACLs allow"),
-    row("acl.super_users", Parsed(Syntax::Principals), "principals that may do everything"),
-    row("acl.allow_everyone_if_no_acl_found", Switch, "a resource without any ACL is open to every client"),
-    row("acl.max_acls", count("ACLs", 1, INT), "most stored ACLs"),
-    row("users", Parsed(Syntax::Users), "users that get these passwords at each start"),
-    row("users_file", FILE, "more of them: NAME:PASSWORD lines, or a directory with a file for each user"),
-    row("acls", Parsed(Syntax::Acls), "ACLs that are added at each start"),
-    row("remove_undeclared", Switch, "each start deletes the users and ACLs that are not declared"),
-    row("durability", Choice(&["strict", "relaxed"]), "strict: acknowledged survives a power cut; relaxed: page cache"),
-    row("marker_sync", Choice(&["answer", "redo"]), "no effect: a decision and its markers share one flush"),
-    row("on_sync_failure", Choice(&["restart", "exit"]), "what the process does when the disk fails to sync"),
-    row("storage.journal_bytes", bytes(0, 1 << 30), "size that the journal may grow to; 0 flushes each file by itself"),
-    row("storage.reserve_bytes", bytes(0, 1 << 40), "set aside for what must be stored on a full disk; 0 nothing"),
-    row("storage.low_free_bytes", bytes(-1, 1 << 50), "free space below which records are refused; -1 by disk size"),
-    row("storage.high_free_bytes", bytes(-1, 1 << 50), "free space that lets them in again; -1 twice the other"),
-    row("topics.auto_create", Switch, "make a topic when a client asks for it"),
-    row("topics.allow_delete", Switch, "whether clients may delete topics"),
-    row("topics.default_partitions", count("partitions", 1, 10_000), "partitions of a topic made without a count"),
-    row("topics.cleanup_policy", Words(&["delete", "compact"]), "how old records go: delete, compact, or both"),
+    row("tls.principal_rules", Parsed(Syntax::Text("Kafka's mapping rules")), "maps certificate subjects to users"),
+    row("tls.dev_certs", Switch, "generate and use test certificates, stored in certs/ in the data directory"),
+    row("tls.dev_hosts", Parsed(Syntax::CertificateHosts), "additional host names for the test server certificate"),
+    row("sasl.mechanisms", Parsed(Syntax::Mechanisms), "enabled mechanisms; default: all (OAUTHBEARER needs a JWKS)"),
+    row("sasl.max_reauth_ms", ms(0, YEARS), "time after which a client must re-authenticate; 0 for never"),
+    row("sasl.failure_delay_ms", ms(0, INT), "delay of the response to a failed authentication"),
+    row("sasl.max_users", count("users", 1, INT), "maximum number of users with a stored password"),
+    row("sasl.oauth.jwks", Parsed(Syntax::Jwks), "JSON Web Key Set that verifies OAUTHBEARER tokens"),
+    row("sasl.oauth.ca_file", FILE, "PEM CA certificates for the JWKS URL; default: the system's CAs"),
+    row("sasl.oauth.issuer", Parsed(Syntax::Text("an issuer's name")), "required iss claim; default: any"),
+    row("sasl.oauth.audience", Parsed(Syntax::Audience), "accepted values of the aud claim; required with a JWKS"),
+    row("sasl.oauth.subject_claim", Parsed(Syntax::Text("a claim's name")), "token claim with the user name"),
+    row("acl.enabled", Switch, "enforce ACLs"),
+    row("acl.super_users", Parsed(Syntax::Principals), "principals that bypass ACLs"),
+    row("acl.allow_everyone_if_no_acl_found", Switch, "allow all access to resources that have no ACL"),
+    row("acl.max_acls", count("ACLs", 1, INT), "maximum number of stored ACLs"),
+    row("users", Parsed(Syntax::Users), "users whose passwords are set at every startup"),
+    row("users_file", FILE, "more users: a file of NAME:PASSWORD lines, or a directory with one file per user"),
+    row("acls", Parsed(Syntax::Acls), "ACLs that are added at every startup"),
+    row("remove_undeclared", Switch, "delete undeclared users and ACLs at every startup"),
+    row("durability", Choice(&["strict", "relaxed"]), "strict: acknowledge after fsync; relaxed: before fsync"),
+    row("marker_sync", Choice(&["answer", "redo"]), "no effect; accepted for compatibility"),
+    row("on_sync_failure", Choice(&["restart", "exit"]), "what the broker does when an fsync fails"),
+    row("storage.journal_bytes", bytes(0, 1 << 30), "maximum journal size, capped at 2% of the disk; 0 disables it"),
+    row(
+        "storage.reserve_bytes",
+        bytes(0, 1 << 40),
+        "space reserved for commits and aborts on a full disk, capped at 1% of the disk; 0 for none",
+    ),
+    row(
+        "storage.low_free_bytes",
+        bytes(-1, 1 << 50),
+        "free space below which records and new topics are rejected; -1 for 5% of the disk up to 256 MiB; 0 for never",
+    ),
+    row("storage.high_free_bytes", bytes(-1, 1 << 50), "free space at which writes resume; -1 for 2 x low_free_bytes"),
+    row("topics.auto_create", Switch, "create a missing topic when a client requests its metadata"),
+    row("topics.allow_delete", Switch, "allow clients to delete topics"),
+    row("topics.default_partitions", count("partitions", 1, 10_000), "default partition count of a new topic"),
+    row(
+        "topics.cleanup_policy",
+        Words(&["delete", "compact"]),
+        "delete applies retention; compact removes nothing yet",
+    ),
     row(
         "topics.compression_type",
         Choice(&["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
-        "how batches are stored; producer: as they come",
+        "codec of stored batches; producer keeps the producer's codec",
     ),
-    row("topics.compression_gzip_level", count("", -1, 9), "level where batches are packed with gzip; -1 for its own"),
-    row("topics.compression_zstd_level", count("", -131_072, 22), "level where batches are packed with zstd"),
-    row("topics.segment_bytes", bytes(MIB, INT), "size at which a segment file is closed"),
-    row("topics.segment_ms", ms(1, i64::MAX), "age at which a segment file is closed"),
-    row("topics.segment_jitter_ms", ms(0, i64::MAX), "by how much partitions may differ in that age"),
-    row("topics.segment_index_bytes", bytes(4, INT), "size of its index at which a segment file is closed"),
-    row("topics.index_interval_bytes", bytes(0, INT), "bytes of a log between two entries of its index"),
-    row("topics.max_message_bytes", bytes(1_024, INT), "largest batch accepted"),
-    row("topics.message_timestamp_type", Choice(&["CreateTime", "LogAppendTime"]), "whose clock records are dated by"),
-    row("topics.message_timestamp_before_max_ms", ms(0, i64::MAX), "how far behind now a record may be dated"),
-    row("topics.message_timestamp_after_max_ms", ms(0, i64::MAX), "how far ahead of now a record may be dated"),
-    row("topics.retention_ms", Age, "age at which records may be deleted; -1 never"),
-    row("topics.retention_bytes", bytes(-1, i64::MAX), "size of a partition above which records go; -1 no limit"),
-    row("topics.retention_check_interval_ms", ms(1, YEARS), "how often it is looked for what may go"),
-    row("create_topics", Accepts::Topics, "topics that are made at the start, and kept as they are declared"),
-    row("transactions.max_timeout_ms", ms(1, INT), "longest transaction.timeout.ms a producer may ask for"),
-    row("transactions.id_expiration_ms", ms(1, YEARS), "unused time after which a transactional.id is forgotten"),
-    row("transactions.max_ids", count("ids", 1, INT), "most transactional ids"),
-    row("groups.max_groups", count("groups", 1, INT), "most groups"),
-    row("groups.min_session_timeout_ms", ms(1, INT), "shortest session timeout a member may ask for"),
-    row("groups.max_session_timeout_ms", ms(1, INT), "longest session timeout a member may ask for"),
-    row("groups.initial_rebalance_delay_ms", ms(0, INT), "how long a new group waits for more members"),
-    row("groups.max_size", count("members", 1, INT), "most members of one group"),
-    row(
-        "groups.offsets_retention_minutes",
-        count("minutes", 1, INT),
-        "how long the offsets of an unused group are kept",
-    ),
+    row("topics.compression_gzip_level", count("", -1, 9), "level for recompressing with gzip; -1 for its default"),
+    row("topics.compression_zstd_level", count("", -131_072, 22), "level for recompressing with zstd"),
+    row("topics.segment_bytes", bytes(MIB, INT), "size at which a log segment is rolled"),
+    row("topics.segment_ms", ms(1, i64::MAX), "age at which a log segment is rolled"),
+    row("topics.segment_jitter_ms", ms(0, i64::MAX), "maximum jitter subtracted from topics.segment_ms"),
+    row("topics.segment_index_bytes", bytes(4, INT), "index size at which a log segment is rolled"),
+    row("topics.index_interval_bytes", bytes(0, INT), "log bytes between two offset index entries"),
+    row("topics.max_message_bytes", bytes(1_024, INT), "maximum size of a record batch"),
+    row("topics.message_timestamp_type", Choice(&["CreateTime", "LogAppendTime"]), "source of record timestamps"),
+    row("topics.message_timestamp_before_max_ms", ms(0, i64::MAX), "how far a timestamp may be in the past"),
+    row("topics.message_timestamp_after_max_ms", ms(0, i64::MAX), "how far a timestamp may be in the future"),
+    row("topics.retention_ms", Age, "age after which log segments are deleted"),
+    row("topics.retention_bytes", bytes(-1, i64::MAX), "bytes retained per partition; -1 for no limit"),
+    row("topics.retention_check_interval_ms", ms(1, YEARS), "interval between retention checks"),
+    row("create_topics", Accepts::Topics, "topics that are created or updated at every startup"),
+    row("transactions.max_timeout_ms", ms(1, INT), "maximum transaction.timeout.ms that a producer may request"),
+    row("transactions.id_expiration_ms", ms(1, YEARS), "idle time after which a transactional id expires"),
+    row("transactions.max_ids", count("ids", 1, INT), "maximum number of transactional ids"),
+    row("groups.max_groups", count("groups", 1, INT), "maximum number of consumer groups"),
+    row("groups.min_session_timeout_ms", ms(1, INT), "minimum session.timeout.ms that a consumer may request"),
+    row("groups.max_session_timeout_ms", ms(1, INT), "maximum session.timeout.ms that a consumer may request"),
+    row("groups.initial_rebalance_delay_ms", ms(0, INT), "delay of an empty group's first rebalance"),
+    row("groups.max_size", count("members", 1, INT), "maximum number of members in a group"),
+    row("groups.offsets_retention_minutes", count("minutes", 1, INT), "retention of an empty group's offsets"),
     row(
         "groups.offsets_retention_check_interval_ms",
         ms(1, YEARS),
-        "how often it is looked for what is unused too long",
+        "interval between checks for expired offsets and transactional ids",
     ),
-    row("groups.offset_metadata_max_bytes", bytes(0, INT), "longest text that a consumer may store with an offset"),
-    row("producers.id_expiration_ms", ms(1, YEARS), "idle time after which a producer's sequences are forgotten"),
-    row("producers.max_ids", count("ids", 1, INT), "most producer ids that one partition remembers"),
-    row("net.max_connections", count("connections", 1, 1_000_000), "most connections at one time"),
-    row("net.max_connections_per_ip", count("connections", 1, INT), "most connections from one IP address"),
-    row("net.max_unauthenticated_bytes", bytes(1_024, INT), "largest request before authentication"),
-    row("net.authentication_timeout_ms", ms(1, INT), "time that a new connection has for TLS and SASL"),
-    row("net.max_request_bytes", bytes(16_384, INT), "largest request"),
-    row("net.request_memory_bytes", bytes(MIB, 1 << 42), "requests held in memory at one time, all together"),
-    row("net.idle_timeout_ms", ms(1_000, INT), "time without traffic after which a connection is closed"),
-    row("memory.limit_bytes", bytes(0, 1 << 50), "memory the broker may take; 0 what its container or machine has"),
-    row("memory.answer_bytes", bytes(MIB, 1 << 42), "records on their way to consumers at one time, all together"),
-    row("memory.decoding_bytes", bytes(MIB, 1 << 42), "what requests take once they are decoded, all together"),
-    row("memory.unpacking_bytes", bytes(MIB, 1 << 42), "large compressed batches being checked or recompressed"),
-    row("memory.session_bytes", bytes(MIB, 1 << 42), "what is remembered of consumers between their requests"),
-    row("log.format", Choice(&["text", "json"]), "shape of a log line"),
-    row("log.level", Level, "what is logged, such as info or info,oncelog::net=debug"),
-    row("log.max_lines_per_second", count("lines", 0, INT), "more are dropped, but never audit lines; 0 no limit"),
-    row("tracing.endpoint", Endpoint, "OpenTelemetry collector that takes traces over HTTP; off unless set"),
-    row("tracing.sample_ratio", Ratio, "share of requests and transactions traced, 0 to 1; all unless set"),
-    row("faults.enabled", Switch, "faults on demand, to test applications with; never where records matter"),
+    row("groups.offset_metadata_max_bytes", bytes(0, INT), "maximum size of the metadata of a committed offset"),
+    row("producers.id_expiration_ms", ms(1, YEARS), "idle time after which a partition drops a producer's state"),
+    row("producers.max_ids", count("ids", 1, INT), "maximum number of producer ids tracked per partition"),
+    row("net.max_connections", count("connections", 1, 1_000_000), "maximum number of connections on all listeners"),
+    row("net.max_connections_per_ip", count("connections", 1, INT), "maximum number of connections per IP address"),
+    row("net.max_unauthenticated_bytes", bytes(1_024, INT), "maximum request size before authentication"),
+    row("net.authentication_timeout_ms", ms(1, INT), "time limit for the TLS and SASL handshakes"),
+    row("net.max_request_bytes", bytes(16_384, INT), "maximum request size"),
+    row("net.request_memory_bytes", bytes(MIB, 1 << 42), "total memory for requests in flight"),
+    row("net.idle_timeout_ms", ms(1_000, INT), "idle time after which a connection is closed"),
+    row("memory.limit_bytes", bytes(0, 1 << 50), "memory that the budgets are derived from; 0 to detect it"),
+    row("memory.answer_bytes", bytes(MIB, 1 << 42), "total memory for the records in Fetch responses"),
+    row("memory.decoding_bytes", bytes(MIB, 1 << 42), "total memory for decoded requests"),
+    row("memory.unpacking_bytes", bytes(MIB, 1 << 42), "total memory for decompressing and recompressing batches"),
+    row("memory.session_bytes", bytes(MIB, 1 << 42), "total memory for fetch sessions"),
+    row("log.format", Choice(&["text", "json"]), "format of the broker's log output"),
+    row("log.level", Level, "log level, optionally per module"),
+    row("log.max_lines_per_second", count("lines", 0, INT), "rate limit of the log output; 0 for no limit"),
+    row("tracing.endpoint", Endpoint, "OpenTelemetry collector that receives traces; default: tracing is off"),
+    row("tracing.sample_ratio", Ratio, "fraction of requests and transactions traced; default: all"),
+    row("faults.enabled", Switch, "allow fault injection for testing applications; never enable it in production"),
 ];
 
 /// The fields of a listener that the user named.
 static NAMED_LISTENER: [(&str, Setting); 3] = [
-    ("bind", row("listeners.NAME.bind", Address, "where clients of this listener connect")),
-    ("advertised", row("listeners.NAME.advertised", Advertised, "where they are told to connect")),
-    ("protocol", row("listeners.NAME.protocol", PROTOCOL, "their security.protocol")),
+    ("bind", row("listeners.NAME.bind", Address, "bind address of this listener")),
+    ("advertised", row("listeners.NAME.advertised", Advertised, "advertised address of this listener")),
+    ("protocol", row("listeners.NAME.protocol", PROTOCOL, "security protocol of this listener")),
 ];
 
 /// The settings that a listener may override as `listeners.NAME.KEY`.
@@ -220,7 +226,6 @@ const OVERRIDDEN: &[&str] = &[
     "sasl.mechanisms",
 ];
 
-/// The setting of that name.
 pub(super) fn find(key: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.key == key).or_else(|| {
         let (name, field) = listeners::parts(key)?;
@@ -228,16 +233,16 @@ pub(super) fn find(key: &str) -> Option<&'static Setting> {
         if OVERRIDDEN.contains(&field) {
             return find(field);
         }
-        NAMED_LISTENER.iter().find(|(own, _)| *own == field).map(|(_, setting)| setting)
+        NAMED_LISTENER.iter().find(|(known, _)| *known == field).map(|(_, setting)| setting)
     })
 }
 
-/// A setting's name in the environment.
+/// Returns the environment variable for a key.
 pub(super) fn variable(key: &str) -> String {
     format!("ONCELOG_{}", key.replace('.', "__").to_uppercase())
 }
 
-/// The settings as they are written, before anything is resolved. Its `Default` is the built-in defaults.
+/// The merged but unresolved settings. `Default` gives the built-in defaults.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawConfig {
@@ -268,7 +273,7 @@ pub(super) struct RawConfig {
     faults: Faults,
 }
 
-/// A listener as it is written; off without `bind`.
+/// An unresolved listener. It is disabled if it has no `bind`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawListener {
@@ -285,7 +290,7 @@ pub(super) struct RawListener {
 }
 
 impl RawConfig {
-    /// The checked whole, its listeners resolved.
+    /// Builds the [`Config`] from validated values. `securing::secure` completes its security settings.
     pub(super) fn with_listeners(self, listeners: Listeners) -> Config {
         Config {
             data_dir: self.data_dir,
@@ -321,7 +326,7 @@ impl Default for RawConfig {
     fn default() -> Self {
         Self {
             data_dir: PathBuf::from("./data"),
-            // Where the external one listens by default is an entry of its own, for it can give way (`defaults`).
+            // `defaults.rs` adds the default bind address as an entry, so that the user's listeners can replace it.
             listeners: ["external", "internal"].map(|name| (name.to_owned(), RawListener::default())).into(),
             admin: RawAdmin::builtin(),
             tls: RawTls::builtin(),

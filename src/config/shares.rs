@@ -1,4 +1,4 @@
-//! What everything that grows with its use may take of the memory there is.
+//! Derives the default budgets and count limits from the available memory.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,10 @@ use super::memory::AvailableMemory;
 use super::settings::{Accepts, find};
 use super::sources::{Entry, Origin};
 
-/// The setting of the whole.
 const LIMIT_KEY: &str = "memory.limit_bytes";
 
-/// Settings that nobody set are no more than so many 64ths of the whole. Together with one request and one answer of the
-/// largest size these leave room for the process itself, for what sockets hold and for the page cache.
+/// The cap on each default, in 64ths of the memory limit. Even with one request and one response of the maximum size,
+/// enough memory remains for the process, its socket buffers and the page cache.
 const SHARES: &[(&str, i64)] = &[
     ("net.request_memory_bytes", 8),
     ("net.max_request_bytes", 24),
@@ -24,8 +23,8 @@ const SHARES: &[(&str, i64)] = &[
     ("memory.session_bytes", 2),
 ];
 
-/// Limits on a number of things, and the bytes of the whole that allow for one more. Connections, with their buffers and
-/// what the kernel keeps for them, take a quarter of the memory when all are open. Ids of ordinary length take less than half.
+/// The count limits, each with the bytes of memory that allow one item. At the limit, connections use a quarter of the
+/// memory, including kernel buffers. Ids of ordinary length use less than half.
 const COUNTS: &[(&str, i64)] = &[
     ("net.max_connections", 64 << 10),
     ("groups.max_groups", 4 << 10),
@@ -33,16 +32,17 @@ const COUNTS: &[(&str, i64)] = &[
     ("producers.max_ids", 1 << 10),
 ];
 
-/// Whether a setting is derived from the memory there is where nobody sets it.
+/// Whether a setting's default depends on the available memory.
 pub(super) fn is_derived(key: &str) -> bool {
     SHARES.iter().chain(COUNTS).any(|(share, _)| *share == key)
 }
 
-/// The values with those lowered that nobody set and that the memory does not allow, and who says so. Where it is not
-/// known how much there is, nothing changes.
+/// Lowers the defaults that exceed their share, and returns the origin of each changed value. Nothing changes if the
+/// available memory is unknown.
 pub(super) fn derive(
     mut values: Figment,
-    (winners, available): (&BTreeMap<String, Entry>, Option<AvailableMemory>),
+    winners: &BTreeMap<String, Entry>,
+    available: Option<AvailableMemory>,
     notes: &mut Vec<String>,
 ) -> (Figment, BTreeMap<&'static str, Origin>) {
     let mut derived = BTreeMap::new();
@@ -57,9 +57,10 @@ pub(super) fn derive(
             available.bytes
         }
         (set, Some(available)) if set > available.bytes => {
-            let (has, who) = (available.bytes, available.source.name());
-            notes
-                .push(format!("{LIMIT_KEY} is {set}, more than this {who} has, {has}: the system may end the process"));
+            let (has, source) = (available.bytes, available.source.name());
+            notes.push(format!(
+                "{LIMIT_KEY} is {set}, more than this {source} has, {has}: the system may kill the process"
+            ));
             set
         }
         (set, _) => set,
@@ -75,8 +76,8 @@ pub(super) fn derive(
     let (message, request) = (number(&values, "topics.max_message_bytes"), number(&values, "net.max_request_bytes"));
     if message > request {
         notes.push(format!(
-            "topics.max_message_bytes is {message}, but a request may have {request} bytes, for {LIMIT_KEY} is {total}: \
-             give the broker more memory, or set net.max_request_bytes"
+            "topics.max_message_bytes is {message}, but a request may have {request} bytes, because {LIMIT_KEY} is \
+             {total}: give the broker more memory, or set net.max_request_bytes"
         ));
     }
     (values, derived)

@@ -1,4 +1,4 @@
-//! Where settings come from: each source becomes a list of entries, later ones over earlier ones.
+//! Collects the entries of all configuration sources. Later entries override earlier ones.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,23 +14,21 @@ use super::memory::{AvailableMemory, MemorySource, available};
 use super::settings::{Accepts, find, variable};
 use super::{ConfigError, defaults, kafka_env, listeners, nearest, otel_env};
 
-/// What the process finds around it, given by argument so that a test can bring its own.
+/// The process's environment. It is passed as an argument so that tests can supply their own.
 #[derive(Clone, Default)]
 pub struct Environment {
-    /// The environment.
     pub vars: BTreeMap<String, String>,
-    /// This machine's name.
     pub hostname: String,
-    /// The working directory, where `oncelog.toml` is looked for.
+    /// The working directory, which may contain `oncelog.toml`.
     pub dir: PathBuf,
-    /// What is mounted where, as `/proc/self/mountinfo` has it; empty if that cannot be read.
+    /// The content of `/proc/self/mountinfo`, or empty if it is unreadable.
     pub mounts: String,
-    /// How much memory there is; `None` if that cannot be found out.
+    /// `None` if detection failed.
     pub memory: Option<AvailableMemory>,
 }
 
 impl Environment {
-    /// Those of this process. Variables that are not valid text are left out.
+    /// Reads the real environment. Variables that are not valid UTF-8 are skipped.
     #[must_use]
     pub fn of_process() -> Self {
         let vars = std::env::vars_os()
@@ -43,22 +41,21 @@ impl Environment {
     }
 }
 
-/// Who said it.
+/// The source of a value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Origin {
-    /// Nobody: it is built in.
+    /// The built-in default.
     Default,
-    /// The container or the machine.
+    /// The memory limit detected from the container or machine.
     Detected(MemorySource),
-    /// `memory.limit_bytes`, of which this is a share.
+    /// A share of `memory.limit_bytes`.
     Share,
-    /// The file of defaults that came with an image.
+    /// An image's defaults file.
     Defaults(PathBuf),
-    /// A configuration file.
     File(PathBuf),
     /// An environment variable, by name.
     Env(String),
-    /// The command line, as it was written there.
+    /// A command-line flag, as written.
     Flag(String),
 }
 
@@ -66,7 +63,7 @@ impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),
-            Self::Detected(said_by) => f.write_str(said_by.name()),
+            Self::Detected(source) => f.write_str(source.name()),
             Self::Share => f.write_str("share of memory"),
             Self::Defaults(path) => write!(f, "defaults {}", path.display()),
             Self::File(path) => write!(f, "file {}", path.display()),
@@ -76,7 +73,7 @@ impl fmt::Display for Origin {
     }
 }
 
-/// One setting as one source has it.
+/// One value from one source.
 #[derive(Clone)]
 pub(super) struct Entry {
     pub(super) key: String,
@@ -84,46 +81,47 @@ pub(super) struct Entry {
     pub(super) origin: Origin,
 }
 
-/// Everything that was said, weakest first, and what should be remarked about it.
+/// The entries of all sources, lowest priority first, and the warnings about them.
 #[derive(Default)]
 pub(super) struct SourceEntries {
     pub(super) entries: Vec<Entry>,
     pub(super) notes: Vec<String>,
-    /// Entries that cannot be read, each with what is wrong. It stops the start only where no later entry takes its place.
+    /// Invalid entries with their errors. Each fails startup unless a later entry overrides it.
     pub(super) invalid: Vec<(Entry, ConfigError)>,
 }
 
-/// Asks every source.
-pub(super) fn collect(flags: &Flags, around: &Environment) -> Result<SourceEntries, ConfigError> {
-    let mut files = defaults::load(around)?;
-    if let Some((path, text)) = file(flags, &around.dir)? {
+/// Reads every source.
+pub(super) fn collect(flags: &Flags, environment: &Environment) -> Result<SourceEntries, ConfigError> {
+    let mut files = defaults::load(environment)?;
+    if let Some((path, text)) = file(flags, &environment.dir)? {
         files.extend(from_toml(&path, &text, &Origin::File(path.clone()))?);
     }
-    let said = above(files.clone(), flags, around, None)?;
-    // Whether Kafka's security variables count depends on sources that rank above them.
-    RequestedSecurity::of(&said.entries).map_or(Ok(said), |asked| above(files, flags, around, Some(&asked)))
+    let sources = above(files.clone(), flags, environment, None)?;
+    // Higher-priority sources decide whether Kafka's security variables apply, so those need a second pass.
+    RequestedSecurity::of(&sources.entries)
+        .map_or(Ok(sources), |security| above(files, flags, environment, Some(&security)))
 }
 
-/// Puts the environment and the flags above what the files say.
+/// Appends the entries of the environment and the flags to those of the files.
 fn above(
     entries: Vec<Entry>,
     flags: &Flags,
-    around: &Environment,
-    asked: Option<&RequestedSecurity>,
+    environment: &Environment,
+    security: Option<&RequestedSecurity>,
 ) -> Result<SourceEntries, ConfigError> {
-    let mut said = SourceEntries { entries, ..SourceEntries::default() };
-    kafka_env::add(&around.vars, asked, &mut said)?;
-    otel_env::add(&around.vars, &mut said)?;
-    from_env(&around.vars, &mut said)?;
+    let mut sources = SourceEntries { entries, ..SourceEntries::default() };
+    kafka_env::add(&environment.vars, security, &mut sources)?;
+    otel_env::add(&environment.vars, &mut sources)?;
+    from_env(&environment.vars, &mut sources)?;
     for (key, value, written) in &flags.set {
-        said.entries.push(entry(key, value, Origin::Flag(written.clone()))?);
+        sources.entries.push(entry(key, value, Origin::Flag(written.clone()))?);
     }
-    listeners::check_protocols(&said.entries)?;
-    defaults::yield_to_user(&mut said, around);
-    Ok(said)
+    listeners::check_protocols(&sources.entries)?;
+    defaults::yield_to_user(&mut sources, environment);
+    Ok(sources)
 }
 
-/// The file that was asked for, or `oncelog.toml` where one lies.
+/// Reads the `--config` file, or else `oncelog.toml` if it exists.
 fn file(flags: &Flags, dir: &Path) -> Result<Option<(PathBuf, String)>, ConfigError> {
     let path = flags.config.clone().unwrap_or_else(|| PathBuf::from("oncelog.toml"));
     match std::fs::read_to_string(dir.join(&path)) {
@@ -133,14 +131,13 @@ fn file(flags: &Flags, dir: &Path) -> Result<Option<(PathBuf, String)>, ConfigEr
     }
 }
 
-/// The settings of a file.
 pub(super) fn from_toml(path: &Path, text: &str, origin: &Origin) -> Result<Vec<Entry>, ConfigError> {
     let wrong = |error: figment::Error| {
         // The parser quotes the line, which may hold a password.
         let is_quote = |line: &str| line.trim_start_matches(|c: char| c.is_ascii_digit() || c == ' ').starts_with('|');
-        let said = error.to_string();
+        let report = error.to_string();
         let why =
-            said.lines().filter(|line| !is_quote(line)).flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ");
+            report.lines().filter(|line| !is_quote(line)).flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ");
         ConfigError(format!("{} is not valid TOML: {why}", path.display()))
     };
     let profiles = Toml::string(text).data().map_err(wrong)?;
@@ -151,7 +148,7 @@ pub(super) fn from_toml(path: &Path, text: &str, origin: &Origin) -> Result<Vec<
     leaves.into_iter().map(|(key, value)| known(Entry { key, value, origin: origin.clone() })).collect()
 }
 
-/// The leaves of nested tables, their names joined by dots.
+/// Collects the leaves of nested tables under dotted keys.
 fn flatten(prefix: &str, dict: Dict, leaves: &mut Vec<(String, Value)>) {
     for (name, value) in dict {
         let key = if prefix.is_empty() { name } else { format!("{prefix}.{name}") };
@@ -167,22 +164,21 @@ fn flatten(prefix: &str, dict: Dict, leaves: &mut Vec<(String, Value)>) {
     }
 }
 
-/// `ONCELOG_A__B` is `a.b`. A variable set to nothing counts as not set, so that `${NAME:-}` may stand in a compose file.
-/// It takes away what an image sets by its file of defaults, as it does where an image sets the variable itself: that is how
-/// a listener of the image is closed.
-fn from_env(vars: &BTreeMap<String, String>, said: &mut SourceEntries) -> Result<(), ConfigError> {
+/// Reads `ONCELOG_A__B` as `a.b`. An empty variable counts as unset, so that compose files can use `${NAME:-}`. It also
+/// removes the value of the image's defaults file, which lets users disable one of the image's listeners.
+fn from_env(vars: &BTreeMap<String, String>, sources: &mut SourceEntries) -> Result<(), ConfigError> {
     for (name, value) in vars {
         let Some(rest) = name.strip_prefix("ONCELOG_") else {
             continue;
         };
         let key = rest.to_lowercase().replace("__", ".");
         if unquoted(value).is_empty() {
-            // The directory stays: without it the records would lie outside the image's volume.
-            let goes =
+            // The default `data_dir` is kept, or the data would end up outside the image's volume.
+            let is_cleared =
                 |entry: &Entry| entry.key == key && matches!(entry.origin, Origin::Defaults(_)) && key != "data_dir";
-            said.entries.retain(|entry| !goes(entry));
+            sources.entries.retain(|entry| !is_cleared(entry));
             if matches!(key.as_str(), "admin.token" | "admin.token_file") {
-                said.notes.push(format!("{name} is empty, so it does not protect the admin port"));
+                sources.notes.push(format!("{name} is empty, so it does not protect the admin port"));
             }
             continue;
         }
@@ -191,17 +187,17 @@ fn from_env(vars: &BTreeMap<String, String>, said: &mut SourceEntries) -> Result
         }
         if of_kubernetes(rest) {
             if rest.contains("__") {
-                said.notes.push(format!("{name} looks like what Kubernetes sets for a Service and is ignored"));
+                sources.notes.push(format!("{name} looks like what Kubernetes sets for a Service and is ignored"));
             }
             continue;
         }
-        said.entries.push(entry(&key, value, Origin::Env(name.clone()))?);
+        sources.entries.push(entry(&key, value, Origin::Env(name.clone()))?);
     }
     Ok(())
 }
 
-/// Whether Kubernetes makes such a variable for a Service of our name; `rest` is what follows `ONCELOG_`. No setting
-/// takes one of these shapes, but for a listener that the user named so.
+/// Whether Kubernetes generates `ONCELOG_<rest>` for a Service named oncelog. No setting has such a name, except those
+/// of listeners that the user named.
 pub(super) fn of_kubernetes(rest: &str) -> bool {
     if rest.starts_with("LISTENERS__") && find(&rest.to_lowercase().replace("__", ".")).is_some() {
         return false;
@@ -209,8 +205,7 @@ pub(super) fn of_kubernetes(rest: &str) -> bool {
     rest.starts_with("PORT") || rest.starts_with("SERVICE_") || rest.contains("_PORT") || rest.contains("_SERVICE_")
 }
 
-/// An entry of a source that knows nothing but text. Values are read as Kafka reads them: blanks and quotes around them and
-/// the letter case of `True` do not count.
+/// Parses the text of a variable or flag. Surrounding whitespace and quotes are ignored, as is the case of booleans.
 pub(super) fn entry(key: &str, text: &str, origin: Origin) -> Result<Entry, ConfigError> {
     let word = unquoted(text);
     let value = match find(key).map(|setting| setting.accepts) {
@@ -237,21 +232,21 @@ pub(super) fn entry(key: &str, text: &str, origin: Origin) -> Result<Entry, Conf
     known(Entry { key: key.to_owned(), value, origin })
 }
 
-/// A value without blanks around it, and without the quotes that some tools leave where YAML has `- NAME="3"`.
+/// Strips whitespace, and the quotes that some tools keep from YAML such as `- NAME="3"`.
 pub(super) fn unquoted(text: &str) -> &str {
     let text = text.trim();
     let within = |quote: char| text.strip_prefix(quote)?.strip_suffix(quote);
     within('"').or_else(|| within('\'')).map_or(text, str::trim)
 }
 
-/// Passes an entry on if its setting exists; else names the nearest that does.
+/// Rejects an unknown key and suggests the closest setting.
 fn known(entry: Entry) -> Result<Entry, ConfigError> {
     if find(&entry.key).is_some() {
         return Ok(entry);
     }
     let lower = entry.key.to_lowercase();
     let meant = if find(&lower).is_some() { Some(lower.as_str()) } else { nearest::setting(&lower) };
-    let (place, spelt): (String, fn(&str) -> String) = match &entry.origin {
+    let (location, spell): (String, fn(&str) -> String) = match &entry.origin {
         Origin::Env(name) => (format!("the environment variable {name}"), variable),
         Origin::File(path) | Origin::Defaults(path) => {
             (format!("{:?} in {}", entry.key, path.display()), str::to_owned)
@@ -264,8 +259,8 @@ fn known(entry: Entry) -> Result<Entry, ConfigError> {
         || "`oncelog config` lists every setting".to_owned(),
         |key| {
             let unit = nearest::unit(&lower, key).map(|unit| format!(", in {unit}")).unwrap_or_default();
-            format!("did you mean {}{unit}?", spelt(key))
+            format!("did you mean {}{unit}?", spell(key))
         },
     );
-    Err(ConfigError(format!("{place} is not a setting: {hint}")))
+    Err(ConfigError(format!("{location} is not a setting: {hint}")))
 }

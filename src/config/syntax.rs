@@ -7,7 +7,6 @@ use figment::value::Value;
 use super::secret::HIDDEN;
 use super::{DeclaredAcl, Jwks, Mechanism, Protocol, Secret, acls, users};
 
-/// One kind of value.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Syntax {
     File,
@@ -25,7 +24,7 @@ pub(super) enum Syntax {
 }
 
 impl Syntax {
-    /// Checks a value and gives it as `oncelog config` prints it.
+    /// Validates a value and formats it for `oncelog config`.
     pub(super) fn show(self, value: &Value) -> Result<String, String> {
         Ok(match self {
             Self::File if text(value)?.contains("-----BEGIN") => return Err("it is PEM text".to_owned()),
@@ -49,7 +48,7 @@ impl Syntax {
         })
     }
 
-    /// The end of a sentence that begins with "write".
+    /// Describes the valid values, for the reference and for errors that end in "write …".
     pub(super) const fn expected(self) -> &'static str {
         match self {
             Self::File => "a path",
@@ -77,7 +76,7 @@ fn text(value: &Value) -> Result<&str, String> {
     }
 }
 
-/// The items of a TOML list, or of a text that has `separator` or line ends between them.
+/// Returns the items of a TOML list, or of a string split at `separator` and newlines.
 pub(super) fn list(value: &Value, separator: char) -> Result<Vec<String>, String> {
     let items: Option<Vec<&str>> = match value.as_array() {
         Some(items) => items.iter().map(Value::as_str).collect(),
@@ -87,7 +86,7 @@ pub(super) fn list(value: &Value, separator: char) -> Result<Vec<String>, String
     Ok(items.into_iter().map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect())
 }
 
-/// Never empty, because a listener without mechanisms is one without SASL.
+/// Rejects an empty list, because that would turn SASL off for the listener.
 pub(super) fn mechanisms(value: &Value) -> Result<Vec<Mechanism>, String> {
     let mut all = Vec::new();
     for name in list(value, ',')? {
@@ -112,10 +111,7 @@ pub(super) fn jwks(text: &str) -> Result<Jwks, String> {
     }
 }
 
-/// Checks a name that a server certificate is to be valid for.
-///
-/// # Errors
-/// A sentence, if it is neither an IP address nor a host name, which may begin with `*.`.
+/// Validates a name for a server certificate: an IP address, or a host name that may begin with `*.`.
 pub fn certificate_host(host: &str) -> Result<String, String> {
     let is_label =
         |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));

@@ -15,9 +15,10 @@ pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<LoadedCon
     }
     let pair = |text: &&str| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned())).unwrap();
     let vars = vars.iter().map(pair).collect::<BTreeMap<_, _>>();
-    let around = Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), ..Environment::default() };
+    let environment =
+        Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), ..Environment::default() };
     let (_, flags) = crate::cli::parse(args.iter().map(OsString::from))?;
-    Config::load(&flags, &around)
+    Config::load(&flags, &environment)
 }
 
 pub(super) fn env(vars: &[&str]) -> Result<LoadedConfig, ConfigError> {
@@ -30,7 +31,7 @@ pub(super) fn shown(loaded: &LoadedConfig, key: &str) -> String {
 }
 
 #[test]
-fn nothing_said_gives_the_builtin_defaults() {
+fn an_empty_configuration_gives_the_builtin_defaults() {
     let loaded = env(&[]).unwrap();
     assert_eq!(loaded.config, Config::builtin());
     assert!(loaded.notes.is_empty());
@@ -87,7 +88,7 @@ fn later_sources_win_and_are_named() {
 }
 
 #[test]
-fn the_names_others_rely_on() {
+fn published_variable_names_are_accepted() {
     for name in [
         "ONCELOG_DATA_DIR=/x",
         "ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:9092",
@@ -109,7 +110,7 @@ fn the_names_others_rely_on() {
     }
 }
 
-/// Variables, file, arguments → what is said.
+/// Variables, file, arguments, and the expected error.
 const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
     (
         &["ONCELOG_TOPICS__AUTO_CRAETE=true"],
@@ -135,7 +136,7 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
         &[],
         "[topics]\nretention_ms = 1.5",
         &[],
-        "topics.retention_ms is 1.5 (file oncelog.toml): write a whole number of milliseconds, 1 or more, or -1 for ever",
+        "topics.retention_ms is 1.5 (file oncelog.toml): write a whole number of milliseconds, 1 or more, or -1 for no limit",
     ),
     (
         &[],
@@ -243,7 +244,7 @@ const WRONG: &[(&[&str], &str, &[&str], &str)] = &[
 ];
 
 #[test]
-fn what_is_wrong_is_said_in_one_sentence() {
+fn errors_are_one_sentence() {
     for (vars, file, args, want) in WRONG {
         let got = load(vars, file, args).map(|_| "accepted").unwrap_err().to_string();
         assert_eq!(&got, want);
@@ -255,7 +256,7 @@ fn what_is_wrong_is_said_in_one_sentence() {
 }
 
 #[test]
-fn what_others_put_into_the_environment_is_not_ours() {
+fn unrelated_variables_are_ignored() {
     let vars = [
         "ONCELOG_TOOLS=/somewhere",
         "ONCELOG_PORT=tcp://10.0.0.1:9092",
@@ -285,35 +286,32 @@ fn what_others_put_into_the_environment_is_not_ours() {
     );
 }
 
-/// Variables → the start-up table.
-const WELCOME: &[(&[&str], &[&str])] = &[
-    (&[], &["who connects to 127.0.0.1:9092 (external) is told localhost:9092"]),
+/// Variables and the expected startup lines.
+const SUMMARIES: &[(&[&str], &[&str])] = &[
+    (&[], &["listener 127.0.0.1:9092 (external) advertises localhost:9092"]),
     (
         &["ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:9092", "ONCELOG_LISTENERS__INTERNAL__BIND=0.0.0.0:29092"],
         &[
-            "who connects to 0.0.0.0:9092 (external) is told localhost:9092",
-            "who connects to 0.0.0.0:29092 (internal) is told box:29092",
+            "listener 0.0.0.0:9092 (external) advertises localhost:9092",
+            "listener 0.0.0.0:29092 (internal) advertises box:29092",
         ],
     ),
     (
         &["ONCELOG_LISTENERS__EXTERNAL__BIND=10.1.2.3:9092"],
-        &["who connects to 10.1.2.3:9092 (external) is told 10.1.2.3:9092"],
+        &["listener 10.1.2.3:9092 (external) advertises 10.1.2.3:9092"],
     ),
-    (
-        &["ONCELOG_LISTENERS__EXTERNAL__BIND=[::]:9092"],
-        &["who connects to [::]:9092 (external) is told localhost:9092"],
-    ),
+    (&["ONCELOG_LISTENERS__EXTERNAL__BIND=[::]:9092"], &["listener [::]:9092 (external) advertises localhost:9092"]),
     (
         &["ONCELOG_LISTENERS__EXTERNAL__ADVERTISED=b{ordinal}.{hostname}:31000", "POD_NAME=oncelog-7"],
-        &["who connects to 127.0.0.1:9092 (external) is told b7.box:31000"],
+        &["listener 127.0.0.1:9092 (external) advertises b7.box:31000"],
     ),
     (
         &["ONCELOG_LISTENERS__EXTERNAL__ADVERTISED=[{pod_ip}]", "POD_IP=fd00::1"],
-        &["who connects to 127.0.0.1:9092 (external) is told [fd00::1]:9092"],
+        &["listener 127.0.0.1:9092 (external) advertises [fd00::1]:9092"],
     ),
     (
         &["KAFKA_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093"],
-        &["who connects to 0.0.0.0:9092 (external) is told localhost:9092"],
+        &["listener 0.0.0.0:9092 (external) advertises localhost:9092"],
     ),
     (
         &[
@@ -323,34 +321,34 @@ const WELCOME: &[(&[&str], &[&str])] = &[
             "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT",
         ],
         &[
-            "who connects to 0.0.0.0:9092 (external) is told localhost:9092",
-            "who connects to 0.0.0.0:19092 (internal) is told broker:19092",
+            "listener 0.0.0.0:9092 (external) advertises localhost:9092",
+            "listener 0.0.0.0:19092 (internal) advertises broker:19092",
         ],
     ),
     (
         &["KAFKA_ADVERTISED_LISTENERS=INTERNAL://kafka:29092,EXTERNAL://localhost:9092"],
         &[
-            "who connects to 0.0.0.0:9092 (external) is told localhost:9092",
-            "who connects to 0.0.0.0:29092 (internal) is told kafka:29092",
+            "listener 0.0.0.0:9092 (external) advertises localhost:9092",
+            "listener 0.0.0.0:29092 (internal) advertises kafka:29092",
         ],
     ),
 ];
 
-/// The start-up table as it is when every listener gets the port it is set to.
-pub(super) fn welcome(config: &Config) -> Vec<String> {
-    let bound = config.listeners.iter().map(|(name, own)| (name.clone(), own.bind.port));
+/// Returns the startup lines, assuming that every listener gets its configured port.
+pub(super) fn summary(config: &Config) -> Vec<String> {
+    let bound = config.listeners.iter().map(|(name, listener)| (name.clone(), listener.bind.port));
     config.listener_summary(&bound.collect::<Vec<_>>())
 }
 
 #[test]
-fn who_connects_where_is_told_what() {
-    for (vars, want) in WELCOME {
+fn the_summary_has_bound_and_advertised_addresses() {
+    for (vars, want) in SUMMARIES {
         let config = env(vars).unwrap_or_else(|error| panic!("{vars:?}: {error}")).config;
-        assert_eq!(&welcome(&config), want);
+        assert_eq!(&summary(&config), want);
     }
     let config = env(&["ONCELOG_LISTENERS__EXTERNAL__BIND=127.0.0.1:0"]).unwrap().config;
-    let told = config.listener_summary(&[(ListenerName::External, 41_234)]);
-    assert_eq!(told, ["who connects to 127.0.0.1:41234 (external) is told localhost:41234"]);
+    let logged = config.listener_summary(&[(ListenerName::External, 41_234)]);
+    assert_eq!(logged, ["listener 127.0.0.1:41234 (external) advertises localhost:41234"]);
 }
 
 /// The image's defaults, as `docker/rootfs` writes them.
@@ -361,7 +359,7 @@ fn in_image(vars: &[&str], file: &str, data: &[&str]) -> Result<LoadedConfig, Co
     with_volume("", vars, file, data)
 }
 
-/// The same with a volume mounted there.
+/// Like `in_image`, with a volume mounted at `volume`.
 fn with_volume(volume: &str, vars: &[&str], file: &str, data: &[&str]) -> Result<LoadedConfig, ConfigError> {
     let dir = tempfile::tempdir().unwrap();
     let defaults = IMAGE.split_once("<<'END'\n").unwrap().1.split_once("END\n").unwrap().0;
@@ -379,69 +377,74 @@ fn with_volume(volume: &str, vars: &[&str], file: &str, data: &[&str]) -> Result
     let mut vars = vars.iter().map(pair).collect::<BTreeMap<_, _>>();
     vars.insert("ONCELOG_DEFAULTS".to_owned(), "defaults.toml".to_owned());
     let mounts = format!("412 398 254:0 /docker/volumes/some/_data {volume} rw - ext4 /dev/vda rw");
-    let around = Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), mounts, memory: None };
-    Config::load(&Flags::default(), &around)
+    let environment =
+        Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), mounts, memory: None };
+    Config::load(&Flags::default(), &environment)
 }
 
-/// The user's variables and file in a container → what listens there.
+/// The user's variables and file in a container, and the expected listeners.
 const CONTAINER: &[(&[&str], &str, &[&str])] = &[
-    (&[], "", &["0.0.0.0:9092 (external) is told localhost:9092", "0.0.0.0:29092 (internal) is told box:29092"]),
-    (&["KAFKA_LISTENERS=PLAINTEXT://:19092"], "", &["0.0.0.0:19092 (external) is told localhost:19092"]),
+    (&[], "", &["0.0.0.0:9092 (external) advertises localhost:9092", "0.0.0.0:29092 (internal) advertises box:29092"]),
+    (&["KAFKA_LISTENERS=PLAINTEXT://:19092"], "", &["0.0.0.0:19092 (external) advertises localhost:19092"]),
     (
         &["KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:29092"],
         "",
-        &["0.0.0.0:29092 (external) is told kafka:29092", "0.0.0.0:9092 (published) is told kafka:29092"],
+        &["0.0.0.0:29092 (external) advertises kafka:29092", "0.0.0.0:9092 (published) advertises kafka:29092"],
     ),
     (
         &["KAFKA_ADVERTISED_LISTENERS=INSIDE://kafka:9092,OUTSIDE://localhost:9093"],
         "",
-        &["0.0.0.0:9092 (external) is told kafka:9092", "0.0.0.0:9093 (internal) is told localhost:9093"],
+        &["0.0.0.0:9092 (external) advertises kafka:9092", "0.0.0.0:9093 (internal) advertises localhost:9093"],
     ),
     (
         &["KAFKA_ADVERTISED_LISTENERS=A://localhost:19092", "ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:7"],
         "",
-        &["0.0.0.0:7 (external) is told localhost:19092"],
+        &["0.0.0.0:7 (external) advertises localhost:19092"],
     ),
     (
         &["ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:19092", "ONCELOG_LISTENERS__INTERNAL__ADVERTISED=once:29092"],
         "",
-        &["0.0.0.0:19092 (external) is told localhost:19092", "0.0.0.0:29092 (internal) is told once:29092"],
+        &["0.0.0.0:19092 (external) advertises localhost:19092", "0.0.0.0:29092 (internal) advertises once:29092"],
     ),
     (
         &["KAFKA_LISTENERS=PLAINTEXT://:19092", "ONCELOG_LISTENERS__INTERNAL__ADVERTISED=once:29092"],
         "",
-        &["0.0.0.0:19092 (external) is told localhost:19092", "0.0.0.0:29092 (internal) is told once:29092"],
+        &["0.0.0.0:19092 (external) advertises localhost:19092", "0.0.0.0:29092 (internal) advertises once:29092"],
     ),
-    (&[], "listeners.external.bind = \"0.0.0.0:7\"", &["0.0.0.0:7 (external) is told localhost:7"]),
+    (&[], "listeners.external.bind = \"0.0.0.0:7\"", &["0.0.0.0:7 (external) advertises localhost:7"]),
     (
         &[],
         "listeners.external.advertised = \"host.example:9092\"",
-        &["0.0.0.0:9092 (external) is told host.example:9092", "0.0.0.0:29092 (internal) is told box:29092"],
+        &["0.0.0.0:9092 (external) advertises host.example:9092", "0.0.0.0:29092 (internal) advertises box:29092"],
     ),
-    (&[], "listeners.lan.bind = \"0.0.0.0:9092\"", &["0.0.0.0:9092 (lan) is told box:9092"]),
-    (&["ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:29092"], "", &["0.0.0.0:29092 (external) is told localhost:29092"]),
+    (&[], "listeners.lan.bind = \"0.0.0.0:9092\"", &["0.0.0.0:9092 (lan) advertises box:9092"]),
+    (
+        &["ONCELOG_LISTENERS__EXTERNAL__BIND=0.0.0.0:29092"],
+        "",
+        &["0.0.0.0:29092 (external) advertises localhost:29092"],
+    ),
     (
         &["ONCELOG_LISTENERS__LAN__BIND=0.0.0.0:9095"],
         "",
         &[
-            "0.0.0.0:9092 (external) is told localhost:9092",
-            "0.0.0.0:29092 (internal) is told box:29092",
-            "0.0.0.0:9095 (lan) is told box:9095",
+            "0.0.0.0:9092 (external) advertises localhost:9092",
+            "0.0.0.0:29092 (internal) advertises box:29092",
+            "0.0.0.0:9095 (lan) advertises box:9095",
         ],
     ),
     (
         &[],
         "listeners.internal.bind = \"0.0.0.0:7\"",
-        &["0.0.0.0:9092 (external) is told localhost:9092", "0.0.0.0:7 (internal) is told box:7"],
+        &["0.0.0.0:9092 (external) advertises localhost:9092", "0.0.0.0:7 (internal) advertises box:7"],
     ),
 ];
 
 #[test]
-fn what_an_image_sets_ranks_below_its_user() {
+fn user_settings_override_image_defaults() {
     for (vars, file, want) in CONTAINER {
         let config = in_image(vars, file, &[]).unwrap_or_else(|error| panic!("{vars:?} {file}: {error}")).config;
-        let want = want.iter().map(|line| format!("who connects to {line}")).collect::<Vec<_>>();
-        assert_eq!(welcome(&config), want, "{vars:?} {file}");
+        let want = want.iter().map(|line| format!("listener {line}")).collect::<Vec<_>>();
+        assert_eq!(summary(&config), want, "{vars:?} {file}");
         assert_eq!(config.admin.bind.to_string(), "0.0.0.0:9644");
     }
     let loaded = in_image(&["KAFKA_LISTENERS=PLAINTEXT://:19092"], "", &[]).unwrap();
@@ -451,12 +454,12 @@ fn what_an_image_sets_ranks_below_its_user() {
     assert!(gone.starts_with("cannot read the file of defaults gone.toml (ONCELOG_DEFAULTS): "), "{gone}");
 }
 
-/// As it did when the image set variables of its own, which an empty one replaced.
+/// The result is the same as if the image had set the variable and the user had cleared it.
 #[test]
-fn an_empty_variable_takes_away_what_the_image_sets() {
-    let external = "who connects to 0.0.0.0:9092 (external) is told localhost:9092";
-    let internal = "who connects to 0.0.0.0:29092 (internal) is told box:29092";
-    let local = "who connects to 127.0.0.1:9092 (external) is told localhost:9092";
+fn an_empty_variable_clears_an_image_default() {
+    let external = "listener 0.0.0.0:9092 (external) advertises localhost:9092";
+    let internal = "listener 0.0.0.0:29092 (internal) advertises box:29092";
+    let local = "listener 127.0.0.1:9092 (external) advertises localhost:9092";
     let table: &[(&[&str], &str, &[&str], &str)] = &[
         (&["ONCELOG_LISTENERS__INTERNAL__BIND="], "", &[external], "0.0.0.0:9644"),
         (&["ONCELOG_LISTENERS__EXTERNAL__BIND="], "", &[local, internal], "0.0.0.0:9644"),
@@ -465,7 +468,7 @@ fn an_empty_variable_takes_away_what_the_image_sets() {
     ];
     for (vars, file, want, admin) in table {
         let config = in_image(vars, file, &[]).unwrap().config;
-        assert_eq!(welcome(&config), *want, "{vars:?} {file}");
+        assert_eq!(summary(&config), *want, "{vars:?} {file}");
         assert_eq!(config.admin.bind.to_string(), *admin, "{vars:?} {file}");
     }
     let volume = in_image(&["ONCELOG_DATA_DIR="], "", &[]).unwrap();
@@ -488,8 +491,8 @@ fn data_in_the_images_directory_is_found_again() {
     for (vars, file, data, want) in table {
         let loaded = in_image(vars, file, data).unwrap();
         assert!(loaded.config.data_dir.ends_with(want), "{vars:?} {file} {data:?}: {:?}", loaded.config.data_dir);
-        let told = loaded.notes.iter().any(|note| note.starts_with("data_dir stays "));
-        assert_eq!(told, !(vars.is_empty() && file.is_empty()) && *want == "var/lib/oncelog", "{:?}", loaded.notes);
+        let logged = loaded.notes.iter().any(|note| note.starts_with("data_dir stays "));
+        assert_eq!(logged, !(vars.is_empty() && file.is_empty()) && *want == "var/lib/oncelog", "{:?}", loaded.notes);
     }
 }
 
@@ -540,11 +543,11 @@ fn addresses_are_read_as_they_are_written() {
     assert_eq!(HostPort::new("h", 1).local(), HostPort::new("h", 1));
 }
 
-/// Variables → where traces go, who said it, how many; or what is wrong.
+/// Each case has variables, and either the expected endpoint, origin and sample ratio, or an error.
 #[test]
-fn where_traces_go() {
-    type Said<'a> = Result<(&'a str, &'a str, &'a str), &'a str>;
-    let table: &[(&[&str], Said<'_>)] = &[
+fn tracing_settings_are_resolved() {
+    type Expected<'a> = Result<(&'a str, &'a str, &'a str), &'a str>;
+    let table: &[(&[&str], Expected<'_>)] = &[
         (&[], Ok(("", "default", ""))),
         (
             &["OTEL_EXPORTER_OTLP_ENDPOINT=http://c:4318"],
@@ -578,13 +581,13 @@ fn where_traces_go() {
             &["OTEL_EXPORTER_OTLP_ENDPOINT=https://c:4318", "ONCELOG_TRACING__ENDPOINT=http://own:4318"],
             Ok(("http://own:4318/v1/traces", "env ONCELOG_TRACING__ENDPOINT", "")),
         ),
-        (&["ONCELOG_TRACING__ENDPOINT=https://c:4318"], Err("https is not spoken")),
+        (&["ONCELOG_TRACING__ENDPOINT=https://c:4318"], Err("https is not supported")),
         (&["ONCELOG_TRACING__ENDPOINT=http://"], Err("such as http://localhost:4318")),
         (&["ONCELOG_TRACING__ENDPOINT=http://c:0"], Err("such as http://localhost:4318")),
         (&["ONCELOG_TRACING__ENDPOINT=http://c d:1"], Err("such as http://localhost:4318")),
     ];
-    for (vars, said) in table {
-        match (env(vars), said) {
+    for (vars, expected) in table {
+        match (env(vars), expected) {
             (Ok(loaded), Ok((endpoint, origin, ratio))) => {
                 let tracing = &loaded.config.tracing;
                 assert_eq!(tracing.endpoint.as_ref().map_or("", Endpoint::as_str), *endpoint, "{vars:?}");
@@ -599,11 +602,11 @@ fn where_traces_go() {
     assert_eq!(loaded.config.tracing.sample_ratio.map(Ratio::share), Some(1.0));
     let grpc = env(&["OTEL_EXPORTER_OTLP_ENDPOINT=http://c:4317", "OTEL_EXPORTER_OTLP_PROTOCOL=grpc"]).unwrap();
     let secure = env(&["OTEL_EXPORTER_OTLP_ENDPOINT=https://c:4318"]).unwrap();
-    assert!(secure.notes.iter().any(|note| note.contains("https is not spoken")), "{:?}", secure.notes);
+    assert!(secure.notes.iter().any(|note| note.contains("https is not supported")), "{:?}", secure.notes);
     assert!(grpc.notes.iter().any(|note| note.contains("grpc") && note.contains("4318")), "{:?}", grpc.notes);
 }
 
-/// What declares topics → name, partitions and settings of each; or what is wrong.
+/// Each case has a declaration, and either the expected topics or an error.
 #[test]
 fn topics_are_declared() {
     let in_file = |text: &str| load(&[], text, &[]);
@@ -627,9 +630,9 @@ fn topics_are_declared() {
         ),
         (in_file("create_topics = \"a:2\""), "a Some(2) []"),
         (in_line("a,a"), "it declares \"a\" twice"),
-        (in_line("a:0"), "\"0\" is no number of partitions for \"a\""),
-        (in_line("a:1:1:compacted"), "\"compacted\" in \"a:1:1:compacted\" is nothing that a topic has"),
-        (in_file("[[create_topics]]\nname = \"a\"\npartition = 6"), "\"partition\" is nothing that a topic has"),
+        (in_line("a:0"), "\"0\" is not a valid partition count for \"a\""),
+        (in_line("a:1:1:compacted"), "\"compacted\" in \"a:1:1:compacted\" is not a field of a topic"),
+        (in_file("[[create_topics]]\nname = \"a\"\npartition = 6"), "\"partition\" is not a field of a topic"),
         (in_file("[[create_topics]]\npartitions = 6"), "one of its topics has no name"),
         (in_file("create_topics = 5"), "it is neither a list of tables nor text"),
     ];
@@ -648,11 +651,11 @@ fn topics_are_declared() {
     }
 }
 
-/// The table of the reference, as docs/settings.md has it.
+/// Generates the table in docs/settings.md.
 fn reference() -> String {
     let defaults = env(&[]).unwrap().values;
     let code = |text: &str| if text.is_empty() { String::new() } else { format!("`{text}`") };
-    let heads = "| setting | environment | Kafka's property | default | what it is for | what can be written |";
+    let heads = "| Setting | Default | Description | Valid values | Environment variable | Kafka property |";
     let mut table = format!("{heads}\n|---|---|---|---|---|---|\n");
     for (setting, shown) in SETTINGS.iter().zip(defaults) {
         let also = kafka_names::ALIASES.iter().rev().map(|(property, key, _)| (property, key));
@@ -662,39 +665,47 @@ fn reference() -> String {
             .map(|(property, key)| (property, key))
             .chain(also);
         let names = names.filter(|(_, key)| **key == setting.key).map(|(property, _)| match *property {
-            // No property, only a variable.
+            // Kafka has no such property, only its images have the variable.
             "create.topics" => code("KAFKA_CREATE_TOPICS"),
             property => code(property),
         });
         let cells = [
             code(setting.key),
-            code(&variable(setting.key)),
-            names.collect::<Vec<_>>().join(", "),
             code(&shown.value),
             setting.description.to_owned(),
             check::expected(setting.accepts),
+            code(&variable(setting.key)),
+            names.collect::<Vec<_>>().join(", "),
         ];
         table += &format!("| {} |\n", cells.join(" | "));
     }
     table
 }
 
-/// When this fails it prints the table to put there.
 #[test]
-fn the_page_of_settings_is_up_to_date() {
-    let table = reference();
-    assert!(include_str!("../../docs/settings.md").contains(&table), "docs/settings.md needs this table:\n{table}");
+fn settings_reference_is_up_to_date() {
+    const GENERATED: &str = "<!-- The rest of this page is generated. -->";
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/settings.md");
+    let page = std::fs::read_to_string(&path).unwrap();
+    let (prose, _) = page.split_once(GENERATED).unwrap();
+    let expected = format!("{prose}{GENERATED}\n\n{}", reference());
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        #[expect(clippy::disallowed_methods, reason = "this writes to the source tree, not to a data directory")]
+        std::fs::write(&path, expected).unwrap();
+    } else {
+        assert!(page == expected, "docs/settings.md is stale: run `UPDATE_DOCS=1 cargo test --lib settings_reference`");
+    }
 }
 
-/// Released so: who wants nothing kept says it with our own setting.
+/// Existing configurations rely on oncelog's own setting accepting 0.
 #[test]
-fn nothing_may_be_kept() {
+fn zero_retention_is_valid_except_in_kafka_variables() {
     assert_eq!(env(&["ONCELOG_TOPICS__RETENTION_MS=0"]).unwrap().config.topics.retention_ms, 0);
     assert!(env(&["KAFKA_LOG_RETENTION_MS=0"]).is_err(), "Kafka refuses it");
 }
 
 #[test]
-fn the_console_only_reads_beyond_loopback_unless_told_otherwise() {
+fn the_console_defaults_to_read_only_beyond_loopback() {
     let required = |host| super::ConsoleBind::Required(super::HostPort::new(host, 1));
     for (file, bind, read_only) in [
         ("admin.bind = '127.0.0.1:9645'", Config::builtin().console.bind, false),

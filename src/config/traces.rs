@@ -1,4 +1,4 @@
-//! Where traces go, and how many there are.
+//! The tracing settings.
 
 use std::fmt;
 
@@ -9,19 +9,19 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Tracing {
-    /// Where they are sent; nothing is traced while it is not set.
+    /// `None` disables tracing.
     pub endpoint: Option<Endpoint>,
-    /// How many of them are kept; left to `OTEL_TRACES_SAMPLER` while it is not set.
+    /// `None` leaves sampling to `OTEL_TRACES_SAMPLER`.
     pub sample_ratio: Option<Ratio>,
 }
 
-/// The address traces are posted to, its path included.
+/// The collector's URL, including the path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Endpoint(String);
 
 impl Endpoint {
-    /// Reads an address with its scheme. One without a path gets the path that collectors take traces at.
+    /// Parses an `http://` URL. The path defaults to `/v1/traces`.
     pub(super) fn read(text: &str) -> Option<Self> {
         let rest = text.strip_prefix("http://")?;
         let (authority, path) = rest.split_once('/').map_or((rest, ""), |(authority, path)| (authority, path));
@@ -38,7 +38,6 @@ impl Endpoint {
         good.then(|| Self(format!("http://{authority}/{path}")))
     }
 
-    /// The whole address.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -58,21 +57,20 @@ impl<'de> Deserialize<'de> for Endpoint {
     }
 }
 
-/// A share from 0, none, to 1, all.
+/// A ratio from 0 to 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ratio {
     millionths: u32,
 }
 
 impl Ratio {
-    /// A share as a number; `None` below 0 or above 1.
+    /// Returns `None` below 0 or above 1.
     pub(super) fn of(share: f64) -> Option<Self> {
         let within = (0.0..=1.0).contains(&share);
         let millionths = format!("{:.0}", share * 1_000_000.0).parse().ok().filter(|_| within)?;
         Some(Self { millionths })
     }
 
-    /// What stands in a file, in the environment or on the command line.
     pub(super) fn read(value: &Value) -> Option<Self> {
         match value.to_i128() {
             Some(0) => Self::of(0.0),
@@ -82,7 +80,6 @@ impl Ratio {
         }
     }
 
-    /// The number.
     #[must_use]
     pub fn share(self) -> f64 {
         f64::from(self.millionths) / 1_000_000.0
@@ -98,6 +95,6 @@ impl Serialize for Ratio {
 impl<'de> Deserialize<'de> for Ratio {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let share = f64::deserialize(from)?;
-        Self::of(share).ok_or_else(|| serde::de::Error::custom("not a share from 0 to 1"))
+        Self::of(share).ok_or_else(|| serde::de::Error::custom("not a ratio from 0 to 1"))
     }
 }

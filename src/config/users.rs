@@ -13,7 +13,6 @@ use super::secret::{BYTE_ORDER_MARK, HIDDEN};
 pub struct DeclaredUser {
     /// The name, without `User:`.
     pub name: String,
-    /// The password.
     pub password: Secret,
 }
 
@@ -99,15 +98,15 @@ fn named(name: &str, password: Password) -> Result<RawUser, &'static str> {
 /// Reads `NAME:PASSWORD` lines, or a directory with one file for each user, as Kubernetes mounts a secret.
 fn from_path(dir: &Path, path: &Path) -> Result<Vec<RawUser>, String> {
     let unreadable = |error: std::io::Error| format!("it cannot be read: {error}");
-    let place = dir.join(path);
-    if !place.is_dir() {
-        let text = std::fs::read_to_string(place).map_err(unreadable)?;
+    let full_path = dir.join(path);
+    if !full_path.is_dir() {
+        let text = std::fs::read_to_string(full_path).map_err(unreadable)?;
         let lines = text.lines().map(|line| line.trim_start_matches(BYTE_ORDER_MARK).trim_start()).zip(1_usize..);
         let lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
         return lines.map(|(line, n)| pair(line).map_err(|why| format!("line {n} {why}"))).collect();
     }
     let mut names = BTreeSet::new();
-    for entry in std::fs::read_dir(place).map_err(unreadable)? {
+    for entry in std::fs::read_dir(full_path).map_err(unreadable)? {
         names.insert(entry.map_err(unreadable)?.file_name().to_string_lossy().into_owned());
     }
     let user = |name: &String| named(name, Password::In(path.join(name))).map_err(|why| format!("a file {why}"));

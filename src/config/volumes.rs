@@ -1,9 +1,9 @@
-//! A volume that somebody mounted for Kafka's image is where its data is expected, also after the image was exchanged.
-//! Records in any other directory of the container would go with it.
+//! Finds a volume that was mounted for a Kafka image. After a switch to oncelog's image the data belongs in that
+//! volume, because other directories are lost with the container.
 
 use std::path::Path;
 
-/// Where Kafka's images keep their data, and where volumes are mounted for them.
+/// The usual data directories and mount points of Kafka images.
 const KAFKA_DIRS: &[&str] = &[
     "/var/lib/kafka/data",
     "/var/lib/kafka",
@@ -16,23 +16,23 @@ const KAFKA_DIRS: &[&str] = &[
     "/tmp/kafka-logs",
 ];
 
-/// The first of these places that has a volume, by what `/proc/self/mountinfo` says. There is none where somebody has
-/// named a volume for `own`, the image's directory: that is where the data is wanted then.
-pub(super) fn for_kafka(mounts: &str, own: &Path) -> Option<&'static str> {
+/// Returns the first of [`KAFKA_DIRS`] that is a mount point. Returns `None` if the user mounted a volume at
+/// `default_dir`, the image's own data directory.
+pub(super) fn for_kafka(mounts: &str, default_dir: &Path) -> Option<&'static str> {
     let volumes = mounts.lines().filter_map(volume).collect::<Vec<_>>();
-    if volumes.iter().any(|(source, at)| Path::new(at) == own && !is_anonymous(source)) {
+    if volumes.iter().any(|(source, at)| Path::new(at) == default_dir && !is_anonymous(source)) {
         return None;
     }
-    KAFKA_DIRS.iter().find(|place| volumes.iter().any(|(_, at)| at == *place)).copied()
+    KAFKA_DIRS.iter().find(|dir| volumes.iter().any(|(_, at)| at == *dir)).copied()
 }
 
-/// What is mounted, and where.
+/// Extracts the source and the mount point from a line of `/proc/self/mountinfo`.
 fn volume(line: &str) -> Option<(&str, &str)> {
     let mut fields = line.split(' ').skip(3);
     Some((fields.next()?, fields.next()?))
 }
 
-/// Whether it is the volume that an engine makes for an image by itself, under a random name.
+/// Whether the container engine created the volume itself, under a random name.
 fn is_anonymous(source: &str) -> bool {
     let name = source.strip_suffix("/_data").and_then(|path| path.rsplit('/').next());
     name.is_some_and(|name| name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit()))

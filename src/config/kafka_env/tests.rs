@@ -47,7 +47,7 @@ const READ: &[(&[&str], &str, &str)] = &[
     (&["KAFKA_CFG_LOG_RETENTION_HOURS=2"], "topics.retention_ms", "7200000"),
     (&["KAFKA_CONNECTIONS_MAX_IDLE_MS=-1"], "net.idle_timeout_ms", "2147483647"),
     (&["KAFKA_QUEUED_MAX_REQUEST_BYTES=-1"], "net.request_memory_bytes", "268435456"),
-    // One limit takes the next along.
+    // Changing one limit moves the limits that depend on it.
     (&["KAFKA_MESSAGE_MAX_BYTES=200000000"], "topics.max_message_bytes", "200000000"),
     (&["KAFKA_MESSAGE_MAX_BYTES=200000000"], "net.max_request_bytes", "201048576"),
     (&["KAFKA_MESSAGE_MAX_BYTES=2147483647"], "net.request_memory_bytes", "2147483647"),
@@ -79,15 +79,17 @@ fn values_are_read_as_kafka_reads_them() {
 const NOTED: &[(&[&str], &[&str])] = &[
     (
         &["KAFKA_LOG_SEGMENT_BYTES=16384"],
-        &["KAFKA_LOG_SEGMENT_BYTES is 16384: 1048576 is used, the nearest that is possible here"],
+        &["KAFKA_LOG_SEGMENT_BYTES is 16384: 1048576 is used, the nearest supported value"],
     ),
     (
         &["KAFKA_LOG_RETENTION_MS=-1", "KAFKA_LOG_RETENTION_HOURS=0"],
-        &["or -1 for ever; it has no effect now, for topics.retention_ms comes from env KAFKA_LOG_RETENTION_MS"],
+        &[
+            "or -1 for no limit; it has no effect now, because topics.retention_ms comes from env KAFKA_LOG_RETENTION_MS",
+        ],
     ),
-    (&["ONCELOG_DATA_DIR=/x", "KAFKA_LOG_DIRS=/a,/b"], &["for data_dir comes from env ONCELOG_DATA_DIR"]),
+    (&["ONCELOG_DATA_DIR=/x", "KAFKA_LOG_DIRS=/a,/b"], &["because data_dir comes from env ONCELOG_DATA_DIR"]),
     (&["ONCELOG_TOPICS__RETENTION_MS=-1", "KAFKA_LOG_RETENTION_HOURS=0"], &["from env ONCELOG_TOPICS__RETENTION_MS"]),
-    (&["KAFKA_MAX_CONNECTIONS=2147483647"], &["1000000 is used, the nearest that is possible here"]),
+    (&["KAFKA_MAX_CONNECTIONS=2147483647"], &["1000000 is used, the nearest supported value"]),
     (
         &["KAFKA_MESSAGE_MAX_BYTES=200000000", "KAFKA_SOCKET_REQUEST_MAX_BYTES=104857600"],
         &[": 104857600 is used for both"],
@@ -103,7 +105,7 @@ const NOTED: &[(&[&str], &[&str])] = &[
 ];
 
 #[test]
-fn what_is_not_as_asked_is_said() {
+fn adjusted_and_ignored_values_cause_a_warning() {
     for (vars, ends) in NOTED {
         let notes = env(vars).unwrap_or_else(|error| panic!("{vars:?}: {error}")).notes;
         assert_eq!(notes.len(), ends.len(), "{notes:?}");
@@ -113,14 +115,14 @@ fn what_is_not_as_asked_is_said() {
     }
 }
 
-/// What decides how long something is kept is never guessed.
+/// Retention values are never clamped or guessed.
 #[test]
-fn what_cannot_be_kept_as_asked_stops_the_start() {
-    for (var, said) in [
-        ("KAFKA_LOG_RETENTION_HOURS=week", "is \"week\": write a whole number of hours, 1 or more, or -1 for ever"),
-        ("KAFKA_LOG_RETENTION_MINUTES=0", "is \"0\": write a whole number of minutes, 1 or more, or -1 for ever"),
-        ("KAFKA_LOG_RETENTION_MS=0", "write a whole number of milliseconds, 1 or more, or -1 for ever"),
-        ("KAFKA_LOG_RETENTION_HOURS=1e3", "is \"1e3\": write a whole number of hours, 1 or more, or -1 for ever"),
+fn invalid_retention_fails_startup() {
+    for (var, expected) in [
+        ("KAFKA_LOG_RETENTION_HOURS=week", "is \"week\": write a whole number of hours, 1 or more, or -1 for no limit"),
+        ("KAFKA_LOG_RETENTION_MINUTES=0", "is \"0\": write a whole number of minutes, 1 or more, or -1 for no limit"),
+        ("KAFKA_LOG_RETENTION_MS=0", "write a whole number of milliseconds, 1 or more, or -1 for no limit"),
+        ("KAFKA_LOG_RETENTION_HOURS=1e3", "is \"1e3\": write a whole number of hours, 1 or more, or -1 for no limit"),
         ("KAFKA_LOG_ROLL_HOURS=-1", "is \"-1\": write a whole number of hours, 1 or more"),
         ("KAFKA_LOG_RETENTION_BYTES=1GB", "write a whole number of bytes, -1 or more"),
         ("KAFKA_LOG_CLEANUP_POLICY=forever", "write delete or compact, or both with a comma between them"),
@@ -129,13 +131,13 @@ fn what_cannot_be_kept_as_asked_stops_the_start() {
         ("KAFKA_TRANSACTIONAL_ID_EXPIRATION_MS=0", "write a whole number of milliseconds from 1 to 315360000000"),
     ] {
         let error = env(&[var]).map(|_| "accepted").unwrap_err().to_string();
-        assert!(error.ends_with(said) && error.contains(var.split_once('=').unwrap().0), "{var}: {error}");
+        assert!(error.ends_with(expected) && error.contains(var.split_once('=').unwrap().0), "{var}: {error}");
     }
 }
 
-/// What single-node compose files have and what means nothing here.
+/// These variables are common in single-node compose files.
 #[test]
-fn usual_lines_are_not_worth_a_word() {
+fn common_irrelevant_variables_cause_no_warning() {
     let vars = [
         "CLUSTER_ID=MkU3OEVBNTcwNTJENDM2Qk",
         "KAFKA_BROKER_ID=1",

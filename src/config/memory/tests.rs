@@ -9,10 +9,10 @@ const V1: &str = "36 35 0:30 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu
 const V2: &str = "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n";
 
 /// Files by path.
-type Around = &'static [(&'static str, &'static str)];
+type FileSet = &'static [(&'static str, &'static str)];
 
-/// What each surrounding allows.
-const TABLE: &[(&str, Around, i64, super::MemorySource)] = &[
+/// Each case has a name, files, and the expected limit with its source.
+const TABLE: &[(&str, FileSet, i64, super::MemorySource)] = &[
     ("no control groups", &[], 8192 * MIB, Machine),
     (
         "v2 in a container with a namespace",
@@ -70,7 +70,7 @@ const TABLE: &[(&str, Around, i64, super::MemorySource)] = &[
         Container,
     ),
     (
-        "v1 in a container, which is told its path from outside",
+        "v1 in a container, which sees the host's path",
         &[
             ("/proc/self/cgroup", "4:memory:/docker/3b31\n0::/\n"),
             ("/proc/self/mountinfo", "87 82 0:33 /docker/3b31 /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n"),
@@ -109,12 +109,12 @@ const TABLE: &[(&str, Around, i64, super::MemorySource)] = &[
 
 #[test]
 fn the_smallest_limit_counts() {
-    for (what, files, bytes, said_by) in TABLE {
+    for (what, files, bytes, source) in TABLE {
         let read = |path: &str| {
             let all = files.iter().chain([&MEMINFO]);
             all.clone().find(|(name, _)| *name == path).map(|(_, text)| (*text).to_owned())
         };
-        assert_eq!(available(&read), Some(AvailableMemory { bytes: *bytes, source: *said_by }), "{what}");
+        assert_eq!(available(&read), Some(AvailableMemory { bytes: *bytes, source: *source }), "{what}");
     }
     assert_eq!(available(&|_| None), None, "nothing can be read");
 }

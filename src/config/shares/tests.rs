@@ -8,14 +8,14 @@ const MIB: i64 = 1 << 20;
 fn load(mib: i64, set: &[&str]) -> LoadedConfig {
     let memory = Some(AvailableMemory { bytes: mib * MIB, source: MemorySource::Container });
     let dir = tempfile::tempdir().unwrap();
-    let around = Environment { memory, dir: dir.path().to_owned(), ..Environment::default() };
+    let environment = Environment { memory, dir: dir.path().to_owned(), ..Environment::default() };
     let args = set.iter().flat_map(|set| ["--set", set]).map(OsString::from);
     let (_, flags) = crate::cli::parse(std::iter::once(OsString::from("serve")).chain(args)).unwrap();
-    Config::load(&flags, &around).unwrap()
+    Config::load(&flags, &environment).unwrap()
 }
 
 #[test]
-fn a_container_gives_each_its_share() {
+fn defaults_scale_with_container_memory() {
     type Line = (i64, &'static [&'static str], &'static str, &'static str);
     let table: &[Line] = &[
         (64, &[], "memory.limit_bytes", "67108864 (container)"),
@@ -27,16 +27,16 @@ fn a_container_gives_each_its_share() {
         (64, &[], "transactions.max_ids", "32768 (share of memory)"),
         (64, &[], "groups.max_groups", "16384 (share of memory)"),
         (1, &[], "memory.session_bytes", "1048576 (share of memory)"),
-        // What is large enough has what it always had.
+        // With enough memory, the built-in defaults apply.
         (4096, &[], "memory.limit_bytes", "4294967296 (container)"),
         (4096, &[], "net.request_memory_bytes", "268435456 (default)"),
         (4096, &[], "net.max_connections", "10000 (default)"),
-        // What is set stands, and the whole may be set as well.
+        // Explicit values are kept, and the memory limit can be set too.
         (64, &["net.request_memory_bytes=30000000"], "memory.answer_bytes", "8388608 (share of memory)"),
         (64, &["memory.answer_bytes=3000000"], "memory.answer_bytes", "3000000 (flag --set memory.answer_bytes)"),
         (4096, &["memory.limit_bytes=67108864"], "memory.answer_bytes", "8388608 (share of memory)"),
         (64, &["memory.limit_bytes=0"], "memory.answer_bytes", "8388608 (share of memory)"),
-        // A larger message takes the request along, as far as there is room.
+        // A larger message or request size does not raise the next limit beyond its share.
         (64, &["topics.max_message_bytes=20000000"], "net.max_request_bytes", "25165824 (share of memory)"),
         (64, &["net.max_request_bytes=50000000"], "net.request_memory_bytes", "8388608 (share of memory)"),
     ];
@@ -46,7 +46,7 @@ fn a_container_gives_each_its_share() {
 }
 
 #[test]
-fn what_does_not_fit_is_said() {
+fn limits_beyond_the_memory_cause_a_warning() {
     let table: &[(&[&str], &str)] = &[
         (&[], ""),
         (&["topics.max_message_bytes=20000000"], ""),
@@ -60,9 +60,9 @@ fn what_does_not_fit_is_said() {
     }
 }
 
-/// tools copy what was set, and a share is no setting of the user's.
+/// tools copy explicit settings, so a derived share must not be reported as one.
 #[test]
-fn a_share_is_not_told_as_set() {
+fn a_share_is_not_reported_as_explicit() {
     let set = |loaded: &LoadedConfig, name: &str| {
         loaded.config.properties().into_iter().find(|property| property.name == name).map(|property| property.set)
     };
