@@ -1,27 +1,23 @@
-//! What a reader may have of a partition, and how the partitions of one Fetch share its bytes.
+//! The rules of Fetch: which offsets a consumer may read, and how the partitions share a response's byte limit.
 
 pub mod session;
 pub mod sessions;
 
 use crate::engine::{Offset, Refusal};
 
-/// Most bytes of one Fetch answer, whatever the client asks for: Kafka's `fetch.max.bytes` (F-721).
+/// The size limit of a response, regardless of the request. It is Kafka's `fetch.max.bytes` (F-721).
 pub const FETCH_MAX_BYTES: usize = 57_671_680;
 
-/// Which records a reader wants (T-510).
+/// A consumer's isolation level (T-510).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
-    /// Everything up to the high watermark.
+    /// Reads up to the high watermark.
     ReadUncommitted,
-    /// What is decided, up to the last stable offset.
+    /// Reads up to the last stable offset.
     ReadCommitted,
 }
 
 impl Isolation {
-    /// The level a request names.
-    ///
-    /// # Errors
-    /// `InvalidRequest` for any number but 0 and 1.
     pub fn of(level: i8) -> Result<Self, Refusal> {
         match level {
             0 => Ok(Self::ReadUncommitted),
@@ -31,19 +27,16 @@ impl Isolation {
     }
 }
 
-/// The offsets of a partition that readers go by, taken once (T-503).
+/// A consistent snapshot of the offsets that bound a read (T-503).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadBounds {
-    /// First offset.
     pub log_start: Offset,
-    /// End of what is on disk.
     pub high_watermark: Offset,
-    /// End of what is decided.
     pub last_stable: Offset,
 }
 
 impl ReadBounds {
-    /// Where a reader's records end. Never below the log start (T-541).
+    /// Returns the exclusive end of the readable offsets. It is never below the log start (T-541).
     #[must_use]
     pub fn limit(&self, isolation: Isolation) -> Offset {
         match isolation {
@@ -53,12 +46,9 @@ impl ReadBounds {
     }
 }
 
-/// Holds the leader epoch that a client believes in, -1 for none, against ours (F-729).
-///
-/// # Errors
-/// `FencedLeaderEpoch` for an older one, `UnknownLeaderEpoch` for a newer one.
-pub fn check_leader_epoch(believed: i32, current: i32) -> Result<(), Refusal> {
-    match believed {
+/// Compares the client's leader epoch with the current one. -1 skips the check (F-729).
+pub fn check_leader_epoch(client_epoch: i32, current: i32) -> Result<(), Refusal> {
+    match client_epoch {
         -1 => Ok(()),
         older if older < current => Err(Refusal::FencedLeaderEpoch),
         newer if newer > current => Err(Refusal::UnknownLeaderEpoch),
@@ -66,36 +56,29 @@ pub fn check_leader_epoch(believed: i32, current: i32) -> Result<(), Refusal> {
     }
 }
 
-/// Where a client reads on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchPosition {
-    /// The offset it wants next.
+    /// The next offset to read.
     pub offset: Offset,
-    /// The leader epoch it believes the partition to be in, -1 for none.
+    /// The partition's leader epoch as the client knows it, or -1.
     pub leader_epoch: i32,
-    /// The leader epoch of the last record it has, -1 for none.
+    /// The leader epoch of the last record that the client fetched, or -1.
     pub last_epoch: i32,
 }
 
-/// What a position is worth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PositionCheck {
-    /// Records may follow.
     Valid,
-    /// The client's log parted from ours: it must go back to this epoch's end (F-731).
+    /// The client's log has diverged, and it must truncate to `end`. That is the end of `epoch`, the partition's
+    /// largest epoch that is not above the client's (F-731).
     Diverged {
-        /// The largest epoch of ours that is not above the client's.
         epoch: i32,
-        /// Where that epoch ends.
         end: Offset,
     },
 }
 
-/// Judges a position (F-729 to F-732). `epoch_end` says where an epoch ends: the largest epoch not above it, and the
-/// end of that one, as [`LeaderEpochs::end_of`](crate::engine::log::LeaderEpochs::end_of) does.
-///
-/// # Errors
-/// `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `OffsetOutOfRange`.
+/// Validates a fetch position (F-729 to F-732). `epoch_end` returns the largest epoch that is not above its argument,
+/// with that epoch's end offset, like [`LeaderEpochs::end_of`](crate::engine::log::LeaderEpochs::end_of).
 pub fn check_position(
     position: &FetchPosition,
     bounds: &ReadBounds,
@@ -118,7 +101,7 @@ pub fn check_position(
     Ok(PositionCheck::Valid)
 }
 
-/// The bytes that are left of one Fetch (F-721 to F-725).
+/// The bytes that a Fetch response may still take (F-721 to F-725).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchBudget {
     left: usize,
@@ -127,29 +110,26 @@ pub struct FetchBudget {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum FirstBatch {
-    /// The first batch of the next partition comes whatever its size.
+    /// The response has no records yet, so the next batch is returned regardless of its size.
     Exempt,
-    /// Some partition had its batch.
     Served,
 }
 
-/// What one partition may have of the room.
+/// One partition's share of a [`FetchBudget`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadAllowance {
-    /// Not more bytes than this.
     pub max_bytes: usize,
-    /// Whether its first batch comes even if it alone is larger (F-723).
+    /// Whether the first batch is returned even if it exceeds `max_bytes` (F-723).
     pub at_least_one: bool,
 }
 
 impl FetchBudget {
-    /// Room for this many bytes.
     #[must_use]
     pub fn of(bytes: usize) -> Self {
         Self { left: bytes, first: FirstBatch::Exempt }
     }
 
-    /// What a partition may have that asks for `partition_max` bytes; `None` when nothing is left.
+    /// Returns the share of a partition that requests `partition_max` bytes, or `None` if it gets nothing.
     #[must_use]
     pub fn allowance(&self, partition_max: usize) -> Option<ReadAllowance> {
         let at_least_one = self.first == FirstBatch::Exempt;
@@ -157,7 +137,6 @@ impl FetchBudget {
         (at_least_one || max_bytes > 0).then_some(ReadAllowance { max_bytes, at_least_one })
     }
 
-    /// A partition had this many bytes.
     pub fn consume(&mut self, bytes: usize) {
         if bytes > 0 {
             self.first = FirstBatch::Served;

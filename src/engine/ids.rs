@@ -1,4 +1,4 @@
-//! The words everything else is said in: ids, offsets, producers, time.
+//! Basic types that all layers share: ids, offsets, producers and time.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,52 +6,47 @@ use std::sync::Arc;
 /// Position of a record in its partition.
 pub type Offset = i64;
 
-/// A producer's epoch; a higher one fences a lower one. 32767 is never handed to a client (T-0.3).
+/// A producer epoch. A higher one fences a lower one. No client is given 32767 (T-127).
 pub type Epoch = i16;
 
-/// A partition, for ever: never used again after its topic is deleted, so nothing of a topic's earlier life can meet
-/// its namesake.
+/// A partition's internal id. It is never reused, so a recreated topic shares no state with the deleted one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionId(pub i64);
 
-/// A topic's uuid, as Kafka's own sixteen bytes.
+/// A topic's UUID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicId(pub [u8; 16]);
 
-/// Names a waiting request; its answer is posted under this number, once.
+/// Identifies a waiting request. Exactly one reply is sent to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyTo(pub u64);
 
-/// Who writes: a producer id and the epoch it was given.
+/// A producer id and its epoch. An id is never allocated twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Producer {
-    /// The producer id, handed out once, never again.
     pub id: i64,
-    /// The epoch its holder claims.
     pub epoch: Epoch,
 }
 
 /// How a transaction ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
-    /// All of it becomes visible.
     Commit,
-    /// None of it does.
     Abort,
 }
 
 /// One reading of both clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Now {
-    /// Milliseconds of a clock that never goes back; its zero is the process's start. Deadlines are counted in it.
+    /// Monotonic milliseconds since the process started. Deadlines use this clock.
     pub mono_ms: i64,
-    /// Milliseconds since 1970, as the machine believes. For timestamps only: never a condition (T-606).
+    /// Milliseconds since 1970. This clock can jump, so timeouts must not depend on it (T-606).
     pub wall_ms: i64,
 }
 
 impl Now {
-    /// Milliseconds since a moment of which an earlier process noted the wall clock, and this one when it came to know of it.
-    /// A wall clock that was set back does not make it less than this process has seen pass.
+    /// Returns the age of an event that may predate this process. `wall_ms` is when it happened, and `known_mono_ms` is
+    /// when this process learned of it. The latter gives a lower bound if the wall clock was set back.
     #[must_use]
     pub fn ms_since(self, wall_ms: i64, known_mono_ms: i64) -> i64 {
         let (wall, known) = (self.wall_ms.saturating_sub(wall_ms), self.mono_ms.saturating_sub(known_mono_ms));
@@ -59,12 +54,12 @@ impl Now {
     }
 }
 
-/// What a client says of its place in a group when it commits, syncs or heartbeats (T-244, G-428).
+/// The group membership that a client claims in a commit, SyncGroup or Heartbeat (T-244, G-428).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberClaim {
-    /// The generation it believes in; negative when it claims none.
+    /// Negative if the client claims no generation.
     pub generation: i32,
-    /// Its member id, empty when it claims none.
+    /// Empty if the client claims no member id.
     pub member: MemberId,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<InstanceId>,
@@ -77,13 +72,11 @@ macro_rules! text_id {
         pub struct $name(Arc<str>);
 
         impl $name {
-            /// The name as text.
             #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }
 
-            /// Whether the name is the empty text.
             #[must_use]
             pub fn is_empty(&self) -> bool {
                 self.0.is_empty()

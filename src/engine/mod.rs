@@ -1,8 +1,20 @@
-//! Decides. Transactions, producer sequences, last stable offset, groups, batch checks, segment arithmetic.
+//! The broker's rules, as pure code.
 //!
-//! Nothing here waits, reads a clock, touches a file, draws a random number or writes a log line: time, chance and
-//! bytes come in by argument. A *step* takes a value and gives the next value and what follows from it; the old value
-//! stands until its owner has stored the new one.
+//! Nothing here waits, reads a clock, touches a file, draws a random number or logs. Time, randomness and bytes are
+//! passed in. A *step* computes the next state and its effects. The old state stays in force until its owner in
+//! `runtime` has stored the new one.
+//!
+//! | Question | File |
+//! |---|---|
+//! | May this transaction commit? | `txn/end.rs` |
+//! | Why is this Produce refused (INVALID_TXN_STATE, epoch, sequence)? | `partition/produce.rs` |
+//! | Which producer does InitProducerId fence? | `txn/init.rs` |
+//! | What does a transaction store, and when? | `coordinator/transactions.rs` |
+//! | What do a grant, a seal and a marker do to a partition? | `partition/markers.rs` |
+//! | Which offsets may a consumer read? | `fetch.rs` |
+//! | Why does this group rebalance? | `group/` |
+//! | Is this batch well-formed, this topic valid, this operation allowed? | `batch/`, `catalog/`, `access/` |
+//! | How is a log divided into segments, indexed and scanned? | `log/` |
 
 #![deny(clippy::arithmetic_side_effects)]
 

@@ -1,13 +1,10 @@
-//! Every "no" a client can be told. Each variant is exactly one Kafka error code (`wire/codes.rs`).
+//! The errors that a client can receive.
 
 use std::fmt;
 
-/// The client asked for something it may not have. Its state, and ours, are as before.
+/// The reason why a request was refused, with no change of state. Each variant is exactly one Kafka error code, and
+/// `wire/codes.rs` has the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[allow(
-    missing_docs,
-    reason = "each variant is Kafka's own name of its error; the table in wire/codes.rs has the number"
-)]
 pub enum Refusal {
     OffsetOutOfRange,
     CorruptMessage,

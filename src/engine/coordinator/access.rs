@@ -10,11 +10,11 @@ use crate::engine::access::{Access, AccessError, Acl, AclFilter, CredentialChang
 
 /// Comparisons that one DeleteAcls may take beyond one for each ACL. Transactions wait while they are made.
 const EXTRA_COMPARISONS: usize = 5_000_000;
-/// Matches that one DeleteAcls may report beyond one for each ACL. Filters that overlap multiply the answer.
+/// Matches that one DeleteAcls may report beyond one for each ACL. Overlapping filters multiply the response.
 const EXTRA_MATCHES: usize = 10_000;
 
 impl CoordinatorState {
-    /// ACLs and credentials as the current turn sees them. A change gives a different `Arc`.
+    /// Returns ACLs and credentials, including this turn's changes. A change yields a different `Arc`.
     #[must_use]
     pub fn access(&self) -> &Arc<Access> {
         self.next_access.as_ref().unwrap_or(&self.access)
@@ -24,7 +24,7 @@ impl CoordinatorState {
         Arc::make_mut(self.next_access.get_or_insert_with(|| Arc::clone(&self.access)))
     }
 
-    /// Creates an ACL, and tells whether it is new.
+    /// Creates an ACL and returns whether it is new.
     ///
     /// # Errors
     /// `InvalidRequest` (S-871), or `PolicyViolation` at the limit.
@@ -92,7 +92,7 @@ impl CoordinatorState {
     }
 }
 
-/// What each filter matches, or `None` if that takes too much time or memory.
+/// Returns the matches of each filter, or `None` if that takes too much time or memory.
 fn select(access: &Access, filters: &[AclFilter]) -> Option<Vec<Vec<Acl>>> {
     let mut comparisons_left = access.acl_count().saturating_add(EXTRA_COMPARISONS);
     let mut matches_left = access.acl_count().saturating_add(EXTRA_MATCHES);

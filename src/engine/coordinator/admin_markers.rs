@@ -1,44 +1,36 @@
-//! What becomes of a marker that a tool asks for, past the coordinator (WriteTxnMarkers, T-840 to T-847).
+//! WriteTxnMarkers from an admin tool (T-840 to T-847).
 //!
-//! In Kafka such a marker ends a transaction in one partition while the coordinator may still commit it in the others
-//! (T-846). Here the coordinator is asked first, and its word stands: a transaction that it knows ends as a whole, by a decision
-//! of its own; a decision that it has taken is carried out; only what it knows nothing of is ended in the partition alone.
+//! In Kafka such a marker ends a transaction in one partition, while the coordinator may still commit it in the others
+//! (T-846). Here the coordinator checks the request first. It aborts an open transaction in all of its partitions and
+//! never overrides a decision. Only a transaction that it does not know is ended in one partition alone.
 
 use super::CoordinatorState;
 use crate::engine::partition::AdminMarker;
 use crate::engine::txn::end::{MarkerState, PendingMarker};
 use crate::engine::{Outcome, PartitionId, Refusal, TransactionalId};
 
-/// What a tool's marker comes to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AdminMarkerAction {
-    /// The coordinator has no part in it: the partition judges by what it knows of the producer.
+    /// The coordinator knows no such transaction. The partition checks the marker against its own producer state.
     PartitionOnly,
-    /// It would end a part of this open transaction: all of it is to be aborted.
-    AbortTransaction {
-        /// Whose it is.
-        id: TransactionalId,
-        /// Its number.
-        number: u64,
-    },
-    /// This very decision is being carried out there.
-    InProgress {
-        /// Whose.
-        id: TransactionalId,
-    },
+    /// The partition belongs to this open transaction, so the whole transaction must be aborted.
+    AbortTransaction { id: TransactionalId, number: u64 },
+    /// The abort is already decided, and its marker for this partition is pending.
+    InProgress { id: TransactionalId },
 }
 
 impl CoordinatorState {
-    /// Judges a tool's marker for one partition.
+    /// Checks an admin tool's marker for one partition.
     ///
     /// # Errors
-    /// `InvalidRequest` for negative numbers. `InvalidTxnState` for a commit, for nothing is committed but by a decision of
-    /// the coordinator, and for an abort of what it has decided to commit. `InvalidProducerIdMapping` for a producer id that was
-    /// never given: the marker would fence who gets it. `InvalidProducerEpoch` for an epoch that the id's owner has not
-    /// reached: it would fence him (T-212 row 6). `KafkaStorageError` where a decision waits for a damaged partition to be
-    /// put right.
-    pub fn check_admin_marker(&self, mark: &AdminMarker, part: PartitionId) -> Result<AdminMarkerAction, Refusal> {
-        let AdminMarker { producer, outcome, .. } = *mark;
+    /// - `InvalidRequest`: the producer id or the epoch is negative.
+    /// - `InvalidTxnState`: the marker is a commit, which only the coordinator may decide, or it contradicts a decided
+    ///   commit.
+    /// - `InvalidProducerIdMapping`: the producer id was never allocated. The marker would fence its future holder.
+    /// - `InvalidProducerEpoch`: the epoch is above the current producer's and would fence it (T-212 row 6).
+    /// - `KafkaStorageError`: a pending marker waits for this damaged partition to be repaired.
+    pub fn check_admin_marker(&self, marker: &AdminMarker, part: PartitionId) -> Result<AdminMarkerAction, Refusal> {
+        let AdminMarker { producer, outcome, .. } = *marker;
         if producer.id < 0 || producer.epoch < 0 {
             return Err(Refusal::InvalidRequest);
         }
@@ -48,8 +40,8 @@ impl CoordinatorState {
         if producer.id >= self.id_counters().next_producer_id {
             return Err(Refusal::InvalidProducerIdMapping);
         }
-        if let Some(under_way) = self.check_against_decision(mark, part) {
-            return under_way;
+        if let Some(action) = self.check_against_decision(marker, part) {
+            return action;
         }
         let Some((id, txn)) = self.owner_of(producer.id).and_then(|id| Some((id, self.txns.get(id)?))) else {
             return Ok(AdminMarkerAction::PartitionOnly);
@@ -57,7 +49,7 @@ impl CoordinatorState {
         if producer.epoch > txn.producer.epoch {
             return Err(Refusal::InvalidProducerEpoch);
         }
-        // What is open there under an older epoch is none of this transaction.
+        // Data under an older epoch does not belong to the open transaction.
         let open = txn.ongoing().filter(|open| producer.epoch == txn.producer.epoch && open.parts.contains(&part));
         Ok(match open {
             Some(open) => AdminMarkerAction::AbortTransaction { id: id.clone(), number: open.number },
@@ -65,26 +57,26 @@ impl CoordinatorState {
         })
     }
 
-    /// The decision about a transaction of this producer whose marker the partition does not have yet.
+    /// Checks the marker against this producer's pending marker for the partition. Returns `None` if there is none.
     fn check_against_decision(
         &self,
-        mark: &AdminMarker,
+        marker: &AdminMarker,
         part: PartitionId,
     ) -> Option<Result<AdminMarkerAction, Refusal>> {
-        let owes = |owed: &PendingMarker| owed.state < MarkerState::Synced;
-        let (owed, there) = self.pending_decisions().find_map(|(_, owed)| {
-            let there = owed.parts.get(&part).filter(|there| owes(there))?;
-            (owed.marker.id == mark.producer.id).then_some((owed, there))
+        let is_pending = |decision: &PendingMarker| decision.state < MarkerState::Synced;
+        let (decision, pending) = self.pending_decisions().find_map(|(_, decision)| {
+            let pending = decision.parts.get(&part).filter(|pending| is_pending(pending))?;
+            (decision.marker.id == marker.producer.id).then_some((decision, pending))
         })?;
-        Some(match there.state {
+        Some(match pending.state {
             MarkerState::Parked | MarkerState::Deferred => Err(Refusal::KafkaStorageError),
             MarkerState::Due { .. } | MarkerState::Requested { .. } | MarkerState::Synced => {
-                if owed.outcome != mark.outcome {
+                if decision.outcome != marker.outcome {
                     Err(Refusal::InvalidTxnState)
-                } else if mark.producer.epoch > owed.marker.epoch {
+                } else if marker.producer.epoch > decision.marker.epoch {
                     Err(Refusal::InvalidProducerEpoch)
                 } else {
-                    Ok(AdminMarkerAction::InProgress { id: owed.id.clone() })
+                    Ok(AdminMarkerAction::InProgress { id: decision.id.clone() })
                 }
             }
         })

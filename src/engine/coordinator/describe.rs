@@ -1,4 +1,4 @@
-//! What tools are shown of transactions (T-801 to T-814).
+//! Read-only views of transactions (T-801 to T-814) for admin APIs, metrics and the console.
 
 use super::CoordinatorState;
 use super::clients::LastClient;
@@ -7,7 +7,7 @@ use crate::engine::txn::end::MarkerState;
 use crate::engine::txn::{Txn, TxnState};
 use crate::engine::{Now, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
-/// Kafka's external names of a transactional id's state (T-010).
+/// A transactional id's state as Kafka reports it (T-010).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KafkaTxnState {
     Empty,
@@ -19,7 +19,6 @@ pub enum KafkaTxnState {
 }
 
 impl KafkaTxnState {
-    /// All of them, for filters and metrics.
     pub const ALL: [Self; 6] = [
         Self::Empty,
         Self::Ongoing,
@@ -29,7 +28,7 @@ impl KafkaTxnState {
         Self::CompleteAbort,
     ];
 
-    /// The exact spelling tools filter by (T-811).
+    /// Returns the exact spelling that tools filter by (T-811).
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -43,82 +42,68 @@ impl KafkaTxnState {
     }
 }
 
-/// One transactional id, described (T-802).
+/// One entry of DescribeTransactions (T-802).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TxnDescription {
-    /// The id.
     pub id: TransactionalId,
-    /// Its state's name.
     pub state: KafkaTxnState,
-    /// Its owner.
     pub producer: Producer,
-    /// Timeout in milliseconds.
     pub timeout_ms: i32,
-    /// When it times out, on the monotonic clock, while Ongoing.
+    /// When the transaction times out, if it is open.
     pub deadline_mono_ms: Option<i64>,
-    /// Start, wall clock; -1 if none was begun since the last InitProducerId (T-803).
+    /// -1 if no transaction has begun since the last InitProducerId (T-803).
     pub started_wall_ms: i64,
-    /// Partitions: all while Ongoing; those still lacking a marker while one is owed.
+    /// All partitions of an open transaction, or those of a decided one that still lack a marker.
     pub parts: Vec<PartitionId>,
-    /// Groups whose offsets it carries.
     pub groups: Vec<crate::engine::GroupId>,
-    /// The client that last spoke for it.
     pub client: Option<LastClient>,
 }
 
-/// Which transactions are looked for.
 #[derive(Debug, Clone, Default)]
 pub struct TxnFilter {
-    /// Those in these states; all if it is empty.
+    /// An empty list matches every state.
     pub states: Vec<KafkaTxnState>,
-    /// Those whose id begins with it.
+    /// A prefix of the transactional id.
     pub prefix: String,
-    /// Those open for longer, in milliseconds.
     pub open_longer_than_ms: Option<i64>,
-    /// So many of them.
     pub limit: usize,
-    /// Only those that these rights may describe (T-918).
+    /// Restricts the result to ids that these permissions may describe (T-918).
     pub visible_to: Option<Permissions>,
 }
 
 impl CoordinatorState {
-    /// Those that are looked for, the one open for longest first, and how many there are.
+    /// Returns the number of matches and up to `limit` of them, with the oldest open transaction first.
     #[must_use]
-    pub fn find_txns(&self, find: &TxnFilter, now: Now) -> (usize, Vec<TxnDescription>) {
+    pub fn find_txns(&self, filter: &TxnFilter, now: Now) -> (usize, Vec<TxnDescription>) {
         let mut found: Vec<(i64, &TransactionalId)> = (self.txns.iter())
             .filter(|(id, txn)| {
                 let longer = |ms: i64| txn.ongoing().is_some_and(|open| open.age_ms(now) > ms);
-                let sees =
-                    |own: &Permissions| own.allows(Operation::Describe, ResourceType::TransactionalId, id.as_str());
-                id.as_str().starts_with(&find.prefix)
-                    && find.visible_to.as_ref().is_none_or(sees)
-                    && (find.states.is_empty() || find.states.contains(&self.kafka_state(id, txn)))
-                    && find.open_longer_than_ms.is_none_or(longer)
+                let may_describe = |permissions: &Permissions| {
+                    permissions.allows(Operation::Describe, ResourceType::TransactionalId, id.as_str())
+                };
+                id.as_str().starts_with(&filter.prefix)
+                    && filter.visible_to.as_ref().is_none_or(may_describe)
+                    && (filter.states.is_empty() || filter.states.contains(&self.kafka_state(id, txn)))
+                    && filter.open_longer_than_ms.is_none_or(longer)
             })
             .map(|(id, txn)| (txn.ongoing().map_or(i64::MAX, |open| open.started_wall_ms), id))
             .collect();
         let total = found.len();
-        if find.limit < total {
-            found.select_nth_unstable(find.limit);
-            found.truncate(find.limit);
+        if filter.limit < total {
+            found.select_nth_unstable(filter.limit);
+            found.truncate(filter.limit);
         }
         found.sort_unstable();
         let described = found.into_iter().filter_map(|(_, id)| Some(self.describe(id, self.txns.get(id)?)));
         (total, described.collect())
     }
 
-    /// What is known of an id that an operator names.
-    ///
-    /// # Errors
-    /// `TransactionalIdNotFound`.
+    /// Like [`Self::txn`], but with the error code that admin requests use for an unknown id.
     pub fn txn_for_admin(&self, id: &TransactionalId) -> Result<&Txn, Refusal> {
         self.txns.get(id).ok_or(Refusal::TransactionalIdNotFound)
     }
 
-    /// Describes one id.
-    ///
-    /// # Errors
-    /// `InvalidRequest` for "", `TransactionalIdNotFound` for one never seen (T-801).
+    /// Handles one id of DescribeTransactions (T-801).
     pub fn describe_txn(&self, id: &TransactionalId) -> Result<TxnDescription, Refusal> {
         if id.is_empty() {
             return Err(Refusal::InvalidRequest);
@@ -127,16 +112,14 @@ impl CoordinatorState {
         Ok(self.describe(id, txn))
     }
 
-    /// Every id.
     pub fn describe_txns(&self) -> impl Iterator<Item = TxnDescription> + '_ {
         self.txns.iter().map(|(id, txn)| self.describe(id, txn))
     }
 
-    /// The state's name alone; cheap.
     #[must_use]
     pub fn kafka_state(&self, id: &TransactionalId, txn: &Txn) -> KafkaTxnState {
-        let owing = self.completing.get(id).is_some();
-        match (&txn.state, owing) {
+        let completing = self.completing.get(id).is_some();
+        match (&txn.state, completing) {
             (TxnState::Empty, _) => KafkaTxnState::Empty,
             (TxnState::Ongoing(_), _) => KafkaTxnState::Ongoing,
             (TxnState::Ended { outcome: Outcome::Commit, .. }, true) => KafkaTxnState::PrepareCommit,
@@ -170,8 +153,8 @@ impl CoordinatorState {
     }
 
     fn parts_lacking_markers(&self, id: &TransactionalId) -> Vec<PartitionId> {
-        let owed = self.completing.get(id).and_then(|seq| self.pending_markers.get(seq));
-        let parts = owed.into_iter().flat_map(|owed| owed.parts.iter());
+        let decision = self.completing.get(id).and_then(|decision_id| self.pending_markers.get(decision_id));
+        let parts = decision.into_iter().flat_map(|decision| decision.parts.iter());
         parts.filter(|(_, part)| part.state < MarkerState::Synced).map(|(part, _)| *part).collect()
     }
 }

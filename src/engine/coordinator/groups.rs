@@ -1,43 +1,36 @@
-//! Groups within the coordinator: their steps, their rows, and the offsets committed under their eye.
+//! Group membership. Each request looks up its group, runs the step from `engine::group`, and applies the result.
 
 use std::collections::BTreeSet;
 
-use super::CoordinatorState;
-use super::limits::LimitKind;
 use super::rows::{RowKey, RowValue};
+use super::{CoordinatorState, LimitKind};
 use crate::engine::group::{
-    Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply, LeavingMember, OffsetAge,
-    Subscription, SyncReply, SyncRequest, commit_to_unknown, join_unknown,
+    Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply, LeavingMember,
+    Subscription, SyncReply, SyncRequest, join_unknown,
 };
-use crate::engine::txn::{ConsumerOffset, TxnClaim};
-use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo, TopicName};
+use crate::engine::{GroupId, MemberClaim, Now, Refusal, ReplyTo, TopicName};
 
-/// What follows from a group's step.
+/// The replies to send and the departures to log once a group's step is stored.
 #[derive(Debug, Default)]
 pub struct GroupEffects {
-    /// Whom to tell what.
     pub replies: Vec<(ReplyTo, GroupReply)>,
-    /// Members that the group has lost.
     pub departures: Vec<(GroupId, Departure)>,
 }
 
-/// What a group reads.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupTopics {
-    /// Topics that its members subscribe to, as far as they say it.
+    /// The topics that the members subscribe to. It is empty if their metadata cannot be parsed.
     pub topics: BTreeSet<TopicName>,
-    /// Whether it has any.
     pub has_members: bool,
-    /// Who says which partitions are read.
     pub assigned: AssignmentMode,
 }
 
-/// Who says which partitions of its topics a group reads.
+/// How a group's consumers get their partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AssignmentMode {
-    /// The group: its members are consumers that share all of them, or were when it last had any.
+    /// The members, present or past, use the consumer protocol to share all partitions of their topics.
     ByGroup,
-    /// Each consumer for itself; the group only keeps its offsets.
+    /// Each consumer assigns partitions to itself. The group only stores offsets.
     #[default]
     ByMember,
 }
@@ -61,12 +54,12 @@ impl GroupEffects {
 }
 
 impl CoordinatorState {
-    /// JoinGroup.
     pub fn join(
         &mut self,
         id: &GroupId,
         join: &JoinRequest,
-        (reply, limits): (ReplyTo, &GroupConfig),
+        reply: ReplyTo,
+        config: &GroupConfig,
         now: Now,
     ) -> GroupEffects {
         if id.is_empty() {
@@ -75,10 +68,10 @@ impl CoordinatorState {
         }
         match self.groups.get(id) {
             Some(group) => {
-                let step = group.join(join, reply, limits, now);
+                let step = group.join(join, reply, config, now);
                 self.apply_step(id, step)
             }
-            None => match join_unknown(join, reply, limits, now) {
+            None => match join_unknown(join, reply, config, now) {
                 Ok(step) => match self.check_limit(LimitKind::Groups, id.as_str()) {
                     Ok(()) => self.apply_step(id, step),
                     Err(refusal) => GroupEffects::reply(reply, JoinReply::refused(refusal, join.member.clone())),
@@ -88,7 +81,6 @@ impl CoordinatorState {
         }
     }
 
-    /// SyncGroup.
     pub fn sync(&mut self, id: &GroupId, sync: &SyncRequest, reply: ReplyTo, now: Now) -> GroupEffects {
         let unknown = if id.is_empty() { Refusal::InvalidGroupId } else { Refusal::UnknownMemberId };
         match self.groups.get(id).filter(|_| !id.is_empty()) {
@@ -100,7 +92,6 @@ impl CoordinatorState {
         }
     }
 
-    /// Heartbeat.
     pub fn heartbeat(&mut self, id: &GroupId, claim: &MemberClaim, reply: ReplyTo, now: Now) -> GroupEffects {
         let unknown = if id.is_empty() { Refusal::InvalidGroupId } else { Refusal::UnknownMemberId };
         match self.groups.get(id).filter(|_| !id.is_empty()) {
@@ -112,7 +103,7 @@ impl CoordinatorState {
         }
     }
 
-    /// LeaveGroup; of an unknown group nobody can leave (G-456).
+    /// Handles LeaveGroup. If the group does not exist, every entry gets `UnknownMemberId` (G-456).
     pub fn leave(&mut self, id: &GroupId, leaving: &[LeavingMember], reply: ReplyTo, now: Now) -> GroupEffects {
         match self.groups.get(id) {
             Some(group) => {
@@ -129,7 +120,7 @@ impl CoordinatorState {
         }
     }
 
-    /// A group's timers.
+    /// Runs the group's timers that are due.
     pub fn expire_group(&mut self, id: &GroupId, now: Now) -> GroupEffects {
         match self.groups.get(id).and_then(|group| group.expire(now)) {
             Some(step) => self.apply_step(id, step),
@@ -137,7 +128,7 @@ impl CoordinatorState {
         }
     }
 
-    /// The process stops: everyone parked in any group is told to look for the coordinator (G-484).
+    /// Replies NOT_COORDINATOR to the parked requests of all groups, at shutdown (G-484) or before a reset.
     pub fn stop_groups(&mut self) -> GroupEffects {
         let ids: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
         let mut all = GroupEffects::default();
@@ -149,78 +140,21 @@ impl CoordinatorState {
         all
     }
 
-    /// OffsetCommit: the group's check and the positions in one step.
-    ///
-    /// # Errors
-    /// O-606, O-607, or `PolicyViolation` for a new group at the limit; then nothing is committed.
-    pub fn commit_offsets(
-        &mut self,
-        id: &GroupId,
-        claim: &MemberClaim,
-        offsets: &[(PartitionId, ConsumerOffset)],
-        retention_ms: Option<i64>,
-        now: Now,
-    ) -> Result<(), Refusal> {
-        match self.groups.get(id) {
-            Some(group) => {
-                group.may_commit(claim)?;
-                let step = group.record_commit(claim, now);
-                self.apply_step(id, step);
-            }
-            None => {
-                let group = commit_to_unknown(claim, false, now)?;
-                self.create_group(id, group)?;
-            }
-        }
-        let expires = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
-        for (part, position) in offsets {
-            self.commit_offset((id.clone(), *part), position.clone(), expires, now);
-        }
-        Ok(())
-    }
-
-    /// TxnOffsetCommit: the transaction's check, then the group's, then the staging, in one step: no rebalance can
-    /// come between (T-241 rows 8 to 11).
-    ///
-    /// # Errors
-    /// T-242, T-244, or `PolicyViolation` for a new group at the limit; then nothing is staged.
-    pub fn stage_for_group(
-        &mut self,
-        claimed: TxnClaim<'_>,
-        group_id: &GroupId,
-        claim: &MemberClaim,
-        offsets: Vec<(PartitionId, ConsumerOffset)>,
-        now: Now,
-    ) -> Result<(), Refusal> {
-        self.may_stage(claimed, group_id)?;
-        match self.groups.get(group_id) {
-            Some(group) => group.may_stage(claim)?,
-            None => {
-                let group = commit_to_unknown(claim, false, now)?;
-                self.create_group(group_id, group)?;
-            }
-        }
-        self.stage_offsets(claimed, group_id, offsets, now)
-    }
-
-    /// What groups read, up to `most` from an id on.
+    /// Returns the topics of up to `limit` groups, starting at `from`.
     #[must_use]
-    pub fn group_topics(&self, from: Option<&GroupId>, most: usize) -> Vec<(GroupId, GroupTopics)> {
+    pub fn group_topics(&self, from: Option<&GroupId>, limit: usize) -> Vec<(GroupId, GroupTopics)> {
         let from = from.cloned().unwrap_or_else(|| GroupId::from(""));
-        self.groups.range(from, |_| true).take(most).map(|(id, group)| (id.clone(), GroupTopics::of(group))).collect()
+        self.groups.range(from, |_| true).take(limit).map(|(id, group)| (id.clone(), GroupTopics::of(group))).collect()
     }
 
-    /// Whether a TxnOffsetCommit of `claim` goes unchecked into a group that has members.
+    /// Whether a TxnOffsetCommit with this claim escapes the group's fencing. See [`Group::is_unguarded`].
     #[must_use]
     pub fn is_unguarded(&self, group: &GroupId, claim: &MemberClaim) -> bool {
         self.groups.get(group).is_some_and(|group| group.is_unguarded(claim))
     }
 
-    /// DeleteGroups of one group: with it go its offsets, those that transactions carry for it included (T-824, T-825).
-    /// A transaction that was to commit them stays open, and its commit brings nothing back.
-    ///
-    /// # Errors
-    /// G-465: `GroupIdNotFound`, `NonEmptyGroup`.
+    /// Deletes an empty group (G-465) and its offsets, including staged ones (T-824, T-825). A transaction that staged
+    /// them stays open, and its commit does not restore them.
     pub fn delete_group(&mut self, id: &GroupId) -> Result<(), Refusal> {
         self.groups.get(id).ok_or(Refusal::GroupIdNotFound)?.may_delete()?;
         for part in self.parts_with_offsets(id) {
@@ -231,56 +165,7 @@ impl CoordinatorState {
         Ok(())
     }
 
-    /// OffsetDelete, each partition by itself. That there was no offset is no mistake.
-    ///
-    /// # Errors
-    /// G-466: of the whole `InvalidGroupId`, `GroupIdNotFound`, `NonEmptyGroup`; of a partition
-    /// `UnknownTopicOrPartition`, `GroupSubscribedToTopic`.
-    pub fn delete_offsets(&mut self, id: &GroupId, parts: &[PartitionId]) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        if id.is_empty() {
-            return Err(Refusal::InvalidGroupId);
-        }
-        let group = self.groups.get(id).ok_or(Refusal::GroupIdNotFound)?;
-        group.may_delete_offsets()?;
-        let subscription = group.subscription();
-        let verdicts: Vec<Result<(), Refusal>> = (parts.iter())
-            .map(|part| {
-                let (topic, _) = self.catalog().part(*part).ok_or(Refusal::UnknownTopicOrPartition)?;
-                if subscription.covers(&topic.name) { Err(Refusal::GroupSubscribedToTopic) } else { Ok(()) }
-            })
-            .collect();
-        for (part, _) in parts.iter().zip(&verdicts).filter(|(_, verdict)| verdict.is_ok()) {
-            self.remove_offset(&(id.clone(), *part));
-        }
-        Ok(verdicts)
-    }
-
-    /// Forgets what groups have left behind long enough (O-641 to O-644), and groups that nothing is left of.
-    pub fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
-        let ids: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
-        for id in ids {
-            for part in self.expired_offsets(&id, retention_ms, now) {
-                self.remove_offset(&(id.clone(), part));
-            }
-            let empty = self.parts_with_offsets(&id).is_empty();
-            if empty && self.groups.get(&id).is_some_and(Group::is_removable) {
-                self.groups.remove(id.clone());
-                self.rows.put(RowKey::Group(id), None);
-            }
-        }
-    }
-
-    fn expired_offsets(&self, id: &GroupId, retention_ms: i64, now: Now) -> Vec<PartitionId> {
-        let Some(group) = self.groups.get(id) else { return Vec::new() };
-        let old = self.stored_offsets(id).filter(|(part, committed)| {
-            let Some((topic, _)) = self.catalog().part(*part) else { return true };
-            let age = OffsetAge { committed_ms: committed.at_wall_ms, expires_ms: committed.expires_wall_ms };
-            group.is_offset_expired(&topic.name, age, retention_ms, now) && !self.is_pending(&(id.clone(), *part))
-        });
-        old.map(|(part, _)| part).collect()
-    }
-
-    fn apply_step(&mut self, id: &GroupId, step: GroupStep) -> GroupEffects {
+    pub(super) fn apply_step(&mut self, id: &GroupId, step: GroupStep) -> GroupEffects {
         if step.row_changed {
             self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(step.next.row().encode())));
         }
@@ -289,7 +174,7 @@ impl CoordinatorState {
         GroupEffects { replies: step.replies, departures }
     }
 
-    fn create_group(&mut self, id: &GroupId, group: Group) -> Result<(), Refusal> {
+    pub(super) fn create_group(&mut self, id: &GroupId, group: Group) -> Result<(), Refusal> {
         self.check_limit(LimitKind::Groups, id.as_str())?;
         self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(group.row().encode())));
         self.groups.put(id.clone(), group);

@@ -1,18 +1,14 @@
-//! Transactions, offsets, groups and catalog as one state, because their steps read one another: the check of a
-//! group's generation and the staging of its offset are one step, and a topic's deletion takes its pending offsets
-//! with it in the same commit.
+//! The coordinator's state: transactions, offsets, groups, topics and ACLs.
 //!
-//! A turn of the coordinator's owner runs steps on the upper layer, stores `rows` in one commit, then calls `commit`; or
-//! `discard` if the store refused. Nothing that a step returns may leave the owner before that.
+//! They form one state because their steps depend on each other. For example, checking a group's generation and staging
+//! its offset are one step, and deleting a topic removes its staged offsets in the same commit.
 
 mod access;
 pub mod admin_markers;
 pub mod clients;
 pub mod describe;
 pub mod groups;
-pub mod limits;
 pub mod offsets;
-pub mod progress;
 pub mod recover;
 pub mod reset;
 pub mod rows;
@@ -28,31 +24,52 @@ use crate::engine::group::Group;
 use crate::engine::layered::Layered;
 use crate::engine::txn::Txn;
 use crate::engine::txn::end::PendingMarkers;
-use crate::engine::{GroupId, PartitionId, TransactionalId};
+use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
 use clients::LastClient;
-use limits::{CoordinatorLimits, LimitKind};
 use offsets::{OffsetKey, OffsetMask, StoredOffset};
 use rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
 
-/// Producer ids are reserved in blocks of this many: the mark is stored before the first of a block is handed out.
+/// Producer ids are reserved in blocks of this size. A block's end is stored before its first id reaches a client.
 pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 
-/// The one state.
+/// The contents of `meta.db` in memory, with indexes and timers.
+///
+/// [`Self::load`] builds it at startup. Each turn of the coordinator then does the following:
+///
+/// 1. It runs steps for its messages and for the timers that are [`Self::due`]. Their changes stay uncommitted.
+/// 2. It writes [`Self::rows`] to the store in one commit.
+/// 3. It calls [`Self::commit`], or [`Self::discard`] if the write failed. Only then may a step's result be sent.
+///
+/// The methods are grouped by job:
+///
+/// | Job | Module |
+/// |---|---|
+/// | A transaction from InitProducerId to its last marker | [`transactions`] |
+/// | Group membership | [`groups`] |
+/// | Committed offsets | [`offsets`] |
+/// | Topics and partition rows | [`topics`] |
+/// | ACLs and users | `access` |
+/// | WriteTxnMarkers | [`admin_markers`] |
+/// | Wiping the broker between tests | [`reset`] |
+/// | Views for operators | [`describe`] |
+/// | Which client uses an id | [`clients`] |
+/// | Startup | [`recover`] |
+/// | Commit and discard, limits, timers | this file |
 #[derive(Debug, Default)]
 pub struct CoordinatorState {
-    /// How many of the stored transactions are open.
+    /// The number of open transactions as of the last commit.
     open_count: usize,
     pub(crate) txns: Layered<TransactionalId, Txn>,
-    /// Transactional id by its current producer id.
+    /// The transactional id of each current producer id.
     owners: Layered<i64, TransactionalId>,
     clients: Layered<TransactionalId, LastClient>,
     pub(crate) pending_markers: Layered<u64, PendingMarkers>,
-    /// The decision of an id that is still being carried out.
+    /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: Layered<TransactionalId, u64>,
     offsets: Layered<OffsetKey, StoredOffset>,
-    /// How many transactions carry an offset here that readers may not see yet (T-821).
+    /// For each offset, the number of transactions that have staged or decided a value that is not visible yet (T-821).
     pending: Layered<OffsetKey, u32>,
-    held: Layered<OffsetKey, OffsetMask>,
+    masks: Layered<OffsetKey, OffsetMask>,
     pub(crate) groups: Layered<GroupId, Group>,
     parts: Layered<PartitionId, PartitionRow>,
     id_counters: Layered<(), IdCounters>,
@@ -68,31 +85,53 @@ pub struct CoordinatorState {
     deadline_of: BTreeMap<Timer, i64>,
 }
 
-/// Who waits for a moment.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// An open transaction, for its timeout.
+    /// The timeout of an open transaction.
     Txn(TransactionalId),
-    /// An owed marker, for its next try.
+    /// The next retry or timeout of a decision's pending markers, by decision id.
     Markers(u64),
-    /// A group, for its nearest timer.
+    /// The earliest deadline of a group.
     Group(GroupId),
 }
 
+/// Limits on what clients can make the coordinator store. 0 means no limit.
+///
+/// A limit refuses only new entries and never evicts. Evicting a transactional id would end its fencing, and evicting a
+/// group would lose its offsets. A data directory that exceeds a limit is still loaded in full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct CoordinatorLimits {
+    /// Groups, with or without members.
+    pub groups: usize,
+    /// Transactional ids, in any state.
+    pub transactional_ids: usize,
+    pub acls: usize,
+    /// Users with a credential.
+    pub users: usize,
+}
+
+/// A limit whose Kafka response has no field for an error message, so the log has to explain the refusal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LimitKind {
+    Groups,
+    TransactionalIds,
+}
+
 impl CoordinatorState {
-    /// The changes that the store must have before `commit`.
+    /// Returns the changes that must be stored before [`Self::commit`].
     #[must_use]
     pub fn rows(&self) -> &Rows {
         &self.rows
     }
 
-    /// The catalog as the turn under way sees it.
+    /// Returns the catalog, including this turn's changes.
     #[must_use]
     pub fn catalog(&self) -> &Arc<Catalog> {
         self.next_catalog.as_ref().unwrap_or(&self.catalog)
     }
 
-    /// A place in the order of all offset writes, transactions and decisions. Never given twice, also over a restart.
+    /// Returns the next number of the sequence that orders offset writes, transactions and decisions. After a restart
+    /// it continues above every stored number.
     fn next_order(&mut self) -> u64 {
         let order = self.next_order;
         self.next_order = order.saturating_add(1);
@@ -103,12 +142,12 @@ impl CoordinatorState {
         self.id_counters.get(&()).copied().unwrap_or_default()
     }
 
-    fn put_id_counters(&mut self, marks: IdCounters) {
-        self.id_counters.put((), marks);
-        self.rows.put(RowKey::IdCounters, Some(RowValue::IdCounters(marks)));
+    fn put_id_counters(&mut self, counters: IdCounters) {
+        self.id_counters.put((), counters);
+        self.rows.put(RowKey::IdCounters, Some(RowValue::IdCounters(counters)));
     }
 
-    /// The rows are stored: the upper layer becomes the state.
+    /// Makes this turn's changes permanent and updates the timers. The rows must have been stored.
     pub fn commit(&mut self) {
         self.rows.clear();
         for change in self.txns.commit() {
@@ -130,7 +169,7 @@ impl CoordinatorState {
         self.completing.commit();
         self.offsets.commit();
         self.pending.commit();
-        self.held.commit();
+        self.masks.commit();
         self.parts.commit();
         self.id_counters.commit();
         if let Some(catalog) = self.next_catalog.take() {
@@ -141,7 +180,7 @@ impl CoordinatorState {
         }
     }
 
-    /// The store refused the rows: nothing happened. Order numbers drawn meanwhile stay unused.
+    /// Drops this turn's changes after the store refused them. Numbers taken from `next_order` stay unused.
     pub fn discard(&mut self) {
         self.rows.clear();
         self.txns.discard();
@@ -152,56 +191,69 @@ impl CoordinatorState {
         self.completing.discard();
         self.offsets.discard();
         self.pending.discard();
-        self.held.discard();
+        self.masks.discard();
         self.parts.discard();
         self.id_counters.discard();
         self.next_catalog = None;
         self.next_access = None;
     }
 
-    /// How many transactions are open or wait for their markers.
     #[must_use]
-    pub fn active_transactions(&self) -> usize {
-        self.open_count.saturating_add(self.completing.len())
+    pub fn with_limits(self, limits: CoordinatorLimits) -> Self {
+        Self { limits, ..self }
     }
 
-    /// An end that fences is under way: the timeout has nothing more to say.
-    pub fn pause_timeout(&mut self, id: &TransactionalId) {
-        self.set_deadline(Timer::Txn(id.clone()), None);
+    /// Returns the limit that refused the last step, if one did, and the name that was refused.
+    pub fn take_reached_limit(&mut self) -> Option<(LimitKind, String)> {
+        self.reached_limit.take()
     }
 
-    /// That end was given up: the timeout counts again, as if it had never been asked for.
-    pub fn resume_timeout(&mut self, id: &TransactionalId) {
-        let at = self.txns.get(id).and_then(Txn::deadline_mono_ms);
-        self.set_deadline(Timer::Txn(id.clone()), at);
-    }
-
-    /// What was due could not be stored: it is due again at `at_mono_ms`, unless its state changes before.
-    pub fn postpone(&mut self, who: Timer, at_mono_ms: i64) {
-        self.set_deadline(who, Some(at_mono_ms));
-    }
-
-    fn set_deadline(&mut self, who: Timer, at: Option<i64>) {
-        if let Some(before) = self.deadline_of.remove(&who) {
-            self.deadlines.remove(&(before, who.clone()));
+    /// Checks that one more entry fits, counting those that this turn has added.
+    fn check_limit(&mut self, limit: LimitKind, name: &str) -> Result<(), Refusal> {
+        let CoordinatorLimits { groups, transactional_ids, .. } = self.limits;
+        let reached = match limit {
+            LimitKind::Groups => groups > 0 && self.groups.has_at_least(groups),
+            LimitKind::TransactionalIds => transactional_ids > 0 && self.txns.has_at_least(transactional_ids),
+        };
+        if reached {
+            self.reached_limit = Some((limit, name.to_owned()));
+            return Err(Refusal::PolicyViolation);
         }
-        if let Some(at) = at {
-            self.deadlines.insert((at, who.clone()));
-            self.deadline_of.insert(who, at);
-        }
+        Ok(())
     }
 
-    /// The next moment at which something is due, on the monotonic clock.
+    /// Returns the earliest deadline of all timers.
     #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// Everything due by `now_mono_ms`. Reading changes nothing: what is due stays due until its state changes.
+    /// Returns the expired timers without clearing them. A timer stays due until its state changes.
     #[must_use]
     pub fn due(&self, now_mono_ms: i64) -> Vec<Timer> {
         let due = self.deadlines.iter().take_while(|(at, _)| *at <= now_mono_ms);
-        due.map(|(_, who)| who.clone()).collect()
+        due.map(|(_, timer)| timer.clone()).collect()
+    }
+
+    /// Reschedules a timer whose step could not be stored. A later change of its state overrides this.
+    pub fn postpone(&mut self, timer: Timer, at_mono_ms: i64) {
+        self.set_deadline(timer, Some(at_mono_ms));
+    }
+
+    fn set_deadline(&mut self, timer: Timer, at: Option<i64>) {
+        if let Some(before) = self.deadline_of.remove(&timer) {
+            self.deadlines.remove(&(before, timer.clone()));
+        }
+        if let Some(at) = at {
+            self.deadlines.insert((at, timer.clone()));
+            self.deadline_of.insert(timer, at);
+        }
+    }
+
+    /// Lets tests inspect a timer.
+    #[must_use]
+    pub fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
+        self.deadline_of.get(timer).copied()
     }
 }
 

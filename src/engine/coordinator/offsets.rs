@@ -1,101 +1,216 @@
-//! Committed offsets: what is stored, and what readers may see of it.
+//! Committed offsets: OffsetCommit, OffsetFetch, deletion and expiry. TxnOffsetCommit is in `transactions`.
 //!
-//! A commit decision stores its offsets at once; readers keep seeing the old ones until the decision's markers are
-//! written, so that nobody reads on from a position whose output is not visible yet.
+//! A commit decision stores its offsets at once, but consumers see the old ones until the markers are written.
+//! Otherwise a consumer could resume from a position whose output is not visible yet.
+
+use std::collections::BTreeMap;
 
 use super::CoordinatorState;
+use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
-use crate::engine::txn::{ConsumerOffset, StagedOffset};
-use crate::engine::{GroupId, Now, Offset, PartitionId};
+use crate::engine::group::{Group, GroupDescription, OffsetAge, commit_to_unknown};
+use crate::engine::txn::ConsumerOffset;
+use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, TransactionalId};
 
-/// A group's offset on a partition.
 pub type OffsetKey = (GroupId, PartitionId);
 
-/// A stored offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredOffset {
-    /// Place in the order of all offset writes.
+    /// The position in the order of all offset writes.
     pub order: u64,
-    /// The position.
     pub position: ConsumerOffset,
-    /// When it was committed, wall clock (O-617).
+    /// The commit time (O-617).
     pub at_wall_ms: i64,
-    /// When it is to be forgotten, if the client asked for that (O-617).
+    /// The expiry time, if the client set a retention (O-617).
     pub expires_wall_ms: Option<i64>,
 }
 
-/// What readers see while decided offsets wait for their markers.
+/// Hides a stored offset while the decisions that wrote it wait for their markers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetMask {
-    seen: Option<StoredOffset>,
-    holders: u32,
-    /// The place in the order at which the offset was last forgotten: what was decided before it is not shown any more.
-    forgotten: Option<u64>,
+    /// The value that consumers see meanwhile.
+    pub(super) visible: Option<StoredOffset>,
+    /// The number of decisions that still wait.
+    pub(super) holders: u32,
+    /// The `order` at which the offset was last deleted. Offsets staged before that never become visible.
+    pub(super) deleted_at: Option<u64>,
 }
 
-/// An offset as readers see it, for who looks at all of them.
+/// A committed offset as consumers see it, for listings and metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VisibleOffset {
-    /// Next offset to read; -1 while a first one waits for its transaction's markers.
+    /// The next offset to read, or -1 while the first commit waits for its transaction's markers.
     pub offset: Offset,
-    /// When the group last committed here, wall clock.
+    /// The time of the group's last commit for this partition.
     pub at_wall_ms: i64,
 }
 
-/// What OffsetFetch is told of one partition.
+/// The result of OffsetFetch for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OffsetLookup {
-    /// Nothing committed.
     Absent,
-    /// This position.
     At(ConsumerOffset),
-    /// A transaction carries another one, and the reader asked to be told (T-821).
+    /// A transaction has a pending offset, and the request set `require_stable` (T-821).
     Unstable,
 }
 
+/// A snapshot of a group's members and offsets.
+#[derive(Debug, Clone)]
+pub struct GroupProgress {
+    pub id: GroupId,
+    pub description: GroupDescription,
+    pub generation: i32,
+    /// Whether it began three generations within the last minute.
+    pub keeps_rebalancing: bool,
+    pub reads: GroupTopics,
+    /// Its committed offsets, as consumers see them.
+    pub offsets: BTreeMap<PartitionId, VisibleOffset>,
+    /// The open transactions that have staged newer offsets.
+    pub pending: BTreeMap<PartitionId, TransactionalId>,
+}
+
+/// An operator's request to replace one committed offset.
+#[derive(Debug, Clone, Copy)]
+pub struct OffsetReset {
+    pub part: PartitionId,
+    /// The offset that the operator saw, or `None` if there was none.
+    pub before: Option<Offset>,
+    pub offset: Offset,
+}
+
+/// Writing offsets.
 impl CoordinatorState {
-    /// A plain commit, already allowed by its group. The last writer wins; going back is allowed (O-618).
+    /// Handles OffsetCommit: checks the member and stores the offsets in one step.
+    ///
+    /// # Errors
+    /// O-606, O-607, or `PolicyViolation` for a new group at the limit. Nothing is committed then.
+    pub fn commit_offsets(
+        &mut self,
+        id: &GroupId,
+        claim: &MemberClaim,
+        offsets: &[(PartitionId, ConsumerOffset)],
+        retention_ms: Option<i64>,
+        now: Now,
+    ) -> Result<(), Refusal> {
+        match self.groups.get(id) {
+            Some(group) => {
+                group.may_commit(claim)?;
+                let step = group.record_commit(claim, now);
+                self.apply_step(id, step);
+            }
+            None => {
+                let group = commit_to_unknown(claim, false, now)?;
+                self.create_group(id, group)?;
+            }
+        }
+        let expires = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
+        for (part, position) in offsets {
+            self.commit_offset((id.clone(), *part), position.clone(), expires, now);
+        }
+        Ok(())
+    }
+
+    /// Replaces all of these offsets of an empty group, or none.
+    ///
+    /// # Errors
+    /// `UnstableOffsetCommit` if an offset is no longer the one that the operator saw.
+    pub fn reset_offsets(&mut self, id: &GroupId, resets: &[OffsetReset], now: Now) -> Result<(), Refusal> {
+        if !self.groups.get(id).ok_or(Refusal::GroupIdNotFound)?.is_empty() {
+            return Err(Refusal::NonEmptyGroup);
+        }
+        for reset in resets {
+            self.catalog().part(reset.part).ok_or(Refusal::UnknownTopicOrPartition)?;
+            if self.committed(id, reset.part) != reset.before {
+                return Err(Refusal::UnstableOffsetCommit);
+            }
+        }
+        for reset in resets {
+            let position = ConsumerOffset { offset: reset.offset, leader_epoch: -1, metadata: String::new() };
+            self.commit_offset((id.clone(), reset.part), position, None, now);
+        }
+        Ok(())
+    }
+
+    /// Commits an offset outside a transaction. The caller has checked the member. The last write wins, and an offset
+    /// may move backward (O-618).
     pub fn commit_offset(&mut self, key: OffsetKey, position: ConsumerOffset, expires_wall_ms: Option<i64>, now: Now) {
         let committed = StoredOffset { order: self.next_order(), position, at_wall_ms: now.wall_ms, expires_wall_ms };
-        if let Some(held) = self.held.get(&key).cloned() {
-            self.held.put(key.clone(), OffsetMask { seen: Some(committed.clone()), ..held });
+        if let Some(mask) = self.masks.get(&key).cloned() {
+            self.masks.put(key.clone(), OffsetMask { visible: Some(committed.clone()), ..mask });
         }
         self.store_offset(key, committed);
     }
 
-    fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset) {
+    pub(super) fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset) {
         self.rows.put(RowKey::Offset(key.0.clone(), key.1), Some(RowValue::Offset(committed.clone())));
         self.offsets.put(key, committed);
     }
+}
 
-    /// The committed offset as readers see it now.
+/// Reading offsets.
+impl CoordinatorState {
+    /// Returns the committed offset as consumers see it.
     #[must_use]
     pub fn visible_offset(&self, key: &OffsetKey, require_stable: bool) -> OffsetLookup {
         if require_stable && self.pending.get(key).is_some() {
             return OffsetLookup::Unstable;
         }
-        let committed = match self.held.get(key) {
-            Some(held) => held.seen.as_ref(),
+        let committed = match self.masks.get(key) {
+            Some(mask) => mask.visible.as_ref(),
             None => self.offsets.get(key),
         };
         committed.map_or(OffsetLookup::Absent, |committed| OffsetLookup::At(committed.position.clone()))
     }
 
-    /// Committed offsets as readers see them now, up to `most` from a key on.
+    /// Returns up to `limit` visible offsets, starting at `from`.
     #[must_use]
-    pub fn visible_offsets(&self, from: Option<&OffsetKey>, most: usize) -> Vec<(OffsetKey, VisibleOffset)> {
+    pub fn visible_offsets(&self, from: Option<&OffsetKey>, limit: usize) -> Vec<(OffsetKey, VisibleOffset)> {
         let first = || (GroupId::from(""), PartitionId(i64::MIN));
-        let seen = |(key, stored): (&OffsetKey, &StoredOffset)| {
-            let offset = match self.held.get(key) {
-                Some(held) => held.seen.as_ref().map_or(-1, |seen| seen.position.offset),
+        let visible = |(key, stored): (&OffsetKey, &StoredOffset)| {
+            let offset = match self.masks.get(key) {
+                Some(mask) => mask.visible.as_ref().map_or(-1, |visible| visible.position.offset),
                 None => stored.position.offset,
             };
             (key.clone(), VisibleOffset { offset, at_wall_ms: stored.at_wall_ms })
         };
-        self.offsets.range(from.cloned().unwrap_or_else(first), |_| true).take(most).map(seen).collect()
+        self.offsets.range(from.cloned().unwrap_or_else(first), |_| true).take(limit).map(visible).collect()
     }
 
-    /// Every partition of `group` with an offset, and those a transaction carries one for (T-822 R).
+    fn committed(&self, id: &GroupId, part: PartitionId) -> Option<Offset> {
+        match self.visible_offset(&(id.clone(), part), false) {
+            OffsetLookup::At(position) => (position.offset >= 0).then_some(position.offset),
+            OffsetLookup::Absent | OffsetLookup::Unstable => None,
+        }
+    }
+
+    /// Skips groups that do not exist.
+    #[must_use]
+    pub fn group_progress(&self, ids: &[GroupId], now: Now) -> Vec<GroupProgress> {
+        let mut pending: BTreeMap<&GroupId, BTreeMap<PartitionId, TransactionalId>> = BTreeMap::new();
+        for (txn, _, open) in self.open_transactions() {
+            for (group, part) in open.staged.keys().filter(|(group, _)| ids.contains(group)) {
+                pending.entry(group).or_default().insert(*part, txn.clone());
+            }
+        }
+        let progress = |id: &GroupId| {
+            let group = self.groups.get(id)?;
+            let offsets = self.stored_offsets(id).filter_map(|(part, stored)| {
+                Some((part, VisibleOffset { offset: self.committed(id, part)?, at_wall_ms: stored.at_wall_ms }))
+            });
+            Some(GroupProgress {
+                id: id.clone(),
+                description: group.describe(),
+                generation: group.generation(),
+                keeps_rebalancing: group.keeps_rebalancing(now),
+                reads: GroupTopics::of(group),
+                offsets: offsets.collect(),
+                pending: pending.remove(id).unwrap_or_default(),
+            })
+        };
+        ids.iter().filter_map(progress).collect()
+    }
+
+    /// Returns the partitions for which `group` has a committed or pending offset (T-822 R).
     #[must_use]
     pub fn parts_with_offsets(&self, group: &GroupId) -> Vec<PartitionId> {
         let from = (group.clone(), PartitionId(i64::MIN));
@@ -107,76 +222,11 @@ impl CoordinatorState {
         parts
     }
 
-    /// Forgets a group's offset on a partition, staged ones of open transactions included (T-824), and decided ones that
-    /// readers do not see yet.
-    pub fn remove_offset(&mut self, key: &OffsetKey) {
-        self.offsets.remove(key.clone());
-        if let Some(held) = self.held.get(key).cloned() {
-            let forgotten = Some(self.next_order());
-            self.held.put(key.clone(), OffsetMask { seen: None, forgotten, ..held });
-        }
-        self.rows.put(RowKey::Offset(key.0.clone(), key.1), None);
-        if self.pending.get(key).is_some() {
-            self.unstage_key(key);
-        }
-    }
-
-    /// One more open transaction carries an offset for `key`.
-    pub(super) fn add_pending(&mut self, key: &OffsetKey) {
-        let count = self.pending.get(key).copied().unwrap_or(0);
-        self.pending.put(key.clone(), count.saturating_add(1));
-    }
-
-    /// One fewer.
-    pub(super) fn drop_pending(&mut self, key: &OffsetKey) {
-        match self.pending.get(key).copied() {
-            Some(count @ 2..) => self.pending.put(key.clone(), count.saturating_sub(1)),
-            Some(_) | None => self.pending.remove(key.clone()),
-        }
-    }
-
-    /// A commit decision stores what its transaction staged, unless a plain commit came after the staging (T-823).
-    /// Readers see the old value until [`CoordinatorState::publish_offset`].
-    pub(super) fn decide_offset(&mut self, key: OffsetKey, staged: StagedOffset, now: Now) -> StoredOffset {
-        let committed = StoredOffset {
-            order: staged.order,
-            position: staged.position,
-            at_wall_ms: now.wall_ms,
-            expires_wall_ms: None,
-        };
-        let before = self.offsets.get(&key).cloned();
-        let held = match self.held.get(&key).cloned() {
-            Some(held) => OffsetMask { holders: held.holders.saturating_add(1), ..held },
-            None => OffsetMask { seen: before.clone(), holders: 1, forgotten: None },
-        };
-        self.held.put(key.clone(), held);
-        if before.is_none_or(|before| before.order < committed.order) {
-            self.store_offset(key, committed.clone());
-        }
-        committed
-    }
-
-    /// The markers are written: readers may see a decided offset.
-    pub(super) fn publish_offset(&mut self, key: &OffsetKey, committed: &StoredOffset) {
-        self.drop_pending(key);
-        let Some(held) = self.held.get(key).cloned() else { return };
-        if held.holders <= 1 {
-            self.held.remove(key.clone());
-            return;
-        }
-        let stands = held.seen.as_ref().map(|seen| seen.order).max(held.forgotten);
-        let newer = stands.is_none_or(|order| order < committed.order);
-        let seen = if newer { Some(committed.clone()) } else { held.seen };
-        self.held.put(key.clone(), OffsetMask { seen, holders: held.holders.saturating_sub(1), ..held });
-    }
-
-    /// Every stored offset on partitions that `wanted` names.
     #[must_use]
-    pub fn offset_keys(&self, wanted: impl Fn(&PartitionId) -> bool) -> Vec<OffsetKey> {
-        self.offsets.iter().filter(|(key, _)| wanted(&key.1)).map(|(key, _)| key.clone()).collect()
+    pub fn offset_keys(&self, matches: impl Fn(&PartitionId) -> bool) -> Vec<OffsetKey> {
+        self.offsets.iter().filter(|(key, _)| matches(&key.1)).map(|(key, _)| key.clone()).collect()
     }
 
-    /// Stored offsets of one group, for expiry and deletion.
     pub fn stored_offsets<'a>(
         &'a self,
         group: &'a GroupId,
@@ -185,15 +235,76 @@ impl CoordinatorState {
         self.offsets.range(from, move |key| key.0 == *group).map(|(key, committed)| (key.1, committed))
     }
 
-    /// How many offsets wait for a decision or its markers.
+    /// Returns the number of offsets that wait for a decision or for its markers.
     #[must_use]
     pub fn pending_offsets(&self) -> usize {
         self.pending.len()
     }
 
-    /// Whether an open or undelivered transaction carries an offset of this key.
+    /// Whether an open or completing transaction has an offset for this key.
     #[must_use]
     pub fn is_pending(&self, key: &OffsetKey) -> bool {
         self.pending.get(key).is_some()
+    }
+}
+
+/// Deleting and expiring offsets.
+impl CoordinatorState {
+    /// Handles OffsetDelete, with one result for each partition (G-466). A missing offset is not an error.
+    pub fn delete_offsets(&mut self, id: &GroupId, parts: &[PartitionId]) -> Result<Vec<Result<(), Refusal>>, Refusal> {
+        if id.is_empty() {
+            return Err(Refusal::InvalidGroupId);
+        }
+        let group = self.groups.get(id).ok_or(Refusal::GroupIdNotFound)?;
+        group.may_delete_offsets()?;
+        let subscription = group.subscription();
+        let results: Vec<Result<(), Refusal>> = (parts.iter())
+            .map(|part| {
+                let (topic, _) = self.catalog().part(*part).ok_or(Refusal::UnknownTopicOrPartition)?;
+                if subscription.covers(&topic.name) { Err(Refusal::GroupSubscribedToTopic) } else { Ok(()) }
+            })
+            .collect();
+        for (part, _) in parts.iter().zip(&results).filter(|(_, check)| check.is_ok()) {
+            self.remove_offset(&(id.clone(), *part));
+        }
+        Ok(results)
+    }
+
+    /// Removes expired offsets (O-641 to O-644), and groups that have neither members nor offsets left.
+    pub fn expire_offsets(&mut self, retention_ms: i64, now: Now) {
+        let ids: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
+        for id in ids {
+            for part in self.expired_offsets(&id, retention_ms, now) {
+                self.remove_offset(&(id.clone(), part));
+            }
+            let empty = self.parts_with_offsets(&id).is_empty();
+            if empty && self.groups.get(&id).is_some_and(Group::is_removable) {
+                self.groups.remove(id.clone());
+                self.rows.put(RowKey::Group(id), None);
+            }
+        }
+    }
+
+    fn expired_offsets(&self, id: &GroupId, retention_ms: i64, now: Now) -> Vec<PartitionId> {
+        let Some(group) = self.groups.get(id) else { return Vec::new() };
+        let old = self.stored_offsets(id).filter(|(part, committed)| {
+            let Some((topic, _)) = self.catalog().part(*part) else { return true };
+            let age = OffsetAge { committed_ms: committed.at_wall_ms, expires_ms: committed.expires_wall_ms };
+            group.is_offset_expired(&topic.name, age, retention_ms, now) && !self.is_pending(&(id.clone(), *part))
+        });
+        old.map(|(part, _)| part).collect()
+    }
+
+    /// Deletes an offset, including values that are staged (T-824) or decided but not visible yet.
+    pub fn remove_offset(&mut self, key: &OffsetKey) {
+        self.offsets.remove(key.clone());
+        if let Some(mask) = self.masks.get(key).cloned() {
+            let deleted_at = Some(self.next_order());
+            self.masks.put(key.clone(), OffsetMask { visible: None, deleted_at, ..mask });
+        }
+        self.rows.put(RowKey::Offset(key.0.clone(), key.1), None);
+        if self.pending.get(key).is_some() {
+            self.unstage_key(key);
+        }
     }
 }

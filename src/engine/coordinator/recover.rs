@@ -1,10 +1,10 @@
-//! The coordinator from its rows, and what partitions found in their logs compared with it.
+//! Startup: builds the state from the stored rows and reconciles it with the open transactions in the logs.
 
 use std::sync::Arc;
 
 use super::clients::LastClient;
 use super::offsets::{OffsetKey, StoredOffset};
-use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
+use super::rows::{IdCounters, PartitionRow, RowKey};
 use super::{CoordinatorState, Timer};
 use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::catalog::{Catalog, Topic};
@@ -16,25 +16,16 @@ use crate::engine::{Epoch, GroupId, Now, PartitionId, Producer, TransactionalId}
 /// Every row of `meta.db`, decoded.
 #[derive(Debug, Default)]
 pub struct LoadedRows {
-    /// What is handed out once.
     pub id_counters: IdCounters,
-    /// Topics.
     pub topics: Vec<Topic>,
-    /// Partitions.
     pub parts: Vec<(PartitionId, PartitionRow)>,
-    /// Groups.
     pub groups: Vec<(GroupId, GroupRow)>,
-    /// Committed offsets.
     pub offsets: Vec<(OffsetKey, StoredOffset)>,
-    /// Transactional ids.
     pub txns: Vec<(TransactionalId, Txn)>,
-    /// The clients that last spoke for them.
     pub clients: Vec<(TransactionalId, LastClient)>,
     /// Staged offsets.
     pub pending: Vec<(TransactionalId, OffsetKey, StagedOffset)>,
-    /// Debts of decisions.
     pub pending_markers: Vec<(u64, PendingMarkers)>,
-    /// ACLs.
     pub acls: Vec<Acl>,
     /// Credentials, each with its user.
     pub credentials: Vec<(String, ScramMechanism, ScramCredential)>,
@@ -42,30 +33,28 @@ pub struct LoadedRows {
     pub salt_secret: Option<SaltSecret>,
 }
 
-/// What a transaction found open in a partition's log is to the coordinator (storage rule 4.4).
+/// How a transaction that is open in a partition's log relates to the coordinator's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reconciled {
-    /// Its id is Ongoing with that epoch and lists the partition.
+    /// The coordinator has it open, with the same epoch and with this partition.
     Known,
-    /// Its registration was lost with an unsynced row; it is Ongoing again.
+    /// The row that added the partition was lost before it was flushed. The partition has been added again.
     Reopened,
-    /// Nobody's. It must be closed with an abort marker of this epoch; an invariant was broken.
-    Orphan {
-        /// What the marker must carry.
-        marker: Producer,
-    },
+    /// No transactional id has this producer and epoch, which breaks an invariant. The caller must write an abort
+    /// marker with the id and epoch in `marker`.
+    Orphan { marker: Producer },
 }
 
 impl CoordinatorState {
-    /// The state that the rows say. Timeouts count again from `now` (the order, against T-704).
+    /// Builds the state from the stored rows. Transaction timeouts restart at `now`, unlike in Kafka (T-704).
     #[must_use]
     pub fn load(loaded: LoadedRows, groups: &GroupConfig, now: Now) -> Self {
         let mut coordinator = Self { catalog: Arc::new(Catalog::of(loaded.topics)), ..Self::default() };
         let mut access = Access::of(loaded.acls, loaded.credentials);
         access.set_secret(loaded.salt_secret);
         coordinator.access = Arc::new(access);
-        let marks = IdCounters { next_producer_id: loaded.id_counters.producer_ids_end, ..loaded.id_counters };
-        coordinator.id_counters.put((), marks);
+        let counters = IdCounters { next_producer_id: loaded.id_counters.producer_ids_end, ..loaded.id_counters };
+        coordinator.id_counters.put((), counters);
         for (part, row) in loaded.parts {
             coordinator.parts.put(part, row);
         }
@@ -81,31 +70,34 @@ impl CoordinatorState {
         for (id, key, staged) in loaded.pending {
             coordinator.load_staged(id, key, staged);
         }
-        for (seq, mut owed) in loaded.pending_markers {
-            coordinator.advance_order_past(seq.max(owed.number));
-            owed.since_mono_ms = now.mono_ms;
-            if owed.decided_wall_ms < 0 {
-                // A row of a release that did not store it: an id does not change while its markers are owed.
-                owed.decided_wall_ms = coordinator.txns.get(&owed.id).map_or(now.wall_ms, |txn| txn.updated_wall_ms);
+        for (decision_id, mut decision) in loaded.pending_markers {
+            coordinator.advance_order_past(decision_id.max(decision.number));
+            decision.since_mono_ms = now.mono_ms;
+            if decision.decided_wall_ms < 0 {
+                // Older releases did not store this time. The id's row has it, since that row does not change while
+                // markers are pending.
+                decision.decided_wall_ms =
+                    coordinator.txns.get(&decision.id).map_or(now.wall_ms, |txn| txn.updated_wall_ms);
             }
-            for part in owed.parts.values_mut() {
+            for part in decision.parts.values_mut() {
                 part.state = MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 };
             }
-            coordinator.completing.put(owed.id.clone(), seq);
-            coordinator.pending_markers.put(seq, owed);
+            coordinator.completing.put(decision.id.clone(), decision_id);
+            coordinator.pending_markers.put(decision_id, decision);
         }
         coordinator.count_decided_offsets();
-        let cleaning = coordinator.rows.clone();
+        let cleanup = coordinator.rows.clone();
         coordinator.commit();
-        coordinator.rows = cleaning;
+        coordinator.rows = cleanup;
         coordinator
     }
 
-    /// The offsets of a decision count among what is pending until the decision is over. An id's older one was over, though
-    /// not all of it was written, when the id began what its last one is about.
+    /// Counts the offsets of each id's latest decision as pending. Earlier decisions of the id are skipped: they had
+    /// completed before its next transaction began, even if their rows still exist.
     fn count_decided_offsets(&mut self) {
-        let last = self.completing.iter().filter_map(|(_, seq)| self.pending_markers.get(seq));
-        let keys: Vec<OffsetKey> = last.flat_map(|owed| owed.offsets.iter().map(|(key, _)| key.clone())).collect();
+        let last = self.completing.iter().filter_map(|(_, decision_id)| self.pending_markers.get(decision_id));
+        let keys: Vec<OffsetKey> =
+            last.flat_map(|decision| decision.offsets.iter().map(|(key, _)| key.clone())).collect();
         for key in &keys {
             self.add_pending(key);
         }
@@ -123,7 +115,7 @@ impl CoordinatorState {
         self.txns = txns.into_iter().collect();
     }
 
-    /// A staged offset belongs to its id's open transaction; one whose id has none is a leftover and goes.
+    /// Attaches a staged offset to its open transaction, or deletes the row if the id has none.
     fn load_staged(&mut self, id: TransactionalId, key: OffsetKey, staged: StagedOffset) {
         self.advance_order_past(staged.order);
         let open = self.txns.get(&id).cloned().filter(|txn| txn.ongoing().is_some());
@@ -143,8 +135,8 @@ impl CoordinatorState {
         self.next_order = self.next_order.max(order.saturating_add(1));
     }
 
-    /// Compares a transaction that `part`'s log holds open with the coordinator, and takes it up again where only its row
-    /// was lost. Run before any listener opens, so that no last stable offset can hang on an orphan.
+    /// Compares a transaction that is open in `part`'s log with the state, and reopens it if only its row was lost.
+    /// This runs before any listener opens, so that no orphan can hold back a last stable offset.
     pub fn reconcile(&mut self, open: Producer, part: PartitionId, now: Now) -> Reconciled {
         let Some(id) = self.owner_of(open.id).cloned() else {
             return Reconciled::Orphan { marker: Producer { id: open.id, epoch: open.epoch.saturating_add(1) } };
@@ -164,52 +156,5 @@ impl CoordinatorState {
         Arc::make_mut(&mut ongoing.parts).insert(part);
         self.put_txn(&id, Txn { state: TxnState::Ongoing(ongoing), updated_wall_ms: now.wall_ms, ..txn });
         Reconciled::Reopened
-    }
-
-    /// What the partition is to be remembered by.
-    #[must_use]
-    pub fn part(&self, part: PartitionId) -> Option<&PartitionRow> {
-        self.parts.get(&part)
-    }
-
-    /// Every partition.
-    pub fn all_parts(&self) -> impl Iterator<Item = (PartitionId, &PartitionRow)> {
-        self.parts.iter().map(|(part, row)| (*part, row))
-    }
-
-    /// Writes a partition's row.
-    pub fn put_part(&mut self, part: PartitionId, row: PartitionRow) {
-        self.rows.put(RowKey::Part(part), Some(RowValue::Part(row)));
-        self.parts.put(part, row);
-    }
-
-    /// Removes a partition's row.
-    pub(super) fn remove_part(&mut self, part: PartitionId) {
-        self.rows.put(RowKey::Part(part), None);
-        self.parts.remove(part);
-    }
-
-    /// Notes, in the commit that lets a transaction write to it, that the partition must be scanned for open
-    /// transactions after a crash. True if it was not known before.
-    pub(super) fn flag_transactional(&mut self, part: PartitionId) -> bool {
-        let Some(row) = self.parts.get(&part).copied().filter(|row| !row.transactional) else { return false };
-        self.put_part(part, PartitionRow { transactional: true, ..row });
-        true
-    }
-
-    /// Every open transaction with its id, for the grants of a start.
-    pub fn open_transactions(&self) -> impl Iterator<Item = (&TransactionalId, &Txn, &Ongoing)> {
-        self.txns.iter().filter_map(|(id, txn)| txn.ongoing().map(|ongoing| (id, txn, ongoing)))
-    }
-
-    /// Debts, oldest first.
-    pub fn pending_decisions(&self) -> impl Iterator<Item = (u64, &PendingMarkers)> {
-        self.pending_markers.iter().map(|(seq, owed)| (*seq, owed))
-    }
-
-    /// Whether something waits for a moment under this name (tests).
-    #[must_use]
-    pub fn timer_deadline(&self, who: &Timer) -> Option<i64> {
-        self.deadline_of.get(who).copied()
     }
 }

@@ -1,4 +1,4 @@
-//! Everything forgotten in one step, for a clean state between tests.
+//! Wipes the broker's data in one step, which gives an application's tests a clean state.
 
 use std::sync::Arc;
 
@@ -8,28 +8,25 @@ use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::txn::Txn;
 use crate::engine::{GroupId, PartitionId, TransactionalId};
 
-/// What a reset took away, for its owner to tell those whom it concerns.
+/// What a reset removed. The coordinator uses it to notify partitions and waiting requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ResetSummary {
-    /// How many topics there were.
     pub topics: usize,
-    /// Their partitions.
     pub parts: Vec<PartitionId>,
-    /// How many groups there were.
     pub groups: usize,
-    /// Ids whose transaction was open, with its number: they are forgotten, and their producers find that out.
+    /// The removed ids that had an open transaction, each with the transaction's number.
     pub open: Vec<(TransactionalId, u64)>,
-    /// Decisions whose markers have no partition any more, with whose they are: they are carried out.
+    /// The ids with pending markers, each with its decision id. These decisions now count as completed.
     pub decisions: Vec<(TransactionalId, u64)>,
 }
 
 impl CoordinatorState {
-    /// Forgets topics, partitions, groups, offsets and open transactions; all in this turn's commit. Whoever waits in a group
-    /// is to be told before ([`CoordinatorState::stop_groups`]).
+    /// Removes topics, partitions, groups, offsets and open transactions in this turn's commit. The caller must first
+    /// release parked group requests with [`Self::stop_groups`].
     ///
-    /// What is handed out once stays handed out: the marks of producer and partition ids are not touched. An id without an
-    /// open transaction keeps its producer, which can begin the next one at once. One with an open transaction is forgotten
-    /// as if it had expired: its producer may not go on as if nothing had happened, for half of its records are gone.
+    /// The id counters stay, so no producer id or partition id is reused. An idle transactional id keeps its producer,
+    /// which can begin a transaction at once. An id with an open transaction is removed as if it had expired, because
+    /// its producer must not commit a transaction that has lost records.
     ///
     /// Users and ACLs stay, so a reset neither locks clients out nor lifts a Deny.
     pub fn reset(&mut self) -> ResetSummary {
@@ -40,13 +37,13 @@ impl CoordinatorState {
         self.next_catalog = Some(Arc::new(Catalog::default()));
         let groups = self.remove_all_groups();
         let open = self.remove_open_transactions();
-        let debts: Vec<(TransactionalId, u64)> =
-            self.pending_markers.iter().map(|(seq, owed)| (owed.id.clone(), *seq)).collect();
-        for (id, seq) in &debts {
-            self.remove_pending_markers(*seq);
+        let decisions: Vec<(TransactionalId, u64)> =
+            self.pending_markers.iter().map(|(decision_id, decision)| (decision.id.clone(), *decision_id)).collect();
+        for (id, decision_id) in &decisions {
+            self.remove_pending_markers(*decision_id);
             self.completing.remove(id.clone());
         }
-        ResetSummary { topics: topics.len(), parts, groups, open, decisions: debts }
+        ResetSummary { topics: topics.len(), parts, groups, open, decisions }
     }
 
     fn remove_all_groups(&mut self) -> usize {
@@ -55,9 +52,9 @@ impl CoordinatorState {
             self.rows.put(RowKey::Offset(group.clone(), part), None);
             self.offsets.remove((group, part));
         }
-        // Nobody is to be shown later what a transaction carried for a group that is gone.
-        let held: Vec<_> = self.held.iter().map(|(key, _)| key.clone()).collect();
-        held.into_iter().for_each(|key| self.held.remove(key));
+        // A pending offset of a removed group must not become visible later.
+        let masked: Vec<_> = self.masks.iter().map(|(key, _)| key.clone()).collect();
+        masked.into_iter().for_each(|key| self.masks.remove(key));
         let pending: Vec<_> = self.pending.iter().map(|(key, _)| key.clone()).collect();
         pending.into_iter().for_each(|key| self.pending.remove(key));
         let groups: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();

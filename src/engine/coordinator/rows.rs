@@ -1,4 +1,4 @@
-//! What a turn changes on disk: rows by key, the last change of a key winning.
+//! The rows of `meta.db` that a turn changes. The last change of a key wins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,46 +10,41 @@ use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{StagedOffset, Txn};
 use crate::engine::{GroupId, Offset, PartitionId, TopicId, TransactionalId};
 
-/// High-water marks of what is handed out once.
+/// Counters for ids that are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct IdCounters {
-    /// No producer id at or above this was ever handed out before the last start.
+    /// The exclusive end of the reserved producer ids. After a restart, allocation continues here.
     pub producer_ids_end: i64,
-    /// The next producer id to hand out; below `producer_ids_end`, in memory only.
+    /// The next producer id to allocate. It is not stored.
     pub next_producer_id: i64,
-    /// The next partition's id.
     pub next_part: i64,
 }
 
-/// Where a partition's recovery starts: everything below is on disk and was scanned.
+/// Where a partition's recovery starts. Everything below it is on disk and has been verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct RecoveryPoint {
     /// Base offset of the active segment.
     pub active_base: Offset,
     /// Bytes of that segment known to be on disk.
     pub synced_pos: u64,
-    /// The log's end there.
+    /// The log end offset at `synced_pos`.
     pub synced_offset: Offset,
     /// Offset of the producer snapshot to start from.
     pub snapshot_at: Offset,
 }
 
-/// A partition as `meta.db` knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionRow {
-    /// Its topic.
     pub topic: TopicId,
-    /// Its number within the topic.
+    /// The partition's number within the topic.
     pub index: i32,
-    /// First offset that readers may have.
     pub log_start: Offset,
-    /// Whether it ever was part of a transaction; one that was not is never scanned for open ones.
+    /// Whether the partition was ever added to a transaction. If not, startup does not scan it for open ones.
     pub transactional: bool,
-    /// Where recovery starts; `None` while nothing was ever written.
+    /// `None` if nothing was ever written.
     pub point: Option<RecoveryPoint>,
 }
 
-/// A row's place.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RowKey {
     IdCounters,
@@ -66,30 +61,23 @@ pub enum RowKey {
     SaltSecret,
 }
 
-/// A row's content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RowValue {
-    /// What is handed out once.
     IdCounters(IdCounters),
     /// A topic, encoded by the catalog.
     Topic(Vec<u8>),
-    /// A partition.
     Part(PartitionRow),
     /// A group, encoded by the group engine.
     Group(Vec<u8>),
-    /// A committed offset.
     Offset(StoredOffset),
-    /// A transactional id; its staged offsets are rows of their own.
+    /// A transactional id. Its staged offsets are separate rows.
     Txn(Txn),
-    /// The client that last spoke for a transactional id.
     Client(LastClient),
     /// An offset staged by an open transaction.
     Pending(StagedOffset),
-    /// A decision's debt.
     PendingMarkers(PendingMarkers),
     /// An ACL. All of it is in the key.
     Acl,
-    /// A user's credential for one mechanism.
     Credential(ScramCredential),
     /// The secret behind the salts of unknown users.
     SaltSecret(SaltSecret),
@@ -103,34 +91,32 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// Writes or removes one row.
+    /// Writes a row, or deletes it if `value` is `None`.
     pub fn put(&mut self, key: RowKey, value: Option<RowValue>) {
         self.changes.insert(key, value);
     }
 
-    /// Removes every staged offset of an id, those of this turn too. Later ones of the same turn stand.
+    /// Deletes all staged offsets of an id, including this turn's. Offsets staged after this call are kept.
     pub fn unstage(&mut self, id: &TransactionalId) {
         self.changes.retain(|key, _| !matches!(key, RowKey::Pending(txn, _, _) if txn == id));
         self.unstaged.insert(id.clone());
     }
 
-    /// Ids whose staged offsets go, before `changes` are applied.
+    /// Returns the ids whose staged offsets the store must delete before it applies `changes`.
     pub fn unstaged(&self) -> impl Iterator<Item = &TransactionalId> {
         self.unstaged.iter()
     }
 
-    /// Rows to write (`Some`) or remove.
+    /// Returns the rows to write (`Some`) or delete (`None`).
     pub fn changes(&self) -> impl Iterator<Item = (&RowKey, Option<&RowValue>)> {
         self.changes.iter().map(|(key, value)| (key, value.as_ref()))
     }
 
-    /// Whether there is nothing to store.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty() && self.unstaged.is_empty()
     }
 
-    /// Forgets everything: stored, or refused.
     pub fn clear(&mut self) {
         self.changes.clear();
         self.unstaged.clear();

@@ -1,14 +1,14 @@
-//! Table tests of the coordinator: transactions, offsets and topics as they touch each other.
+//! Tests of how transactions, offsets and topics interact in the coordinator's state.
 
 #![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
 
 mod access;
+mod admin_markers;
 mod clients;
 mod groups;
 mod offsets;
 mod recovery;
 mod reset;
-mod tools;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ fn settings() -> GroupConfig {
     }
 }
 
-fn nobody() -> MemberClaim {
+fn no_member() -> MemberClaim {
     MemberClaim { generation: -1, member: "".into(), instance: None }
 }
 
@@ -49,7 +49,7 @@ fn at(offset: Offset) -> ConsumerOffset {
     ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() }
 }
 
-/// A coordinator with a topic of two partitions, everything committed.
+/// A coordinator state that starts with one topic of two partitions.
 struct Bench {
     coordinator: CoordinatorState,
     ms: i64,
@@ -109,7 +109,7 @@ impl Bench {
 
     fn stage(&mut self, id: &str, producer: Producer, group: &str, offset: (PartitionId, Offset)) {
         let id = TransactionalId::from(id);
-        let (group, claim) = (GroupId::from(group), nobody());
+        let (group, claim) = (GroupId::from(group), no_member());
         let offsets = vec![(offset.0, at(offset.1))];
         let claimed = TxnClaim { id: &id, producer };
         self.coordinator.stage_for_group(claimed, &group, &claim, offsets, now(self.ms)).unwrap();
@@ -118,35 +118,36 @@ impl Bench {
 
     fn plain(&mut self, group: &str, part: PartitionId, offset: Offset) {
         let offsets = [(part, at(offset))];
-        self.coordinator.commit_offsets(&group.into(), &nobody(), &offsets, None, now(self.ms)).unwrap();
+        self.coordinator.commit_offsets(&group.into(), &no_member(), &offsets, None, now(self.ms)).unwrap();
         self.coordinator.commit();
     }
 
     fn decide(&mut self, id: &str, number: u64, outcome: Outcome) -> Option<u64> {
-        self.decide_with(id, number, (outcome, EndCause::Client), &BTreeMap::from([(P, Some(10)), (Q, Some(10))]))
+        self.decide_with(id, number, outcome, EndCause::Client, &BTreeMap::from([(P, Some(10)), (Q, Some(10))]))
     }
 
     fn decide_with(
         &mut self,
         id: &str,
         number: u64,
-        how: (Outcome, EndCause),
+        outcome: Outcome,
+        cause: EndCause,
         sealed: &BTreeMap<PartitionId, Option<Offset>>,
     ) -> Option<u64> {
-        let seq = self.coordinator.decide(&id.into(), number, how, sealed, now(self.ms)).unwrap();
+        let decision_id = self.coordinator.decide(&id.into(), number, outcome, cause, sealed, now(self.ms)).unwrap();
         self.coordinator.commit();
-        seq
+        decision_id
     }
 
-    /// Every marker of a debt is on disk.
-    fn pay(&mut self, seq: u64) {
+    /// Reports all markers of a decision as synced and completes it.
+    fn complete(&mut self, decision_id: u64) {
         let parts: Vec<PartitionId> =
-            self.coordinator.pending_markers.get(&seq).unwrap().parts.keys().copied().collect();
+            self.coordinator.pending_markers.get(&decision_id).unwrap().parts.keys().copied().collect();
         for part in parts {
-            self.coordinator.set_marker_state(seq, part, MarkerState::Synced);
+            self.coordinator.set_marker_state(decision_id, part, MarkerState::Synced);
         }
-        assert!(self.coordinator.complete_if_ready(seq, now(self.ms)));
-        self.coordinator.remove_pending_markers(seq);
+        assert!(self.coordinator.complete_if_ready(decision_id, now(self.ms)));
+        self.coordinator.remove_pending_markers(decision_id);
         self.coordinator.commit();
     }
 
@@ -159,10 +160,10 @@ impl Bench {
     }
 }
 
-/// Everything that can be read of a coordinator, to see whether a step left a trace.
-fn picture(coordinator: &CoordinatorState) -> String {
+/// Formats the observable state, so that a test can detect any change.
+fn dump(coordinator: &CoordinatorState) -> String {
     let txns: Vec<_> = coordinator.txns.iter().collect();
-    let debts: Vec<_> = coordinator.pending_decisions().collect();
+    let decisions: Vec<_> = coordinator.pending_decisions().collect();
     let offsets: BTreeSet<_> = coordinator.offset_keys(|_| true).into_iter().collect();
     let seen: Vec<_> = offsets
         .iter()
@@ -171,8 +172,8 @@ fn picture(coordinator: &CoordinatorState) -> String {
     let parts: Vec<_> = coordinator.all_parts().collect();
     let topics = coordinator.catalog();
     let groups: Vec<_> = coordinator.groups.iter().map(|(id, group)| (id, group.describe())).collect();
-    let marks = coordinator.id_counters();
+    let counters = coordinator.id_counters();
     let due =
         (coordinator.deadline_mono_ms(), coordinator.due(i64::MAX), coordinator.pending_offsets(), coordinator.rows());
-    format!("{txns:?} {debts:?} {seen:?} {parts:?} {topics:?} {groups:?} {marks:?} {due:?}")
+    format!("{txns:?} {decisions:?} {seen:?} {parts:?} {topics:?} {groups:?} {counters:?} {due:?}")
 }

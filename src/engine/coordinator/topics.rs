@@ -1,4 +1,4 @@
-//! Topics within the coordinator: made with their partitions, grown, set otherwise, deleted with everything that names them.
+//! Creates, grows, reconfigures and deletes topics, and keeps the rows of their partitions.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::engine::txn::TxnState;
 use crate::engine::{PartitionId, Refusal, TopicId, TopicName, TransactionalId};
 
 impl CoordinatorState {
-    /// Makes a topic that the catalog has allowed, with partitions never used before.
+    /// Creates a topic that the catalog has validated. Its partitions get new ids.
     pub fn create_topic(&mut self, id: TopicId, name: &str, planned: TopicPlan) -> Vec<(PartitionId, PartitionRow)> {
         let created = self.create_partitions(id, 0, planned.partitions);
         let parts = created.iter().map(|(part, _)| *part).collect();
@@ -18,15 +18,14 @@ impl CoordinatorState {
         created
     }
 
-    /// Gives a topic more partitions, never used before, behind those it has (M-234). Open transactions and whoever
-    /// reads the others notice nothing.
+    /// Appends partitions to a topic (M-234). Transactions and readers of the existing ones are not affected.
     pub fn grow_topic(&mut self, topic: &Topic, added: i32) -> Vec<(PartitionId, PartitionRow)> {
         let created = self.create_partitions(topic.id, topic.partition_count(), added);
         self.put_topic(topic.grown(created.iter().map(|(part, _)| *part)));
         created
     }
 
-    /// Gives a topic other settings, which the catalog has allowed. True if they differ from those it had.
+    /// Replaces the settings with ones that the catalog has validated. Returns true if they changed.
     pub fn set_topic_settings(&mut self, topic: &Topic, settings: TopicSettings) -> bool {
         let differs = topic.settings != settings;
         if differs {
@@ -36,11 +35,11 @@ impl CoordinatorState {
     }
 
     fn create_partitions(&mut self, topic: TopicId, first: i32, count: i32) -> Vec<(PartitionId, PartitionRow)> {
-        let marks = self.id_counters();
-        let end = marks.next_part.saturating_add(i64::from(count));
-        self.put_id_counters(IdCounters { next_part: end, ..marks });
+        let counters = self.id_counters();
+        let end = counters.next_part.saturating_add(i64::from(count));
+        self.put_id_counters(IdCounters { next_part: end, ..counters });
         let mut created = Vec::new();
-        for (index, part) in (first..).zip((marks.next_part..end).map(PartitionId)) {
+        for (index, part) in (first..).zip((counters.next_part..end).map(PartitionId)) {
             let row = PartitionRow { topic, index, log_start: 0, transactional: false, point: None };
             self.put_part(part, row);
             created.push((part, row));
@@ -53,9 +52,8 @@ impl CoordinatorState {
         self.next_catalog = Some(Arc::new(self.catalog().with(topic)));
     }
 
-    /// Deletes a topic: its partitions, every group's offsets on them, and what open transactions staged for them
-    /// (T-824, O-645). Open transactions keep the partitions in their lists; a partition that is gone counts as sealed
-    /// and owes no marker.
+    /// Deletes a topic with its partitions and their committed and staged offsets (T-824, O-645). Open transactions
+    /// still list the partitions. A deleted partition counts as sealed and needs no marker.
     pub fn delete_topic(&mut self, topic: &Topic) {
         for part in &topic.parts {
             self.remove_part(*part);
@@ -65,7 +63,7 @@ impl CoordinatorState {
         for key in offsets {
             self.remove_offset(&key);
         }
-        let carriers: Vec<(TransactionalId, OffsetKey)> = (self.txns.iter())
+        let staging: Vec<(TransactionalId, OffsetKey)> = (self.txns.iter())
             .filter_map(|(id, txn)| match &txn.state {
                 TxnState::Ongoing(ongoing) => Some((id, ongoing)),
                 TxnState::Empty | TxnState::Ended { .. } => None,
@@ -73,17 +71,14 @@ impl CoordinatorState {
             .flat_map(|(id, ongoing)| ongoing.staged.keys().map(move |key| (id.clone(), key.clone())))
             .filter(|(_, key)| gone(&key.1))
             .collect();
-        for (_, key) in carriers {
+        for (_, key) in staging {
             self.unstage_key(&key);
         }
         self.rows.put(RowKey::Topic(topic.id), None);
         self.next_catalog = Some(Arc::new(self.catalog().without(&topic.name)));
     }
 
-    /// What a Metadata request that may create topics leads to, judged on the state of this turn.
-    ///
-    /// # Errors
-    /// As the catalog says.
+    /// Validates a new topic against this turn's catalog.
     pub fn plan_topic(
         &self,
         spec: &crate::engine::catalog::CreateTopic,
@@ -92,25 +87,44 @@ impl CoordinatorState {
         self.catalog().check_create(spec, defaults)
     }
 
-    /// A topic by name.
-    ///
-    /// # Errors
-    /// As the catalog says.
     pub fn deletable(&self, name: &str) -> Result<Arc<Topic>, Refusal> {
         self.catalog().check_delete(name).map(Arc::clone).map_err(|refused| refused.refusal)
     }
 
-    /// A topic by id.
-    ///
-    /// # Errors
-    /// As the catalog says.
     pub fn deletable_by_id(&self, id: TopicId) -> Result<Arc<Topic>, Refusal> {
         self.catalog().check_delete_by_id(id).map(Arc::clone).map_err(|refused| refused.refusal)
     }
 
-    /// The catalog that the store has.
+    /// Returns the catalog without this turn's changes.
     #[must_use]
     pub fn stored_catalog(&self) -> &Arc<Catalog> {
         &self.catalog
+    }
+
+    #[must_use]
+    pub fn part(&self, part: PartitionId) -> Option<&PartitionRow> {
+        self.parts.get(&part)
+    }
+
+    pub fn all_parts(&self) -> impl Iterator<Item = (PartitionId, &PartitionRow)> {
+        self.parts.iter().map(|(part, row)| (*part, row))
+    }
+
+    pub fn put_part(&mut self, part: PartitionId, row: PartitionRow) {
+        self.rows.put(RowKey::Part(part), Some(RowValue::Part(row)));
+        self.parts.put(part, row);
+    }
+
+    pub(super) fn remove_part(&mut self, part: PartitionId) {
+        self.rows.put(RowKey::Part(part), None);
+        self.parts.remove(part);
+    }
+
+    /// Flags the partition to be scanned for open transactions after a crash. The flag is stored in the commit that
+    /// adds the partition to a transaction. Returns true if it was not set before.
+    pub(super) fn flag_transactional(&mut self, part: PartitionId) -> bool {
+        let Some(row) = self.parts.get(&part).copied().filter(|row| !row.transactional) else { return false };
+        self.put_part(part, PartitionRow { transactional: true, ..row });
+        true
     }
 }

@@ -1,62 +1,51 @@
-//! Transactions within the coordinator: the steps of `engine::txn` joined with what they touch elsewhere.
+//! The coordinator's steps for a transaction, in the order in which they happen:
+//!
+//! 1. InitProducerId: `init_producer`.
+//! 2. While it is open: `add_to_txn`, `verify_partition` (for a Produce without a grant) and `stage_for_group`.
+//! 3. EndTxn: `check_end` says whether it may end. After the partitions are sealed, `decide` commits or aborts it.
+//! 4. Markers: `set_marker_state`, `complete_if_ready` and `remove_pending_markers`.
+//!
+//! The rules for a single id are in [`crate::engine::txn`]. This module applies them and updates rows and offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::limits::LimitKind;
-use super::offsets::OffsetKey;
+use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
-use super::{CoordinatorState, PRODUCER_ID_BLOCK};
-use crate::engine::txn::end::{EndCause, EndCheck, check_end, end};
-use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
+use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK, Timer};
+use crate::engine::group::commit_to_unknown;
+use crate::engine::txn::end::{EndCause, EndCheck, MarkerState, PendingMarker, PendingMarkers, check_end, end};
 use crate::engine::txn::init::{InitRequest, InitStep, init};
-use crate::engine::txn::{Addition, ConsumerOffset, StagedOffset, Txn, TxnClaim, TxnState};
-use crate::engine::{GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
+use crate::engine::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, StagedOffset, Txn, TxnClaim, TxnState};
+use crate::engine::{GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
-/// Permission to write, as the partition is to be told.
+/// The result of [`CoordinatorState::add_to_txn`], from which the partitions' grants are built.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddedPartitions {
     /// The transaction's number.
     pub number: u64,
-    /// Partitions that were not in it before.
+    /// The partitions that were not in the transaction before.
     pub parts: Vec<PartitionId>,
-    /// Whether one of them never was part of any transaction: its first permission must wait until that is on disk, for
-    /// a start looks for open transactions only where it knows that there may be some.
+    /// Those of `parts` that were never in any transaction. Their grants must wait until the partition's
+    /// `transactional` flag is on disk, because startup scans only flagged partitions for open transactions.
     pub first_ever: Vec<PartitionId>,
 }
 
-/// An InitProducerId's outcome within the coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InitOutcome {
-    /// The id is owned by this producer now.
+    /// This producer now owns the id.
     Ready(Producer),
-    /// This open transaction must be ended first.
-    AbortFirst {
-        /// Its number.
-        number: u64,
-    },
+    /// The open transaction with this number must be aborted first.
+    AbortFirst { number: u64 },
 }
 
+/// Initializing and expiring ids.
 impl CoordinatorState {
-    /// A producer id never handed out before, also not before any crash (T-132 R).
-    pub fn allocate_producer_id(&mut self) -> i64 {
-        let marks = self.id_counters();
-        let id = marks.next_producer_id;
-        let next = IdCounters { next_producer_id: id.saturating_add(1), ..marks };
-        if next.next_producer_id > marks.producer_ids_end {
-            let producer_ids_end = marks.producer_ids_end.saturating_add(PRODUCER_ID_BLOCK);
-            self.put_id_counters(IdCounters { producer_ids_end, ..next });
-        } else {
-            self.id_counters.put((), next);
-        }
-        id
-    }
-
-    /// InitProducerId with a transactional id; its timeout has been checked.
+    /// Handles InitProducerId with a transactional id. The caller has validated the timeout.
     ///
     /// # Errors
-    /// `InvalidRequest` for "" (T-106); `ConcurrentTransactions` while a decision of the id is being carried out
-    /// (T-112); `PolicyViolation` for a new id at the limit; as [`init`].
+    /// `InvalidRequest` for an empty id (T-106), `ConcurrentTransactions` while markers are pending (T-112),
+    /// `PolicyViolation` for a new id at the limit, and the errors of [`init`].
     pub fn init_producer(
         &mut self,
         id: &TransactionalId,
@@ -73,7 +62,7 @@ impl CoordinatorState {
         if before.is_none() {
             self.check_limit(LimitKind::TransactionalIds, id.as_str())?;
         }
-        let needs_fresh = before.as_ref().is_none_or(|txn| txn.producer.epoch >= crate::engine::txn::LAST_EPOCH);
+        let needs_fresh = before.as_ref().is_none_or(|txn| txn.producer.epoch >= LAST_EPOCH);
         let fresh = if needs_fresh { self.id_counters().next_producer_id } else { -1 };
         match init(before.as_ref(), request, fresh, now)? {
             InitStep::Owned { next, used_fresh } => {
@@ -91,10 +80,43 @@ impl CoordinatorState {
         }
     }
 
-    /// AddPartitionsToTxn or AddOffsetsToTxn.
-    ///
-    /// # Errors
-    /// T-212, in its order: unknown id, a decision being carried out, other producer id, other epoch.
+    /// Returns a producer id that no client has had, even before a crash (T-132 R).
+    pub fn allocate_producer_id(&mut self) -> i64 {
+        let counters = self.id_counters();
+        let id = counters.next_producer_id;
+        let next = IdCounters { next_producer_id: id.saturating_add(1), ..counters };
+        if next.next_producer_id > counters.producer_ids_end {
+            let producer_ids_end = counters.producer_ids_end.saturating_add(PRODUCER_ID_BLOCK);
+            self.put_id_counters(IdCounters { producer_ids_end, ..next });
+        } else {
+            self.id_counters.put((), next);
+        }
+        id
+    }
+
+    /// Removes and returns the ids that have been idle for `expiration_ms` (T-612).
+    pub fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
+        let oldest = now.wall_ms.saturating_sub(expiration_ms);
+        let idle: Vec<(TransactionalId, i64)> = (self.txns.iter())
+            .filter(|(id, txn)| {
+                txn.ongoing().is_none() && txn.updated_wall_ms <= oldest && self.completing.get(*id).is_none()
+            })
+            .map(|(id, txn)| (id.clone(), txn.producer.id))
+            .collect();
+        for (id, producer_id) in &idle {
+            self.owners.remove(*producer_id);
+            self.txns.remove(id.clone());
+            self.rows.put(RowKey::Txn(id.clone()), None);
+            self.remove_client(id);
+        }
+        idle.into_iter().map(|(id, _)| id).collect()
+    }
+}
+
+/// An open transaction.
+impl CoordinatorState {
+    /// Handles AddPartitionsToTxn and AddOffsetsToTxn. The checks follow Kafka's order (T-212): unknown id, pending
+    /// markers, wrong producer id, wrong epoch.
     pub fn add_to_txn(
         &mut self,
         claimed: TxnClaim<'_>,
@@ -107,12 +129,12 @@ impl CoordinatorState {
             return Err(Refusal::ConcurrentTransactions);
         }
         let txn = txn.clone();
-        let had: BTreeSet<PartitionId> = txn.ongoing().map(|ongoing| (*ongoing.parts).clone()).unwrap_or_default();
+        let existing: BTreeSet<PartitionId> = txn.ongoing().map(|ongoing| (*ongoing.parts).clone()).unwrap_or_default();
         let fresh_number = self.next_order();
         let next = txn.add(producer, addition, fresh_number, now)?;
         let number = next.as_ref().unwrap_or(&txn).ongoing().map_or(0, |ongoing| ongoing.number);
         let parts: Vec<PartitionId> = match addition {
-            Addition::Parts(parts) => parts.difference(&had).copied().collect(),
+            Addition::Parts(parts) => parts.difference(&existing).copied().collect(),
             Addition::Group(_) => Vec::new(),
         };
         let mut first_ever: Vec<PartitionId> = parts.clone();
@@ -123,11 +145,14 @@ impl CoordinatorState {
         Ok(AddedPartitions { number, parts, first_ever })
     }
 
-    /// Whether a producer may write to a partition within its transaction; the transaction's number if so.
+    /// Checks a transactional Produce for which the partition has no grant, and returns the transaction's number.
     ///
     /// # Errors
-    /// T-222 and T-385, with our order: unknown id or other producer id, other epoch, a decision being carried out,
-    /// not in the transaction.
+    /// In this order (T-222, T-385):
+    /// - `InvalidProducerIdMapping`: the id is unknown or has another producer id.
+    /// - `ProducerFenced`: the epoch differs. Produce reports this as INVALID_PRODUCER_EPOCH.
+    /// - `ConcurrentTransactions`: markers of the previous transaction are pending.
+    /// - `InvalidTxnState` (INVALID_TXN_STATE): no transaction is open, or the partition was not added to it.
     pub fn verify_partition(&self, claimed: TxnClaim<'_>, part: PartitionId) -> Result<u64, Refusal> {
         let TxnClaim { id, producer } = claimed;
         let txn = self.txn(id)?;
@@ -138,11 +163,32 @@ impl CoordinatorState {
         txn.may_write(producer, part).map(|ongoing| ongoing.number)
     }
 
-    /// Whether offsets of `group` may join the transaction: TxnOffsetCommit's first half (T-242). The group's own
-    /// fencing comes after it, in the same step.
+    /// Handles TxnOffsetCommit: checks the transaction, checks the member, and stages the offsets. This is one step, so
+    /// no rebalance can come in between (T-241 rows 8 to 11).
     ///
     /// # Errors
-    /// As [`CoordinatorState::verify_partition`], for the group.
+    /// T-242, T-244, or `PolicyViolation` for a new group at the limit. Nothing is staged then.
+    pub fn stage_for_group(
+        &mut self,
+        claimed: TxnClaim<'_>,
+        group_id: &GroupId,
+        claim: &MemberClaim,
+        offsets: Vec<(PartitionId, ConsumerOffset)>,
+        now: Now,
+    ) -> Result<(), Refusal> {
+        self.may_stage(claimed, group_id)?;
+        match self.groups.get(group_id) {
+            Some(group) => group.may_stage(claim)?,
+            None => {
+                let group = commit_to_unknown(claim, false, now)?;
+                self.create_group(group_id, group)?;
+            }
+        }
+        self.stage_offsets(claimed, group_id, offsets, now)
+    }
+
+    /// Checks that `group` was added to the producer's open transaction (T-242). The errors are those of
+    /// [`Self::verify_partition`].
     pub fn may_stage(&self, claimed: TxnClaim<'_>, group: &GroupId) -> Result<(), Refusal> {
         let TxnClaim { id, producer } = claimed;
         let txn = self.txn(id)?;
@@ -153,10 +199,7 @@ impl CoordinatorState {
         txn.may_stage(producer, group)
     }
 
-    /// TxnOffsetCommit's second half: the offsets join the transaction, invisible to readers (T-247).
-    ///
-    /// # Errors
-    /// As [`CoordinatorState::may_stage`].
+    /// Adds offsets to the open transaction. Consumers do not see them yet (T-247).
     pub fn stage_offsets(
         &mut self,
         claimed: TxnClaim<'_>,
@@ -183,27 +226,70 @@ impl CoordinatorState {
         Ok(())
     }
 
-    /// What an EndTxn meets, judged now; the open transaction's number comes with `Decide`.
-    ///
-    /// # Errors
-    /// T-253: unknown id; as [`check_end`].
+    /// Removes one staged offset from every open transaction (T-824).
+    pub(super) fn unstage_key(&mut self, key: &OffsetKey) {
+        let staging: Vec<(TransactionalId, Txn)> = (self.txns.iter())
+            .filter(|(_, txn)| txn.ongoing().is_some_and(|ongoing| ongoing.staged.contains_key(key)))
+            .map(|(id, txn)| (id.clone(), txn.clone()))
+            .collect();
+        for (id, mut txn) in staging {
+            if let TxnState::Ongoing(ongoing) = &mut txn.state {
+                Arc::make_mut(&mut ongoing.staged).remove(key);
+            }
+            self.rows.put(RowKey::Pending(id.clone(), key.0.clone(), key.1), None);
+            self.txns.put(id, txn);
+            self.drop_pending(key);
+        }
+    }
+
+    pub(super) fn add_pending(&mut self, key: &OffsetKey) {
+        let count = self.pending.get(key).copied().unwrap_or(0);
+        self.pending.put(key.clone(), count.saturating_add(1));
+    }
+
+    fn drop_pending(&mut self, key: &OffsetKey) {
+        match self.pending.get(key).copied() {
+            Some(count @ 2..) => self.pending.put(key.clone(), count.saturating_sub(1)),
+            Some(_) | None => self.pending.remove(key.clone()),
+        }
+    }
+}
+
+/// Ending a transaction, in call order.
+impl CoordinatorState {
+    /// Checks an EndTxn with [`check_end`] (T-253). Also returns the open transaction's number, or 0 if none is open.
     pub fn check_end(&self, claimed: TxnClaim<'_>, outcome: Outcome) -> Result<(EndCheck, u64), Refusal> {
         let TxnClaim { id, producer } = claimed;
         let txn = self.txn(id)?;
-        let verdict = check_end(txn, producer, outcome, self.is_completing(id))?;
-        Ok((verdict, txn.ongoing().map_or(0, |ongoing| ongoing.number)))
+        let check = check_end(txn, producer, outcome, self.is_completing(id))?;
+        Ok((check, txn.ongoing().map_or(0, |ongoing| ongoing.number)))
     }
 
-    /// The decision: ends transaction `number` of `id` on the state as it is now. Its row, its offsets and its debt go
-    /// into one commit, which is the point of no return. Gives the debt's key, if any marker is owed.
+    /// Stops the transaction's timer while an abort that fences its producer is in progress.
+    pub fn pause_timeout(&mut self, id: &TransactionalId) {
+        self.set_deadline(Timer::Txn(id.clone()), None);
+    }
+
+    /// Restores the original deadline after that abort was abandoned.
+    pub fn resume_timeout(&mut self, id: &TransactionalId) {
+        let at = self.txns.get(id).and_then(Txn::deadline_mono_ms);
+        self.set_deadline(Timer::Txn(id.clone()), at);
+    }
+
+    /// Commits or aborts transaction `number` of `id`. Its row, its offsets and its pending markers are stored in one
+    /// commit, after which the outcome cannot change.
+    ///
+    /// `sealed` has each partition's log end at its seal, or `None` if the partition was deleted. Returns the decision
+    /// id, or `None` if there is no marker to write.
     ///
     /// # Errors
-    /// `InvalidTxnState` if that transaction is not open any more: what was gathered for it is void.
+    /// `InvalidTxnState` if that transaction is no longer open, which voids its seal round.
     pub fn decide(
         &mut self,
         id: &TransactionalId,
         number: u64,
-        (outcome, cause): (Outcome, EndCause),
+        outcome: Outcome,
+        cause: EndCause,
         sealed: &BTreeMap<PartitionId, Option<Offset>>,
         now: Now,
     ) -> Result<Option<u64>, Refusal> {
@@ -231,122 +317,96 @@ impl CoordinatorState {
             }
             return Ok(None);
         }
-        let seq = self.next_order();
-        let (id_owed, marker) = (id.clone(), ended.marker);
+        let decision_id = self.next_order();
+        let marker = ended.marker;
         let (since_mono_ms, decided_wall_ms) = (now.mono_ms, now.wall_ms);
-        let owed =
-            PendingMarkers { id: id_owed, number, marker, outcome, parts, offsets, since_mono_ms, decided_wall_ms };
-        self.rows.put(RowKey::PendingMarkers(seq), Some(RowValue::PendingMarkers(owed.clone())));
-        self.pending_markers.put(seq, owed);
-        self.completing.put(id.clone(), seq);
-        Ok(Some(seq))
+        let decision =
+            PendingMarkers { id: id.clone(), number, marker, outcome, parts, offsets, since_mono_ms, decided_wall_ms };
+        self.rows.put(RowKey::PendingMarkers(decision_id), Some(RowValue::PendingMarkers(decision.clone())));
+        self.pending_markers.put(decision_id, decision);
+        self.completing.put(id.clone(), decision_id);
+        Ok(Some(decision_id))
     }
 
-    /// Moves one marker of a debt on. In memory only: a crash finds the row as the decision left it.
-    pub fn set_marker_state(&mut self, seq: u64, part: PartitionId, stage: MarkerState) {
-        let Some(mut owed) = self.pending_markers.get(&seq).cloned() else { return };
-        let Some(entry) = owed.parts.get_mut(&part) else { return };
-        if entry.state < stage || matches!(stage, MarkerState::Due { .. }) {
-            entry.state = stage;
+    /// Stores a staged offset at the commit decision, unless a later write has replaced it (T-823). Consumers see the
+    /// old value until [`Self::publish_offset`].
+    fn decide_offset(&mut self, key: OffsetKey, staged: StagedOffset, now: Now) -> StoredOffset {
+        let committed = StoredOffset {
+            order: staged.order,
+            position: staged.position,
+            at_wall_ms: now.wall_ms,
+            expires_wall_ms: None,
+        };
+        let before = self.offsets.get(&key).cloned();
+        let mask = match self.masks.get(&key).cloned() {
+            Some(mask) => OffsetMask { holders: mask.holders.saturating_add(1), ..mask },
+            None => OffsetMask { visible: before.clone(), holders: 1, deleted_at: None },
+        };
+        self.masks.put(key.clone(), mask);
+        if before.is_none_or(|before| before.order < committed.order) {
+            self.store_offset(key, committed.clone());
         }
-        self.pending_markers.put(seq, owed);
+        committed
     }
 
-    /// Lets go of an id whose decision is over, and shows its offsets. True if that happened now. Markers parked long
-    /// enough hold nothing up any more, each by itself.
-    pub fn complete_if_ready(&mut self, seq: u64, now: Now) -> bool {
-        let Some(mut owed) = self.pending_markers.get(&seq).cloned() else { return false };
-        if owed.defer_parked(now.mono_ms) {
-            self.pending_markers.put(seq, owed.clone());
+    /// Records a marker's progress. The state moves only forward, or back to `Due` for a retry. It is not stored, so
+    /// every marker is due again after a crash.
+    pub fn set_marker_state(&mut self, decision_id: u64, part: PartitionId, state: MarkerState) {
+        let Some(mut decision) = self.pending_markers.get(&decision_id).cloned() else { return };
+        let Some(entry) = decision.parts.get_mut(&part) else { return };
+        if entry.state < state || matches!(state, MarkerState::Due { .. }) {
+            entry.state = state;
         }
-        if !owed.is_complete() || self.completing.get(&owed.id) != Some(&seq) {
+        self.pending_markers.put(decision_id, decision);
+    }
+
+    /// Frees the transactional id and publishes its offsets if every marker is synced or deferred. Returns true if this
+    /// call completed the transaction.
+    pub fn complete_if_ready(&mut self, decision_id: u64, now: Now) -> bool {
+        let Some(mut decision) = self.pending_markers.get(&decision_id).cloned() else { return false };
+        if decision.defer_parked(now.mono_ms) {
+            self.pending_markers.put(decision_id, decision.clone());
+        }
+        if !decision.is_complete() || self.completing.get(&decision.id) != Some(&decision_id) {
             return false;
         }
-        for (key, committed) in &owed.offsets {
+        for (key, committed) in &decision.offsets {
             self.publish_offset(key, committed);
         }
-        self.completing.remove(owed.id);
+        self.completing.remove(decision.id);
         true
     }
 
-    /// Forgets a debt whose every marker is on disk: with this commit or any later one (storage rule C).
-    pub fn remove_pending_markers(&mut self, seq: u64) {
-        self.pending_markers.remove(seq);
-        self.rows.put(RowKey::PendingMarkers(seq), None);
-    }
-
-    /// When the transaction began that a debt is of, wall clock; if its id has gone on since, no later than it was decided.
-    #[must_use]
-    pub fn decided_txn_start_ms(&self, seq: u64, owed: &PendingMarkers) -> i64 {
-        match self.txns.get(&owed.id).map(|txn| &txn.state) {
-            Some(TxnState::Ended { started_wall_ms, .. }) if self.pending_decision(&owed.id) == Some(seq) => {
-                *started_wall_ms
-            }
-            Some(_) | None => owed.decided_wall_ms,
+    /// Makes a decided offset visible once its markers are written.
+    fn publish_offset(&mut self, key: &OffsetKey, committed: &StoredOffset) {
+        self.drop_pending(key);
+        let Some(mask) = self.masks.get(key).cloned() else { return };
+        if mask.holders <= 1 {
+            self.masks.remove(key.clone());
+            return;
         }
+        let newest = mask.visible.as_ref().map(|visible| visible.order).max(mask.deleted_at);
+        let newer = newest.is_none_or(|order| order < committed.order);
+        let visible = if newer { Some(committed.clone()) } else { mask.visible };
+        self.masks.put(key.clone(), OffsetMask { visible, holders: mask.holders.saturating_sub(1), ..mask });
     }
 
-    /// Whether a decision of the id is still being carried out (T-020).
-    #[must_use]
-    pub fn is_completing(&self, id: &TransactionalId) -> bool {
-        self.completing.get(id).is_some()
+    /// Deletes a decision's row. All of its markers must be on disk. The deletion may be flushed at any later time,
+    /// because repeating the markers after a crash is harmless.
+    pub fn remove_pending_markers(&mut self, decision_id: u64) {
+        self.pending_markers.remove(decision_id);
+        self.rows.put(RowKey::PendingMarkers(decision_id), None);
     }
+}
 
-    /// The debt of an id's last decision, while it is being carried out.
-    #[must_use]
-    pub fn pending_decision(&self, id: &TransactionalId) -> Option<u64> {
-        self.completing.get(id).copied()
-    }
-
-    /// Removes one staged offset from every open transaction (T-824).
-    pub(super) fn unstage_key(&mut self, key: &OffsetKey) {
-        let carriers: Vec<(TransactionalId, Txn)> = (self.txns.iter())
-            .filter(|(_, txn)| txn.ongoing().is_some_and(|ongoing| ongoing.staged.contains_key(key)))
-            .map(|(id, txn)| (id.clone(), txn.clone()))
-            .collect();
-        for (id, mut txn) in carriers {
-            if let TxnState::Ongoing(ongoing) = &mut txn.state {
-                Arc::make_mut(&mut ongoing.staged).remove(key);
-            }
-            self.rows.put(RowKey::Pending(id.clone(), key.0.clone(), key.1), None);
-            self.txns.put(id, txn);
-            self.drop_pending(key);
-        }
-    }
-
-    /// The id's value.
-    ///
-    /// # Errors
-    /// `InvalidProducerIdMapping` for an id never initialised or expired (T-212 row 3), `InvalidRequest` for "".
+/// Access to transactions and decisions.
+impl CoordinatorState {
+    /// Looks up an id for a producer's request. An unknown or expired id gets `InvalidProducerIdMapping` (T-212 row 3).
     pub fn txn(&self, id: &TransactionalId) -> Result<&Txn, Refusal> {
         if id.is_empty() {
             return Err(Refusal::InvalidRequest);
         }
         self.txns.get(id).ok_or(Refusal::InvalidProducerIdMapping)
-    }
-
-    /// The transactional id that owns a producer id now.
-    #[must_use]
-    pub fn owner_of(&self, producer_id: i64) -> Option<&TransactionalId> {
-        self.owners.get(&producer_id)
-    }
-
-    /// Forgets ids idle for `expiration_ms` (T-612). Gives those that went.
-    pub fn expire_ids(&mut self, expiration_ms: i64, now: Now) -> Vec<TransactionalId> {
-        let oldest = now.wall_ms.saturating_sub(expiration_ms);
-        let idle: Vec<(TransactionalId, i64)> = (self.txns.iter())
-            .filter(|(id, txn)| {
-                txn.ongoing().is_none() && txn.updated_wall_ms <= oldest && self.completing.get(*id).is_none()
-            })
-            .map(|(id, txn)| (id.clone(), txn.producer.id))
-            .collect();
-        for (id, producer_id) in &idle {
-            self.owners.remove(*producer_id);
-            self.txns.remove(id.clone());
-            self.rows.put(RowKey::Txn(id.clone()), None);
-            self.remove_client(id);
-        }
-        idle.into_iter().map(|(id, _)| id).collect()
     }
 
     pub(super) fn put_txn(&mut self, id: &TransactionalId, next: Txn) {
@@ -359,5 +419,51 @@ impl CoordinatorState {
         }
         self.rows.put(RowKey::Txn(id.clone()), Some(RowValue::Txn(next.clone())));
         self.txns.put(id.clone(), next);
+    }
+
+    /// Returns the transactional id whose current producer id this is.
+    #[must_use]
+    pub fn owner_of(&self, producer_id: i64) -> Option<&TransactionalId> {
+        self.owners.get(&producer_id)
+    }
+
+    pub fn open_transactions(&self) -> impl Iterator<Item = (&TransactionalId, &Txn, &Ongoing)> {
+        self.txns.iter().filter_map(|(id, txn)| txn.ongoing().map(|ongoing| (id, txn, ongoing)))
+    }
+
+    /// Returns the number of transactions that are open or wait for their markers.
+    #[must_use]
+    pub fn active_transactions(&self) -> usize {
+        self.open_count.saturating_add(self.completing.len())
+    }
+
+    /// Whether the id still waits for the markers of its last decision (T-020).
+    #[must_use]
+    pub fn is_completing(&self, id: &TransactionalId) -> bool {
+        self.completing.get(id).is_some()
+    }
+
+    /// Returns the id of that decision.
+    #[must_use]
+    pub fn pending_decision(&self, id: &TransactionalId) -> Option<u64> {
+        self.completing.get(id).copied()
+    }
+
+    /// Returns the decisions that have pending markers, oldest first.
+    pub fn pending_decisions(&self) -> impl Iterator<Item = (u64, &PendingMarkers)> {
+        self.pending_markers.iter().map(|(decision_id, decision)| (*decision_id, decision))
+    }
+
+    /// Returns the wall-clock start of a decided transaction, or the time of the decision if the id has moved on.
+    #[must_use]
+    pub fn decided_txn_start_ms(&self, decision_id: u64, decision: &PendingMarkers) -> i64 {
+        match self.txns.get(&decision.id).map(|txn| &txn.state) {
+            Some(TxnState::Ended { started_wall_ms, .. })
+                if self.pending_decision(&decision.id) == Some(decision_id) =>
+            {
+                *started_wall_ms
+            }
+            Some(_) | None => decision.decided_wall_ms,
+        }
     }
 }

@@ -1,152 +1,142 @@
-//! One fetch session (KIP-227): the partitions that a client reads, where it stands in each, and what it was last told.
+//! One fetch session (KIP-227): the client's partitions, its position in each, and the offsets last reported to it.
 //!
-//! An answer may leave a partition out only if it would say what the client knows already, in every number of it; whatever
-//! was refused, or is another partition by now, is told (F-712, F-713).
+//! A response omits a partition only if it has no records and all of its offsets are unchanged. A partition that has an
+//! error or was recreated is always included (F-712, F-713).
 
 use std::collections::BTreeMap;
 
 use super::{FetchPosition, ReadBounds};
 use crate::engine::{PartitionId, TopicName};
 
-/// What a client wants of one partition. It names the topic; what stands under the name may be deleted and made again.
+/// One partition of a Fetch request. It is identified by name, so it outlives the recreation of its topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionFetch {
-    /// The topic.
     pub topic: TopicName,
-    /// The partition's number.
     pub index: i32,
-    /// Where the client reads on.
     pub position: FetchPosition,
-    /// Bytes it wants at most.
     pub max_bytes: usize,
 }
 
-/// What an answer says of a partition that can be read, besides records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReportedOffsets {
-    /// Which partition stood under the name.
+    /// The partition that the name referred to. It changes when the topic is recreated.
     pub part: PartitionId,
-    /// Its offsets.
     pub bounds: ReadBounds,
 }
 
-/// What one partition is answered with.
+/// The result of reading one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FetchOutcome {
-    /// An error.
     Refused,
-    /// That the client's log parted from ours.
     Diverged(ReportedOffsets),
-    /// Nothing but its offsets.
     Empty(ReportedOffsets),
-    /// Records.
     Records(ReportedOffsets),
 }
 
-/// A session between two requests.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SessionPartitions {
-    /// By place: partitions are read in this order.
-    places: BTreeMap<u64, CachedPartition>,
+    /// The partitions, keyed by the order in which they are read.
+    by_order: BTreeMap<u64, CachedPartition>,
     by_name: BTreeMap<(TopicName, i32), u64>,
-    next_place: u64,
+    next_order: u64,
     bytes: usize,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct CachedPartition {
-    wanted: PartitionFetch,
-    /// `None` when the next answer must have the partition in any case.
-    told: Option<ReportedOffsets>,
+    fetch: PartitionFetch,
+    /// `None` if the next response must include the partition.
+    reported: Option<ReportedOffsets>,
 }
 
-/// What a partition takes in memory besides its topic's name, about.
+/// The approximate memory of one partition, without its topic's name.
 const PARTITION_OVERHEAD_BYTES: usize = 256;
 
 impl SessionPartitions {
-    /// A session of these partitions. Of one that is named twice the later wish counts.
+    /// If a partition is listed twice, the later entry wins.
     #[must_use]
-    pub fn of(wanted: Vec<PartitionFetch>) -> Self {
+    pub fn of(fetches: Vec<PartitionFetch>) -> Self {
         let mut session = Self::default();
-        session.apply(wanted, []);
+        session.apply(fetches, []);
         session
     }
 
-    /// Takes what an incremental request changes: partitions wanted in another way, at their old places; others at the end;
-    /// then those that are wanted no more (F-709).
-    pub fn apply(&mut self, wanted: Vec<PartitionFetch>, forgotten: impl IntoIterator<Item = (TopicName, i32)>) {
-        for wanted in wanted {
-            let name = (wanted.topic.clone(), wanted.index);
-            let held = self.by_name.get(&name).and_then(|place| self.places.get_mut(place));
-            match held {
-                Some(held) => held.wanted = wanted,
+    /// Applies an incremental request (F-709). Known partitions are updated in place, new ones are appended, and then
+    /// the `forgotten` ones are removed.
+    pub fn apply(&mut self, fetches: Vec<PartitionFetch>, forgotten: impl IntoIterator<Item = (TopicName, i32)>) {
+        for fetch in fetches {
+            let name = (fetch.topic.clone(), fetch.index);
+            let cached = self.by_name.get(&name).and_then(|order| self.by_order.get_mut(order));
+            match cached {
+                Some(cached) => cached.fetch = fetch,
                 None => {
                     self.bytes = self.bytes.saturating_add(bytes_of(&name.0));
-                    self.put(name, CachedPartition { wanted, told: None });
+                    self.put(name, CachedPartition { fetch, reported: None });
                 }
             }
         }
         for name in forgotten {
-            if let Some(place) = self.by_name.remove(&name) {
-                self.places.remove(&place);
+            if let Some(order) = self.by_name.remove(&name) {
+                self.by_order.remove(&order);
                 self.bytes = self.bytes.saturating_sub(bytes_of(&name.0));
             }
         }
     }
 
-    fn put(&mut self, name: (TopicName, i32), held: CachedPartition) {
-        let place = self.next_place;
-        self.next_place = place.saturating_add(1);
-        self.by_name.insert(name, place);
-        self.places.insert(place, held);
+    fn put(&mut self, name: (TopicName, i32), cached: CachedPartition) {
+        let order = self.next_order;
+        self.next_order = order.saturating_add(1);
+        self.by_name.insert(name, order);
+        self.by_order.insert(order, cached);
     }
 
-    /// The partitions to read, in their order.
+    /// Returns the partitions in read order.
     pub fn partitions(&self) -> impl ExactSizeIterator<Item = &PartitionFetch> {
-        self.places.values().map(|held| &held.wanted)
+        self.by_order.values().map(|cached| &cached.fetch)
     }
 
-    /// Which partitions an incremental answer has, when all are answered with these, in their order.
-    pub fn changed(&self, answered: &[FetchOutcome]) -> Vec<bool> {
-        let is_news = |(held, answered): (&CachedPartition, &FetchOutcome)| match answered {
+    /// Returns for each partition whether an incremental response must include it. `outcomes` is in read order.
+    pub fn changed(&self, outcomes: &[FetchOutcome]) -> Vec<bool> {
+        let has_changed = |(cached, outcome): (&CachedPartition, &FetchOutcome)| match outcome {
             FetchOutcome::Refused | FetchOutcome::Diverged(_) | FetchOutcome::Records(_) => true,
-            FetchOutcome::Empty(told) => held.told != Some(*told),
+            FetchOutcome::Empty(reported) => cached.reported != Some(*reported),
         };
-        self.places.values().zip(answered).map(is_news).collect()
+        self.by_order.values().zip(outcomes).map(has_changed).collect()
     }
 
-    /// The client is told. An error is told again until it is over. Who had records comes last next time (F-712).
-    pub fn record_response(&mut self, answered: &[FetchOutcome]) {
+    /// Records what the response reported. An error is reported again for as long as it lasts. Partitions that returned
+    /// records move to the end of the read order (F-712).
+    pub fn record_response(&mut self, outcomes: &[FetchOutcome]) {
         let mut served = Vec::new();
-        for ((place, held), answered) in self.places.iter_mut().zip(answered) {
-            held.told = match answered {
+        for ((order, cached), outcome) in self.by_order.iter_mut().zip(outcomes) {
+            cached.reported = match outcome {
                 FetchOutcome::Refused => None,
-                FetchOutcome::Diverged(told) | FetchOutcome::Empty(told) | FetchOutcome::Records(told) => Some(*told),
+                FetchOutcome::Diverged(reported) | FetchOutcome::Empty(reported) | FetchOutcome::Records(reported) => {
+                    Some(*reported)
+                }
             };
-            if matches!(answered, FetchOutcome::Records(_)) {
-                served.push(*place);
+            if matches!(outcome, FetchOutcome::Records(_)) {
+                served.push(*order);
             }
         }
-        for place in served {
-            if let Some(held) = self.places.remove(&place) {
-                self.put((held.wanted.topic.clone(), held.wanted.index), held);
+        for order in served {
+            if let Some(cached) = self.by_order.remove(&order) {
+                self.put((cached.fetch.topic.clone(), cached.fetch.index), cached);
             }
         }
     }
 
-    /// How many partitions it has.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.places.len()
+        self.by_order.len()
     }
 
-    /// Whether it has none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.places.is_empty()
+        self.by_order.is_empty()
     }
 
-    /// What it takes in memory, about.
+    /// Returns the approximate memory use.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes

@@ -7,12 +7,12 @@ const BOUNDS: ReadBounds = ReadBounds { log_start: 10, high_watermark: 100, last
 const CURRENT: i32 = 7;
 
 /// Epoch 3 began at 0, epoch 5 at 50; the log ends at 100.
-fn epoch_end(asked: i32) -> (i32, Offset) {
-    match asked {
+fn epoch_end(requested: i32) -> (i32, Offset) {
+    match requested {
         CURRENT => (CURRENT, 100),
         5.. => (5, 100),
         3.. => (3, 50),
-        _ => (asked, 0),
+        _ => (requested, 0),
     }
 }
 
@@ -23,7 +23,7 @@ fn positions() {
     for (rule, offset, leader_epoch, last_epoch, expected) in [
         ("T-512 at the start", 10, -1, -1, valid),
         ("T-512 at the end", 100, -1, -1, valid),
-        ("T-512 between last stable offset and watermark", 80, -1, -1, valid),
+        ("T-512 between last stable offset and high watermark", 80, -1, -1, valid),
         ("F-732 below", 9, -1, -1, out),
         ("F-732 above", 101, -1, -1, out),
         ("F-732 negative", -1, -1, -1, out),
@@ -56,23 +56,23 @@ fn limits() {
     assert_eq!(check_leader_epoch(-2, 7), Err(Refusal::FencedLeaderEpoch));
 }
 
-/// Each partition: what it asks for, what it is offered, what it had.
+/// Each partition has its requested size, its allowance and the bytes that it reads.
 #[test]
-fn rooms() {
+fn budgets() {
     let all = |max_bytes| Some(ReadAllowance { max_bytes, at_least_one: true });
     let fitting = |max_bytes| Some(ReadAllowance { max_bytes, at_least_one: false });
-    for (rule, room, partitions) in [
+    for (rule, budget, partitions) in [
         ("F-721", 100, vec![(60, all(60), 60), (60, fitting(40), 40), (60, None, 0)]),
         ("F-723 the exemption stays until it is used", 100, vec![(60, all(60), 0), (60, all(60), 60)]),
         ("F-723 a first batch larger than everything", 100, vec![(60, all(60), 500), (60, None, 0)]),
         ("F-723 a first batch larger than its partition's share", 100, vec![(10, all(10), 50), (60, fitting(50), 0)]),
         ("F-725 nothing asked for", 100, vec![(0, all(0), 30), (0, None, 0)]),
-        ("F-725 no room", 0, vec![(60, all(0), 30), (60, None, 0)]),
+        ("F-725 no budget", 0, vec![(60, all(0), 30), (60, None, 0)]),
     ] {
-        let mut room = FetchBudget::of(room);
+        let mut budget = FetchBudget::of(budget);
         for (asks, offered, had) in partitions {
-            assert_eq!(room.allowance(asks), offered, "{rule}");
-            room.consume(had);
+            assert_eq!(budget.allowance(asks), offered, "{rule}");
+            budget.consume(had);
         }
     }
 }

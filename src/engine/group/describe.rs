@@ -1,52 +1,43 @@
-//! A group as tools are shown it, and what administrators may do to it (G-461 to G-466).
+//! DescribeGroups, ListGroups and the check for DeleteGroups (G-461 to G-465).
 
 use bytes::Bytes;
 
 use super::{Group, State};
 use crate::engine::{InstanceId, MemberId, Now, Refusal};
 
-/// What DescribeGroups shows. An unknown group is "Dead" there (G-462).
+/// One entry of DescribeGroups. That API reports an unknown group as "Dead" (G-462).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// "Empty", "PreparingRebalance", "CompletingRebalance" or "Stable".
+    /// One of [`STATE_NAMES`].
     pub state: &'static str,
-    /// "" for a simple group (G-464).
+    /// Empty for a simple group, which only stores offsets (G-464).
     pub protocol_type: String,
-    /// The chosen protocol in Stable, else "".
+    /// The chosen protocol. It is empty unless the group is Stable.
     pub protocol: String,
-    /// The members.
     pub members: Vec<MemberDescription>,
 }
 
-/// A group in ListGroups.
+/// One entry of ListGroups. The fields are as in [`GroupDescription`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupListing {
-    /// As [`GroupDescription::state`].
     pub state: &'static str,
-    /// "" for a simple group (G-464).
     pub protocol_type: String,
 }
 
-/// A member as DescribeGroups shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberDescription {
-    /// Its id.
     pub member: MemberId,
-    /// Its instance id.
     pub instance: Option<InstanceId>,
-    /// Its client id.
     pub client_id: String,
-    /// Its host.
     pub client_host: String,
-    /// Its metadata of the chosen protocol in Stable, else empty.
+    /// The member's metadata for the chosen protocol. It is empty unless the group is Stable.
     pub metadata: Bytes,
-    /// What it was last assigned.
     pub assignment: Bytes,
 }
 
 impl MemberDescription {
-    /// The topics and partitions of a consumer's assignment; `None` if the bytes are not one. They are the group leader's,
-    /// so no count in them is trusted.
+    /// Parses a consumer assignment into topics and partitions, or returns `None`. The bytes come from the group
+    /// leader, so no count in them is trusted.
     #[must_use]
     pub fn assigned(&self) -> Option<Vec<(&str, Vec<i32>)>> {
         let (_version, rest) = self.assignment.split_first_chunk::<2>()?;
@@ -68,11 +59,9 @@ impl MemberDescription {
     }
 }
 
-/// The names of all states that a group can be in.
 pub const STATE_NAMES: [&str; 4] = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
 
 impl Group {
-    /// How many members there are.
     #[must_use]
     pub fn member_count(&self) -> usize {
         self.sessions.len()
@@ -95,19 +84,17 @@ impl Group {
         }
     }
 
-    /// "consumer", "connect", …; "" for a simple group. Once set it stays when the members leave (O-652).
+    /// Returns a type such as "consumer", or "" for a simple group. It is kept when the members leave (O-652).
     #[must_use]
     pub fn protocol_type(&self) -> &str {
         self.protocol_type.as_deref().unwrap_or_default()
     }
 
-    /// What a list of groups shows.
     #[must_use]
     pub fn listing(&self) -> GroupListing {
         GroupListing { state: self.state_name(), protocol_type: self.protocol_type().to_owned() }
     }
 
-    /// Everything tools are shown.
     #[must_use]
     pub fn describe(&self) -> GroupDescription {
         let protocol = match &self.state {
@@ -130,24 +117,8 @@ impl Group {
         }
     }
 
-    /// Whether DeleteGroups may take it (G-465).
-    ///
-    /// # Errors
-    /// `NonEmptyGroup` while it has members.
+    /// Checks that DeleteGroups may delete the group (G-465).
     pub fn may_delete(&self) -> Result<(), Refusal> {
         if self.is_empty() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
-    }
-
-    /// Whether OffsetDelete may look at its topics at all; each that [`Group::subscription`] covers is then refused
-    /// with `GroupSubscribedToTopic` (G-466).
-    ///
-    /// # Errors
-    /// `NonEmptyGroup` for a group in use of which nobody can say what it reads.
-    pub fn may_delete_offsets(&self) -> Result<(), Refusal> {
-        if self.is_empty() || self.is_consumer() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
-    }
-
-    pub(super) fn is_consumer(&self) -> bool {
-        self.protocol_type() == "consumer"
     }
 }

@@ -1,4 +1,4 @@
-//! JoinGroup: who may join, and as whom (G-411 to G-427).
+//! JoinGroup: validates the request and adds, updates or replaces a member (G-411 to G-427).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,66 +11,62 @@ use super::{
 };
 use crate::engine::{MemberId, Now, Refusal, ReplyTo};
 
-/// First session of a member that has never been answered (G-402, G-434).
+/// The session timeout of a new member until it gets its first JoinGroup response (G-402, G-434).
 const NEWCOMER_SESSION_MS: i64 = 300_000;
 
-/// Ids given out and not used that a group remembers. Beyond it the one that would expire first is forgotten, and its
-/// owner is told UNKNOWN_MEMBER_ID and asks for another: a client that only ever asks for ids cannot fill the memory.
+/// The limit on issued but unused member ids in a group, which bounds memory. At the limit, the id that expires first
+/// is dropped. Its client gets UNKNOWN_MEMBER_ID and requests another.
 const MAX_PENDING: usize = 10_000;
 
-/// As whom a JoinGroup is let in.
 enum JoinKind {
-    /// Not yet: it is given an id to come again with (G-412).
+    /// The client is issued a member id and must join again with it (G-412).
     NeedsId,
-    /// A new member under this id.
     New(MemberId),
-    /// A static member's new process, in the place of this id (G-426).
+    /// A restarted static member replaces the member with this id (G-426).
     Replaces(MemberId),
-    /// A member that is in already.
     Rejoin,
 }
 
-/// JoinGroup to a group that does not exist: makes one, stored with the step (G-411).
+/// Handles JoinGroup for a group that does not exist. The returned step creates the group (G-411).
 ///
 /// # Errors
-/// The answer to give when no group is to be made of it: a member id that nobody can have been given, or a request
-/// that no group would take.
+/// The reply for a request that is invalid or already has a member id. No group is created then.
 pub fn join_unknown(
     join: &JoinRequest,
     reply: ReplyTo,
-    settings: &GroupConfig,
+    config: &GroupConfig,
     now: Now,
 ) -> Result<GroupStep, JoinReply> {
     let group = Group::new(now);
-    let verdict = check_session(join, settings).and_then(|()| {
+    let result = check_session(join, config).and_then(|()| {
         let known = if join.member.is_empty() { Ok(()) } else { Err(Refusal::UnknownMemberId) };
         known.and_then(|()| group.check_protocols(join))
     });
-    match verdict {
-        Ok(()) => Ok(GroupStep { row_changed: true, ..group.join(join, reply, settings, now) }),
+    match result {
+        Ok(()) => Ok(GroupStep { row_changed: true, ..group.join(join, reply, config, now) }),
         Err(refusal) => Err(JoinReply::refused(refusal, join.member.clone())),
     }
 }
 
-fn check_session(join: &JoinRequest, settings: &GroupConfig) -> Result<(), Refusal> {
-    let allowed = settings.min_session_timeout_ms..=settings.max_session_timeout_ms;
+fn check_session(join: &JoinRequest, config: &GroupConfig) -> Result<(), Refusal> {
+    let allowed = config.min_session_timeout_ms..=config.max_session_timeout_ms;
     if allowed.contains(&join.session_timeout_ms) { Ok(()) } else { Err(Refusal::InvalidSessionTimeout) }
 }
 
 impl Group {
-    /// JoinGroup to this group. A refusal is an answer of the step, because it may come with a change: an id given
-    /// out with MEMBER_ID_REQUIRED, a member removed because the group is full.
-    pub fn join(&self, join: &JoinRequest, reply: ReplyTo, settings: &GroupConfig, now: Now) -> GroupStep {
+    /// Handles JoinGroup. A refusal is one of the step's replies, because it may also change the group:
+    /// MEMBER_ID_REQUIRED issues an id, and a full group removes the member.
+    pub fn join(&self, join: &JoinRequest, reply: ReplyTo, config: &GroupConfig, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
-        if let Err(refusal) = check_session(join, settings) {
+        if let Err(refusal) = check_session(join, config) {
             step.reply(reply, JoinReply::refused(refusal, join.member.clone()));
-        } else if !self.has_capacity(join, settings) {
+        } else if !self.has_capacity(join, config) {
             step.refuse_as_full(join, reply, now);
         } else {
             match self.check_protocols(join).and_then(|()| self.join_kind(join)) {
                 Err(refusal) => step.reply(reply, JoinReply::refused(refusal, join.member.clone())),
                 Ok(JoinKind::NeedsId) => step.issue_member_id(join, reply, now),
-                Ok(JoinKind::New(id)) => step.add(id, join, reply, settings, now),
+                Ok(JoinKind::New(id)) => step.add(id, join, reply, config, now),
                 Ok(JoinKind::Replaces(old)) => step.replace(&old, join, reply, now),
                 Ok(JoinKind::Rejoin) => step.rejoin(join, reply, now),
             }
@@ -78,24 +74,22 @@ impl Group {
         step
     }
 
-    /// The member a JoinGroup speaks for, also when it knows only its instance.
+    /// Returns the request's member id. If it has none, the id is looked up by instance id.
     fn joining_member<'a>(&'a self, join: &'a JoinRequest) -> &'a MemberId {
         let holder = join.instance.as_ref().and_then(|instance| self.roster.holder(instance));
         holder.filter(|_| join.member.is_empty()).unwrap_or(&join.member)
     }
 
-    /// The size limit (G-418). In a rebalance it counts who has come, so that the rest of a group that has become too
-    /// big stays outside.
-    fn has_capacity(&self, join: &JoinRequest, settings: &GroupConfig) -> bool {
+    /// Checks the size limit (G-418). During a rebalance only members that have rejoined count, so an oversized group
+    /// shrinks to the limit.
+    fn has_capacity(&self, join: &JoinRequest, config: &GroupConfig) -> bool {
         let id = self.joining_member(join);
         match &self.state {
             State::Empty { .. } => true,
             State::Preparing(preparing) => {
-                preparing.parked.contains_key(id) || preparing.parked.len() < settings.max_size
+                preparing.parked.contains_key(id) || preparing.parked.len() < config.max_size
             }
-            State::Completing(_) | State::Stable(_) => {
-                self.roster.contains(id) || self.roster.len() < settings.max_size
-            }
+            State::Completing(_) | State::Stable(_) => self.roster.contains(id) || self.roster.len() < config.max_size,
         }
     }
 
@@ -119,141 +113,16 @@ impl Group {
             });
         }
         if self.pending.contains_key(&join.member) {
-            // An id is given out to dynamic members only, so this is not its owner (G-421 R).
+            // Only dynamic members are issued ids, so a static member cannot own this one (G-421 R).
             let known = join.instance.is_none();
             return if known { Ok(JoinKind::New(join.member.clone())) } else { Err(Refusal::UnknownMemberId) };
         }
         self.check_member(&join.member, join.instance.as_ref())?;
         Ok(JoinKind::Rejoin)
     }
-}
 
-impl GroupStep {
-    /// G-418: told 81 without an id; a member of that id has lost its place, and so has an id that was given out, or
-    /// it would hold up the others (G-407d).
-    fn refuse_as_full(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
-        self.reply(reply, JoinReply::refused(Refusal::GroupMaxSizeReached, MemberId::from("")));
-        if self.next.pending.contains_key(&join.member) {
-            Arc::make_mut(&mut self.next.pending).remove(&join.member);
-            self.complete_if_all_joined(now);
-        } else if self.next.check_member(&join.member, join.instance.as_ref()).is_ok() {
-            self.remove(&join.member, DepartureReason::GroupFull, now);
-            self.rebalance_after_removal(now);
-        }
-    }
-
-    fn issue_member_id(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
-        let until = now.mono_ms.saturating_add(i64::from(join.session_timeout_ms));
-        let pending = Arc::make_mut(&mut self.next.pending);
-        if pending.len() >= MAX_PENDING {
-            let first = pending.iter().min_by_key(|(_, until)| **until).map(|(id, _)| id.clone());
-            first.and_then(|id| pending.remove(&id));
-        }
-        pending.insert(join.fresh_member.clone(), until);
-        self.reply(reply, JoinReply::refused(Refusal::MemberIdRequired, join.fresh_member.clone()));
-    }
-
-    fn add(&mut self, id: MemberId, join: &JoinRequest, reply: ReplyTo, settings: &GroupConfig, now: Now) {
-        if self.next.pending.contains_key(&id) {
-            Arc::make_mut(&mut self.next.pending).remove(&id);
-        }
-        if self.next.roster.is_empty() {
-            self.next.protocol_type = Some(Arc::from(join.protocol_type.as_str()));
-        }
-        let place = self.next.roster.next_join_order();
-        self.next.roster.put(member_of(join, id.clone(), place, Bytes::new()));
-        let until = now.mono_ms.saturating_add(NEWCOMER_SESSION_MS);
-        Arc::make_mut(&mut self.next.sessions).insert(id.clone(), until);
-        self.open_initial(settings, now);
-        self.open_rebalance(now);
-        if let State::Preparing(preparing) = &mut self.next.state {
-            preparing.newcomers.insert(id.clone());
-            if let JoinWait::Initial { grew, .. } = &mut preparing.wait {
-                // The first one opened the wait; only others prolong it.
-                *grew = place > 0;
-            }
-        }
-        self.park_join(&id, reply);
-        self.complete_if_all_joined(now);
-    }
-
-    /// The first member of an empty group: others are waited for (G-433).
-    fn open_initial(&mut self, settings: &GroupConfig, now: Now) {
-        if !matches!(self.next.state, State::Empty { .. }) {
-            return;
-        }
-        let delay_ms = i64::from(settings.initial_rebalance_delay_ms).max(0);
-        let until_ms = now.mono_ms.saturating_add(delay_ms);
-        let rest_ms = self.next.roster.rebalance_timeout_ms().saturating_sub(delay_ms).max(0);
-        let wait = JoinWait::Initial { until_ms, delay_ms, rest_ms, grew: false };
-        let (parked, newcomers) = (BTreeMap::new(), BTreeSet::new());
-        self.next.state = State::Preparing(Preparing { wait, leader: None, parked, newcomers });
-    }
-
-    fn rejoin(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
-        let Some(member) = self.next.roster.get(&join.member) else {
-            return;
-        };
-        // G-415: the same names in the same order with the same bytes.
-        let same = member.protocols == join.protocols;
-        let settled = match &self.next.state {
-            State::Empty { .. } | State::Preparing(_) => false,
-            State::Completing(_) => same,
-            State::Stable(stable) => same && stable.elected.leader != join.member,
-        };
-        if settled {
-            let answer = self.next.join_reply(&join.member);
-            self.reply(reply, answer);
-            return;
-        }
-        let (place, assignment) = (member.join_order, member.assignment.clone());
-        let mut updated = member_of(join, join.member.clone(), place, assignment);
-        updated.instance.clone_from(&member.instance);
-        self.next.roster.put(updated);
-        self.open_rebalance(now);
-        self.park_join(&join.member, reply);
-        self.complete_if_all_joined(now);
-    }
-
-    /// Parks a JoinGroup in place of an earlier one of the same member, which is told to ask again (G-419 R).
-    fn park_join(&mut self, id: &MemberId, reply: ReplyTo) {
-        let State::Preparing(preparing) = &mut self.next.state else {
-            return;
-        };
-        if let Some(earlier) = preparing.parked.insert(id.clone(), reply) {
-            self.reply(earlier, JoinReply::refused(Refusal::RebalanceInProgress, id.clone()));
-        }
-    }
-
-    /// A static member's new process takes the old one's place (G-426).
-    fn replace(&mut self, old: &MemberId, join: &JoinRequest, reply: ReplyTo, now: Now) {
-        let Some(member) = self.next.roster.get(old) else {
-            return;
-        };
-        let new = join.fresh_member.clone();
-        let successor = member_of(join, new.clone(), member.join_order, member.assignment.clone());
-        let led_before = self.next.elected().map(|elected| elected.leader.clone());
-        if let Some(reply) = self.unpark(old) {
-            self.refuse_parked(reply, Refusal::FencedInstanceId, old.clone());
-        }
-        self.next.roster.remove(old);
-        self.next.roster.put(successor);
-        self.next.rename(old, &new, now);
-        if self.next.keeps_protocol() {
-            let answer = self.next.replacement_reply(&new, join, led_before);
-            self.reply(reply, answer);
-            self.store_row();
-        } else {
-            self.open_rebalance(now);
-            self.park_join(&new, reply);
-            self.complete_if_all_joined(now);
-        }
-    }
-}
-
-impl Group {
-    /// Moves what the state knows of `old` to `new`, the barrier too, so that the old id causes no rebalance later
-    /// (G-427 R).
+    /// Replaces `old` with `new` in the state. That includes the sync barrier, where the old id would later cause a
+    /// rebalance (G-427 R).
     fn rename(&mut self, old: &MemberId, new: &MemberId, now: Now) {
         Arc::make_mut(&mut self.sessions).remove(old);
         self.restart_session(new, now);
@@ -286,21 +155,144 @@ impl Group {
         }
     }
 
-    /// A client older than version 9 that led is told the *old* leader's id and no members, so that it acts as a
-    /// follower and leaves the assignment alone.
-    fn replacement_reply(&self, new: &MemberId, join: &JoinRequest, led_before: Option<MemberId>) -> JoinReply {
-        let mut answer = self.join_reply(new);
+    /// Before version 9, a replaced leader gets the *old* leader's id and no members. It then acts as a follower and
+    /// does not compute a new assignment.
+    fn replacement_reply(&self, new: &MemberId, join: &JoinRequest, previous_leader: Option<MemberId>) -> JoinReply {
+        let mut response = self.join_reply(new);
         if join.version >= JoinVersion::V9 {
-            answer.skip_assignment = answer.leader == *new;
+            response.skip_assignment = response.leader == *new;
         } else {
-            answer.leader = led_before.unwrap_or(answer.leader);
-            answer.members.clear();
+            response.leader = previous_leader.unwrap_or(response.leader);
+            response.members.clear();
         }
-        answer
+        response
     }
 }
 
-fn member_of(join: &JoinRequest, id: MemberId, place: u64, assignment: Bytes) -> Member {
+impl GroupStep {
+    /// Replies GROUP_MAX_SIZE_REACHED with an empty member id (G-418). The member or its issued id is removed, because
+    /// the rebalance would otherwise wait for it (G-407d).
+    fn refuse_as_full(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
+        self.reply(reply, JoinReply::refused(Refusal::GroupMaxSizeReached, MemberId::from("")));
+        if self.next.pending.contains_key(&join.member) {
+            Arc::make_mut(&mut self.next.pending).remove(&join.member);
+            self.complete_if_all_joined(now);
+        } else if self.next.check_member(&join.member, join.instance.as_ref()).is_ok() {
+            self.remove(&join.member, DepartureReason::GroupFull, now);
+            self.rebalance_after_removal(now);
+        }
+    }
+
+    fn issue_member_id(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
+        let until = now.mono_ms.saturating_add(i64::from(join.session_timeout_ms));
+        let pending = Arc::make_mut(&mut self.next.pending);
+        if pending.len() >= MAX_PENDING {
+            let first = pending.iter().min_by_key(|(_, until)| **until).map(|(id, _)| id.clone());
+            first.and_then(|id| pending.remove(&id));
+        }
+        pending.insert(join.fresh_member.clone(), until);
+        self.reply(reply, JoinReply::refused(Refusal::MemberIdRequired, join.fresh_member.clone()));
+    }
+
+    fn add(&mut self, id: MemberId, join: &JoinRequest, reply: ReplyTo, config: &GroupConfig, now: Now) {
+        if self.next.pending.contains_key(&id) {
+            Arc::make_mut(&mut self.next.pending).remove(&id);
+        }
+        if self.next.roster.is_empty() {
+            self.next.protocol_type = Some(Arc::from(join.protocol_type.as_str()));
+        }
+        let join_order = self.next.roster.next_join_order();
+        self.next.roster.put(member_of(join, id.clone(), join_order, Bytes::new()));
+        let until = now.mono_ms.saturating_add(NEWCOMER_SESSION_MS);
+        Arc::make_mut(&mut self.next.sessions).insert(id.clone(), until);
+        self.open_initial(config, now);
+        self.open_rebalance(now);
+        if let State::Preparing(preparing) = &mut self.next.state {
+            preparing.newcomers.insert(id.clone());
+            if let JoinWait::Initial { grew, .. } = &mut preparing.wait {
+                // The first member starts the initial delay. Only later members extend it.
+                *grew = join_order > 0;
+            }
+        }
+        self.park_join(&id, reply);
+        self.complete_if_all_joined(now);
+    }
+
+    /// Starts the initial rebalance delay when the first member joins an empty group (G-433).
+    fn open_initial(&mut self, config: &GroupConfig, now: Now) {
+        if !matches!(self.next.state, State::Empty { .. }) {
+            return;
+        }
+        let delay_ms = i64::from(config.initial_rebalance_delay_ms).max(0);
+        let until_ms = now.mono_ms.saturating_add(delay_ms);
+        let rest_ms = self.next.roster.rebalance_timeout_ms().saturating_sub(delay_ms).max(0);
+        let wait = JoinWait::Initial { until_ms, delay_ms, rest_ms, grew: false };
+        let (parked, newcomers) = (BTreeMap::new(), BTreeSet::new());
+        self.next.state = State::Preparing(Preparing { wait, leader: None, parked, newcomers });
+    }
+
+    fn rejoin(&mut self, join: &JoinRequest, reply: ReplyTo, now: Now) {
+        let Some(member) = self.next.roster.get(&join.member) else {
+            return;
+        };
+        // The protocols are unchanged only if names, order and metadata all match (G-415).
+        let same = member.protocols == join.protocols;
+        let keeps_generation = match &self.next.state {
+            State::Empty { .. } | State::Preparing(_) => false,
+            State::Completing(_) => same,
+            State::Stable(stable) => same && stable.elected.leader != join.member,
+        };
+        if keeps_generation {
+            let response = self.next.join_reply(&join.member);
+            self.reply(reply, response);
+            return;
+        }
+        let (join_order, assignment) = (member.join_order, member.assignment.clone());
+        let mut updated = member_of(join, join.member.clone(), join_order, assignment);
+        updated.instance.clone_from(&member.instance);
+        self.next.roster.put(updated);
+        self.open_rebalance(now);
+        self.park_join(&join.member, reply);
+        self.complete_if_all_joined(now);
+    }
+
+    /// Parks a JoinGroup. An earlier one from the same member gets REBALANCE_IN_PROGRESS (G-419 R).
+    fn park_join(&mut self, id: &MemberId, reply: ReplyTo) {
+        let State::Preparing(preparing) = &mut self.next.state else {
+            return;
+        };
+        if let Some(earlier) = preparing.parked.insert(id.clone(), reply) {
+            self.reply(earlier, JoinReply::refused(Refusal::RebalanceInProgress, id.clone()));
+        }
+    }
+
+    /// Replaces a static member with its restarted process and fences the old member id (G-426).
+    fn replace(&mut self, old: &MemberId, join: &JoinRequest, reply: ReplyTo, now: Now) {
+        let Some(member) = self.next.roster.get(old) else {
+            return;
+        };
+        let new = join.fresh_member.clone();
+        let successor = member_of(join, new.clone(), member.join_order, member.assignment.clone());
+        let previous_leader = self.next.elected().map(|elected| elected.leader.clone());
+        if let Some(reply) = self.unpark(old) {
+            self.refuse_parked(reply, Refusal::FencedInstanceId, old.clone());
+        }
+        self.next.roster.remove(old);
+        self.next.roster.put(successor);
+        self.next.rename(old, &new, now);
+        if self.next.keeps_protocol() {
+            let response = self.next.replacement_reply(&new, join, previous_leader);
+            self.reply(reply, response);
+            self.store_row();
+        } else {
+            self.open_rebalance(now);
+            self.park_join(&new, reply);
+            self.complete_if_all_joined(now);
+        }
+    }
+}
+
+fn member_of(join: &JoinRequest, id: MemberId, join_order: u64, assignment: Bytes) -> Member {
     Member {
         id,
         instance: join.instance.clone(),
@@ -310,6 +302,6 @@ fn member_of(join: &JoinRequest, id: MemberId, place: u64, assignment: Bytes) ->
         rebalance_timeout_ms: join.rebalance_timeout_ms.max(0),
         protocols: join.protocols.clone(),
         assignment,
-        join_order: place,
+        join_order,
     }
 }

@@ -1,27 +1,53 @@
-//! A member's staying and going: heartbeat, leave, and what happens when it falls silent.
+//! Heartbeat, LeaveGroup and the timeouts that remove members.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{DepartureReason, Group, GroupReply, GroupStep, LeaveReply, LeavingMember, State};
+use super::{Group, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, Member, State};
 use crate::engine::{MemberClaim, MemberId, Now, Refusal, ReplyTo};
 
-/// What a LeaveGroup's entry amounts to.
+/// Why a member was removed from its group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DepartureReason {
+    /// The member or an administrator sent LeaveGroup, with this reason.
+    Left(Option<String>),
+    /// It sent no heartbeat within its session timeout.
+    SessionTimedOut,
+    /// It did not join again within the rebalance timeout.
+    DidNotRejoin,
+    /// It joined but did not send SyncGroup in time.
+    DidNotSync,
+    /// The group exceeds `group.max.size`.
+    GroupFull,
+}
+
+/// A removed member, for logs and metrics. No decision depends on it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Departure {
+    pub member: Arc<Member>,
+    pub reason: DepartureReason,
+    /// The time since the member's session was last renewed.
+    pub silent_ms: i64,
+    /// The number of remaining members.
+    pub members_left: usize,
+}
+
+/// The target of one LeaveGroup entry.
 enum Leaver {
     Member(MemberId),
-    /// It was given an id and never joined with it.
+    /// A member id that was issued but never used to join.
     Pending(MemberId),
 }
 
 impl Group {
-    /// Heartbeat to this group (G-451). In a rebalance the member is told so, and its session starts again all the same.
+    /// Handles Heartbeat (G-451). The session is renewed even if the reply is REBALANCE_IN_PROGRESS.
     pub fn heartbeat(&self, claim: &MemberClaim, reply: ReplyTo, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
-        let verdict = self.check_heartbeat(claim);
-        if matches!(verdict, Ok(()) | Err(Refusal::RebalanceInProgress)) {
+        let result = self.check_heartbeat(claim);
+        if matches!(result, Ok(()) | Err(Refusal::RebalanceInProgress)) {
             step.next.restart_session(&claim.member, now);
         }
-        step.reply(reply, GroupReply::Heartbeat(verdict));
+        step.reply(reply, GroupReply::Heartbeat(result));
         step
     }
 
@@ -37,15 +63,15 @@ impl Group {
         }
     }
 
-    /// LeaveGroup to this group (G-457): each entry by itself, then at most one rebalance for all of them.
+    /// Handles LeaveGroup (G-457). Each entry gets its own result, and together they cause at most one rebalance.
     pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
         let mut left = Vec::new();
         let mut removed = false;
         for entry in leaving {
-            let verdict = step.next.leaver(entry);
-            let refusal = verdict.as_ref().err().copied();
-            match verdict {
+            let result = step.next.leaver(entry);
+            let refusal = result.as_ref().err().copied();
+            match result {
                 Ok(Leaver::Member(id)) => {
                     step.remove(&id, DepartureReason::Left(entry.reason.clone()), now);
                     removed = true;
@@ -60,7 +86,7 @@ impl Group {
         if removed {
             step.rebalance_after_removal(now);
         } else {
-            // Someone who never was a member has gone: no reason to rebalance, but maybe the last to be awaited (R).
+            // Dropping an unused id needs no rebalance, but the join phase may have been waiting only for that id.
             step.complete_if_all_joined(now);
         }
         step.reply(reply, GroupReply::Left(left));
@@ -79,8 +105,8 @@ impl Group {
         Ok(Leaver::Member(entry.member.clone()))
     }
 
-    /// Handles every timer that is due (G-408); `None` when none is. A new timer may be due at once, so ask
-    /// [`Group::deadline`] again.
+    /// Runs the timers that are due (G-408), or returns `None`. A new timer may be due at once, so the caller must
+    /// check [`Group::deadline`] again.
     #[must_use]
     pub fn expire(&self, now: Now) -> Option<GroupStep> {
         if self.deadline()? > now.mono_ms {
@@ -92,6 +118,59 @@ impl Group {
             step.expire_phase(now);
         }
         Some(step)
+    }
+
+    /// Describes a member that is about to be removed. Returns `None` if there is no such member.
+    pub(super) fn departure(&self, id: &MemberId, reason: DepartureReason, now: Now) -> Option<Departure> {
+        let member = Arc::clone(self.roster.get(id)?);
+        let session_ends_ms = self.sessions.get(id).copied().unwrap_or(now.mono_ms);
+        let renewed_ms = session_ends_ms.saturating_sub(i64::from(member.session_timeout_ms));
+        let silent_ms = now.mono_ms.saturating_sub(renewed_ms).max(0);
+        Some(Departure { member, reason, silent_ms, members_left: self.roster.len().saturating_sub(1) })
+    }
+
+    /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
+    #[must_use]
+    pub fn deadline(&self) -> Option<i64> {
+        let sessions = self.sessions.iter().filter(|(id, _)| !self.is_session_paused(id)).map(|(_, until)| *until);
+        self.pending.values().copied().chain(sessions).chain(self.phase_deadline()).min()
+    }
+
+    /// A member's session is paused while its request is parked (G-434). A newcomer's session keeps running, because
+    /// the broker could not otherwise detect that the client is gone.
+    fn is_session_paused(&self, id: &MemberId) -> bool {
+        match &self.state {
+            State::Preparing(preparing) => preparing.parked.contains_key(id) && !preparing.newcomers.contains(id),
+            State::Completing(completing) => completing.parked.contains_key(id),
+            State::Empty { .. } | State::Stable(_) => false,
+        }
+    }
+
+    pub(super) fn phase_deadline(&self) -> Option<i64> {
+        let barrier = match &self.state {
+            State::Empty { .. } => return None,
+            State::Preparing(preparing) => {
+                return Some(match preparing.wait {
+                    JoinWait::Initial { until_ms, .. } | JoinWait::Joining { until_ms } => until_ms,
+                });
+            }
+            State::Completing(completing) => &completing.barrier,
+            State::Stable(stable) => &stable.barrier,
+        };
+        (!barrier.missing.is_empty()).then_some(barrier.until_ms)
+    }
+
+    /// Renews the member's session. It never shortens one, so a newcomer keeps its longer first timeout.
+    pub(super) fn restart_session(&mut self, id: &MemberId, now: Now) {
+        let Some(member) = self.roster.get(id) else { return };
+        let until = now.mono_ms.saturating_add(i64::from(member.session_timeout_ms));
+        let session = Arc::make_mut(&mut self.sessions).entry(id.clone()).or_insert(until);
+        *session = until.max(*session);
+    }
+
+    pub(super) fn restart_sessions(&mut self, now: Now) {
+        let ends = |m: &Member| now.mono_ms.saturating_add(i64::from(m.session_timeout_ms));
+        self.sessions = Arc::new(self.roster.iter().map(|m| (m.id.clone(), ends(m))).collect());
     }
 }
 
@@ -122,7 +201,7 @@ impl GroupStep {
             State::Completing(completing) => completing.barrier.missing.clone(),
             State::Stable(stable) => stable.barrier.missing.clone(),
         };
-        // G-407i: they joined and never synced.
+        // These members joined but never sent SyncGroup (G-407i).
         for id in &missing {
             self.remove(id, DepartureReason::DidNotSync, now);
         }

@@ -1,29 +1,25 @@
-//! Classic consumer groups: who is in, of which generation, and with which assignment.
+//! Classic consumer groups: members, generations and assignments.
 //!
 //! ```text
 //!             a member joins                        all joined, or time is up
 //!   Empty ───────────────────→ PreparingRebalance ────────────────────────────→ CompletingRebalance
 //!     ↑                          │     ↑   ↑                                      │          │
-//!     └── nobody came, or left ──┘     │   └── a member joins, leaves, expires, ──┘          │ the leader's
+//!     └── no member is left ─────┘     │   └── a member joins, leaves, expires, ──┘          │ the leader's
 //!                                      │       is replaced or never syncs                    ↓ SyncGroup
 //!                                      └───────────────── the same ────────────────────── Stable
 //! ```
 //!
-//! A [`Group`] is a value. A request is judged on it and gives a [`GroupStep`]: the next value, the answers that follow, and
-//! whether the durable row changed. Requests that must wait are data inside the group, as the numbers their answers go
-//! under; deadlines are data too. There is no Dead state: one owner takes every letter in order, so a group that is
-//! removed is simply unknown to whatever comes after.
+//! A request does not modify a [`Group`]. It returns a [`GroupStep`] with the next value and the replies. A request
+//! that must wait is *parked*: the group keeps its [`ReplyTo`], and a later step replies. Deadlines are plain data too.
+//! There is no Dead state, because one owner handles all requests in order and a removed group is simply unknown.
 //!
-//! Only what a SyncGroup agreed on is durable (G-481): joins and the answer of the join phase live in memory, and after
-//! a restart the group stands where it last synced (G-485). [`Group::row`] is always that last agreement, also while
-//! the group is rebalancing, so a row may be written at any moment.
+//! Only the Stable and Empty states are durable (G-481), so a restart returns a group to its last completed sync
+//! (G-485). [`Group::row`] keeps that state during a rebalance and can be written at any time.
 //!
-//! To a group that does not exist, SyncGroup and Heartbeat say `UnknownMemberId` (G-441, G-451), LeaveGroup the same
-//! for each member (G-456); for the others see [`join_unknown`] and [`commit_to_unknown`].
+//! For an unknown group, SyncGroup, Heartbeat and LeaveGroup get `UnknownMemberId` (G-441, G-451, G-456). The other
+//! requests go to [`join_unknown`] and [`commit_to_unknown`].
 
-mod departure;
 mod describe;
-mod expiry;
 mod join;
 mod liveness;
 mod messages;
@@ -40,21 +36,30 @@ use std::sync::Arc;
 
 use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
-pub use departure::{Departure, DepartureReason};
 pub use describe::{GroupDescription, GroupListing, MemberDescription, STATE_NAMES};
-pub use expiry::{OffsetAge, Subscription};
 pub use join::join_unknown;
+pub use liveness::{Departure, DepartureReason};
 pub use messages::{
-    GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, JoinVersion, JoinedMember, LeaveReply, LeavingMember,
-    SyncReply, SyncRequest,
+    GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, JoinedMember, LeaveReply, LeavingMember, SyncReply,
+    SyncRequest,
 };
-pub use offsets::commit_to_unknown;
+pub use offsets::{OffsetAge, Subscription, commit_to_unknown};
 pub use roster::Member;
 pub use row::{GroupRow, RowState};
 
 use roster::Roster;
 
-/// A classic group (G-401). Cheap to clone: members are shared, and only what a step touches is copied.
+/// A classic group (G-401). It is cheap to clone, because members are shared and copied only when they change.
+///
+/// Its methods, and those of [`GroupStep`] that make the changes, are grouped in the order of a member's life:
+///
+/// 1. `join.rs`: JoinGroup adds the member and parks the request.
+/// 2. `rebalance.rs`: the join phase ends, and a generation begins with a leader and a protocol.
+/// 3. `sync.rs`: SyncGroup distributes the leader's assignment.
+/// 4. `offsets.rs`: the member commits offsets, which later expire or are deleted.
+/// 5. `liveness.rs`: heartbeats keep the member until it leaves or times out.
+///
+/// `describe.rs` has the views for admin APIs. This file has loading, shutdown and shared lookups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     generation: i32,
@@ -62,56 +67,53 @@ pub struct Group {
     rebalances: [Option<i64>; 3],
     protocol_type: Option<Arc<str>>,
     roster: Roster,
-    /// When each member's session ends, monotonic milliseconds. Holds exactly the roster's ids.
+    /// When each member's session expires, in monotonic milliseconds. It has exactly the roster's ids.
     sessions: Arc<BTreeMap<MemberId, i64>>,
-    /// Ids given out by MEMBER_ID_REQUIRED and not yet used, with the end of their session (G-412).
+    /// The ids that were issued with MEMBER_ID_REQUIRED and not used yet, with their expiry times (G-412).
     pending: Arc<BTreeMap<MemberId, i64>>,
     state: State,
-    /// What must be on disk: the last generation that synced, or the last time the group was empty.
     row: Arc<GroupRow>,
 }
 
-/// Where a group is (G-406).
+/// The states of G-406.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum State {
-    /// No members. Offsets may exist.
+    /// The group has no members. Offset retention counts from the wall-clock time `since_ms` (O-642).
     Empty {
-        /// When it became so, wall-clock milliseconds: offsets are kept from here (O-642).
         since_ms: i64,
     },
-    /// Collecting JoinGroups.
+    /// The group is collecting JoinGroup requests.
     Preparing(Preparing),
-    /// The generation is fixed and told; the leader's assignment is awaited.
+    /// The generation has begun, and the group waits for the leader's assignment.
     Completing(Completing),
-    /// Everyone's assignment is known.
     Stable(Stable),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Preparing {
     wait: JoinWait,
-    /// Who led the last generation, and leads the next if it comes back in time.
+    /// The previous leader. It leads again if it rejoins in time.
     leader: Option<MemberId>,
     parked: BTreeMap<MemberId, ReplyTo>,
-    /// Members that have never been answered: their timer runs even while they are parked (G-434).
+    /// Members that have had no JoinGroup response yet. Their sessions run even while they are parked (G-434).
     newcomers: BTreeSet<MemberId>,
 }
 
-/// What ends the join phase besides everyone's arrival.
+/// The deadline of the join phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum JoinWait {
-    /// The group was empty: others are given the time to come, even when all known members are here (G-433).
+    /// The group was empty. It waits for more members even if all known ones have joined (G-433).
     Initial {
         /// Monotonic milliseconds.
         until_ms: i64,
         /// `group.initial.rebalance.delay.ms` as it was when the wait began.
         delay_ms: i64,
-        /// How much longer the wait may be prolonged.
+        /// By how much the wait may still be extended.
         rest_ms: i64,
-        /// Whether a member came during this wait.
+        /// Whether a member joined during this wait.
         grew: bool,
     },
-    /// Monotonic milliseconds at which whoever has not re-joined is left behind.
+    /// Dynamic members that have not rejoined by this monotonic time are removed.
     Joining { until_ms: i64 },
 }
 
@@ -128,15 +130,15 @@ struct Stable {
     barrier: SyncBarrier,
 }
 
-/// What a join phase decided.
+/// The result of a join phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Elected {
     leader: MemberId,
     protocol: Arc<str>,
 }
 
-/// Who of this generation has not sent SyncGroup, and until when that is suffered (G-407i). Without it a member that
-/// joins and never syncs would hold the group for ever (C-83).
+/// The members of this generation that have not sent SyncGroup, and their deadline (G-407i). Without it, a member that
+/// joins and never syncs would block the group forever (C-83).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct SyncBarrier {
     missing: BTreeSet<MemberId>,
@@ -160,8 +162,8 @@ impl Elected {
 }
 
 impl Group {
-    /// A new group: empty, generation 0, no protocol type, which is also what a "simple" group of offsets alone is
-    /// (O-652). Whoever makes one stores its row with the step that follows.
+    /// Creates an empty group without a protocol type. A "simple" group, which only stores offsets, stays like this
+    /// (O-652). The caller must store its row.
     #[must_use]
     pub fn new(now: Now) -> Self {
         let row = GroupRow { generation: 0, protocol_type: None, state: RowState::Empty { since_ms: now.wall_ms } };
@@ -177,28 +179,28 @@ impl Group {
         }
     }
 
-    /// The current generation; 0 before the first completed join.
+    /// Returns the current generation, which is 0 before the first completed join.
     #[must_use]
     pub fn generation(&self) -> i32 {
         self.generation
     }
 
-    /// Whether the group has no members. Ids given out but not used are no members.
+    /// Whether the group has no members. Issued but unused member ids do not count.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.roster.is_empty()
     }
 
-    /// What must be on disk for this group. While it rebalances this is still the generation that last synced (G-481).
+    /// Returns the durable state: the group as it was when it was last Stable or Empty (G-481).
     #[must_use]
     pub fn row(&self) -> &Arc<GroupRow> {
         &self.row
     }
 
-    /// The group as it stands after a restart (G-482): every member gets a fresh session. One that holds more members
-    /// than `settings` now allow rebalances at once (G-483).
+    /// Restores a group after a restart, with a fresh session for every member (G-482). A group that exceeds the
+    /// current size limit rebalances at once (G-483).
     #[must_use]
-    pub fn from_row(row: GroupRow, settings: &GroupConfig, now: Now) -> Self {
+    pub fn from_row(row: GroupRow, config: &GroupConfig, now: Now) -> Self {
         let row = Arc::new(row);
         let mut group = Self {
             generation: row.generation,
@@ -216,7 +218,7 @@ impl Group {
                 group.restart_sessions(now);
             }
         }
-        if group.roster.len() > settings.max_size {
+        if group.roster.len() > config.max_size {
             let mut step = GroupStep::of(&group);
             step.open_rebalance(now);
             group = step.next;
@@ -224,7 +226,7 @@ impl Group {
         group
     }
 
-    /// Answers every parked request NOT_COORDINATOR, as the broker stops (G-484).
+    /// Replies NOT_COORDINATOR to every parked request at shutdown (G-484).
     pub fn stop(&self) -> GroupStep {
         let mut step = GroupStep::of(self);
         match &mut step.next.state {
@@ -243,37 +245,6 @@ impl Group {
         step
     }
 
-    /// When something falls due, monotonic milliseconds; `None` when nothing ever will by itself.
-    #[must_use]
-    pub fn deadline(&self) -> Option<i64> {
-        let sessions = self.sessions.iter().filter(|(id, _)| !self.is_session_paused(id)).map(|(_, until)| *until);
-        self.pending.values().copied().chain(sessions).chain(self.phase_deadline()).min()
-    }
-
-    /// Whether the member's silence is our doing: it has asked and not been answered, so its session does not run
-    /// (G-434). A newcomer's does: the broker could not tell that it has vanished.
-    fn is_session_paused(&self, id: &MemberId) -> bool {
-        match &self.state {
-            State::Preparing(preparing) => preparing.parked.contains_key(id) && !preparing.newcomers.contains(id),
-            State::Completing(completing) => completing.parked.contains_key(id),
-            State::Empty { .. } | State::Stable(_) => false,
-        }
-    }
-
-    fn phase_deadline(&self) -> Option<i64> {
-        let barrier = match &self.state {
-            State::Empty { .. } => return None,
-            State::Preparing(preparing) => {
-                return Some(match preparing.wait {
-                    JoinWait::Initial { until_ms, .. } | JoinWait::Joining { until_ms } => until_ms,
-                });
-            }
-            State::Completing(completing) => &completing.barrier,
-            State::Stable(stable) => &stable.barrier,
-        };
-        (!barrier.missing.is_empty()).then_some(barrier.until_ms)
-    }
-
     fn elected(&self) -> Option<&Elected> {
         match &self.state {
             State::Empty { .. } | State::Preparing(_) => None,
@@ -282,7 +253,7 @@ impl Group {
         }
     }
 
-    /// Whether member and instance belong together and to this group (G-428).
+    /// Checks that the member is in the group and holds the instance id (G-428).
     fn check_member(&self, member: &MemberId, instance: Option<&InstanceId>) -> Result<(), Refusal> {
         if let Some(instance) = instance {
             match self.roster.holder(instance) {
@@ -293,17 +264,47 @@ impl Group {
         }
         if self.roster.contains(member) { Ok(()) } else { Err(Refusal::UnknownMemberId) }
     }
+}
 
-    /// Gives the member its session time-out again. Never shortens: a newcomer that heartbeats keeps its first time.
-    fn restart_session(&mut self, id: &MemberId, now: Now) {
-        let Some(member) = self.roster.get(id) else { return };
-        let until = now.mono_ms.saturating_add(i64::from(member.session_timeout_ms));
-        let session = Arc::make_mut(&mut self.sessions).entry(id.clone()).or_insert(until);
-        *session = until.max(*session);
+/// The result of one request or timer.
+///
+/// If `row_changed` is set, the caller must store `next.row()` before it adopts `next` or sends `replies`. A member
+/// then finds the same state after a crash (G-444, G-486).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct GroupStep {
+    pub next: Group,
+    /// Each request is replied to exactly once, in this step or a later one.
+    pub replies: Vec<(ReplyTo, GroupReply)>,
+    pub row_changed: bool,
+    /// The removed members, to be reported once the step is committed.
+    pub departures: Vec<Departure>,
+}
+
+impl GroupStep {
+    /// Starts a step with no changes.
+    fn of(group: &Group) -> Self {
+        Self { next: group.clone(), replies: Vec::new(), row_changed: false, departures: Vec::new() }
     }
 
-    fn restart_sessions(&mut self, now: Now) {
-        let ends = |m: &Member| now.mono_ms.saturating_add(i64::from(m.session_timeout_ms));
-        self.sessions = Arc::new(self.roster.iter().map(|m| (m.id.clone(), ends(m))).collect());
+    fn reply(&mut self, reply: ReplyTo, response: impl Into<GroupReply>) {
+        self.replies.push((reply, response.into()));
+    }
+
+    /// Updates the durable row from the current state. It does nothing during a rebalance.
+    fn store_row(&mut self) {
+        let group = &mut self.next;
+        let state = match &group.state {
+            State::Preparing(_) | State::Completing(_) => return,
+            State::Empty { since_ms } => RowState::Empty { since_ms: *since_ms },
+            State::Stable(stable) => RowState::Stable {
+                leader: stable.elected.leader.clone(),
+                protocol: Arc::clone(&stable.elected.protocol),
+                members: group.roster.shared(),
+            },
+        };
+        let (generation, protocol_type) = (group.generation, group.protocol_type.clone());
+        group.row = Arc::new(GroupRow { generation, protocol_type, state });
+        self.row_changed = true;
     }
 }

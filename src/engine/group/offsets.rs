@@ -1,14 +1,42 @@
-//! Who may commit offsets, at once or in a transaction.
+//! A group's rules for offsets: which client may commit them, and when they expire or may be deleted.
+
+use std::collections::BTreeSet;
 
 use super::{Group, GroupStep, State};
-use crate::engine::{MemberClaim, Now, Refusal};
+use crate::engine::{MemberClaim, Now, Refusal, TopicName};
 
-/// A commit to a group that does not exist (O-606, T-244): who claims no generation makes a simple group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Subscription {
+    /// The subscribed topics. An empty group has none.
+    Topics(BTreeSet<TopicName>),
+    /// The group has members, but their metadata is not a consumer subscription.
+    Unknown,
+}
+
+impl Subscription {
+    /// Whether the group may be reading the topic. An unknown subscription covers every topic (G-466).
+    #[must_use]
+    pub fn covers(&self, topic: &TopicName) -> bool {
+        match self {
+            Self::Topics(topics) => topics.contains(topic),
+            Self::Unknown => true,
+        }
+    }
+}
+
+/// The times that determine when an offset expires (O-617).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OffsetAge {
+    /// Commit time, wall-clock milliseconds.
+    pub committed_ms: i64,
+    /// An explicit wall-clock expiry time. Only OffsetCommit versions 2 to 4 can set one.
+    pub expires_ms: Option<i64>,
+}
+
+/// Handles a commit to a group that does not exist (O-606, T-244). A commit without a generation creates a simple
+/// group, and any other is refused.
 ///
-/// `names_missing_groups` is set from OffsetCommit 9 and TxnOffsetCommit 6 on, where the refusal has its own name.
-///
-/// # Errors
-/// `IllegalGeneration`, or `GroupIdNotFound` in the versions that know it, when a generation is claimed.
+/// `names_missing_groups` selects GROUP_ID_NOT_FOUND, which Kafka uses from OffsetCommit 9 and TxnOffsetCommit 6 on.
 pub fn commit_to_unknown(claim: &MemberClaim, names_missing_groups: bool, now: Now) -> Result<Group, Refusal> {
     match (claim.generation < 0, names_missing_groups) {
         (true, _) => Ok(Group::new(now)),
@@ -18,11 +46,8 @@ pub fn commit_to_unknown(claim: &MemberClaim, names_missing_groups: bool, now: N
 }
 
 impl Group {
-    /// Whether OffsetCommit is accepted of `claim` (O-607). In PreparingRebalance it is, because consumers commit while
-    /// their partitions are being revoked; in CompletingRebalance it is not (G-459).
-    ///
-    /// # Errors
-    /// `UnknownMemberId`, `FencedInstanceId`, `IllegalGeneration`, `RebalanceInProgress`.
+    /// Checks an OffsetCommit (O-607). It is accepted in PreparingRebalance, because consumers commit while their
+    /// partitions are being revoked. It is refused in CompletingRebalance (G-459).
     pub fn may_commit(&self, claim: &MemberClaim) -> Result<(), Refusal> {
         if self.is_standalone(claim) {
             return Ok(());
@@ -37,11 +62,8 @@ impl Group {
         }
     }
 
-    /// Whether TxnOffsetCommit is accepted of `claim` (T-244). Who claims nothing is let in even when the group is in
-    /// use, since old clients cannot say who they are; a rebalance is no obstacle.
-    ///
-    /// # Errors
-    /// `UnknownMemberId`, `FencedInstanceId`, `IllegalGeneration`.
+    /// Checks a TxnOffsetCommit (T-244), which a rebalance does not block. A request without group metadata is accepted
+    /// even if the group has members, because old clients cannot send any.
     pub fn may_stage(&self, claim: &MemberClaim) -> Result<(), Refusal> {
         if self.is_standalone(claim) || claims_nothing(claim) {
             return Ok(());
@@ -49,14 +71,14 @@ impl Group {
         self.check_claim(claim)
     }
 
-    /// Whether offsets staged with this claim belong to a group in use and do not say by whose right: nothing then keeps
-    /// an instance that has lost its partitions from committing for them (T-244).
+    /// Whether the group has members and the request has no group metadata. Nothing then stops a consumer from
+    /// committing offsets for partitions that it has lost (T-244).
     #[must_use]
     pub fn is_unguarded(&self, claim: &MemberClaim) -> bool {
         !self.is_empty() && claims_nothing(claim)
     }
 
-    /// The member has committed: a sign of life (G-452). Nothing durable changes.
+    /// Renews the member's session, since a commit counts as a heartbeat (G-452). The row does not change.
     pub fn record_commit(&self, claim: &MemberClaim, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
         match &self.state {
@@ -66,7 +88,7 @@ impl Group {
         step
     }
 
-    /// Nobody uses the group, and the claim is to no generation: an administrator or a consumer without a group.
+    /// Whether an administrator or a standalone consumer is committing to an empty group.
     fn is_standalone(&self, claim: &MemberClaim) -> bool {
         claim.generation < 0 && self.is_empty()
     }
@@ -75,8 +97,78 @@ impl Group {
         self.check_member(&claim.member, claim.instance.as_ref())?;
         if claim.generation == self.generation { Ok(()) } else { Err(Refusal::IllegalGeneration) }
     }
+
+    /// Returns the topics that the members subscribe to (G-467). While no protocol is chosen, all of them count.
+    #[must_use]
+    pub fn subscription(&self) -> Subscription {
+        if self.is_empty() {
+            return Subscription::Topics(BTreeSet::new());
+        }
+        if !self.is_consumer() {
+            return Subscription::Unknown;
+        }
+        let chosen = self.elected().map(|elected| &*elected.protocol);
+        let mut topics = BTreeSet::new();
+        for (name, metadata) in self.roster.iter().flat_map(|m| &m.protocols) {
+            if chosen.is_some_and(|chosen| chosen != name) {
+                continue;
+            }
+            match subscribed_topics(metadata) {
+                Some(named) => topics.extend(named),
+                None => return Subscription::Unknown,
+            }
+        }
+        Subscription::Topics(topics)
+    }
+
+    /// Whether a committed offset has expired (O-641 to O-644). None expires during a rebalance or while the
+    /// subscription is unknown. The caller must keep an offset for which a transaction has a pending value (T-826).
+    #[must_use]
+    pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
+        let counted_from_ms = match &self.state {
+            State::Empty { since_ms } if self.protocol_type.is_some() => *since_ms,
+            State::Empty { .. } => offset.committed_ms,
+            State::Stable(_) if !self.subscription().covers(topic) => offset.committed_ms,
+            State::Stable(_) | State::Preparing(_) | State::Completing(_) => return false,
+        };
+        let end_ms = offset.expires_ms.unwrap_or_else(|| counted_from_ms.saturating_add(retention_ms));
+        now.wall_ms >= end_ms
+    }
+
+    /// Whether the group may be removed once it has no committed or pending offsets (O-644, T-826). It stays while a
+    /// client may still join with an issued member id.
+    #[must_use]
+    pub fn is_removable(&self) -> bool {
+        self.is_empty() && self.pending.is_empty()
+    }
+
+    /// Refuses OffsetDelete if the group has members that are not consumers. The caller must also refuse each topic
+    /// that [`Group::subscription`] covers (G-466).
+    pub fn may_delete_offsets(&self) -> Result<(), Refusal> {
+        if self.is_empty() || self.is_consumer() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
+    }
+
+    fn is_consumer(&self) -> bool {
+        self.protocol_type() == "consumer"
+    }
 }
 
 fn claims_nothing(claim: &MemberClaim) -> bool {
     claim.generation < 0 && claim.member.is_empty() && claim.instance.is_none()
+}
+
+/// Parses the prefix that all versions of a consumer subscription share (G-1502): a version and an array of topics.
+fn subscribed_topics(metadata: &[u8]) -> Option<Vec<TopicName>> {
+    let (_version, rest) = metadata.split_first_chunk::<2>()?;
+    let (count, mut rest) = rest.split_first_chunk::<4>()?;
+    let count = u32::try_from(i32::from_be_bytes(*count)).ok()?;
+    let mut topics = Vec::new();
+    for _ in 0..count {
+        let (length, tail) = rest.split_first_chunk::<2>()?;
+        let length = usize::try_from(i16::from_be_bytes(*length)).ok()?;
+        let (name, tail) = tail.split_at_checked(length)?;
+        topics.push(TopicName::from(std::str::from_utf8(name).ok()?));
+        rest = tail;
+    }
+    Some(topics)
 }

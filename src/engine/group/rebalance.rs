@@ -1,4 +1,4 @@
-//! The join phase: opening a rebalance, and ending it when everyone is here or time is up.
+//! The join phase of a rebalance. It ends when all members have joined or its deadline passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,12 +9,12 @@ use super::{
 };
 use crate::engine::{MemberId, Now, Refusal, ReplyTo};
 
-/// Shortest wait for static members of whom none has come back. They may have asked for 0, and then an owner that
-/// waits for the next deadline would spin until their sessions end.
+/// The minimum wait for static members when none has rejoined. Their rebalance timeout may be 0, and the coordinator
+/// would then spin until their sessions expire.
 const MIN_REPEATED_WAIT_MS: i64 = 1000;
 
 impl GroupStep {
-    /// Turns a settled group to collecting JoinGroups (G-407b, c). Does not look whether that is over already.
+    /// Moves a Stable or Completing group to Preparing (G-407b, c). The caller checks whether all have already joined.
     pub(super) fn open_rebalance(&mut self, now: Now) {
         let leader = match &mut self.next.state {
             State::Empty { .. } | State::Preparing(_) => return,
@@ -38,13 +38,13 @@ impl GroupStep {
         });
     }
 
-    /// What follows when members have gone: a settled group rebalances, a rebalance may be complete (G-435).
+    /// Starts a rebalance after members were removed, or completes the one that was waiting for them (G-435).
     pub(super) fn rebalance_after_removal(&mut self, now: Now) {
         self.open_rebalance(now);
         self.complete_if_all_joined(now);
     }
 
-    /// Ends the join phase if nobody else is awaited (G-407d). An initial delay is sat out, unless everyone has gone.
+    /// Ends the join phase if no member is missing (G-407d). The initial delay ends early only if the group is empty.
     pub(super) fn complete_if_all_joined(&mut self, now: Now) {
         let State::Preparing(preparing) = &self.next.state else {
             return;
@@ -59,7 +59,7 @@ impl GroupStep {
         }
     }
 
-    /// The initial delay or the join time is over (G-407e, G-433).
+    /// Extends the initial delay or ends the join phase when its deadline passes (G-407e, G-433).
     pub(super) fn expire_join_phase(&mut self, now: Now) {
         let State::Preparing(preparing) = &mut self.next.state else {
             return;
@@ -105,7 +105,7 @@ impl GroupStep {
         self.store_row();
     }
 
-    /// Only static members are left and none is here: they are waited for until their sessions end (G-431.2).
+    /// Keeps waiting when only absent static members remain. They stay until their sessions expire (G-431.2).
     fn wait_again(&mut self, now: Now) {
         let wait_ms = self.next.roster.rebalance_timeout_ms().max(MIN_REPEATED_WAIT_MS);
         if let State::Preparing(preparing) = &mut self.next.state {
@@ -113,10 +113,10 @@ impl GroupStep {
         }
     }
 
-    fn begin_generation(&mut self, led: Option<MemberId>, parked: BTreeMap<MemberId, ReplyTo>, now: Now) {
+    fn begin_generation(&mut self, previous_leader: Option<MemberId>, parked: BTreeMap<MemberId, ReplyTo>, now: Now) {
         let group = &mut self.next;
         let oldest = || group.roster.iter().filter(|m| parked.contains_key(&m.id)).min_by_key(|m| m.join_order);
-        let leader = led.filter(|id| parked.contains_key(id)).or_else(|| oldest().map(|m| m.id.clone()));
+        let leader = previous_leader.filter(|id| parked.contains_key(id)).or_else(|| oldest().map(|m| m.id.clone()));
         let Some(leader) = leader else { return };
         group.generation = group.generation.saturating_add(1);
         group.rebalances = [group.rebalances[1], group.rebalances[2], Some(now.mono_ms)];
@@ -129,14 +129,14 @@ impl GroupStep {
             parked: BTreeMap::new(),
         });
         for (id, reply) in parked {
-            let answer = self.next.join_reply(&id);
-            self.reply(reply, answer);
+            let response = self.next.join_reply(&id);
+            self.reply(reply, response);
         }
     }
 
-    /// Takes a member out of every place it stands in. What it had parked is answered UNKNOWN_MEMBER_ID (G-435).
-    pub(super) fn remove(&mut self, id: &MemberId, why: DepartureReason, now: Now) {
-        self.departures.extend(self.next.departure(id, why, now));
+    /// Removes a member. Its parked request gets UNKNOWN_MEMBER_ID (G-435).
+    pub(super) fn remove(&mut self, id: &MemberId, reason: DepartureReason, now: Now) {
+        self.departures.extend(self.next.departure(id, reason, now));
         self.next.roster.remove(id);
         if self.next.sessions.contains_key(id) {
             Arc::make_mut(&mut self.next.sessions).remove(id);
@@ -159,7 +159,7 @@ impl GroupStep {
         }
     }
 
-    /// Takes back what the member has parked.
+    /// Removes and returns the member's parked request.
     pub(super) fn unpark(&mut self, id: &MemberId) -> Option<ReplyTo> {
         match &mut self.next.state {
             State::Preparing(preparing) => preparing.parked.remove(id),
@@ -168,7 +168,7 @@ impl GroupStep {
         }
     }
 
-    /// Refuses a request that was parked in the state the group is in: a JoinGroup or a SyncGroup.
+    /// Refuses a parked JoinGroup or SyncGroup. The group's state determines which of the two it is.
     pub(super) fn refuse_parked(&mut self, reply: ReplyTo, refusal: Refusal, member: MemberId) {
         match &self.next.state {
             State::Preparing(_) => self.reply(reply, JoinReply::refused(refusal, member)),
@@ -179,7 +179,7 @@ impl GroupStep {
 }
 
 impl Group {
-    /// The current generation as `id` is told of it: with everyone's metadata if it leads (G-420).
+    /// Builds the JoinGroup reply for the current generation. Only the leader gets the members' metadata (G-420).
     pub(super) fn join_reply(&self, id: &MemberId) -> JoinReply {
         let Some(elected) = self.elected() else {
             return JoinReply::refused(Refusal::RebalanceInProgress, id.clone());

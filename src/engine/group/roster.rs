@@ -10,28 +10,23 @@ use crate::engine::{InstanceId, MemberId};
 /// A member of a group (G-401).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// Its id.
     pub id: MemberId,
     /// Its instance id, if it is static.
     pub instance: Option<InstanceId>,
-    /// The client id it joined with.
     pub client_id: String,
-    /// The host it joined from.
     pub client_host: String,
-    /// Milliseconds of silence after which it counts as gone.
     pub session_timeout_ms: i32,
-    /// Milliseconds it may need to re-join and to sync.
+    /// The time allowed to rejoin and to sync.
     pub rebalance_timeout_ms: i32,
-    /// What it can speak, most wanted first, with opaque metadata.
+    /// The supported protocols in order of preference, each with opaque metadata.
     pub protocols: Vec<(String, Bytes)>,
-    /// What the leader last gave it.
     pub assignment: Bytes,
-    /// Its place in the order of arrival; a replacement takes the place of the one it replaces.
+    /// The position in the order of arrival. A static member's replacement inherits it.
     pub join_order: u64,
 }
 
 impl Member {
-    /// Its metadata for `protocol`; empty if it does not speak it.
+    /// Returns empty bytes if the member does not support `protocol`.
     #[must_use]
     pub fn metadata(&self, protocol: &str) -> Bytes {
         self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| bytes.clone()).unwrap_or_default()
@@ -44,7 +39,7 @@ impl Member {
 
 pub(super) type Members = BTreeMap<MemberId, Arc<Member>>;
 
-/// Members by id, and static ones by instance. The two maps change together, here only.
+/// The members by id, and the static members by instance id. This type keeps the two maps consistent.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Roster {
     members: Arc<Members>,
@@ -85,12 +80,11 @@ impl Roster {
         self.members.keys().cloned().collect()
     }
 
-    /// The member that an instance id stands for.
+    /// Returns the member that holds an instance id.
     pub(super) fn holder(&self, instance: &InstanceId) -> Option<&MemberId> {
         self.statics.get(instance)
     }
 
-    /// The place of whoever comes next.
     pub(super) fn next_join_order(&self) -> u64 {
         self.iter().map(|m| m.join_order.saturating_add(1)).max().unwrap_or(0)
     }
@@ -113,8 +107,7 @@ impl Roster {
         }
     }
 
-    /// Gives each member what `assignments` has for it, and nothing to whom they do not name. Ids they name that are
-    /// not members are passed over (G-444).
+    /// Sets all assignments. A member that is not listed gets an empty one, and unknown ids are ignored (G-444).
     pub(super) fn assign(&mut self, assignments: &[(MemberId, Bytes)]) {
         let given: BTreeMap<&MemberId, &Bytes> = assignments.iter().map(|(id, bytes)| (id, bytes)).collect();
         for (id, member) in Arc::make_mut(&mut self.members) {
@@ -125,29 +118,29 @@ impl Roster {
         }
     }
 
-    /// The group's rebalance time-out: the longest of its members' (G-416).
+    /// Returns the longest rebalance timeout of all members (G-416).
     pub(super) fn rebalance_timeout_ms(&self) -> i64 {
         self.iter().map(|m| i64::from(m.rebalance_timeout_ms)).max().unwrap_or(0)
     }
 
-    /// The protocols that every member speaks.
+    /// Returns the protocols that every member supports.
     fn common(&self) -> BTreeSet<&str> {
-        let mut speakers: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut supporters: BTreeMap<&str, usize> = BTreeMap::new();
         for name in self.iter().flat_map(|m| m.protocol_names()) {
-            let count = speakers.entry(name).or_default();
+            let count = supporters.entry(name).or_default();
             *count = count.saturating_add(1);
         }
-        speakers.into_iter().filter(|(_, count)| *count == self.len()).map(|(name, _)| name).collect()
+        supporters.into_iter().filter(|(_, count)| *count == self.len()).map(|(name, _)| name).collect()
     }
 
-    /// Whether one of `protocols` is spoken by every member (G-413).
+    /// Whether one of `protocols` is supported by every member (G-413).
     pub(super) fn all_support_one_of(&self, protocols: &[(String, Bytes)]) -> bool {
         let common = self.common();
         protocols.iter().any(|(name, _)| common.contains(name.as_str()))
     }
 
-    /// The protocol most members want first among those all speak; of equals the one the leader names earliest
-    /// (G-432).
+    /// Chooses the protocol. Each member votes for its first choice among the common ones, and the leader's preference
+    /// breaks a tie (G-432).
     pub(super) fn elect(&self, leader: &MemberId) -> Arc<str> {
         let common = self.common();
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
@@ -158,8 +151,8 @@ impl Roster {
             }
         }
         let most = votes.values().max().copied();
-        let wanted = self.get(leader).map(|m| m.protocols.as_slice()).unwrap_or_default();
-        let winner = wanted.iter().map(|(name, _)| name.as_str()).find(|name| votes.get(name).copied() == most);
+        let preferred = self.get(leader).map(|m| m.protocols.as_slice()).unwrap_or_default();
+        let winner = preferred.iter().map(|(name, _)| name.as_str()).find(|name| votes.get(name).copied() == most);
         Arc::from(winner.or_else(|| common.first().copied()).unwrap_or_default())
     }
 }

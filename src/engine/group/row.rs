@@ -1,14 +1,15 @@
-//! A group as it is kept on disk (G-481).
+//! The stored format of a group (G-481).
 //!
 //! ```text
 //! version u8 = 1 · generation i32 · protocol type text? · state u8
 //!   0 Empty   since i64
 //!   1 Stable  leader text · protocol text · count u32 · members
-//! member: id text · instance text? · client id text · host text · session i32 · rebalance i32 · place u64
+//! member: id text · instance text? · client id text · host text · session i32 · rebalance i32 · join order u64
 //!         · assignment bytes · count u32 · (name text · metadata bytes)*
 //! ```
-//! Big-endian; text and bytes have a u32 length before them, `?` a byte 0 or 1. Unlike Kafka's record every protocol
-//! of a member is kept, not only the chosen one, so that a restart does not make unchanged members look changed.
+//! Numbers are big-endian. Text and bytes have a u32 length prefix, and `?` stands for a presence byte (0 or 1).
+//! Kafka stores only a member's chosen protocol. This row has all of them, so that an unchanged member does not look
+//! changed after a restart.
 
 use std::sync::Arc;
 
@@ -25,33 +26,26 @@ const VERSION: u8 = 1;
 pub struct GroupRow {
     /// The generation that last synced, or that the group became empty with.
     pub generation: i32,
-    /// The protocol type; `None` for a simple group.
+    /// `None` for a simple group.
     pub protocol_type: Option<Arc<str>>,
-    /// The rest.
     pub state: RowState,
 }
 
 /// The two states a group can be found in after a restart (G-482).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RowState {
-    /// No members.
+    /// The group has had no members since this wall-clock time.
     Empty {
-        /// Since when, wall-clock milliseconds.
         since_ms: i64,
     },
-    /// Members with their assignments.
     Stable {
-        /// Who leads.
         leader: MemberId,
-        /// The chosen protocol.
         protocol: Arc<str>,
-        /// The members by id.
         members: Arc<Members>,
     },
 }
 
 impl GroupRow {
-    /// The row's bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut out = vec![VERSION];
@@ -75,7 +69,7 @@ impl GroupRow {
         out
     }
 
-    /// Reads a row; `None` if the bytes are not one, which only damage can cause.
+    /// Returns `None` if the bytes are damaged.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader(bytes);
@@ -174,7 +168,7 @@ impl<'a> Reader<'a> {
             let member = self.member()?;
             members.insert(member.id.clone(), Arc::new(member));
         }
-        // A group without its leader could never be synced: whoever wrote it was not this code.
+        // A row whose leader is not a member is damaged. Such a group could never sync.
         members.contains_key(&leader).then(|| RowState::Stable { leader, protocol, members: Arc::new(members) })
     }
 

@@ -1,4 +1,4 @@
-//! SyncGroup: the leader's assignment, and everyone's share of it (G-441 to G-447).
+//! SyncGroup: distributes the leader's assignment to the members (G-441 to G-447).
 
 use std::sync::Arc;
 
@@ -6,8 +6,8 @@ use super::{Elected, Group, GroupStep, Stable, State, SyncReply, SyncRequest};
 use crate::engine::{MemberId, Now, Refusal, ReplyTo};
 
 impl Group {
-    /// SyncGroup to this group. The leader's makes the group Stable and answers everyone parked, all in this step; the
-    /// answers wait for the row, as [`GroupStep`] says.
+    /// Handles SyncGroup. The leader's request makes the group Stable and replies to all parked members. Those replies
+    /// wait until the row is stored (see [`GroupStep`]).
     pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
         if let Err(refusal) = self.check_sync(sync) {
@@ -37,8 +37,8 @@ impl Group {
         step
     }
 
-    /// The row of a leader's SyncGroup could not be stored, so that step is void: everyone parked is told `refusal` and
-    /// the group rebalances (G-446). The leader's own request, which this value never saw, is its caller's to answer.
+    /// Handles a failure to store the leader's assignment: parked members get `refusal`, and the group rebalances
+    /// (G-446). The caller must reply to the leader, whose step was discarded.
     pub fn sync_not_stored(&self, refusal: Refusal, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
         if let State::Completing(completing) = &mut step.next.state {
@@ -55,8 +55,8 @@ impl Group {
         if sync.claim.generation != self.generation {
             return Err(Refusal::IllegalGeneration);
         }
-        let differs = |said: &Option<String>, is: Option<&Arc<str>>| {
-            said.as_deref().zip(is).is_some_and(|(said, is)| said != &**is)
+        let differs = |claimed: &Option<String>, actual: Option<&Arc<str>>| {
+            claimed.as_deref().zip(actual).is_some_and(|(claimed, actual)| claimed != &**actual)
         };
         let chosen = self.elected().map(|elected| &elected.protocol);
         if differs(&sync.protocol_type, self.protocol_type.as_ref()) || differs(&sync.protocol, chosen) {
@@ -80,7 +80,7 @@ impl Group {
 }
 
 impl GroupStep {
-    /// Everyone's share is known (G-444). Members that have not asked yet are still waited for, and served then.
+    /// Makes the group Stable (G-444). Members that have not sent SyncGroup yet must still do so before the deadline.
     fn apply_assignment(&mut self, sync: &SyncRequest, now: Now) {
         let State::Completing(completing) = &mut self.next.state else {
             return;
@@ -97,10 +97,10 @@ impl GroupStep {
     }
 
     fn reply_to_sync(&mut self, id: &MemberId, reply: ReplyTo) {
-        let answer = match self.next.elected() {
+        let response = match self.next.elected() {
             Some(elected) => self.next.sync_reply(id, elected),
             None => SyncReply::refused(Refusal::RebalanceInProgress),
         };
-        self.reply(reply, answer);
+        self.reply(reply, response);
     }
 }

@@ -1,103 +1,193 @@
-//! Ending a transaction on this partition: the coordinator's markers, and those that a tool writes.
+//! A transaction on one partition: its grant, its seal and its marker.
+//!
+//! 1. `grant` lets the producer append transactional batches. `produce.rs` checks each batch against the grant.
+//! 2. `seal` stops further batches, so that the coordinator decides on a fixed set of records.
+//! 3. `apply_marker` appends the commit or abort marker and removes the grant. The last stable offset can then advance.
+
+use std::collections::BTreeMap;
 
 use super::Partition;
-use super::grants::GrantEntry;
 use super::open::Aborted;
-use super::producers::{ProducerEntry, TxnProtocol, check_marker_epoch};
-use crate::engine::{Now, Offset, Outcome, Producer, Refusal};
+use super::producers::{ProducerEntry, TxnProtocol};
+use crate::engine::{Epoch, Now, Offset, Outcome, Producer, Refusal, TransactionalId};
 
-/// A marker that the coordinator owes this partition by a decision it has stored.
+/// Allows a producer to write one transaction to this partition. The coordinator sends it before it responds to
+/// AddPartitionsToTxn (T-381 to T-383).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Grant {
+    /// A Produce that names another transactional id is refused (T-316 R).
+    pub txn: TransactionalId,
+    pub producer: Producer,
+    /// The transaction's number. It increases with each transaction.
+    pub txn_no: u64,
+    /// When the transaction began at the coordinator. A restart does not change it.
+    pub started_wall_ms: i64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct GrantEntry {
+    pub(super) grant: Grant,
+    pub(super) state: GrantState,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum GrantState {
+    Open,
+    /// The outcome is being decided, and new batches are refused.
+    Sealed,
+}
+
+/// One grant for each producer id.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Grants(BTreeMap<i64, GrantEntry>);
+
+impl Grants {
+    pub(super) fn get(&self, producer_id: i64) -> Option<&GrantEntry> {
+        self.0.get(&producer_id)
+    }
+
+    /// Ignores a grant for the same or an earlier transaction, so that a repeated grant cannot undo a seal.
+    fn insert(&mut self, grant: Grant) {
+        let known = self.0.get(&grant.producer.id).map(|known| known.grant.txn_no);
+        if known.is_none_or(|known| known < grant.txn_no) {
+            self.0.insert(grant.producer.id, GrantEntry { grant, state: GrantState::Open });
+        }
+    }
+
+    fn set_state(&mut self, producer_id: i64, txn_no: u64, state: GrantState) {
+        if let Some(known) = self.0.get_mut(&producer_id).filter(|known| known.grant.txn_no == txn_no) {
+            known.state = state;
+        }
+    }
+
+    /// Removes the grant if it belongs to the marker's transaction or has a lower epoch.
+    fn close(&mut self, marker: Producer, txn_no: Option<u64>) {
+        let ends = |known: &GrantEntry| txn_no == Some(known.grant.txn_no) || known.grant.producer.epoch < marker.epoch;
+        if self.0.get(&marker.id).is_some_and(ends) {
+            self.0.remove(&marker.id);
+        }
+    }
+}
+
+/// The coordinator's request to write the marker of a stored decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MarkerRequest {
-    /// Whose transaction, and the epoch of the marker (T-404).
+    /// The producer id and epoch that the marker carries (T-404).
     pub producer: Producer,
-    /// What was decided.
     pub outcome: Outcome,
-    /// The coordinator epoch to write into the marker.
     pub coordinator_epoch: i32,
-    /// The log end that the decision noted: the transaction lies below, the producer's next one at or above it. `Offset::MAX` ends
-    /// whatever is open, as for a transaction that no coordinator knows.
+    /// The log end at the seal. The transaction is below it, and the producer's next one starts at or above it.
+    /// `Offset::MAX` ends any open transaction of the producer, which is used for orphans.
     pub sealed_end: Offset,
-    /// Which transaction, to close its grant; `None` if it is not known.
+    /// The number of the transaction whose grant is removed, if it is known.
     pub txn_no: Option<u64>,
-    /// Whether the marker may be in the log already: after a restart, or at a second try.
+    /// Whether the marker may already be in the log, which is the case after a restart and on a retry.
     pub redo: bool,
 }
 
-/// A marker that a tool asks for, past the coordinator (WriteTxnMarkers, T-840).
+/// A marker that an admin tool requests with WriteTxnMarkers (T-840).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AdminMarker {
-    /// Whose transaction, and the epoch that the tool believes in.
     pub producer: Producer,
-    /// How it ends.
     pub outcome: Outcome,
-    /// The coordinator epoch that the tool believes in (T-407).
+    /// It must not be below that of the producer's last marker (T-407).
     pub coordinator_epoch: i32,
-    /// By which rule the epoch is judged (T-406).
+    /// Selects the rule for the producer epoch (T-406).
     pub protocol: TxnProtocol,
 }
 
-/// A marker with its place in the log; the state is as if it were there, its bytes are to be written.
+/// A marker that has been applied to the state. The caller must write its bytes at `offset`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendedMarker {
-    /// Where the marker lies.
     pub offset: Offset,
-    /// First offset of the transaction it closes; `None` if none was open, which is written all the same (T-405).
+    /// The first offset of the transaction that it closes. A marker is written even if none is open (T-405).
     pub closes: Option<Offset>,
-    /// The entry for the transaction index, if it aborts one (T-505).
+    /// The entry for the transaction index, if the marker aborts a transaction (T-505).
     pub aborted: Option<Aborted>,
 }
 
-/// What an order of the coordinator comes to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MarkerStep {
-    /// The marker is to be written.
     Write(AppendedMarker),
-    /// It is in the log already (storage 4.3); count it as done.
+    /// The marker is already in the log.
     AlreadyDone,
-    /// A higher epoch has written here, so what is open is not this transaction; count it as done, and say so (T-413).
+    /// A higher epoch has written here, so any open transaction is a different one. The caller reports this and treats
+    /// the marker as written (T-413).
     Fenced,
 }
 
 impl Partition {
-    /// Carries out what the coordinator owes. The grant of the transaction is gone afterwards, whatever comes of it.
-    pub fn apply_marker(&mut self, order: &MarkerRequest, now: Now) -> MarkerStep {
-        self.grants.close(order.producer, order.txn_no);
-        let entry = self.producers.get(&order.producer.id);
-        if check_marker_epoch(entry, order.producer.epoch, TxnProtocol::Classic).is_err() {
+    /// Accepts a grant. Repeating it changes nothing. It also corrects the start time of a transaction that was
+    /// recovered from the log, which does not record that time.
+    pub fn grant(&mut self, grant: Grant) {
+        if self.producers.get(&grant.producer.id).is_some_and(|entry| entry.epoch == grant.producer.epoch) {
+            self.set_txn_start(grant.producer.id, grant.started_wall_ms);
+        }
+        self.grants.insert(grant);
+    }
+
+    /// Backdates the producer's open transaction to the start time that the coordinator has stored.
+    pub fn set_txn_start(&mut self, producer_id: i64, wall_ms: i64) {
+        if let Some(first) = self.producers.get(&producer_id).and_then(|entry| entry.open) {
+            self.open.set_start(first, wall_ms);
+        }
+    }
+
+    /// Closes the transaction's grant to new batches and returns the log end. All of the transaction's records are
+    /// below that offset. If there is no such grant, nothing changes.
+    pub fn seal(&mut self, producer_id: i64, txn_no: u64) -> Offset {
+        self.grants.set_state(producer_id, txn_no, GrantState::Sealed);
+        self.log_end
+    }
+
+    /// Whether all records of the producer's open transaction are below `offset`.
+    #[must_use]
+    pub fn is_transaction_below(&self, producer_id: i64, offset: Offset) -> bool {
+        let open = self.producers.get(&producer_id).filter(|entry| entry.open.is_some());
+        open.is_none_or(|entry| entry.recent.newest().is_some_and(|batch| batch.last_offset < offset))
+    }
+
+    /// Reopens the grant after the decision could not be stored.
+    pub fn unseal(&mut self, producer_id: i64, txn_no: u64) {
+        self.grants.set_state(producer_id, txn_no, GrantState::Open);
+    }
+
+    /// Applies a marker from the coordinator. The transaction's grant is removed in every case.
+    pub fn apply_marker(&mut self, request: &MarkerRequest, now: Now) -> MarkerStep {
+        self.grants.close(request.producer, request.txn_no);
+        let entry = self.producers.get(&request.producer.id);
+        if check_marker_epoch(entry, request.producer.epoch, TxnProtocol::Classic).is_err() {
             return MarkerStep::Fenced;
         }
         match entry.and_then(|entry| entry.open) {
-            // The producer's next transaction, maybe of the same epoch: its end is not decided yet.
-            Some(first) if first >= order.sealed_end => return MarkerStep::AlreadyDone,
+            // This is the producer's next transaction, which may have the same epoch and is not decided yet.
+            Some(first) if first >= request.sealed_end => return MarkerStep::AlreadyDone,
             Some(_) => {}
-            None if order.redo && entry.is_some_and(|entry| entry.epoch == order.producer.epoch) => {
+            None if request.redo && entry.is_some_and(|entry| entry.epoch == request.producer.epoch) => {
                 return MarkerStep::AlreadyDone;
             }
-            // Nothing to close. At the first try it is written all the same (T-405). At a later one, an epoch that was
-            // never seen here proves that the marker is not in the log; and it must be, for it fences (T-404).
+            // Nothing is open, but the first attempt still writes the marker (T-405). On a retry, an unseen epoch
+            // proves that the marker is missing, and it is needed to fence the producer (T-404).
             None => {}
         }
-        MarkerStep::Write(self.append_marker(order.producer, order.outcome, order.coordinator_epoch, now))
+        MarkerStep::Write(self.append_marker(request.producer, request.outcome, request.coordinator_epoch, now))
     }
 
-    /// Carries out a tool's order, if its epochs fit (T-406, T-407).
+    /// Applies an admin tool's marker if its epochs are valid (T-406, T-407). An error changes nothing.
     ///
-    /// # Errors
-    /// INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, or CONCURRENT_TRANSACTIONS where the marker would end a
-    /// transaction that the coordinator has let in here: that one ends by a decision, in all its partitions, or it would
-    /// be torn (T-846 R). Nothing has changed then.
-    pub fn apply_admin_marker(&mut self, mark: &AdminMarker, now: Now) -> Result<AppendedMarker, Refusal> {
-        let entry = self.producers.get(&mark.producer.id);
-        check_marker_epoch(entry, mark.producer.epoch, mark.protocol)?;
-        if entry.is_some_and(|entry| mark.coordinator_epoch < entry.coordinator_epoch) {
+    /// A marker that would end a granted transaction gets `ConcurrentTransactions`. Only the coordinator may end that
+    /// transaction, because it must end the same way in all of its partitions (T-846 R).
+    pub fn apply_admin_marker(&mut self, marker: &AdminMarker, now: Now) -> Result<AppendedMarker, Refusal> {
+        let entry = self.producers.get(&marker.producer.id);
+        check_marker_epoch(entry, marker.producer.epoch, marker.protocol)?;
+        if entry.is_some_and(|entry| marker.coordinator_epoch < entry.coordinator_epoch) {
             return Err(Refusal::TransactionCoordinatorFenced);
         }
-        let ends = |known: &GrantEntry| known.grant.producer.epoch <= mark.producer.epoch;
-        if self.grants.get(mark.producer.id).is_some_and(ends) {
+        let ends = |known: &GrantEntry| known.grant.producer.epoch <= marker.producer.epoch;
+        if self.grants.get(marker.producer.id).is_some_and(ends) {
             return Err(Refusal::ConcurrentTransactions);
         }
-        Ok(self.append_marker(mark.producer, mark.outcome, mark.coordinator_epoch, now))
+        Ok(self.append_marker(marker.producer, marker.outcome, marker.coordinator_epoch, now))
     }
 
     fn append_marker(
@@ -113,7 +203,8 @@ impl Partition {
         AppendedMarker { offset, closes, aborted: self.aborted_by(outcome, producer.id, closes, offset) }
     }
 
-    /// T-408: the marker's epochs are the producer's from now on, and its transaction is over. Gives its first offset.
+    /// Adopts a marker's epochs and closes the producer's transaction (T-408). Returns its first offset, if one was
+    /// open.
     pub(super) fn end_transaction(&mut self, producer: Producer, coordinator_epoch: i32, now: Now) -> Option<Offset> {
         let entry = self.producers.entry(producer.id).or_insert_with(|| ProducerEntry::new(producer.epoch, now));
         entry.set_epoch(producer.epoch);
@@ -124,7 +215,7 @@ impl Partition {
         Some(first)
     }
 
-    /// The index entry of a transaction that a marker at `marker` has ended (T-505, T-506).
+    /// Returns the transaction index entry if the marker at offset `marker` aborted a transaction (T-505, T-506).
     pub(super) fn aborted_by(
         &self,
         outcome: Outcome,
@@ -142,6 +233,19 @@ impl Partition {
             }),
         }
     }
+}
+
+/// Checks a marker's epoch against the producer's latest one (T-406).
+fn check_marker_epoch(entry: Option<&ProducerEntry>, marker: Epoch, protocol: TxnProtocol) -> Result<(), Refusal> {
+    let known = entry.map_or(-1, |entry| entry.epoch);
+    let idle = entry.is_none_or(|entry| entry.open.is_none());
+    let fits = match protocol {
+        TxnProtocol::Classic => marker >= known,
+        // An equal epoch means a repeated marker, unless a later transaction is open under that epoch. No later
+        // transaction can use the maximum epoch.
+        TxnProtocol::EpochPerTransaction => marker > known || marker == known && (idle || marker == Epoch::MAX),
+    };
+    if fits { Ok(()) } else { Err(Refusal::InvalidProducerEpoch) }
 }
 
 #[cfg(test)]

@@ -4,32 +4,28 @@ use std::collections::BTreeMap;
 
 use crate::engine::{Offset, Producer};
 
-/// A transaction with data here and no marker yet.
+/// A transaction that has records in this partition and no marker yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenTransaction {
-    /// Whose it is.
     pub producer: Producer,
-    /// Its first record here.
     pub first_offset: Offset,
-    /// When the transaction began, in milliseconds since 1970; of one that the coordinator does not know, when its first
-    /// record arrived here, or was found by a start.
+    /// When the transaction began. If the coordinator does not know it, this is when its first record arrived or was
+    /// recovered.
     pub started_wall_ms: i64,
 }
 
-/// A transaction that a marker has just aborted: an entry of the transaction index (T-505).
+/// An entry of the transaction index, which lists aborted transactions (T-505).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Aborted {
-    /// Whose it was.
     pub producer_id: i64,
-    /// Its first record here.
     pub first_offset: Offset,
-    /// Its marker.
+    /// The offset of the abort marker.
     pub last_offset: Offset,
     /// First offset of the earliest other transaction still open, or the offset after the marker (T-506).
     pub last_stable_offset: Offset,
 }
 
-/// All open transactions, by first offset. No two begin at the same one.
+/// The open transactions by first offset, which is unique.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct OpenTxns(BTreeMap<Offset, TxnStart>);
 
@@ -40,12 +36,12 @@ struct TxnStart {
 }
 
 impl OpenTxns {
-    /// `false` if one already begins there.
+    /// Returns false if another transaction already begins at `first`.
     pub(super) fn begin(&mut self, producer: Producer, first: Offset, wall_ms: i64) -> bool {
         self.0.insert(first, TxnStart { producer, wall_ms }).is_none()
     }
 
-    /// The coordinator says when the transaction began whose first record this is.
+    /// Backdates the start time of the transaction that begins at `first`.
     pub(super) fn set_start(&mut self, first: Offset, wall_ms: i64) {
         if let Some(begun) = self.0.get_mut(&first) {
             begun.wall_ms = begun.wall_ms.min(wall_ms);

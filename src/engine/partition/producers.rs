@@ -1,14 +1,13 @@
-//! What a partition remembers of each producer, and the rules of epochs and sequences (T-350 to T-356, T-406).
+//! A partition's state for each producer: its epoch, its latest batches and its open transaction (T-350).
 
 use std::collections::BTreeMap;
 
 use crate::engine::batch::{Header, add_sequence};
-use crate::engine::{Epoch, Now, Offset, Refusal};
+use crate::engine::{Epoch, Now, Offset};
 
-/// Batches kept of each producer, against which a repeat is recognised (T-350).
+/// The number of batches per producer that are kept to detect duplicates (T-350).
 pub const RETAINED_BATCHES: usize = 5;
 
-/// Which rules a producer's transactions follow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TxnProtocol {
     /// `transaction.version` 0 and 1: one epoch for many transactions.
@@ -17,13 +16,12 @@ pub enum TxnProtocol {
     EpochPerTransaction,
 }
 
-/// A batch that was stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct RetainedBatch {
     pub(super) last_sequence: i32,
     pub(super) last_offset: Offset,
     pub(super) offset_delta: i32,
-    /// When it arrived by the broker's clock; what LogAppendTime stamps.
+    /// The broker's time at arrival, which is the batch's LogAppendTime.
     pub(super) arrived_wall_ms: i64,
 }
 
@@ -32,7 +30,7 @@ impl RetainedBatch {
         self.last_offset.saturating_sub(i64::from(self.offset_delta))
     }
 
-    /// Going back by a delta is going on by what is missing to 2^31 (T-351).
+    /// Sequences wrap at 2^31, so the delta is subtracted by adding its negation (T-351).
     fn base_sequence(&self) -> i32 {
         add_sequence(self.last_sequence, self.offset_delta.wrapping_neg())
     }
@@ -63,16 +61,15 @@ impl RecentBatches {
     }
 }
 
-/// One producer as the partition knows it (T-350).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ProducerEntry {
     pub(super) epoch: Epoch,
     pub(super) recent: RecentBatches,
-    /// Of the newest marker, -1 before the first.
+    /// The coordinator epoch of the newest marker, or -1.
     pub(super) coordinator_epoch: i32,
-    /// When the newest batch or marker arrived. The idle time is counted on the clock that never goes back (T-611 R).
+    /// When the newest batch or marker arrived. Idle time is measured on the monotonic clock (T-611 R).
     pub(super) arrived: Now,
-    /// Where its open transaction begins.
+    /// The first offset of the open transaction.
     pub(super) open: Option<Offset>,
 }
 
@@ -81,7 +78,7 @@ impl ProducerEntry {
         Self { epoch, recent: RecentBatches::default(), coordinator_epoch: -1, arrived, open: None }
     }
 
-    /// Takes the epoch of a batch or marker that is stored; a change of it forgets the batches (T-356, T-408).
+    /// Adopts the epoch of a stored batch or marker. A new epoch clears the retained batches (T-356, T-408).
     pub(super) fn set_epoch(&mut self, epoch: Epoch) {
         if self.epoch != epoch {
             self.epoch = epoch;
@@ -89,7 +86,7 @@ impl ProducerEntry {
         }
     }
 
-    /// The retained batch that `header` repeats (T-352): same epoch, same first and last sequence.
+    /// Returns the retained batch with the same epoch and the same first and last sequence (T-352).
     pub(super) fn duplicate_of(&self, header: &Header) -> Option<&RetainedBatch> {
         if header.producer_epoch != self.epoch {
             return None;
@@ -100,50 +97,3 @@ impl ProducerEntry {
 }
 
 pub(super) type Producers = BTreeMap<i64, ProducerEntry>;
-
-/// Whether the batch's epoch may write here (T-353).
-pub(super) fn check_epoch(entry: Option<&ProducerEntry>, epoch: Epoch) -> Result<(), Refusal> {
-    match entry {
-        Some(entry) if epoch < entry.epoch => Err(Refusal::InvalidProducerEpoch),
-        Some(_) | None => Ok(()),
-    }
-}
-
-/// Whether the batch's first sequence is the next one (T-354, T-355). `opens` says by which rules the batch opens a
-/// transaction here, if it does. Duplicates and lower epochs are judged before.
-pub(super) fn check_sequence(
-    entry: Option<&ProducerEntry>,
-    header: &Header,
-    opens: Option<TxnProtocol>,
-) -> Result<(), Refusal> {
-    let wanted = match entry {
-        Some(entry) if entry.epoch >= 0 => {
-            let newest = entry.recent.newest().filter(|_| entry.epoch == header.producer_epoch);
-            newest.map_or(0, |batch| add_sequence(batch.last_sequence, 1))
-        }
-        // The state may have been dropped as idle, so any sequence will do; but an epoch made for this transaction
-        // begins at 0.
-        Some(_) | None => match opens {
-            Some(TxnProtocol::EpochPerTransaction) => 0,
-            Some(TxnProtocol::Classic) | None => return Ok(()),
-        },
-    };
-    if header.base_sequence == wanted { Ok(()) } else { Err(Refusal::OutOfOrderSequence) }
-}
-
-/// Whether a marker of epoch `marker` may be written where `entry` stands (T-406).
-pub(super) fn check_marker_epoch(
-    entry: Option<&ProducerEntry>,
-    marker: Epoch,
-    protocol: TxnProtocol,
-) -> Result<(), Refusal> {
-    let known = entry.map_or(-1, |entry| entry.epoch);
-    let idle = entry.is_none_or(|entry| entry.open.is_none());
-    let fits = match protocol {
-        TxnProtocol::Classic => marker >= known,
-        // The equal epoch is a repeat of the marker unless a later transaction runs under it; at the last epoch there
-        // is no later one.
-        TxnProtocol::EpochPerTransaction => marker > known || marker == known && (idle || marker == Epoch::MAX),
-    };
-    if fits { Ok(()) } else { Err(Refusal::InvalidProducerEpoch) }
-}

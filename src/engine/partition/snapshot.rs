@@ -1,8 +1,8 @@
-//! Kafka's `.snapshot` file: producers as bytes and back (T-711).
+//! Encodes and decodes producer state in the format of Kafka's `.snapshot` file (T-711).
 //!
-//! Of each producer all retained batches are written, oldest first, one entry each, and the open transaction only in the
-//! last: Kafka's own reader takes the last entry of an id, which is just what it would have written; ours takes all, so
-//! that a repeat is recognised across a restart too (T-712 R).
+//! Each retained batch of a producer gets an entry, oldest first, and only the last entry has the open transaction.
+//! Kafka keeps the last entry of an id, which is the one that it would have written. oncelog reads all entries, so it
+//! detects duplicates across a restart (T-712 R).
 
 use std::fmt;
 
@@ -14,22 +14,17 @@ use crate::engine::{Epoch, Now, Offset, Producer};
 const VERSION: i16 = 1;
 const ENTRY_BYTES: usize = 46;
 
-/// Version and checksum; the checksum covers what comes after it.
+/// The size of the version and the checksum. The checksum covers everything after them.
 const CHECKED_FROM: usize = 6;
 
-/// Size of a snapshot of no producers.
 pub const EMPTY_SNAPSHOT_BYTES: usize = 10;
 
-/// Why bytes are no snapshot. The caller tries an older one, or the log.
+/// Why a snapshot cannot be used. The caller falls back to an older one or to the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InvalidSnapshot {
-    /// Fewer bytes than the entries need.
     Short,
-    /// A version that is not known.
     Version(i16),
-    /// The checksum is wrong.
     Checksum,
-    /// Entries that contradict each other or themselves.
     Contents,
 }
 
@@ -59,18 +54,15 @@ struct Row {
 }
 
 impl Partition {
-    /// All producers and open transactions as a snapshot file. Which offset it stands for is the log end.
+    /// Encodes the producers and open transactions as of the log end.
     #[must_use]
     pub fn snapshot(&self) -> Vec<u8> {
         let rows: Vec<Row> = self.producers.iter().flat_map(|(id, entry)| rows_of(*id, entry)).collect();
         encode(&rows)
     }
 
-    /// Takes producers and open transactions from a snapshot file, in place of what is known. Grants and the log's
-    /// ends are not in it. `now` places the stored times of arrival on the clock that never goes back.
-    ///
-    /// # Errors
-    /// [`InvalidSnapshot`]; nothing has changed then.
+    /// Replaces the producers and open transactions with a snapshot's. Grants, log start and log end are not affected.
+    /// `now` converts the stored arrival times to the monotonic clock. An error changes nothing.
     pub fn restore(&mut self, bytes: &[u8], now: Now) -> Result<(), InvalidSnapshot> {
         let mut producers = Producers::new();
         for row in decode(bytes)? {
@@ -91,8 +83,8 @@ impl Partition {
     }
 }
 
-/// The entries of one producer. The last one carries the time of the newest batch or marker, so that of the newest batch
-/// itself is lost if a marker came after it.
+/// Returns one producer's entries. The last one carries the time of the newest batch or marker, so the newest batch
+/// loses its own time if a marker followed it.
 fn rows_of(id: i64, entry: &ProducerEntry) -> Vec<Row> {
     let row = Row {
         producer: Producer { id, epoch: entry.epoch },
@@ -164,7 +156,7 @@ fn encode(rows: &[Row]) -> Vec<u8> {
     bytes
 }
 
-/// Bytes after the entries are left alone: the checksum covers them, their meaning is not ours.
+/// Bytes after the entries are covered by the checksum and otherwise ignored.
 fn decode(bytes: &[u8]) -> Result<Vec<Row>, InvalidSnapshot> {
     let mut fields = Fields(bytes);
     let version = i16::from_be_bytes(fields.take()?);
@@ -182,7 +174,7 @@ fn decode(bytes: &[u8]) -> Result<Vec<Row>, InvalidSnapshot> {
     (0..count).map(|_| fields.row()).collect()
 }
 
-/// Numbers taken off the front, in order.
+/// A cursor over big-endian fields.
 struct Fields<'a>(&'a [u8]);
 
 impl Fields<'_> {

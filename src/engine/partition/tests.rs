@@ -1,20 +1,22 @@
-//! Table tests: each line is a story on a fresh partition, and what each step must answer.
+//! Table tests: each row is a series of steps on a new partition, with their expected results.
 
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
-use super::*;
-use crate::engine::Outcome;
-use crate::engine::batch::samples;
+mod replay;
 
-/// One producer id for the stories; a second one where they need another.
+use super::*;
+use crate::engine::batch::samples;
+use crate::engine::{Outcome, Producer, Refusal, TransactionalId};
+
+/// The producer id that most rows use.
 const P: i64 = 1000;
 const Q: i64 = 1001;
 
 const TXN: &str = "orders";
 
-/// What the partition must say to a batch.
+/// The expected result for a batch.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) enum Want {
+pub(super) enum Expected {
     At(Offset),
     Repeat(Offset),
     No(Refusal),
@@ -22,7 +24,7 @@ pub(super) enum Want {
     Deciding,
 }
 
-use Want::{At, Deciding, No, Repeat, Unverified};
+use Expected::{At, Deciding, No, Repeat, Unverified};
 
 /// A batch of `count` records.
 #[derive(Debug, Clone, Copy)]
@@ -56,14 +58,14 @@ const fn txn(epoch: Epoch, sequence: i32, count: i32) -> Sent {
 #[derive(Debug, Clone, Copy)]
 enum Step {
     /// A batch arrives.
-    Send(Sent, Want),
+    Send(Sent, Expected),
     /// The coordinator grants `TXN` of producer P: epoch, transaction number.
     Grant(Epoch, u64),
-    /// It seals that transaction and must be told this log end.
+    /// Seals that transaction and expects this log end.
     Seal(u64, Offset),
     Unseal(u64),
     /// The coordinator's marker: epoch, transaction number. It must be written.
-    Mark(Epoch, u64),
+    End(Epoch, u64),
     /// Time passes, and idle producers are dropped.
     Idle(i64),
     /// The log start moves.
@@ -74,13 +76,13 @@ enum Step {
     Miss(Sent),
 }
 
-use Step::{Grant as Give, Idle, Mark, Miss, Reload, Seal, Send, Start, Unseal};
+use Step::{End, Grant as Give, Idle, Miss, Reload, Seal, Send, Start, Unseal};
 
 pub(super) fn now(ms: i64) -> Now {
     Now { mono_ms: ms, wall_ms: 1_700_000_000_000 + ms }
 }
 
-pub(super) fn answer(result: Result<Admission, NotAdmitted>) -> Want {
+pub(super) fn answer(result: Result<Admission, NotAdmitted>) -> Expected {
     match result {
         Ok(Admission::Append { base_offset }) => At(base_offset),
         Ok(Admission::Duplicate { base_offset, .. }) => Repeat(base_offset),
@@ -117,8 +119,8 @@ fn check(story: &str, steps: &[Step]) {
             Give(epoch, txn_no) => partition.grant(give(epoch, txn_no)),
             Seal(txn_no, end) => assert_eq!(partition.seal(P, txn_no), end, "{place}"),
             Unseal(txn_no) => partition.unseal(P, txn_no),
-            Mark(epoch, txn_no) => {
-                let order = MarkerRequest {
+            End(epoch, txn_no) => {
+                let request = MarkerRequest {
                     producer: Producer { id: P, epoch },
                     outcome: Outcome::Commit,
                     coordinator_epoch: 0,
@@ -126,7 +128,7 @@ fn check(story: &str, steps: &[Step]) {
                     txn_no: Some(txn_no),
                     redo: false,
                 };
-                assert!(matches!(partition.apply_marker(&order, now(ms)), MarkerStep::Write(_)), "{place}");
+                assert!(matches!(partition.apply_marker(&request, now(ms)), MarkerStep::Write(_)), "{place}");
             }
             Idle(idle_ms) => {
                 ms += idle_ms;
@@ -143,13 +145,13 @@ fn check(story: &str, steps: &[Step]) {
     }
 }
 
-const GAP: Want = No(Refusal::OutOfOrderSequence);
-const OLD: Want = No(Refusal::InvalidProducerEpoch);
+const GAP: Expected = No(Refusal::OutOfOrderSequence);
+const OLD: Expected = No(Refusal::InvalidProducerEpoch);
 const MAX: i32 = i32::MAX;
 
 #[rustfmt::skip]
 const REPEATS: &[(&str, &[Step])] = &[
-    ("T-352, T-355, C-61: five batches are known again", &[
+    ("T-352, T-355, C-61: duplicates of five batches are detected", &[
         Send(plain(0, 0, 3), At(0)), Send(plain(0, 3, 1), At(3)), Send(plain(0, 4, 1), At(4)),
         Send(plain(0, 5, 1), At(5)), Send(plain(0, 6, 2), At(6)),
         Send(plain(0, 0, 3), Repeat(0)), Send(plain(0, 6, 2), Repeat(6)),
@@ -165,7 +167,7 @@ const REPEATS: &[(&str, &[Step])] = &[
         Send(plain(0, 4, 2), Repeat(4)), Send(plain(0, 3, 1), Repeat(3)),
         Send(plain(0, 0, 3), GAP), Send(plain(0, 17, 1), At(17)),
     ]),
-    ("C-64, T-542: the log start takes nothing of a producer", &[
+    ("C-64, T-542: the log start does not remove producer state", &[
         Send(plain(0, 0, 5), At(0)), Send(plain(0, 5, 5), At(5)), Start(10), Send(plain(0, 5, 5), Repeat(5)),
         Reload, Send(plain(0, 5, 5), Repeat(5)), Send(plain(0, 10, 1), At(10)),
     ]),
@@ -183,7 +185,7 @@ const SEQUENCES: &[(&str, &[Step])] = &[
         Send(plain(0, 0, 2), At(0)), Send(plain(1, 0, 2), At(2)), Send(plain(0, 0, 2), OLD), Send(plain(1, 0, 2), Repeat(2)),
     ]),
     ("T-354 a marker of a new epoch leaves no batches: 0 only", &[
-        Give(0, 1), Send(txn(0, 0, 2), At(0)), Mark(1, 1), Give(1, 2), Send(txn(1, 2, 1), GAP), Send(txn(1, 0, 1), At(3)),
+        Give(0, 1), Send(txn(0, 0, 2), At(0)), End(1, 1), Give(1, 2), Send(txn(1, 2, 1), GAP), Send(txn(1, 0, 1), At(3)),
     ]),
     ("T-351, C-62 wrap at 2^31", &[
         Send(plain(0, MAX - 1, 2), At(0)), Send(plain(0, MAX, 1), GAP), Send(plain(0, 0, 1), At(2)),
@@ -208,7 +210,7 @@ const SEQUENCES: &[(&str, &[Step])] = &[
     ]),
 ];
 
-/// KAFKA-14920: two batches are sent at once, and the first does not get in at first.
+/// KAFKA-14920: two batches are sent at once, and the first gets a retriable error.
 #[rustfmt::skip]
 const OVERTAKING: &[(&str, &[Step])] = &[
     ("not verified yet", &[
@@ -219,7 +221,7 @@ const OVERTAKING: &[(&str, &[Step])] = &[
         Give(0, 1), Seal(1, 0), Send(txn(0, 0, 1), Deciding), Unseal(1), Send(txn(0, 1, 1), GAP),
         Send(txn(0, 0, 1), At(0)), Send(txn(0, 1, 1), At(1)),
     ]),
-    ("no room, or too large: merely idempotent", &[
+    ("disk full, or too large: merely idempotent", &[
         Miss(plain(0, 0, 3)), Send(plain(0, 3, 1), GAP), Send(plain(0, 0, 3), At(0)), Send(plain(0, 3, 1), At(3)),
     ]),
     ("cut into smaller ones", &[
@@ -258,14 +260,14 @@ const OVERTAKING: &[(&str, &[Step])] = &[
     ("a lower epoch takes nothing back", &[Miss(plain(3, 0, 1)), Miss(plain(2, 0, 1)), Send(plain(3, 1, 1), GAP)]),
     ("another producer", &[Miss(plain(0, 0, 1)), Send(Sent { id: Q, ..plain(0, 7, 1) }, At(0)), Send(NONE, At(1))]),
     ("given up by its client", &[Miss(plain(0, 0, 1)), Idle(29_000), Send(plain(0, 1, 1), GAP), Idle(1000), Send(plain(0, 1, 1), At(0))]),
-    ("what is known of a producer counts more", &[
+    ("a known producer is not held back", &[
         Send(plain(0, 0, 3), At(0)), Miss(plain(0, 1, 1)), Send(plain(0, 3, 1), At(3)), Idle(2000), Send(plain(0, 9, 1), At(4)),
     ]),
 ];
 
-/// Who sends refused batches for ever takes a bounded memory; the newest are known.
+/// Refused batches use bounded memory, and the newest ones are kept.
 #[test]
-fn missed_batches_are_bounded() {
+fn pending_retries_are_bounded() {
     let mut partition = Partition::new(0, 0);
     let sent = |id, sequence| header(&Sent { id, ..plain(0, sequence, 1) });
     for id in 0..5000 {
@@ -277,15 +279,15 @@ fn missed_batches_are_bounded() {
 }
 
 #[test]
-fn repeats_and_sequences() {
+fn duplicates_and_sequences() {
     for (story, steps) in REPEATS.iter().chain(SEQUENCES).chain(OVERTAKING) {
         check(story, steps);
     }
 }
 
-/// T-354, second row: not offered yet, so judged alone.
+/// T-354, second row: the broker does not offer this protocol, so the check is called directly.
 #[test]
-fn sequence_that_opens_an_own_epoch() {
+fn first_sequence_with_an_epoch_per_transaction() {
     let entry = ProducerEntry::new(3, now(0));
     let lines = [
         (None, 0, Some(TxnProtocol::EpochPerTransaction), true),
@@ -296,31 +298,31 @@ fn sequence_that_opens_an_own_epoch() {
         (Some(&entry), 0, Some(TxnProtocol::EpochPerTransaction), true),
     ];
     for (entry, sequence, opens, fits) in lines {
-        let got = producers::check_sequence(entry, &header(&txn(3, sequence, 1)), opens);
+        let got = produce::check_sequence(entry, &header(&txn(3, sequence, 1)), opens);
         assert_eq!(got.is_ok(), fits, "T-354: {entry:?} {sequence} {opens:?}");
     }
 }
 
-const MAPPING: Want = No(Refusal::InvalidProducerIdMapping);
+const MAPPING: Expected = No(Refusal::InvalidProducerIdMapping);
 const OTHER_PRODUCER: Sent = Sent { id: Q, ..txn(0, 0, 1) };
 
 const fn stranger(sequence: i32) -> Sent {
     Sent { txn: Some("payments"), ..txn(0, sequence, 1) }
 }
 
-/// T-385, classic column: Unverified is asked of the coordinator (48, 47, 49), Deciding is 51's mapping (19).
+/// T-385, classic column: the coordinator picks the error for `Unverified`, and `Deciding` is retriable.
 #[rustfmt::skip]
 const TRANSACTIONS: &[(&str, &[Step])] = &[
     ("T-385 open", &[Give(0, 1), Send(txn(0, 0, 1), At(0)), Send(txn(0, 1, 1), At(1)), Send(txn(0, 3, 1), GAP)]),
     ("T-385 none, Ongoing, listed", &[Give(0, 1), Send(txn(0, 0, 1), At(0))]),
     ("T-385 none, not listed or Empty", &[Send(txn(0, 0, 1), Unverified)]),
-    ("T-385 none, Complete; T-377 a late repeat is none then", &[
-        Give(0, 1), Send(txn(0, 0, 1), At(0)), Seal(1, 1), Mark(0, 1),
+    ("T-385 none, Complete; T-377 a late retry is not a duplicate", &[
+        Give(0, 1), Send(txn(0, 0, 1), At(0)), Seal(1, 1), End(0, 1),
         Send(txn(0, 1, 1), Unverified), Send(txn(0, 0, 1), Unverified),
     ]),
     ("T-385 none, Prepare of the same epoch", &[Give(0, 1), Seal(1, 0), Send(txn(0, 0, 1), Deciding)]),
     ("T-385 Prepare of a higher epoch, before and after the marker came", &[
-        Give(0, 1), Seal(1, 0), Send(txn(0, 0, 1), Deciding), Mark(1, 1), Send(txn(0, 0, 1), OLD),
+        Give(0, 1), Seal(1, 0), Send(txn(0, 0, 1), Deciding), End(1, 1), Send(txn(0, 0, 1), OLD),
     ]),
     ("T-385 epoch mismatch: lower", &[Give(4, 1), Send(txn(3, 0, 1), OLD)]),
     ("T-385 epoch mismatch: higher", &[Give(4, 1), Send(txn(5, 0, 1), Unverified)]),
@@ -336,10 +338,10 @@ const TRANSACTIONS: &[(&str, &[Step])] = &[
     ]),
     ("T-380 a lower epoch than wrote here", &[Send(plain(7, 0, 1), At(0)), Give(6, 1), Send(txn(6, 0, 1), OLD)]),
     ("X-95 a late repeat in the next transaction of the epoch", &[
-        Give(0, 1), Send(txn(0, 0, 2), At(0)), Mark(0, 1), Give(0, 2),
+        Give(0, 1), Send(txn(0, 0, 2), At(0)), End(0, 1), Give(0, 2),
         Send(txn(0, 0, 2), Repeat(0)), Send(txn(0, 1, 1), GAP), Send(txn(0, 2, 1), At(3)),
     ]),
-    ("X-98 what comes after the seal is not in it, also where it is open; a repeat is still one", &[
+    ("X-98 a seal refuses new batches but still detects duplicates", &[
         Give(0, 1), Send(txn(0, 0, 2), At(0)), Seal(1, 2), Send(txn(0, 2, 1), Deciding), Send(txn(0, 9, 1), Deciding),
         Send(txn(0, 0, 2), Repeat(0)), Give(0, 1), Send(txn(0, 2, 1), Deciding),
         Unseal(1), Send(txn(0, 2, 1), At(2)), Seal(7, 3), Send(txn(0, 3, 1), At(3)),
@@ -348,8 +350,8 @@ const TRANSACTIONS: &[(&str, &[Step])] = &[
         Give(0, 1), Send(txn(0, 0, 1), At(0)), Give(1, 2), Send(txn(1, 0, 1), Deciding),
     ]),
     ("T-383 a stored marker closes the grant; an earlier grant does not come back", &[
-        Give(0, 2), Mark(0, 2), Send(txn(0, 0, 1), Unverified), Give(0, 3), Give(0, 2), Send(txn(0, 0, 1), At(1)),
-        Mark(0, 2), Send(txn(0, 1, 1), At(3)),
+        Give(0, 2), End(0, 2), Send(txn(0, 0, 1), Unverified), Give(0, 3), Give(0, 2), Send(txn(0, 0, 1), At(1)),
+        End(0, 2), Send(txn(0, 1, 1), At(3)),
     ]),
 ];
 
@@ -392,15 +394,15 @@ fn first_unstable() {
     assert_eq!(partition.log_start(), 11);
 }
 
-fn order(producer: Producer, outcome: Outcome) -> MarkerRequest {
+fn request(producer: Producer, outcome: Outcome) -> MarkerRequest {
     MarkerRequest { producer, outcome, coordinator_epoch: 7, sealed_end: 20, txn_no: Some(1), redo: false }
 }
 
-/// What markers do (T-408, T-505, T-506).
+/// The effects of markers (T-408, T-505, T-506).
 #[test]
 fn markers() {
     let mut partition = two_open();
-    let step = partition.apply_marker(&order(OTHER, Outcome::Abort), now(8));
+    let step = partition.apply_marker(&request(OTHER, Outcome::Abort), now(8));
     let aborted = Aborted { producer_id: Q, first_offset: 10, last_offset: 20, last_stable_offset: 12 };
     assert_eq!(
         step,
@@ -409,18 +411,18 @@ fn markers() {
     );
     assert_eq!((partition.first_unstable(), partition.grants.get(Q).is_some()), (Some(12), false));
     let fence = Producer { epoch: 4, ..OWNER };
-    let step = partition.apply_marker(&order(fence, Outcome::Commit), now(9));
+    let step = partition.apply_marker(&request(fence, Outcome::Commit), now(9));
     assert_eq!(step, MarkerStep::Write(AppendedMarker { offset: 21, closes: Some(12), aborted: None }));
     assert_eq!((partition.first_unstable(), partition.log_end(), partition.producer_count()), (None, 22, 2));
     let known = partition.describe()[0];
     assert_eq!((known.epoch, known.last_sequence, known.coordinator_epoch), (4, -1, 7), "T-408");
 }
 
-/// What tools are shown (T-830).
+/// DescribeProducers (T-830).
 #[test]
-fn described() {
+fn describe_producers() {
     let mut partition = two_open();
-    partition.apply_marker(&order(OTHER, Outcome::Abort), now(8));
+    partition.apply_marker(&request(OTHER, Outcome::Abort), now(8));
     let shown = |id, epoch, last_sequence, ms| {
         let last_timestamp = now(ms).wall_ms;
         ProducerState { id, epoch, last_sequence, last_timestamp, coordinator_epoch: -1, current_txn_start: None }
@@ -430,9 +432,9 @@ fn described() {
     assert_eq!(partition.describe(), [owner, other]);
 }
 
-/// T-352 R: the time to answer on topics of LogAppendTime.
+/// T-352 R: topics with LogAppendTime report this time.
 #[test]
-fn repeat_says_when() {
+fn a_duplicate_reports_the_original_arrival_time() {
     let mut partition = Partition::new(0, 0);
     partition.admit(&header(&plain(0, 0, 3)), None, now(5)).unwrap();
     let again = partition.admit(&header(&plain(0, 0, 3)), None, now(50));

@@ -1,9 +1,14 @@
-//! The end of a transaction: what EndTxn is told, and the one step that every end goes through.
+//! Decides whether a transaction may commit or abort, and tracks its markers afterward.
 //!
-//! What a decision still owes: one marker in each partition of the transaction.
+//! A transaction commits if three conditions hold, in this order:
 //!
-//! An owed row is stored in the same commit as its decision and outlives any crash. What there is to do is read off
-//! it, before and after a restart alike; doing it twice does no harm.
+//! 1. [`check_end`]: the EndTxn has the current producer id and epoch, and a transaction is open.
+//! 2. Every partition is sealed, the records are durable, and no timeout, new producer or operator has requested an
+//!    abort meanwhile. This involves waiting, so it is `ready_decision` in `runtime/coordinator/end_txn.rs`.
+//! 3. [`end`]: the same transaction is still open. Every commit and abort passes through this function.
+//!
+//! The decision is stored in one commit with its [`PendingMarkers`]. That row drives the remaining work, both before
+//! and after a crash, and repeating the work is harmless.
 
 use std::collections::BTreeMap;
 
@@ -12,65 +17,61 @@ use crate::engine::coordinator::offsets::{OffsetKey, StoredOffset};
 use crate::engine::partition::MarkerRequest;
 use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
-/// Why a transaction ends.
+/// Why a transaction ends. The variant names appear in log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EndCause {
-    /// Its producer said so; the epoch stays (T-404).
+    /// The producer sent EndTxn. The epoch does not change (T-404).
     Client,
-    /// A new owner took the id; the epoch rises so that the old one is fenced at each partition by the marker (T-141).
+    /// A new producer initialized the id. The markers carry a bumped epoch, which fences the old one (T-141).
     NewOwner,
-    /// It outlived its timeout (T-603).
+    /// The transaction timed out (T-603).
     Timeout,
-    /// An operator's tool wrote a marker into one of its partitions: then all of it ends, and its producer is fenced.
+    /// An operator aborted it, for example with WriteTxnMarkers. It ends in all partitions, and its producer is fenced.
     Admin,
 }
 
-/// What an EndTxn of the classic protocol meets (T-253).
+/// How to proceed with a valid EndTxn (T-253).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EndCheck {
-    /// The transaction is open: gather the seals and decide.
+    /// The transaction is open. The caller seals its partitions and then decides.
     Decide,
-    /// This very decision was taken and carried out before: success (T-253 repeat).
+    /// The transaction has already completed with this outcome, so the retry succeeds.
     Repeated,
-    /// A decision is being carried out: the same one waits a bounded time for it, then both are told
-    /// ConcurrentTransactions (T-020; the order's own sentences).
-    InProgress {
-        /// Whether it is the decision asked for.
-        same: bool,
-    },
+    /// Markers of a decision are pending. A request for the `same` outcome waits for them for a limited time. Otherwise
+    /// the client gets CONCURRENT_TRANSACTIONS (T-020).
+    InProgress { same: bool },
 }
 
-/// Judges an EndTxn. `owed`: whether markers of the id's last decision are still to be written.
+/// Checks whether an EndTxn may commit or abort. `completing` is set while the id waits for markers.
 ///
 /// # Errors
-/// As [`Txn::check_producer`], before anything else; `InvalidTxnState` if nothing was begun or the other decision was
-/// carried out.
-pub fn check_end(txn: &Txn, claimed: Producer, asked: Outcome, owed: bool) -> Result<EndCheck, Refusal> {
+/// The errors of [`Txn::check_producer`] come first. `InvalidTxnState` means that no transaction was begun, or that it
+/// completed with the opposite outcome.
+pub fn check_end(txn: &Txn, claimed: Producer, requested: Outcome, completing: bool) -> Result<EndCheck, Refusal> {
     txn.check_producer(claimed)?;
     match txn.state {
         TxnState::Empty => Err(Refusal::InvalidTxnState),
         TxnState::Ongoing(_) => Ok(EndCheck::Decide),
-        TxnState::Ended { outcome, .. } if owed => Ok(EndCheck::InProgress { same: outcome == asked }),
-        TxnState::Ended { outcome, .. } if outcome == asked => Ok(EndCheck::Repeated),
+        TxnState::Ended { outcome, .. } if completing => Ok(EndCheck::InProgress { same: outcome == requested }),
+        TxnState::Ended { outcome, .. } if outcome == requested => Ok(EndCheck::Repeated),
         TxnState::Ended { .. } => Err(Refusal::InvalidTxnState),
     }
 }
 
-/// A decision taken: the id's next value, and what was open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndStep {
-    /// The value to store.
+    /// The state to store.
     pub next: Txn,
-    /// What every marker carries: the producer's own epoch, or one more where it is to be fenced (T-404).
+    /// The producer id and epoch for the markers. The epoch is bumped if the producer is fenced (T-404).
     pub marker: Producer,
     /// The transaction that ended.
     pub was: Ongoing,
 }
 
-/// Ends transaction `number` of the id, judged on the state as it is now: a seal gathered for an earlier one is void.
+/// Ends transaction `number` with `outcome`.
 ///
 /// # Errors
-/// `InvalidTxnState` if that transaction is not open any more.
+/// `InvalidTxnState` if that transaction is no longer open. A stale seal round must not end a later transaction.
 pub fn end(txn: &Txn, number: u64, outcome: Outcome, cause: EndCause, now: Now) -> Result<EndStep, Refusal> {
     let was = txn.ongoing().filter(|ongoing| ongoing.number == number).ok_or(Refusal::InvalidTxnState)?.clone();
     let (epoch, last_epoch) = match cause {
@@ -87,81 +88,67 @@ pub fn end(txn: &Txn, number: u64, outcome: Outcome, cause: EndCause, now: Now) 
     Ok(EndStep { next, marker, was })
 }
 
-/// Longest pause between two tries of one marker, in milliseconds.
+/// The longest backoff between two attempts to write a marker.
 pub const RETRY_MAX_MS: i64 = 1_000;
-/// First pause after a marker could not be written, in milliseconds.
+/// The backoff after the first failure.
 pub const RETRY_FIRST_MS: i64 = 10;
-/// How long a damaged partition may keep an id busy, in milliseconds; then the marker stays parked and the id is free.
+/// How long a damaged partition may block a transactional id before its marker is deferred.
 pub const PARKED_TIMEOUT_MS: i64 = 5_000;
 
-/// One ended transaction's debt.
+/// A decided transaction and the markers that it still needs, one in each of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingMarkers {
-    /// Whose.
     pub id: TransactionalId,
-    /// The transaction's number, as its grants carry it.
+    /// The transaction's number, as in its grants.
     pub number: u64,
-    /// What the markers carry.
+    /// The producer id and epoch that the markers carry.
     pub marker: Producer,
-    /// The decision.
     pub outcome: Outcome,
-    /// Each partition, with how far its marker is. `sealed_end` tells this transaction from the next one of the same
-    /// epoch after a restart (storage rule 4.3).
     pub parts: BTreeMap<PartitionId, PendingMarker>,
-    /// Offsets that a commit carried: stored with the decision, shown to readers once the markers are written.
+    /// The offsets of a commit. They are stored with the decision and become visible once the markers are written.
     pub offsets: Vec<(OffsetKey, StoredOffset)>,
-    /// Since when this process owes it, on the monotonic clock.
+    /// The time of the decision, or of startup if the row was recovered.
     pub since_mono_ms: i64,
-    /// When it was decided, wall clock.
     pub decided_wall_ms: i64,
 }
 
-/// One partition's part of the debt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PendingMarker {
-    /// The partition's log end when it was sealed: all of the transaction lies below.
+    /// The partition's log end at the seal. All of the transaction's records are below it. After a restart, this
+    /// distinguishes the transaction from the next one with the same epoch.
     pub sealed_end: Offset,
-    /// How far its marker is.
     pub state: MarkerState,
 }
 
-/// How far one marker is. Only `Synced` is ever relied on after a crash, and then the row is gone.
+/// The progress of one marker. It is not stored. Code compares the variants, so their order matters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MarkerState {
-    /// To be asked for, not before this moment of the monotonic clock, after `tries` failures.
-    Due {
-        /// Earliest moment.
-        at_mono_ms: i64,
-        /// Failures so far.
-        tries: u32,
-    },
-    /// The partition has the letter.
-    Requested {
-        /// Failures so far.
-        tries: u32,
-    },
-    /// The partition cannot take it: damaged. Kept for ever, asked again at the next start. Its id is busy for a while.
+    /// The marker is to be requested at `at_mono_ms`. `tries` counts the failed attempts.
+    Due { at_mono_ms: i64, tries: u32 },
+    /// The request has been sent to the partition.
+    Requested { tries: u32 },
+    /// The partition is damaged. The marker is retried at the next startup, and the id is blocked for now.
     Parked,
-    /// Parked so long that its id is free again.
+    /// The marker is still parked after [`PARKED_TIMEOUT_MS`] and no longer blocks the id.
     Deferred,
-    /// On disk, or the partition is gone.
+    /// The marker is on disk, or the partition was deleted.
     Synced,
 }
 
 impl PendingMarkers {
-    /// Whether every marker is on disk: the row may be forgotten.
+    /// Whether every marker is on disk, so that the row may be deleted.
     #[must_use]
     pub fn all_synced(&self) -> bool {
         self.parts.values().all(|part| part.state == MarkerState::Synced)
     }
 
-    /// How long it has been owed, over any restart, in milliseconds.
+    /// Returns the time since the decision, across restarts.
     #[must_use]
     pub fn age_ms(&self, now: Now) -> i64 {
         now.ms_since(self.decided_wall_ms, self.since_mono_ms)
     }
 
-    /// Gives up on markers that have been parked long enough. True if there were any.
+    /// Defers the parked markers once their timeout has passed. Returns true if there were any.
     pub fn defer_parked(&mut self, now_mono_ms: i64) -> bool {
         if now_mono_ms < self.since_mono_ms.saturating_add(PARKED_TIMEOUT_MS) {
             return false;
@@ -170,8 +157,7 @@ impl PendingMarkers {
         parked.map(|part| part.state = MarkerState::Deferred).count() > 0
     }
 
-    /// Whether the transaction is over for its producer: every marker is on disk, but for
-    /// those of damaged partitions that were given up.
+    /// Whether the producer may begin its next transaction.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.parts.values().all(|part| match part.state {
@@ -180,10 +166,10 @@ impl PendingMarkers {
         })
     }
 
-    /// Partitions to ask now.
+    /// Returns the markers to request now.
     pub fn due(&self, now_mono_ms: i64) -> impl Iterator<Item = (PartitionId, PendingMarker)> + '_ {
-        self.parts.iter().filter_map(move |(part, owed)| match owed.state {
-            MarkerState::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms => Some((*part, *owed)),
+        self.parts.iter().filter_map(move |(part, marker)| match marker.state {
+            MarkerState::Due { at_mono_ms, .. } if at_mono_ms <= now_mono_ms => Some((*part, *marker)),
             MarkerState::Due { .. }
             | MarkerState::Requested { .. }
             | MarkerState::Parked
@@ -192,7 +178,7 @@ impl PendingMarkers {
         })
     }
 
-    /// What the partition is asked to write. `redo`: the marker may be in its log already.
+    /// Builds the request for one partition. `redo` means that the marker may already be in its log.
     #[must_use]
     pub fn request(&self, part: &PendingMarker, coordinator_epoch: i32, redo: bool) -> MarkerRequest {
         MarkerRequest {
@@ -205,7 +191,7 @@ impl PendingMarkers {
         }
     }
 
-    /// The next moment at which something is due.
+    /// Returns the time of the next attempt or of a parked marker's timeout.
     #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         let retries = self.parts.values().filter_map(|part| match part.state {
@@ -217,12 +203,12 @@ impl PendingMarkers {
     }
 }
 
-/// The stage after a failed try: doubling pauses, never a busy loop (C-135).
+/// Returns the state after a failed attempt. The backoff doubles, so retries never become a busy loop (C-135).
 #[must_use]
-pub fn after_failure(stage: MarkerState, now_mono_ms: i64) -> MarkerState {
-    let tries = match stage {
+pub fn after_failure(state: MarkerState, now_mono_ms: i64) -> MarkerState {
+    let tries = match state {
         MarkerState::Due { tries, .. } | MarkerState::Requested { tries } => tries.saturating_add(1),
-        MarkerState::Parked | MarkerState::Deferred | MarkerState::Synced => return stage,
+        MarkerState::Parked | MarkerState::Deferred | MarkerState::Synced => return state,
     };
     let pause = RETRY_FIRST_MS.saturating_mul(1_i64.checked_shl(tries.saturating_sub(1).min(10)).unwrap_or(1));
     MarkerState::Due { at_mono_ms: now_mono_ms.saturating_add(pause.min(RETRY_MAX_MS)), tries }

@@ -1,36 +1,27 @@
-//! InitProducerId: who owns an id, and who is fenced by that (T-101 to T-149).
+//! InitProducerId: assigns a producer id and epoch to a transactional id and fences the previous producer (T-101 to
+//! T-149).
 
 use super::{LAST_EPOCH, Txn, TxnState};
 use crate::engine::{Now, Producer, Refusal};
 
-/// What InitProducerId asks for, when it names a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InitRequest {
-    /// Timeout of its transactions, in milliseconds.
+    /// The transaction timeout.
     pub timeout_ms: i32,
-    /// The pair the caller believes to hold, when it recovers (KIP-360).
+    /// The client's current producer id and epoch, if it is recovering from an error (KIP-360).
     pub expected: Option<Producer>,
 }
 
-/// What follows from an InitProducerId.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InitStep {
-    /// The id has this value now; a fresh producer id was used up if `used_fresh`.
-    Owned {
-        /// The value to store.
-        next: Txn,
-        /// Whether the fresh producer id passed in is now taken.
-        used_fresh: bool,
-    },
-    /// A transaction of the previous owner is open: it is ended first, as an abort with a higher epoch; the caller is
-    /// told ConcurrentTransactions at once and asks again (T-140, T-147).
+    /// The client owns the id once `next` is stored. `used_fresh` is set if it took the `fresh` producer id.
+    Owned { next: Txn, used_fresh: bool },
+    /// The previous producer's open transaction must first be aborted with a bumped epoch. The client gets
+    /// CONCURRENT_TRANSACTIONS at once and retries (T-140, T-147).
     AbortFirst,
 }
 
-/// The pair of a request, checked for shape (T-104; negative pairs other than -1/-1 refused, our choice).
-///
-/// # Errors
-/// `InvalidRequest` if just one half is given or either is negative otherwise.
+/// Validates a request's producer id and epoch (T-104). Unlike Kafka, it refuses every negative pair but -1/-1.
 pub fn expected_producer(id: i64, epoch: i16) -> Result<Option<Producer>, Refusal> {
     match (id, epoch) {
         (-1, -1) => Ok(None),
@@ -39,18 +30,17 @@ pub fn expected_producer(id: i64, epoch: i16) -> Result<Option<Producer>, Refusa
     }
 }
 
-/// Timeout limits (T-109).
-///
-/// # Errors
-/// `InvalidTransactionTimeout` outside 1..=`max_ms`.
+/// Validates a transaction timeout (T-109).
 pub fn check_timeout(timeout_ms: i32, max_ms: i32) -> Result<(), Refusal> {
     if timeout_ms <= 0 || timeout_ms > max_ms { Err(Refusal::InvalidTransactionTimeout) } else { Ok(()) }
 }
 
-/// A new owner for an id. `fresh` is a producer id never used, taken if needed. The timeout has been checked.
+/// Computes the id's next producer. `fresh` is an unused producer id, which is taken if the transactional id is new or
+/// its epochs are exhausted. The caller has validated the timeout.
 ///
 /// # Errors
-/// `ProducerFenced` for a pair that is not the owner's, before anything is disturbed (T-113, T-145 R).
+/// `ProducerFenced` if `expected` is not the current producer. An open transaction is not aborted then (T-113, T-145
+/// R).
 pub fn init(txn: Option<&Txn>, request: InitRequest, fresh: i64, now: Now) -> Result<InitStep, Refusal> {
     let Some(txn) = txn else {
         return Ok(owned(Producer { id: fresh, epoch: 0 }, -1, -1, request, now));

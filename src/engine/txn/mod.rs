@@ -1,14 +1,14 @@
-//! A transactional id as a value.
+//! The state machine of one transactional id.
 //!
 //! ```text
-//!          add partition / add offsets        end: row Ended{outcome} + what is owed
+//!          add partition / add offsets        end: row Ended{outcome} + pending markers
 //! Empty ──────────────────────────→ Ongoing ─────────────────────────────────────→ Ended{outcome}
 //!   ↑ init (epoch + 1)                                                                  │ next add
 //!   └───────────────────────────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Every end (EndTxn, timeout, new owner, admin) is the same step. While its markers are owed, tools are shown
-//! PrepareCommit or PrepareAbort; that is not a state of this value, it is read off the owed rows.
+//! [`init`] assigns the producer, this file handles the open transaction, and [`end`] decides whether it commits.
+//! Kafka's PrepareCommit and PrepareAbort are not states here. They are reported for `Ended` while markers are pending.
 
 pub mod end;
 pub mod init;
@@ -18,39 +18,34 @@ use std::sync::Arc;
 
 use crate::engine::{Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
-/// Highest epoch that is ever handed to a client; an id that holds it is exhausted (T-0.3).
+/// The highest epoch that a client is given. The next bump allocates a new producer id (T-127).
 pub const LAST_EPOCH: Epoch = 32766;
 
-/// What the broker remembers of one transactional id (T-013).
+/// The stored state of one transactional id (T-013).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Txn {
-    /// Who owns the id now.
+    /// The producer that currently owns the id.
     pub producer: Producer,
-    /// Epoch before the last bump that its own holder asked for, -1 if none: recognises a repeated bump (T-125).
-    /// Stored, unlike in Kafka, so that the repeat is recognised over a restart too (T-118 R).
+    /// The epoch before the last bump that the producer itself requested, or -1. It identifies a retry of that bump
+    /// (T-125). Unlike in Kafka it is stored, so this works across a restart (T-118 R).
     pub last_epoch: Epoch,
-    /// Producer id before the last rotation, -1 if none (T-014).
+    /// The producer id before the last rotation, or -1 (T-014).
     pub previous_producer_id: i64,
-    /// How long a transaction may stay open, in milliseconds.
+    /// How long a transaction may stay open.
     pub timeout_ms: i32,
-    /// Where the id stands.
     pub state: TxnState,
-    /// Wall clock of the last change; decides expiry of idle ids only (T-612).
+    /// The time of the last change, from which an idle id expires (T-612).
     pub updated_wall_ms: i64,
 }
 
-/// Where a transactional id stands. Stored with the row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TxnState {
-    /// Owned, nothing begun since.
+    /// No transaction has begun since InitProducerId.
     Empty,
-    /// A transaction is open.
     Ongoing(Ongoing),
-    /// Decided; it cannot be taken back. Markers may still be owed.
+    /// The outcome is final, but markers may still be pending. The start time is kept for tools (T-803).
     Ended {
-        /// How.
         outcome: Outcome,
-        /// Start of the ended transaction, wall clock (T-803).
         started_wall_ms: i64,
     },
 }
@@ -58,50 +53,44 @@ pub enum TxnState {
 /// An open transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ongoing {
-    /// Tells this transaction from every other, of this id or another; classic transactions share their epoch.
+    /// Identifies the transaction among those of all ids. The epoch cannot, because successive transactions share it.
     pub number: u64,
-    /// Partitions it may write to, with data or not. All get a marker (T-405).
+    /// The added partitions. Each gets a marker, even if it has no records (T-405).
     pub parts: Arc<BTreeSet<PartitionId>>,
-    /// Groups whose offsets it may carry.
+    /// The groups that AddOffsetsToTxn has added.
     pub groups: Arc<BTreeSet<GroupId>>,
-    /// Offsets it will commit. Invisible until its markers are written (T-247).
+    /// The offsets to commit. They are invisible until the markers are written (T-247).
     pub staged: Arc<BTreeMap<(GroupId, PartitionId), StagedOffset>>,
-    /// First add, wall clock, for tools.
+    /// When the first partition or group was added.
     pub started_wall_ms: i64,
-    /// Moment from which the timeout counts, on the monotonic clock; the restart's, for one found at a start.
+    /// The start of the timeout. For a recovered transaction, this is the time of startup.
     pub since_mono_ms: i64,
 }
 
-/// A consumer's position as committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerOffset {
-    /// Next offset to read; any value, not compared with the log (O-617).
+    /// The next offset to read. It is not validated against the log (O-617).
     pub offset: Offset,
-    /// Leader epoch of the last record read, -1 for none.
+    /// The leader epoch of the last record read, or -1.
     pub leader_epoch: i32,
-    /// The consumer's own text.
     pub metadata: String,
 }
 
-/// An offset that a transaction carries.
+/// An offset that takes effect if its transaction commits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StagedOffset {
-    /// Place in the order of all offset writes. A plain commit made later has a higher one and wins (T-823).
+    /// The position in the order of all offset writes. A later OffsetCommit has a higher one and wins (T-823).
     pub order: u64,
-    /// The position.
     pub position: ConsumerOffset,
 }
 
-/// What a request says of itself: which id, held by which producer.
+/// The transactional id and the producer that a request names, not yet validated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TxnClaim<'a> {
-    /// The transactional id.
     pub id: &'a TransactionalId,
-    /// Who claims to hold it.
     pub producer: Producer,
 }
 
-/// What joins a transaction: partitions to write to, groups to commit for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Addition {
     /// AddPartitionsToTxn.
@@ -111,7 +100,6 @@ pub enum Addition {
 }
 
 impl Addition {
-    /// The partitions that are asked for.
     pub fn parts(&self) -> impl Iterator<Item = &PartitionId> {
         let parts = match self {
             Self::Parts(parts) => Some(parts),
@@ -122,7 +110,6 @@ impl Addition {
 }
 
 impl Ongoing {
-    /// A transaction that has just begun, with nothing in it. Its timeout counts from `now`.
     #[must_use]
     pub fn new(number: u64, now: Now) -> Self {
         Self {
@@ -135,7 +122,7 @@ impl Ongoing {
         }
     }
 
-    /// How long it has been open, over any restart, in milliseconds. Its timeout may count from later.
+    /// Returns how long the transaction has been open, across restarts.
     #[must_use]
     pub fn age_ms(&self, now: Now) -> i64 {
         now.ms_since(self.started_wall_ms, self.since_mono_ms)
@@ -143,7 +130,6 @@ impl Ongoing {
 }
 
 impl Txn {
-    /// The open transaction, if there is one.
     #[must_use]
     pub fn ongoing(&self) -> Option<&Ongoing> {
         match &self.state {
@@ -152,18 +138,14 @@ impl Txn {
         }
     }
 
-    /// When the open transaction times out, on the monotonic clock (T-601, and the order: counted again after a
-    /// restart).
+    /// Returns when the open transaction times out (T-601). A restart starts the timeout again.
     #[must_use]
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         self.ongoing().map(|ongoing| ongoing.since_mono_ms.saturating_add(i64::from(self.timeout_ms)))
     }
 
-    /// Whether `claimed` holds this id. The producer id is judged before the epoch; a higher epoch is as wrong as a
-    /// lower one (T-212 rows 5 and 6, X-7). Nobody holds an epoch that only fences.
-    ///
-    /// # Errors
-    /// `InvalidProducerIdMapping` for another producer id, `ProducerFenced` for another epoch.
+    /// Checks that `claimed` is the current producer. The id is checked before the epoch, and a higher epoch is refused
+    /// like a lower one (T-212 rows 5 and 6, X-7). An epoch above [`LAST_EPOCH`] only fences and is never valid.
     pub fn check_producer(&self, claimed: Producer) -> Result<(), Refusal> {
         if claimed.id != self.producer.id {
             return Err(Refusal::InvalidProducerIdMapping);
@@ -174,11 +156,8 @@ impl Txn {
         Ok(())
     }
 
-    /// AddPartitionsToTxn and AddOffsetsToTxn (T-212, T-231). `None`: everything is in already, nothing to store.
-    /// `number` is used if this begins a transaction.
-    ///
-    /// # Errors
-    /// As [`Txn::check_producer`].
+    /// Handles AddPartitionsToTxn and AddOffsetsToTxn (T-212, T-231). Returns `None` if nothing changes. `number` is
+    /// used if this begins a transaction.
     pub fn add(&self, claimed: Producer, addition: &Addition, number: u64, now: Now) -> Result<Option<Self>, Refusal> {
         self.check_producer(claimed)?;
         let mut ongoing = self.ongoing().cloned().unwrap_or_else(|| Ongoing::new(number, now));
@@ -200,10 +179,7 @@ impl Txn {
         Ok(Some(self.with(TxnState::Ongoing(ongoing), now)))
     }
 
-    /// TxnOffsetCommit: the offsets join the open transaction. The group must have been added (T-242).
-    ///
-    /// # Errors
-    /// `InvalidTxnState` if no transaction is open or the group is not in it; as [`Txn::check_producer`] otherwise.
+    /// Adds the offsets of a TxnOffsetCommit to the open transaction.
     pub fn stage(
         &self,
         claimed: Producer,
@@ -218,10 +194,7 @@ impl Txn {
         Ok(self.with(TxnState::Ongoing(ongoing), now))
     }
 
-    /// Whether `claimed` may stage offsets of `group` now (T-242, judged before the group itself).
-    ///
-    /// # Errors
-    /// As [`Txn::stage`].
+    /// Checks that a transaction is open and that `group` was added to it. This precedes the group's checks (T-242).
     pub fn may_stage(&self, claimed: Producer, group: &GroupId) -> Result<(), Refusal> {
         self.check_producer(claimed)?;
         match self.ongoing() {
@@ -230,11 +203,8 @@ impl Txn {
         }
     }
 
-    /// Whether `claimed` may write to `part` now (T-222, the verify form); what Produce is told when the partition
-    /// knows of no permission.
-    ///
-    /// # Errors
-    /// As [`Txn::check_producer`]; `InvalidTxnState` if the partition is not in an open transaction.
+    /// Checks that a transaction is open and that `part` was added to it (T-222). A Produce that fails this check gets
+    /// INVALID_TXN_STATE.
     pub fn may_write(&self, claimed: Producer, part: PartitionId) -> Result<&Ongoing, Refusal> {
         self.check_producer(claimed)?;
         self.ongoing().filter(|ongoing| ongoing.parts.contains(&part)).ok_or(Refusal::InvalidTxnState)

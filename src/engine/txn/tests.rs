@@ -1,7 +1,7 @@
 //! Table tests of the transaction steps.
 
 #![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
-#![expect(clippy::type_complexity, reason = "a table says its columns where it stands")]
+#![expect(clippy::type_complexity, reason = "the table's type documents its columns")]
 
 use super::end::{EndCause, EndCheck, check_end, end};
 use super::end::{
@@ -41,8 +41,8 @@ fn txn(epoch: Epoch, last_epoch: Epoch, state: TxnState) -> Txn {
     Txn { producer, last_epoch, previous_producer_id: -1, timeout_ms: 60_000, state, updated_wall_ms: 1 }
 }
 
-/// What InitProducerId comes to, in a line: who owns the id, the last epoch, the producer id before, and whether a
-/// fresh id was used.
+/// The result of InitProducerId: the producer, the last epoch, the previous producer id, and whether a fresh id was
+/// used.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
     Owns(i64, Epoch, Epoch, i64, bool),
@@ -106,7 +106,7 @@ fn init_by_state_and_pair() {
 
 #[test]
 fn epochs_that_an_application_sees() {
-    // T-147, classic column: each line a list of what happens, and the epochs that InitProducerId gives.
+    // T-147, classic protocol: each row has a list of events and the epochs that InitProducerId returns.
     #[derive(Clone, Copy)]
     enum Do {
         Init,
@@ -121,12 +121,12 @@ fn epochs_that_an_application_sees() {
         (&[I, Begin, Commit, I], &[(FRESH, 0), (FRESH, 1)]),
         (&[I, Begin, TakeOver, I], &[(FRESH, 0), (FRESH, 2)]),
     ];
-    for (deeds, wanted) in table {
+    for (actions, wanted) in table {
         let mut id: Option<Txn> = None;
         let mut given = Vec::new();
-        for deed in *deeds {
+        for action in *actions {
             let holder = id.as_ref().map(|txn| txn.producer);
-            match deed {
+            match action {
                 I => {
                     let step = init(id.as_ref(), InitRequest { timeout_ms: 1, expected: None }, FRESH, now(0)).unwrap();
                     let InitStep::Owned { next, .. } = step else { panic!("open") };
@@ -143,12 +143,12 @@ fn epochs_that_an_application_sees() {
         }
         assert_eq!(given, *wanted);
     }
-    // The last epoch: the fence is 32767, which nobody is ever given; then a new id.
+    // The last epoch is fenced with 32767, which no client is given. A new producer id follows.
     let open = txn(32_766, -1, TxnState::Ongoing(ongoing(&[1], &[])));
     let fence = end(&open, 5, Outcome::Abort, EndCause::NewOwner, now(0)).unwrap();
     assert_eq!(fence.marker.epoch, 32_767);
     assert_eq!(run(Some(&fence.next), None), Line::Owns(FRESH, 0, -1, P, true));
-    assert_eq!(fence.next.check_producer(producer(32_767)), Err(Refusal::ProducerFenced), "nobody holds it");
+    assert_eq!(fence.next.check_producer(producer(32_767)), Err(Refusal::ProducerFenced), "no client has this epoch");
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn staging_offsets() {
 }
 
 #[test]
-fn what_an_end_meets() {
+fn check_end_by_state() {
     use Outcome::{Abort, Commit};
     let invalid = Err(Refusal::InvalidTxnState);
     let under = |same| Ok(EndCheck::InProgress { same });
@@ -242,21 +242,21 @@ fn what_an_end_meets() {
         ("CompleteAbort", ended(Abort), false, Commit, invalid),
         ("CompleteAbort", ended(Abort), false, Abort, Ok(EndCheck::Repeated)),
     ];
-    for (state_name, state, owed, asked, verdict) in table {
+    for (state_name, state, completing, requested, verdict) in table {
         let id = txn(3, -1, state.clone());
-        assert_eq!(check_end(&id, producer(3), *asked, *owed), *verdict, "T-253 {state_name} {asked:?}");
+        assert_eq!(check_end(&id, producer(3), *requested, *completing), *verdict, "T-253 {state_name} {requested:?}");
         for (rule, claimed, refusal) in [
             ("T-253 step 4", Producer { id: 1, epoch: 3 }, Refusal::InvalidProducerIdMapping),
             ("T-253 step 5, X-7", producer(4), Refusal::ProducerFenced),
             ("T-253 step 5", producer(2), Refusal::ProducerFenced),
         ] {
-            assert_eq!(check_end(&id, claimed, *asked, *owed), Err(refusal), "{rule} {state_name}");
+            assert_eq!(check_end(&id, claimed, *requested, *completing), Err(refusal), "{rule} {state_name}");
         }
     }
 }
 
 #[test]
-fn the_one_step_of_every_end() {
+fn end_by_cause() {
     let open = txn(3, 2, TxnState::Ongoing(ongoing(&[1], &[])));
     let table: &[(&str, EndCause, Epoch, Epoch)] =
         &[("T-404", EndCause::Client, 3, 2), ("T-141", EndCause::NewOwner, 4, -1), ("T-603", EndCause::Timeout, 4, -1)];
@@ -282,8 +282,8 @@ fn timeouts_count_from_the_first_add() {
     assert_eq!(far.deadline_mono_ms(), Some(10 + i64::from(i32::MAX)));
 }
 
-fn owed(stages: &[MarkerState]) -> PendingMarkers {
-    let parts = (0..).zip(stages).map(|(n, stage)| (PartitionId(n), PendingMarker { sealed_end: 1, state: *stage }));
+fn decision(states: &[MarkerState]) -> PendingMarkers {
+    let parts = (0..).zip(states).map(|(n, stage)| (PartitionId(n), PendingMarker { sealed_end: 1, state: *stage }));
     PendingMarkers {
         id: "a".into(),
         number: 5,
@@ -297,7 +297,7 @@ fn owed(stages: &[MarkerState]) -> PendingMarkers {
 }
 
 #[test]
-fn pauses_double_up_to_a_second() {
+fn backoff_doubles_up_to_a_second() {
     let mut stage = MarkerState::Requested { tries: 0 };
     let mut pauses = Vec::new();
     for _ in 0..10 {
@@ -315,9 +315,9 @@ fn pauses_double_up_to_a_second() {
 }
 
 #[test]
-fn when_a_debt_is_over_done_and_due() {
+fn completion_and_deadline_of_pending_markers() {
     let due = |at_mono_ms| MarkerState::Due { at_mono_ms, tries: 1 };
-    // Stages; over, done, next moment.
+    // Columns: marker states, `is_complete`, `all_synced`, deadline.
     let table: &[(&[MarkerState], bool, bool, Option<i64>)] = &[
         (&[MarkerState::Synced, MarkerState::Synced], true, true, None),
         (&[MarkerState::Synced, MarkerState::Requested { tries: 0 }], false, false, None),
@@ -326,16 +326,16 @@ fn when_a_debt_is_over_done_and_due() {
         (&[MarkerState::Synced, MarkerState::Parked], false, false, Some(100 + PARKED_TIMEOUT_MS)),
         (&[MarkerState::Synced, MarkerState::Deferred], true, false, None),
     ];
-    for (stages, over, done, deadline) in table {
-        let debt = owed(stages);
-        assert_eq!(debt.is_complete(), *over, "{stages:?}");
-        assert_eq!((debt.all_synced(), debt.deadline_mono_ms()), (*done, *deadline), "{stages:?}");
+    for (states, over, done, deadline) in table {
+        let pending = decision(states);
+        assert_eq!(pending.is_complete(), *over, "{states:?}");
+        assert_eq!((pending.all_synced(), pending.deadline_mono_ms()), (*done, *deadline), "{states:?}");
     }
-    let mut parked = owed(&[MarkerState::Parked, due(9_000)]);
+    let mut parked = decision(&[MarkerState::Parked, due(9_000)]);
     assert!(!parked.defer_parked(100 + PARKED_TIMEOUT_MS - 1));
     assert!(parked.defer_parked(100 + PARKED_TIMEOUT_MS));
     assert!(!parked.defer_parked(100 + PARKED_TIMEOUT_MS), "once");
-    assert_eq!(parked.deadline_mono_ms(), Some(9_000), "the parked one asks for nothing any more");
-    let asked: Vec<PartitionId> = owed(&[due(100), due(101)]).due(100).map(|(part, _)| part).collect();
-    assert_eq!(asked, [PartitionId(0)]);
+    assert_eq!(parked.deadline_mono_ms(), Some(9_000), "a deferred marker has no timer");
+    let requested: Vec<PartitionId> = decision(&[due(100), due(101)]).due(100).map(|(part, _)| part).collect();
+    assert_eq!(requested, [PartitionId(0)]);
 }

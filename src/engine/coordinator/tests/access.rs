@@ -51,7 +51,7 @@ fn the_changes_of_a_user_succeed_or_fail_together_a_372() {
 }
 
 #[test]
-fn an_existing_acl_needs_neither_room_nor_a_write_and_survives_a_reset() {
+fn an_existing_acl_passes_the_limit_without_a_write_and_survives_a_reset() {
     let [one, two] = ["allow a Read topic t", "deny b Read topic t"].map(acl);
     let mut coordinator =
         CoordinatorState::default().with_limits(CoordinatorLimits { acls: 1, ..CoordinatorLimits::default() });
@@ -85,7 +85,7 @@ fn a_limit_counts_what_the_same_turn_added_and_removed() {
     let mut coordinator =
         Bench::new().coordinator.with_limits(CoordinatorLimits { groups: 2, ..CoordinatorLimits::default() });
     let commit = |coordinator: &mut CoordinatorState, id: &str| {
-        coordinator.commit_offsets(&id.into(), &nobody(), &[(P, at(1))], None, now(0))
+        coordinator.commit_offsets(&id.into(), &no_member(), &[(P, at(1))], None, now(0))
     };
     commit(&mut coordinator, "a").unwrap();
     coordinator.commit();
@@ -96,7 +96,7 @@ fn a_limit_counts_what_the_same_turn_added_and_removed() {
 }
 
 #[test]
-fn expiry_makes_room_for_an_id_but_keeps_an_open_transaction() {
+fn expiry_frees_a_slot_for_an_id_but_keeps_an_open_transaction() {
     let mut bench = Bench::new();
     let [open, _] = ["open", "idle"].map(|id| bench.init(id));
     bench.add("open", open, &[P], &[]);
@@ -105,9 +105,9 @@ fn expiry_makes_room_for_an_id_but_keeps_an_open_transaction() {
     let init = |coordinator: &mut CoordinatorState, id: &str| {
         coordinator.init_producer(&id.into(), InitRequest { timeout_ms: 1_000, expected: None }, now(0)).map(drop)
     };
-    let before = picture(&coordinator);
+    let before = dump(&coordinator);
     assert_eq!(init(&mut coordinator, "a"), Err(PolicyViolation));
-    assert_eq!(picture(&coordinator), before);
+    assert_eq!(dump(&coordinator), before);
     assert_eq!(coordinator.expire_ids(1, now(10)), ["idle".into()]);
     assert_eq!(["a", "b"].map(|id| init(&mut coordinator, id)), [Ok(()), Err(PolicyViolation)]);
 }

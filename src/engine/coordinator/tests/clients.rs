@@ -1,4 +1,4 @@
-//! Who holds an id, as it is told to operators: stored with what is stored anyway, and never by itself.
+//! Tracking of the client that uses a transactional id.
 
 use super::*;
 use crate::engine::coordinator::clients::{ClientRowState, TxnClient};
@@ -7,7 +7,7 @@ fn client(name: &str, port: u16) -> Arc<TxnClient> {
     Arc::new(TxnClient::new(Some(name), format!("10.0.0.1:{port}")))
 }
 
-/// Clients whose rows the turn under way would store.
+/// Counts the client rows that this turn has changed.
 fn stored(bench: &Bench) -> usize {
     bench.coordinator.rows().changes().filter(|(key, _)| matches!(key, RowKey::Client(_))).count()
 }
@@ -33,12 +33,13 @@ fn a_client_is_stored_with_the_next_commit_that_is_made_anyway() {
 }
 
 #[test]
-fn who_had_an_id_before_is_known_until_another_takes_it() {
+fn the_previous_client_is_kept_until_the_next_takeover() {
     let mut bench = Bench::new();
     let id = TransactionalId::from("a");
     bench.init("a");
-    let mut take = |who: &Arc<TxnClient>, ms| {
-        let before = bench.coordinator.record_takeover(&id, who, now(ms)).map(|before| before.client.address.clone());
+    let mut take = |client: &Arc<TxnClient>, ms| {
+        let before =
+            bench.coordinator.record_takeover(&id, client, now(ms)).map(|before| before.client.address.clone());
         bench.coordinator.commit();
         let taken = bench.coordinator.client_of(&id).and_then(|known| known.takeover.clone());
         (before, taken.map(|taken| (taken.from.address.clone(), taken.at_wall_ms - now(0).wall_ms)))
@@ -46,9 +47,9 @@ fn who_had_an_id_before_is_known_until_another_takes_it() {
     let at = |port: u16| format!("10.0.0.1:{port}");
     assert_eq!(take(&client("a", 1), 1), (None, None));
     assert_eq!(take(&client("a", 1), 2), (None, None), "the same connection");
-    assert_eq!(take(&client("a", 2), 3), (Some(at(1)), None), "it came back: no other client has it");
+    assert_eq!(take(&client("a", 2), 3), (Some(at(1)), None), "a reconnect is no takeover");
     assert_eq!(take(&client("b", 3), 4), (Some(at(2)), Some((at(2), 4))));
-    assert_eq!(take(&client("b", 4), 5), (Some(at(3)), Some((at(2), 4))), "the last one that was another");
+    assert_eq!(take(&client("b", 4), 5), (Some(at(3)), Some((at(2), 4))), "the last takeover is kept");
     bench.coordinator.record_fenced(&id);
     assert_eq!(
         bench.coordinator.client_of(&id).map(|known| (known.owns_id, known.row_state)),
@@ -57,7 +58,7 @@ fn who_had_an_id_before_is_known_until_another_takes_it() {
 }
 
 #[test]
-fn a_client_goes_with_its_id() {
+fn a_client_expires_with_its_id() {
     let mut bench = Bench::new();
     let id = TransactionalId::from("a");
     bench.init("a");

@@ -1,4 +1,4 @@
-//! Groups and their offsets deleted, and what becomes of the transactions that carry some.
+//! Deletion of groups and offsets, including offsets that transactions have staged.
 
 use super::*;
 use crate::engine::coordinator::rows::RowKey;
@@ -27,7 +27,7 @@ impl Bench {
             fresh_member: MemberId::from("m"),
         };
         let (id, now) = (GroupId::from(group), self.now());
-        self.coordinator.join(&id, &join, (ReplyTo(1), &settings()), now);
+        self.coordinator.join(&id, &join, ReplyTo(1), &settings(), now);
         self.coordinator.expire_group(&id, now);
         let claim = MemberClaim { generation: 1, member: MemberId::from("m"), instance: None };
         let sync = SyncRequest { claim: claim.clone(), protocol_type: None, protocol: None, assignments: Vec::new() };
@@ -66,14 +66,14 @@ fn groups_are_deleted_with_their_offsets() {
     assert!(removed(RowKey::Offset("g".into(), P)) && removed(RowKey::Offset("g".into(), Q)), "G-465");
     bench.coordinator.commit();
     assert_eq!((bench.seen("g", P), bench.seen("g", Q)), (OffsetLookup::Absent, OffsetLookup::Absent));
-    assert_eq!(bench.seen("h", P), OffsetLookup::At(at(3)), "another group's stay");
+    assert_eq!(bench.seen("h", P), OffsetLookup::At(at(3)), "another group keeps its offsets");
     assert_eq!(bench.delete_group("g"), Err(Refusal::GroupIdNotFound), "G-465");
     assert_eq!(bench.delete_group(""), Ok(()), "G-404: a group without a name is one too");
     bench.plain("g", P, 9);
-    assert_eq!(bench.seen("g", P), OffsetLookup::At(at(9)), "O-606: a commit makes it anew");
+    assert_eq!(bench.seen("g", P), OffsetLookup::At(at(9)), "O-606: a commit creates it again");
 }
 
-/// T-824, T-825: what a transaction carries for a group goes with the group, whenever that is deleted.
+/// T-824, T-825: deleting a group deletes its pending offsets, before or after the decision.
 #[test]
 fn no_commit_brings_a_deleted_group_back() {
     for deletes in ["the group", "its offsets"] {
@@ -83,15 +83,15 @@ fn no_commit_brings_a_deleted_group_back() {
             bench.plain("g", P, 1);
             let number = bench.add("a", a, &[P], &["g"]);
             bench.stage("a", a, "g", (P, 5));
-            let seq = decided.then(|| bench.decide("a", number, Outcome::Commit).unwrap());
+            let decision_id = decided.then(|| bench.decide("a", number, Outcome::Commit).unwrap());
             if deletes == "the group" {
                 assert_eq!(bench.delete_group("g"), Ok(()), "T-825, decided: {decided}");
             } else {
                 assert_eq!(bench.delete_offsets("g", &[P]), Ok(vec![Ok(())]), "T-824, decided: {decided}");
             }
             assert_eq!(bench.seen("g", P), OffsetLookup::Absent);
-            let seq = seq.unwrap_or_else(|| bench.decide("a", number, Outcome::Commit).unwrap());
-            bench.pay(seq);
+            let decision_id = decision_id.unwrap_or_else(|| bench.decide("a", number, Outcome::Commit).unwrap());
+            bench.complete(decision_id);
             assert_eq!(bench.seen("g", P), OffsetLookup::Absent, "T-824: {deletes}, decided: {decided}");
             assert_eq!(bench.coordinator.pending_offsets(), 0);
             assert_eq!(bench.coordinator.groups.get("g").is_some(), deletes == "its offsets");
@@ -99,9 +99,9 @@ fn no_commit_brings_a_deleted_group_back() {
     }
 }
 
-/// T-824: one transaction is decided before the deletion and shown after it, another begins behind it.
+/// T-824: one transaction is decided before the deletion and completes after it. Another begins after it.
 #[test]
-fn what_is_decided_after_a_deletion_waits_for_its_own_markers() {
+fn an_offset_decided_after_a_deletion_waits_for_its_own_markers() {
     for first in ["before", "after"] {
         let mut bench = Bench::new();
         let (a, b) = (bench.init("a"), bench.init("b"));
@@ -113,30 +113,30 @@ fn what_is_decided_after_a_deletion_waits_for_its_own_markers() {
         bench.stage("b", b, "g", (P, 7));
         let after = bench.decide("b", number, Outcome::Commit).unwrap();
         assert_eq!(bench.seen("g", P), OffsetLookup::Absent);
-        let (one, other, shown) = if first == "before" {
+        let (one, other, describe) = if first == "before" {
             (before, after, OffsetLookup::Absent)
         } else {
             (after, before, OffsetLookup::At(at(7)))
         };
-        bench.pay(one);
-        assert_eq!(bench.seen("g", P), shown, "the one decided {first} the deletion is over");
-        bench.pay(other);
+        bench.complete(one);
+        assert_eq!(bench.seen("g", P), describe, "the one decided {first} the deletion is over");
+        bench.complete(other);
         assert_eq!(bench.seen("g", P), OffsetLookup::At(at(7)), "{first}");
     }
 }
 
-/// A plain commit behind a deletion stands, whatever was decided before.
+/// An OffsetCommit after a deletion wins over any earlier decision.
 #[test]
-fn a_commit_behind_a_deletion_is_seen_at_once() {
+fn a_commit_after_a_deletion_is_visible_at_once() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let number = bench.add("a", a, &[P], &["g"]);
     bench.stage("a", a, "g", (P, 5));
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
     assert_eq!(bench.delete_group("g"), Ok(()));
     bench.plain("g", P, 2);
     assert_eq!(bench.seen("g", P), OffsetLookup::At(at(2)), "T-248");
-    bench.pay(seq);
+    bench.complete(decision_id);
     assert_eq!(bench.seen("g", P), OffsetLookup::At(at(2)), "T-824");
 }
 

@@ -1,11 +1,11 @@
-//! Offsets: pending, held, committed, forgotten.
+//! Staging, visibility, deletion and expiry of offsets.
 
 use super::*;
 use crate::engine::Refusal;
 use crate::engine::coordinator::rows::{RowKey, RowValue};
 
 #[test]
-fn staged_offsets_are_seen_when_the_markers_are_written() {
+fn staged_offsets_become_visible_with_the_markers() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     bench.plain("g", P, 1);
@@ -15,10 +15,10 @@ fn staged_offsets_are_seen_when_the_markers_are_written() {
     assert!(bench.is_unstable("g", P), "T-821");
     assert!(!bench.is_unstable("g", Q), "T-821: others are answered");
     bench.stage("a", a, "g", (P, 6));
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
     assert_eq!(bench.seen("g", P), OffsetLookup::At(at(1)), "decided, its marker is not written");
     assert!(bench.is_unstable("g", P));
-    bench.pay(seq);
+    bench.complete(decision_id);
     assert_eq!(bench.seen("g", P), OffsetLookup::At(at(6)), "T-247: the later of two");
     assert!(!bench.is_unstable("g", P), "X-48");
 }
@@ -50,34 +50,34 @@ fn the_later_write_wins() {
         plain(&mut bench, "before the staging");
         bench.stage("a", a, "g", (P, 5));
         plain(&mut bench, "after the staging");
-        let seq = bench.decide("a", number, Outcome::Commit).unwrap();
+        let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
         plain(&mut bench, "after the decision");
-        bench.pay(seq);
+        bench.complete(decision_id);
         assert_eq!(bench.seen("g", P), OffsetLookup::At(at(wanted)), "T-823: {when}");
     }
 }
 
 #[test]
-fn two_decisions_that_hold_one_key_show_it_in_any_order() {
+fn two_decisions_on_one_key_may_complete_in_any_order() {
     for first in [0, 1] {
         let mut bench = Bench::new();
         bench.plain("g", P, 1);
         let ids = ["a", "b"];
         let owners = ids.map(|id| bench.init(id));
-        let mut seqs = Vec::new();
+        let mut decision_ids = Vec::new();
         for (n, (id, owner)) in ids.iter().zip(owners).enumerate() {
             let number = bench.add(id, owner, &[P], &["g"]);
             bench.stage(id, owner, "g", (P, 10 + i64::try_from(n).unwrap()));
-            seqs.push((number, *id));
+            decision_ids.push((number, *id));
         }
-        let seqs: Vec<u64> =
-            seqs.into_iter().map(|(number, id)| bench.decide(id, number, Outcome::Commit).unwrap()).collect();
+        let decision_ids: Vec<u64> =
+            decision_ids.into_iter().map(|(number, id)| bench.decide(id, number, Outcome::Commit).unwrap()).collect();
         assert_eq!(bench.seen("g", P), OffsetLookup::At(at(1)));
-        bench.pay(seqs[first]);
-        let shown = 10 + i64::try_from(first).unwrap();
-        assert_eq!(bench.seen("g", P), OffsetLookup::At(at(shown)), "T-823: each visible at its own marker");
+        bench.complete(decision_ids[first]);
+        let describe = 10 + i64::try_from(first).unwrap();
+        assert_eq!(bench.seen("g", P), OffsetLookup::At(at(describe)), "T-823: each visible at its own marker");
         assert!(bench.is_unstable("g", P), "the other one is not written");
-        bench.pay(seqs[1 - first]);
+        bench.complete(decision_ids[1 - first]);
         assert_eq!(bench.seen("g", P), OffsetLookup::At(at(11)), "the later staging wins, {first} first");
         assert!(!bench.is_unstable("g", P));
     }
@@ -95,8 +95,8 @@ fn all_partitions_of_a_group_include_those_only_pending() {
 }
 
 #[test]
-fn a_deleted_topic_takes_everything_along() {
-    // T-824: also what is staged, and what is decided and not yet shown.
+fn deleting_a_topic_deletes_its_offsets() {
+    // T-824: this includes offsets that are staged, or decided but not visible yet.
     for decided in [false, true] {
         let mut bench = Bench::new();
         let gone = bench.topic("gone", 1)[0];
@@ -105,11 +105,11 @@ fn a_deleted_topic_takes_everything_along() {
         let number = bench.add("a", a, &[P], &["g"]);
         bench.stage("a", a, "g", (gone, 5));
         bench.stage("a", a, "g", (P, 6));
-        let seq = decided.then(|| bench.decide("a", number, Outcome::Commit).unwrap());
+        let decision_id = decided.then(|| bench.decide("a", number, Outcome::Commit).unwrap());
         bench.delete("gone");
         assert_eq!(bench.seen("g", gone), OffsetLookup::Absent);
-        let seq = seq.unwrap_or_else(|| bench.decide("a", number, Outcome::Commit).unwrap());
-        bench.pay(seq);
+        let decision_id = decision_id.unwrap_or_else(|| bench.decide("a", number, Outcome::Commit).unwrap());
+        bench.complete(decision_id);
         assert_eq!(
             bench.seen("g", gone),
             OffsetLookup::Absent,
@@ -118,7 +118,7 @@ fn a_deleted_topic_takes_everything_along() {
         assert_eq!(bench.seen("g", P), OffsetLookup::At(at(6)));
         assert_eq!(bench.coordinator.pending_offsets(), 0);
         let again = bench.topic("gone", 1)[0];
-        assert_ne!(gone, again, "a namesake shares nothing");
+        assert_ne!(gone, again, "a recreated topic has no offsets");
     }
 }
 
@@ -138,7 +138,7 @@ fn a_deleted_topic_removes_its_rows_in_the_same_commit() {
 }
 
 #[test]
-fn offsets_of_idle_groups_go_and_pending_ones_stay() {
+fn offsets_of_idle_groups_expire_unless_pending() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     bench.plain("g", P, 1);
@@ -152,13 +152,13 @@ fn offsets_of_idle_groups_go_and_pending_ones_stay() {
     assert_eq!(bench.seen("g", Q), OffsetLookup::Absent);
     assert!(bench.coordinator.groups.get("g").is_some(), "T-826: the group lives while it has any");
     assert!(bench.coordinator.groups.get("alone").is_none());
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
-    bench.pay(seq);
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
+    bench.complete(decision_id);
     assert_eq!(bench.seen("g", P), OffsetLookup::At(at(5)));
 }
 
 #[test]
-fn the_groups_check_comes_with_the_staging() {
+fn staging_checks_the_group() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     bench.add("a", a, &[], &["g"]);
@@ -169,31 +169,31 @@ fn the_groups_check_comes_with_the_staging() {
     assert_eq!(refused, Err(Refusal::IllegalGeneration), "T-244");
     assert!(bench.coordinator.rows().is_empty(), "nothing is staged");
     let other = bench.coordinator.stage_for_group(claimed, &"h".into(), &claim, vec![(P, at(1))], now(1));
-    assert_eq!(other, Err(Refusal::InvalidTxnState), "T-241: the transaction is judged before the group");
+    assert_eq!(other, Err(Refusal::InvalidTxnState), "T-241: the transaction is checked before the group");
 }
 
 #[test]
-fn the_commit_point_is_one_commit() {
+fn a_decision_is_stored_in_one_commit() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let number = bench.add("a", a, &[P], &["g"]);
     bench.stage("a", a, "g", (P, 5));
     let sealed = BTreeMap::from([(P, Some(2))]);
-    bench.coordinator.decide(&"a".into(), number, (Outcome::Commit, EndCause::Client), &sealed, now(1)).unwrap();
+    bench.coordinator.decide(&"a".into(), number, Outcome::Commit, EndCause::Client, &sealed, now(1)).unwrap();
     let kinds: Vec<&str> = (bench.coordinator.rows().changes())
         .map(|(_, value)| match value {
             Some(RowValue::Txn(_)) => "txn",
             Some(RowValue::Offset(_)) => "offset",
-            Some(RowValue::PendingMarkers(_)) => "owed",
+            Some(RowValue::PendingMarkers(_)) => "markers",
             other => panic!("{other:?}"),
         })
         .collect();
-    assert_eq!(kinds, ["offset", "txn", "owed"]);
+    assert_eq!(kinds, ["offset", "txn", "markers"]);
     assert_eq!(bench.coordinator.rows().unstaged().collect::<Vec<_>>(), [&TransactionalId::from("a")]);
 }
 
 #[test]
-fn slices_of_what_readers_see_make_up_the_whole() {
+fn visible_offsets_can_be_read_in_pages() {
     let mut bench = Bench::new();
     for (group, part, offset) in [("g", P, 1), ("g", Q, 2), ("h", P, 3), ("i", Q, 4)] {
         bench.plain(group, part, offset);
@@ -202,7 +202,7 @@ fn slices_of_what_readers_see_make_up_the_whole() {
     let number = bench.add("a", a, &[P], &["h", "j"]);
     bench.stage("a", a, "h", (P, 9));
     bench.stage("a", a, "j", (P, 9));
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
     let slice = |bench: &Bench, from: Option<(&str, PartitionId)>, most| {
         let from = from.map(|(group, part)| (group.into(), part));
         let slice = bench.coordinator.visible_offsets(from.as_ref(), most);
@@ -213,9 +213,17 @@ fn slices_of_what_readers_see_make_up_the_whole() {
             .join(" ")
     };
     assert_eq!(slice(&bench, None, 2), "g-0@1 g-1@2");
-    assert_eq!(slice(&bench, Some(("g", Q)), 2), "g-1@2 h-0@3", "from a key on, it included; decided is not seen yet");
-    assert_eq!(slice(&bench, Some(("h", Q)), 9), "i-1@4 j-0@-1", "a key that is not there; nothing seen of it yet");
-    bench.pay(seq);
+    assert_eq!(
+        slice(&bench, Some(("g", Q)), 2),
+        "g-1@2 h-0@3",
+        "the start key is included, and a decided offset is hidden"
+    );
+    assert_eq!(
+        slice(&bench, Some(("h", Q)), 9),
+        "i-1@4 j-0@-1",
+        "the start key is absent, and no offset is visible yet"
+    );
+    bench.complete(decision_id);
     assert_eq!(slice(&bench, Some(("h", P)), 9), "h-0@9 i-1@4 j-0@9");
     assert_eq!(slice(&bench, Some(("k", P)), 9), "");
 }

@@ -1,4 +1,4 @@
-//! The coordinator from its rows, and logs compared with it.
+//! Loading the state from rows and reconciling it with the logs.
 
 use std::sync::Arc;
 
@@ -32,8 +32,8 @@ fn ended() -> TxnState {
 fn loaded() -> LoadedRows {
     let staged = |order| StagedOffset { order, position: at(3) };
     let part = PendingMarker { sealed_end: 4, state: MarkerState::Synced };
-    let owed = PendingMarkers {
-        id: "owing".into(),
+    let decision = PendingMarkers {
+        id: "prepared".into(),
         number: 70,
         marker: Producer { id: 3, epoch: 0 },
         outcome: Outcome::Commit,
@@ -46,14 +46,14 @@ fn loaded() -> LoadedRows {
         txns: vec![
             ("empty".into(), txn(1, 4, TxnState::Empty)),
             ("open".into(), txn(2, 4, open(40, &[P]))),
-            ("owing".into(), txn(3, 0, ended())),
+            ("prepared".into(), txn(3, 0, ended())),
         ],
         pending: vec![
             ("open".into(), ("g".into(), P), staged(90)),
             ("empty".into(), ("g".into(), Q), staged(91)),
             ("never".into(), ("g".into(), Q), staged(92)),
         ],
-        pending_markers: vec![(80, owed)],
+        pending_markers: vec![(80, decision)],
         ..LoadedRows::default()
     }
 }
@@ -61,19 +61,19 @@ fn loaded() -> LoadedRows {
 #[test]
 fn rows_become_state() {
     let mut coordinator = CoordinatorState::load(loaded(), &settings(), now(1_000));
-    assert_eq!(coordinator.timer_deadline(&Timer::Txn("open".into())), Some(1_500), "timeouts count anew");
+    assert_eq!(coordinator.timer_deadline(&Timer::Txn("open".into())), Some(1_500), "timeouts restart");
     assert_eq!(coordinator.timer_deadline(&Timer::Markers(80)), Some(1_000), "the marker is due now");
-    assert!(coordinator.is_completing(&"owing".into()) && !coordinator.is_completing(&"open".into()));
+    assert!(coordinator.is_completing(&"prepared".into()) && !coordinator.is_completing(&"open".into()));
     let gone: Vec<RowKey> = coordinator.rows().changes().map(|(key, _)| key.clone()).collect();
     let pending = |id: &str| RowKey::Pending(id.into(), "g".into(), Q);
-    assert_eq!(gone, [pending("empty"), pending("never")], "storage 4.4 step 4");
+    assert_eq!(gone, [pending("empty"), pending("never")], "staged offsets need an open transaction");
     assert!(coordinator.is_pending(&("g".into(), P)) && !coordinator.is_pending(&("g".into(), Q)));
-    assert!(coordinator.next_order() > 92, "no place in the order is given twice");
+    assert!(coordinator.next_order() > 92, "order numbers are not reused");
 }
 
-/// T-821, T-826: two transactions carry an offset of one key, and one of them is decided when the broker ends.
+/// T-821, T-826: two transactions have an offset for one key, and one of them is decided before the restart.
 #[test]
-fn what_is_pending_is_counted_again() {
+fn loading_counts_pending_offsets() {
     let key = (GroupId::from("g"), P);
     let mut rows = loaded();
     let committed = StoredOffset { order: 60, position: at(2), at_wall_ms: 0, expires_wall_ms: None };
@@ -93,7 +93,7 @@ fn what_is_pending_is_counted_again() {
 
 #[test]
 fn logs_are_compared_with_the_coordinator() {
-    // storage 4.4: what a log holds open, by whose producer id, epoch and partition.
+    // Each row has the producer id, epoch and partition of a transaction that is open in a log.
     let table: &[(&str, (i64, i16), PartitionId, Reconciled)] = &[
         ("known", (2, 4), P, Reconciled::Known),
         ("registration of a partition lost", (2, 4), Q, Reconciled::Reopened),
@@ -131,7 +131,7 @@ fn one_transaction_found_in_two_partitions_is_one() {
 }
 
 #[test]
-fn a_partition_is_known_as_transactional_with_the_first_add() {
+fn the_first_add_flags_a_partition_as_transactional() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let id = TransactionalId::from("a");
@@ -141,15 +141,15 @@ fn a_partition_is_known_as_transactional_with_the_first_add() {
     assert!(first.first_ever == [P] && bench.coordinator.rows().changes().any(|(key, _)| *key == RowKey::Part(P)));
     bench.coordinator.commit();
     let number = first.number;
-    let seq = bench.decide("a", number, Outcome::Abort).unwrap();
-    bench.pay(seq);
+    let decision_id = bench.decide("a", number, Outcome::Abort).unwrap();
+    bench.complete(decision_id);
     let later = bench.coordinator.add_to_txn(claimed, &parts, now(0)).unwrap();
     assert!(later.first_ever.is_empty() && later.number > number);
 }
 
-/// Its one marker could not be written to a damaged partition; the id went on meanwhile.
+/// The only marker of the first decision is deferred, and the id has begun another transaction.
 #[test]
-fn a_decision_that_its_id_has_left_behind_holds_no_offset_after_a_start() {
+fn a_superseded_decision_blocks_no_offset_after_a_restart() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let one = bench.add("a", a, &[P, Q], &["g"]);
@@ -163,19 +163,21 @@ fn a_decision_that_its_id_has_left_behind_holds_no_offset_after_a_start() {
     bench.ms = 10_000;
     let two = bench.add("a", a, &[P], &[]);
     let second = bench.decide("a", two, Outcome::Abort).unwrap();
-    let owed: Vec<_> = bench.coordinator.pending_decisions().map(|(seq, owed)| (seq, owed.clone())).collect();
+    let decision: Vec<_> =
+        bench.coordinator.pending_decisions().map(|(decision_id, decision)| (decision_id, decision.clone())).collect();
     let txn = bench.coordinator.txns.get(&TransactionalId::from("a")).unwrap().clone();
     let offsets = bench.coordinator.offsets.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
-    let loaded = LoadedRows { pending_markers: owed, txns: vec![("a".into(), txn)], offsets, ..LoadedRows::default() };
+    let loaded =
+        LoadedRows { pending_markers: decision, txns: vec![("a".into(), txn)], offsets, ..LoadedRows::default() };
     let mut again = CoordinatorState::load(loaded, &settings(), now(0));
-    for seq in [first, second] {
+    for decision_id in [first, second] {
         for part in [P, Q] {
-            again.set_marker_state(seq, part, MarkerState::Synced);
+            again.set_marker_state(decision_id, part, MarkerState::Synced);
         }
-        again.complete_if_ready(seq, now(0));
-        again.remove_pending_markers(seq);
+        again.complete_if_ready(decision_id, now(0));
+        again.remove_pending_markers(decision_id);
     }
     again.commit();
     assert_eq!(again.pending_decisions().count(), 0);
-    assert_eq!(again.pending_offsets(), 0, "nothing is owed, and the offset waits for ever");
+    assert_eq!(again.pending_offsets(), 0, "the offset is still pending after all markers");
 }

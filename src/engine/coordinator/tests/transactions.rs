@@ -1,4 +1,4 @@
-//! Producer ids, owners, decisions and what they owe, tools.
+//! Producer ids, decisions, pending markers and transaction listings.
 
 use super::*;
 use crate::engine::Refusal;
@@ -12,23 +12,23 @@ fn producer_ids_are_reserved_on_disk_before_they_are_handed_out() {
     for wanted in 0..2_500 {
         assert_eq!(coordinator.allocate_producer_id(), wanted, "T-105, T-149");
         for (key, value) in coordinator.rows().changes() {
-            let (RowKey::IdCounters, Some(RowValue::IdCounters(marks))) = (key, value) else { panic!("{key:?}") };
-            end = marks.producer_ids_end;
+            let (RowKey::IdCounters, Some(RowValue::IdCounters(counters))) = (key, value) else { panic!("{key:?}") };
+            end = counters.producer_ids_end;
         }
         assert!(wanted < end, "T-132 R: {wanted} is not reserved");
         coordinator.commit();
     }
     assert_eq!(end, 3_000, "blocks of a thousand");
-    let marks = IdCounters { producer_ids_end: end, next_producer_id: 0, next_part: 0 };
+    let counters = IdCounters { producer_ids_end: end, next_producer_id: 0, next_part: 0 };
     let mut next =
-        CoordinatorState::load(LoadedRows { id_counters: marks, ..LoadedRows::default() }, &settings(), now(0));
-    assert_eq!(next.allocate_producer_id(), 3_000, "T-132 R: what was left of a block is lost at a start");
+        CoordinatorState::load(LoadedRows { id_counters: counters, ..LoadedRows::default() }, &settings(), now(0));
+    assert_eq!(next.allocate_producer_id(), 3_000, "T-132 R: a restart skips the rest of a block");
     next.discard();
-    assert_eq!(next.allocate_producer_id(), 3_000, "T-148 R: a refused one was never given");
+    assert_eq!(next.allocate_producer_id(), 3_000, "T-148 R: a discarded id is allocated again");
 }
 
 #[test]
-fn who_owns_what() {
+fn producer_ids_map_to_their_transactional_id() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     assert_eq!(bench.coordinator.owner_of(a.id), Some(&"a".into()));
@@ -45,11 +45,11 @@ fn who_owns_what() {
 }
 
 #[test]
-fn everything_is_concurrent_while_markers_are_owed() {
+fn requests_are_refused_while_markers_are_pending() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let number = bench.add("a", a, &[P], &["g"]);
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
     let id = TransactionalId::from("a");
     let stranger = Producer { id: 77, epoch: 9 };
     for producer in [a, stranger] {
@@ -66,7 +66,7 @@ fn everything_is_concurrent_while_markers_are_owed() {
     assert_eq!(bench.coordinator.verify_partition(foreign, P), Err(Refusal::InvalidProducerIdMapping), "T-222 step 3");
     assert_eq!(bench.coordinator.may_stage(claimed, &"g".into()), Err(Refusal::ConcurrentTransactions), "T-243");
     assert_eq!(bench.coordinator.may_stage(foreign, &"g".into()), Err(Refusal::InvalidProducerIdMapping), "T-243");
-    bench.pay(seq);
+    bench.complete(decision_id);
     assert!(bench.coordinator.add_to_txn(claimed, &Addition::Group("g".into()), now(1)).is_ok());
 }
 
@@ -86,23 +86,21 @@ fn unknown_and_empty_ids() {
 }
 
 #[test]
-fn a_debt_names_every_partition_that_was_sealed_and_no_other() {
+fn only_sealed_partitions_get_a_pending_marker() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let number = bench.add("a", a, &[P, Q], &[]);
     let sealed = BTreeMap::from([(P, Some(42)), (Q, None)]);
-    let seq = bench.decide_with("a", number, (Outcome::Abort, EndCause::Timeout), &sealed).unwrap();
-    let owed = bench.coordinator.pending_markers.get(&seq).unwrap().clone();
-    assert_eq!(owed.parts.keys().copied().collect::<Vec<_>>(), [P], "a partition that is gone owes nothing");
-    assert_eq!((owed.parts[&P].sealed_end, owed.number), (42, number), "storage 4.3");
-    assert_eq!(owed.marker, Producer { epoch: a.epoch + 1, ..a }, "T-404");
-    assert!(
-        bench.coordinator.decide(&"a".into(), number, (Outcome::Commit, EndCause::Client), &sealed, now(1)).is_err()
-    );
+    let decision_id = bench.decide_with("a", number, Outcome::Abort, EndCause::Timeout, &sealed).unwrap();
+    let decision = bench.coordinator.pending_markers.get(&decision_id).unwrap().clone();
+    assert_eq!(decision.parts.keys().copied().collect::<Vec<_>>(), [P], "a deleted partition needs no marker");
+    assert_eq!((decision.parts[&P].sealed_end, decision.number), (42, number), "the seal identifies the transaction");
+    assert_eq!(decision.marker, Producer { epoch: a.epoch + 1, ..a }, "T-404");
+    assert!(bench.coordinator.decide(&"a".into(), number, Outcome::Commit, EndCause::Client, &sealed, now(1)).is_err());
 }
 
 #[test]
-fn nothing_to_mark_is_over_at_once() {
+fn a_decision_without_markers_completes_at_once() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let number = bench.add("a", a, &[], &["g"]);
@@ -114,31 +112,31 @@ fn nothing_to_mark_is_over_at_once() {
 }
 
 #[test]
-fn tools_are_shown_kafkas_states() {
+fn descriptions_use_kafkas_states() {
     let mut bench = Bench::new();
     let a = bench.init("a");
-    let shown = |bench: &Bench| {
+    let describe = |bench: &Bench| {
         let described = bench.coordinator.describe_txn(&"a".into()).unwrap();
         (described.state, described.started_wall_ms, described.parts)
     };
-    assert_eq!(shown(&bench), (KafkaTxnState::Empty, -1, vec![]), "T-803");
+    assert_eq!(describe(&bench), (KafkaTxnState::Empty, -1, vec![]), "T-803");
     bench.ms = 7;
     let number = bench.add("a", a, &[P, Q], &["g"]);
     let start = now(7).wall_ms;
-    assert_eq!(shown(&bench), (KafkaTxnState::Ongoing, start, vec![P, Q]), "T-802");
+    assert_eq!(describe(&bench), (KafkaTxnState::Ongoing, start, vec![P, Q]), "T-802");
     bench.ms = 9;
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
-    assert_eq!(shown(&bench), (KafkaTxnState::PrepareCommit, start, vec![P, Q]), "T-802");
-    bench.coordinator.set_marker_state(seq, P, MarkerState::Synced);
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
+    assert_eq!(describe(&bench), (KafkaTxnState::PrepareCommit, start, vec![P, Q]), "T-802");
+    bench.coordinator.set_marker_state(decision_id, P, MarkerState::Synced);
     bench.coordinator.commit();
-    assert_eq!(shown(&bench), (KafkaTxnState::PrepareCommit, start, vec![Q]), "T-802: those that lack a marker");
-    bench.pay(seq);
-    assert_eq!(shown(&bench), (KafkaTxnState::CompleteCommit, start, vec![]), "T-803");
+    assert_eq!(describe(&bench), (KafkaTxnState::PrepareCommit, start, vec![Q]), "T-802: those that lack a marker");
+    bench.complete(decision_id);
+    assert_eq!(describe(&bench), (KafkaTxnState::CompleteCommit, start, vec![]), "T-803");
     let number = bench.add("a", a, &[P], &[]);
-    let seq = bench.decide("a", number, Outcome::Abort).unwrap();
-    assert_eq!(shown(&bench).0, KafkaTxnState::PrepareAbort);
-    bench.pay(seq);
-    assert_eq!(shown(&bench).0, KafkaTxnState::CompleteAbort);
+    let decision_id = bench.decide("a", number, Outcome::Abort).unwrap();
+    assert_eq!(describe(&bench).0, KafkaTxnState::PrepareAbort);
+    bench.complete(decision_id);
+    assert_eq!(describe(&bench).0, KafkaTxnState::CompleteAbort);
     let all: Vec<&str> = bench.coordinator.describe_txns().map(|described| described.state.name()).collect();
     assert_eq!(all, ["CompleteAbort"], "T-811, T-812: idle ones are listed too");
 }
@@ -150,45 +148,45 @@ fn deadlines_follow_the_state() {
     assert_eq!(bench.coordinator.deadline_mono_ms(), None);
     bench.ms = 50;
     let number = bench.add("a", a, &[P], &[]);
-    let waits = Timer::Txn("a".into());
-    assert_eq!(bench.coordinator.timer_deadline(&waits), Some(1_050), "T-601");
+    let timer = Timer::Txn("a".into());
+    assert_eq!(bench.coordinator.timer_deadline(&timer), Some(1_050), "T-601");
     bench.ms = 60;
     bench.add("a", a, &[Q], &[]);
-    assert_eq!(bench.coordinator.timer_deadline(&waits), Some(1_050), "T-602");
+    assert_eq!(bench.coordinator.timer_deadline(&timer), Some(1_050), "T-602");
     assert!(bench.coordinator.due(1_049).is_empty());
-    assert_eq!(bench.coordinator.due(1_050), std::slice::from_ref(&waits));
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
-    assert_eq!(bench.coordinator.timer_deadline(&waits), None);
-    assert_eq!(bench.coordinator.timer_deadline(&Timer::Markers(seq)), Some(60));
+    assert_eq!(bench.coordinator.due(1_050), std::slice::from_ref(&timer));
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
+    assert_eq!(bench.coordinator.timer_deadline(&timer), None);
+    assert_eq!(bench.coordinator.timer_deadline(&Timer::Markers(decision_id)), Some(60));
     for part in [P, Q] {
-        bench.coordinator.set_marker_state(seq, part, MarkerState::Requested { tries: 0 });
+        bench.coordinator.set_marker_state(decision_id, part, MarkerState::Requested { tries: 0 });
     }
     bench.coordinator.commit();
-    assert_eq!(bench.coordinator.deadline_mono_ms(), None, "the partitions have the word");
-    bench.pay(seq);
+    assert_eq!(bench.coordinator.deadline_mono_ms(), None, "requested markers have no timer");
+    bench.complete(decision_id);
     assert_eq!(bench.coordinator.deadline_mono_ms(), None);
 }
 
 #[test]
-fn stages_do_not_go_back_when_letters_overtake_each_other() {
+fn reordered_messages_do_not_move_a_marker_state_back() {
     let mut bench = Bench::new();
     let a = bench.init("a");
     let number = bench.add("a", a, &[P], &[]);
-    let seq = bench.decide("a", number, Outcome::Commit).unwrap();
-    bench.coordinator.set_marker_state(seq, P, MarkerState::Synced);
-    bench.coordinator.set_marker_state(seq, P, MarkerState::Parked);
-    assert_eq!(bench.coordinator.pending_markers.get(&seq).unwrap().parts[&P].state, MarkerState::Synced);
+    let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
+    bench.coordinator.set_marker_state(decision_id, P, MarkerState::Synced);
+    bench.coordinator.set_marker_state(decision_id, P, MarkerState::Parked);
+    assert_eq!(bench.coordinator.pending_markers.get(&decision_id).unwrap().parts[&P].state, MarkerState::Synced);
     bench.coordinator.set_marker_state(999, P, MarkerState::Synced);
-    bench.coordinator.set_marker_state(seq, PartitionId(99), MarkerState::Synced);
+    bench.coordinator.set_marker_state(decision_id, PartitionId(99), MarkerState::Synced);
 }
 
 #[test]
-fn idle_ids_are_forgotten_and_others_are_not() {
+fn only_idle_ids_expire() {
     let mut bench = Bench::new();
-    let (idle, open, owing) = (bench.init("idle"), bench.init("open"), bench.init("owing"));
+    let (idle, open, prepared) = (bench.init("idle"), bench.init("open"), bench.init("prepared"));
     bench.add("open", open, &[P], &[]);
-    let number = bench.add("owing", owing, &[P], &[]);
-    bench.decide("owing", number, Outcome::Abort);
+    let number = bench.add("prepared", prepared, &[P], &[]);
+    bench.decide("prepared", number, Outcome::Abort);
     assert_eq!(bench.coordinator.expire_ids(100, now(99)), []);
     assert_eq!(bench.coordinator.expire_ids(100, now(100)), [TransactionalId::from("idle")], "T-612");
     bench.coordinator.commit();
@@ -197,12 +195,12 @@ fn idle_ids_are_forgotten_and_others_are_not() {
     assert_ne!(bench.init("idle").id, idle.id, "T-613: a fresh id");
 }
 
-/// Something done to a coordinator on behalf of an owner and its open transaction.
-type Deed = fn(&mut Bench, Producer, u64);
+/// A step that takes a producer and the number of its open transaction.
+type Action = fn(&mut Bench, Producer, u64);
 
 #[test]
 fn a_discarded_step_leaves_nothing() {
-    let steps: &[(&str, Deed)] = &[
+    let steps: &[(&str, Action)] = &[
         ("init", |bench, _, _| {
             bench
                 .coordinator
@@ -222,24 +220,18 @@ fn a_discarded_step_leaves_nothing() {
         }),
         ("stage", |bench, a, _| {
             let claimed = TxnClaim { id: &"a".into(), producer: a };
-            bench.coordinator.stage_for_group(claimed, &"g".into(), &nobody(), vec![(Q, at(5))], now(2)).unwrap();
+            bench.coordinator.stage_for_group(claimed, &"g".into(), &no_member(), vec![(Q, at(5))], now(2)).unwrap();
         }),
         ("commit", |bench, _, _| {
-            bench.coordinator.commit_offsets(&"h".into(), &nobody(), &[(P, at(1))], None, now(2)).unwrap();
+            bench.coordinator.commit_offsets(&"h".into(), &no_member(), &[(P, at(1))], None, now(2)).unwrap();
         }),
         ("decide", |bench, _, number| {
             let sealed = BTreeMap::from([(P, Some(3))]);
-            bench
-                .coordinator
-                .decide(&"a".into(), number, (Outcome::Commit, EndCause::Client), &sealed, now(2))
-                .unwrap();
+            bench.coordinator.decide(&"a".into(), number, Outcome::Commit, EndCause::Client, &sealed, now(2)).unwrap();
         }),
         ("abort", |bench, _, number| {
             let sealed = BTreeMap::from([(P, Some(3))]);
-            bench
-                .coordinator
-                .decide(&"a".into(), number, (Outcome::Abort, EndCause::Timeout), &sealed, now(2))
-                .unwrap();
+            bench.coordinator.decide(&"a".into(), number, Outcome::Abort, EndCause::Timeout, &sealed, now(2)).unwrap();
         }),
         ("delete", |bench, _, _| {
             let topic = bench.coordinator.deletable("t").unwrap();
@@ -257,19 +249,19 @@ fn a_discarded_step_leaves_nothing() {
         let number = bench.add("a", a, &[P], &["g"]);
         bench.plain("g", P, 1);
         bench.stage("a", a, "g", (P, 4));
-        let before = picture(&bench.coordinator);
+        let before = dump(&bench.coordinator);
         step(&mut bench, a, number);
         bench.coordinator.discard();
-        assert_eq!(picture(&bench.coordinator), before, "{name}");
-        // And the same step again goes as if it had never been tried.
+        assert_eq!(dump(&bench.coordinator), before, "{name}");
+        // The discarded attempt must not affect a second one.
         step(&mut bench, a, number);
         bench.coordinator.commit();
-        assert_ne!(picture(&bench.coordinator), before, "{name} did something");
+        assert_ne!(dump(&bench.coordinator), before, "{name} did something");
     }
 }
 
 #[test]
-fn who_is_looked_for_and_the_longest_open_first() {
+fn find_filters_and_lists_the_oldest_first() {
     let mut bench = Bench::new();
     for (ms, id) in [(30, "b1"), (10, "a1"), (20, "a2")] {
         bench.ms = ms;
@@ -283,7 +275,7 @@ fn who_is_looked_for_and_the_longest_open_first() {
         (total, found.into_iter().map(|described| described.id.to_string()).collect::<Vec<_>>().join(" "))
     };
     let all = || TxnFilter { limit: 10, ..TxnFilter::default() };
-    for (what, wish, total, found) in [
+    for (what, filter, total, found) in [
         ("all", all(), 4, "a1 a2 b1 a3"),
         ("two of them", TxnFilter { limit: 2, ..all() }, 4, "a1 a2"),
         ("none of them", TxnFilter { limit: 0, ..all() }, 4, ""),
@@ -299,6 +291,6 @@ fn who_is_looked_for_and_the_longest_open_first() {
         ("no longer", TxnFilter { open_longer_than_ms: Some(30), ..all() }, 0, ""),
         ("all at once", TxnFilter { prefix: "a".to_owned(), open_longer_than_ms: Some(9), limit: 1, ..all() }, 2, "a1"),
     ] {
-        assert_eq!(find(wish), (total, found.to_owned()), "{what}");
+        assert_eq!(find(filter), (total, found.to_owned()), "{what}");
     }
 }

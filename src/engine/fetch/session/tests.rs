@@ -9,26 +9,26 @@ fn name(topic: &str, index: i32) -> (TopicName, i32) {
     (topic.into(), index)
 }
 
-/// Partitions in their order, with the offsets wanted.
+/// Returns the partitions in read order, with their fetch offsets.
 fn order(session: &SessionPartitions) -> Vec<(&str, i32, i64)> {
     session.partitions().map(|wanted| (wanted.topic.as_str(), wanted.index, wanted.position.offset)).collect()
 }
 
 const PART: PartitionId = PartitionId(7);
 const BOUNDS: ReadBounds = ReadBounds { log_start: 5, high_watermark: 50, last_stable: 40 };
-const TOLD: ReportedOffsets = ReportedOffsets { part: PART, bounds: BOUNDS };
+const REPORTED: ReportedOffsets = ReportedOffsets { part: PART, bounds: BOUNDS };
 
 #[test]
-fn what_a_request_changes() {
+fn incremental_requests_update_the_session() {
     let mut session =
         SessionPartitions::of(vec![wanted("b", 0, 1), wanted("a", 1, 2), wanted("b", 0, 3), wanted("a", 0, 4)]);
-    assert_eq!(order(&session), [("b", 0, 3), ("a", 1, 2), ("a", 0, 4)], "the later of two wishes counts");
+    assert_eq!(order(&session), [("b", 0, 3), ("a", 1, 2), ("a", 0, 4)], "the later entry wins");
     let whole = session.bytes();
     let changes =
         |changed: Vec<PartitionFetch>, forgotten: Vec<(TopicName, i32)>, expected: &[(&str, i32, i64)], rule: &str| {
             session.apply(changed, forgotten);
             assert_eq!(order(&session), expected, "{rule}");
-            assert_eq!(session.bytes(), whole / 3 * expected.len(), "what it takes is counted: {rule}");
+            assert_eq!(session.bytes(), whole / 3 * expected.len(), "memory is counted: {rule}");
             assert_eq!((session.len(), session.is_empty()), (expected.len(), expected.is_empty()));
         };
     let mut changes = changes;
@@ -37,71 +37,71 @@ fn what_a_request_changes() {
         vec![wanted("c", 9, 0), wanted("a", 1, 7)],
         vec![],
         &[("b", 0, 3), ("a", 1, 7), ("a", 0, 4), ("c", 9, 0)],
-        "F-709 changed where they stand, new ones at the end",
+        "F-709 updated in place, new ones at the end",
     );
     changes(
         vec![wanted("d", 0, 1), wanted("a", 0, 5)],
         vec![name("a", 1), name("d", 0), name("never", 1)],
         &[("b", 0, 3), ("a", 0, 5), ("c", 9, 0)],
-        "F-709 what is forgotten goes, also what came with it",
+        "F-709 forgotten partitions are removed, even if just added",
     );
     changes(vec![], vec![name("b", 0), name("a", 0), name("c", 9)], &[], "F-710");
 }
 
-/// F-712, T-517: what was told, what there is now, whether it is told.
+/// F-712, T-517. Columns: earlier outcomes, the current one, and whether the response includes it.
 #[test]
-fn only_what_the_client_knows_is_left_out() {
+fn only_unchanged_partitions_are_omitted() {
     use FetchOutcome::{Diverged, Empty, Records, Refused};
-    let changed = |bounds| ReportedOffsets { bounds, ..TOLD };
+    let changed = |bounds| ReportedOffsets { bounds, ..REPORTED };
     let lines = [
-        ("the same", vec![Empty(TOLD)], Empty(TOLD), false),
-        ("after records", vec![Records(TOLD)], Empty(TOLD), false),
-        ("records", vec![Empty(TOLD)], Records(TOLD), true),
-        ("watermark", vec![Empty(TOLD)], Empty(changed(ReadBounds { high_watermark: 51, ..BOUNDS })), true),
-        ("log start", vec![Empty(TOLD)], Empty(changed(ReadBounds { log_start: 6, ..BOUNDS })), true),
-        ("last stable offset", vec![Empty(TOLD)], Empty(changed(ReadBounds { last_stable: 41, ..BOUNDS })), true),
+        ("the same", vec![Empty(REPORTED)], Empty(REPORTED), false),
+        ("after records", vec![Records(REPORTED)], Empty(REPORTED), false),
+        ("records", vec![Empty(REPORTED)], Records(REPORTED), true),
+        ("watermark", vec![Empty(REPORTED)], Empty(changed(ReadBounds { high_watermark: 51, ..BOUNDS })), true),
+        ("log start", vec![Empty(REPORTED)], Empty(changed(ReadBounds { log_start: 6, ..BOUNDS })), true),
+        ("last stable offset", vec![Empty(REPORTED)], Empty(changed(ReadBounds { last_stable: 41, ..BOUNDS })), true),
         (
             "another partition under the name",
-            vec![Empty(TOLD)],
-            Empty(ReportedOffsets { part: PartitionId(8), ..TOLD }),
+            vec![Empty(REPORTED)],
+            Empty(ReportedOffsets { part: PartitionId(8), ..REPORTED }),
             true,
         ),
-        ("an error", vec![Empty(TOLD)], Refused, true),
+        ("an error", vec![Empty(REPORTED)], Refused, true),
         ("the same error again", vec![Refused], Refused, true),
-        ("an error is over", vec![Empty(TOLD), Refused], Empty(TOLD), true),
-        ("and was told to be", vec![Empty(TOLD), Refused, Empty(TOLD)], Empty(TOLD), false),
-        ("diverged", vec![Empty(TOLD)], Diverged(TOLD), true),
-        ("and again", vec![Diverged(TOLD)], Diverged(TOLD), true),
-        ("nothing was told", vec![], Empty(TOLD), true),
+        ("an error is over", vec![Empty(REPORTED), Refused], Empty(REPORTED), true),
+        ("the recovery was reported", vec![Empty(REPORTED), Refused, Empty(REPORTED)], Empty(REPORTED), false),
+        ("diverged", vec![Empty(REPORTED)], Diverged(REPORTED), true),
+        ("and again", vec![Diverged(REPORTED)], Diverged(REPORTED), true),
+        ("nothing was reported", vec![], Empty(REPORTED), true),
     ];
-    for (why, before, now, told) in lines {
+    for (why, before, now, reported) in lines {
         let mut session = SessionPartitions::of(vec![wanted("t", 0, 1)]);
         before.into_iter().for_each(|answered| session.record_response(&[answered]));
-        assert_eq!(session.changed(&[now]), [told], "F-712 {why}");
+        assert_eq!(session.changed(&[now]), [reported], "F-712 {why}");
     }
 }
 
 #[test]
-fn a_partition_that_comes_back_is_told_of() {
+fn a_partition_that_is_added_again_is_reported() {
     let mut session = SessionPartitions::of(vec![wanted("t", 0, 1), wanted("t", 1, 1)]);
-    session.record_response(&[FetchOutcome::Empty(TOLD), FetchOutcome::Empty(TOLD)]);
+    session.record_response(&[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]);
     session.apply(vec![wanted("t", 1, 9)], []);
     assert_eq!(
-        session.changed(&[FetchOutcome::Empty(TOLD), FetchOutcome::Empty(TOLD)]),
+        session.changed(&[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]),
         [false, false],
         "F-709 only moved on"
     );
     session.apply(vec![], [name("t", 0)]);
     session.apply(vec![wanted("t", 0, 1)], []);
     assert_eq!(order(&session), [("t", 1, 9), ("t", 0, 1)]);
-    assert_eq!(session.changed(&[FetchOutcome::Empty(TOLD), FetchOutcome::Empty(TOLD)]), [false, true]);
+    assert_eq!(session.changed(&[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]), [false, true]);
 }
 
-/// F-712: whoever had records comes last, in the order in which they were served.
+/// F-712: partitions that returned records move to the end and keep their relative order.
 #[test]
-fn each_has_its_turn() {
+fn served_partitions_move_to_the_end() {
     let mut session = SessionPartitions::of((0..4).map(|index| wanted("t", index, 0)).collect());
-    let (empty, records) = (FetchOutcome::Empty(TOLD), FetchOutcome::Records(TOLD));
+    let (empty, records) = (FetchOutcome::Empty(REPORTED), FetchOutcome::Records(REPORTED));
     for (answered, expected) in [
         ([empty, empty, empty, empty], [0, 1, 2, 3]),
         ([records, empty, records, empty], [1, 3, 0, 2]),
@@ -115,5 +115,5 @@ fn each_has_its_turn() {
     }
     let bytes = session.bytes();
     session.apply((0..4).map(|index| wanted("t", index, 9)).collect(), []);
-    assert_eq!((session.len(), session.bytes()), (4, bytes), "names lead to their places still");
+    assert_eq!((session.len(), session.bytes()), (4, bytes), "the index by name is still correct");
 }

@@ -145,7 +145,7 @@ fn deleting() {
 
 #[test]
 fn restart() {
-    // G-482, G-485, G-1306: found where it last synced, with fresh sessions.
+    // G-482, G-485, G-1306: the group returns to its last sync, with fresh sessions.
     let mut bench = Bench::in_state("PreparingRebalance");
     bench.join(&again("a"));
     bench.join(&again("b"));

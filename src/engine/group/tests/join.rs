@@ -1,6 +1,6 @@
 use super::*;
 
-/// `joins` in order against a group in `state` (see [`Bench::in_state`]); the last one ends as `expected`.
+/// Sends `joins` to a group in `state` (see [`Bench::in_state`]) and checks the result of the last one.
 #[track_caller]
 fn check(rule: &str, state: &str, joins: &[JoinRequest], expected: &str) -> Bench {
     let mut bench = Bench::in_state(state);
@@ -38,7 +38,7 @@ fn checks_before_the_member_is_looked_at() {
         ("G-411 session at most", "Stable", with_session(1_800_000), "MemberIdRequired"),
         ("G-411 session above", "Stable", with_session(1_800_001), "InvalidSessionTimeout"),
         ("G-413 another type", "Stable", odd_type.clone(), "InconsistentGroupProtocol"),
-        ("G-413 another type, nobody in", "Empty", odd_type, "parked"),
+        ("G-413 another type, no members", "Empty", odd_type, "parked"),
         ("G-413 no common protocol", "Stable", odd_name.clone(), "InconsistentGroupProtocol"),
         ("G-413 no common protocol, rebalancing", "PreparingRebalance", odd_name, "InconsistentGroupProtocol"),
         ("G-413 no protocol", "Empty", none.clone(), "InconsistentGroupProtocol"),
@@ -50,26 +50,26 @@ fn checks_before_the_member_is_looked_at() {
 }
 
 #[test]
-fn who_has_no_id() {
+fn joining_without_a_member_id() {
     for state in ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"] {
         let bench = check("G-412 dynamic, v4 and above", state, &[modern("n")], "MemberIdRequired");
-        let told = bench.answers.values().last().cloned();
+        let result = bench.answers.values().last().cloned();
         let expected = JoinReply::refused(Refusal::MemberIdRequired, MemberId::from("n"));
-        assert_eq!(told, Some(expected.into()), "G-417");
+        assert_eq!(result, Some(expected.into()), "G-417");
         assert!(bench.group.pending.contains_key("n") && !bench.group.roster.contains(&MemberId::from("n")));
         assert_eq!(bench.group.state_name(), state);
         check("G-412 v3 and below", state, &[new("n")], "parked");
-        check("G-412 a new instance", state, &[fixed("n", "in")], "parked");
+        check("G-412 a new instance", state, &[static_join("n", "in")], "parked");
         check("G-421 the id that was given", state, &[modern("n"), again("n")], "parked");
         let with_instance = JoinRequest { instance: instance("in"), ..again("n") };
         check("G-421 R with an instance", state, &[modern("n"), with_instance], "UnknownMemberId");
     }
-    check("G-412 a known instance", "Stable", &[fixed("n", "ib")], "ok");
+    check("G-412 a known instance", "Stable", &[static_join("n", "ib")], "ok");
 }
 
 #[test]
 #[rustfmt::skip] // a table is read by its lines
-fn who_has_an_id() {
+fn joining_with_a_member_id() {
     let other_metadata = |id: &str| JoinRequest {
         protocols: protocols(&["range", "sticky"]),
         ..again(id)
@@ -101,22 +101,22 @@ fn who_has_an_id() {
 }
 
 #[test]
-fn a_repeated_join_tells_the_current_generation() {
-    // G-1304, G-420: everyone's metadata for the leader, nothing for others.
+fn a_repeated_join_returns_the_current_generation() {
+    // G-1304, G-420: only the leader gets the members' metadata.
     let mut bench = Bench::in_state("CompletingRebalance");
     let (a, b) = (bench.join(&again("a")), bench.join(&again("b")));
     let (a, b) = (bench.joined(a).expect("a").clone(), bench.joined(b).expect("b").clone());
     assert_eq!((a.generation, a.leader.as_str(), a.member.as_str()), (1, "a", "a"));
     assert_eq!((b.generation, b.leader.as_str(), b.member.as_str()), (1, "a", "b"));
     assert_eq!((a.protocol_type.as_deref(), a.protocol.as_deref()), (Some("consumer"), Some("range")));
-    let told: Vec<_> = a.members.iter().map(|m| (m.member.as_str(), m.instance.clone(), &m.metadata[..])).collect();
-    assert_eq!(told, [("a", None, &b"meta-range"[..]), ("b", instance("ib"), b"meta-range")]);
+    let result: Vec<_> = a.members.iter().map(|m| (m.member.as_str(), m.instance.clone(), &m.metadata[..])).collect();
+    assert_eq!(result, [("a", None, &b"meta-range"[..]), ("b", instance("ib"), b"meta-range")]);
     assert!(b.members.is_empty() && !a.skip_assignment && !b.skip_assignment);
 }
 
 #[test]
 fn order_and_bytes_of_protocols_are_metadata() {
-    // G-415: the same names in another order are another metadata.
+    // G-415: reordering the protocols counts as a change.
     let mut bench = Bench::empty();
     bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..new("a") });
     bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..new("b") });
@@ -130,15 +130,15 @@ fn order_and_bytes_of_protocols_are_metadata() {
 #[test]
 #[rustfmt::skip] // a table is read by its lines
 fn size_limit() {
-    // (rule, state, who comes, how it ends): a and b are in, at most two may be.
+    // Columns: rule, state, request, result. The group has a and b, and its limit is two.
     for (rule, state, join, expected) in [
         ("G-418 Stable, new", "Stable", new("n"), "GroupMaxSizeReached"),
         ("G-418 Stable, new, modern", "Stable", modern("n"), "GroupMaxSizeReached"),
         ("G-418 Stable, existing", "Stable", again("b"), "ok"),
-        ("G-418 Stable, existing instance", "Stable", fixed("b2", "ib"), "ok"),
+        ("G-418 Stable, existing instance", "Stable", static_join("b2", "ib"), "ok"),
         ("G-418 Completing, new", "CompletingRebalance", new("n"), "GroupMaxSizeReached"),
         ("G-418 Completing, existing", "CompletingRebalance", again("b"), "ok"),
-        ("G-418 Preparing, room among the parked", "PreparingRebalance", again("a"), "parked"),
+        ("G-418 Preparing, few enough have rejoined", "PreparingRebalance", again("a"), "parked"),
         ("G-418 Empty", "Empty", new("n"), "parked"),
     ] {
         let mut bench = Bench::in_state(state);
@@ -152,8 +152,8 @@ fn size_limit() {
 }
 
 #[test]
-fn a_member_refused_for_size_has_lost_its_place() {
-    // G-418: a and the newcomer z fill the group, b is left outside and must not be waited for.
+fn a_member_refused_for_size_is_removed() {
+    // G-418: a and the newcomer z fill the group. The rebalance must not wait for b, which is refused.
     let mut bench = Bench::in_state("PreparingRebalance");
     bench.settings.max_size = 2;
     let a = bench.join(&again("a"));
@@ -161,7 +161,7 @@ fn a_member_refused_for_size_has_lost_its_place() {
     let b = bench.join(&again("b"));
     assert_eq!((bench.outcome(b), bench.outcome(a)), ("GroupMaxSizeReached".to_owned(), "ok".to_owned()));
     assert_eq!(bench.group.roster.len(), 2);
-    // The same for an id that was only given out.
+    // The same holds for an id that was issued but not used.
     let mut bench = Bench::in_state("PreparingRebalance");
     bench.join(&modern("n"));
     bench.settings.max_size = 3;
@@ -173,7 +173,7 @@ fn a_member_refused_for_size_has_lost_its_place() {
 }
 
 #[test]
-fn a_superseded_join_is_told_to_ask_again() {
+fn a_superseded_join_gets_rebalance_in_progress() {
     // G-419 R.
     let mut bench = Bench::in_state("PreparingRebalance");
     let first = bench.join(&again("a"));
@@ -196,7 +196,7 @@ fn joining_a_group_that_does_not_exist() {
         ..again("x")
     };
     for (rule, join, expected) in [
-        ("G-411 an id nobody gave", again("x"), Refusal::UnknownMemberId),
+        ("G-411 an id that was never issued", again("x"), Refusal::UnknownMemberId),
         ("G-411 the session comes first", short_with_id, Refusal::InvalidSessionTimeout),
         ("G-411 the id comes before the protocols", none, Refusal::UnknownMemberId),
         ("G-411 session", short, Refusal::InvalidSessionTimeout),
@@ -208,7 +208,7 @@ fn joining_a_group_that_does_not_exist() {
     for (rule, join, answers) in [
         ("G-412", modern("n"), 1),
         ("G-411", new("n"), 0),
-        ("G-412", fixed("n", "i"), 0),
+        ("G-412", static_join("n", "i"), 0),
     ] {
         let step = join_unknown(&join, ReplyTo(1), &settings(), now).expect(rule);
         assert!(step.row_changed, "{rule}: a group that was made is stored");
@@ -218,7 +218,7 @@ fn joining_a_group_that_does_not_exist() {
 }
 
 #[test]
-fn ids_given_out_are_bounded() {
+fn issued_ids_are_bounded() {
     let mut bench = Bench::empty();
     bench.join(&modern("first"));
     let until = bench.now.mono_ms + 2 * i64::from(SESSION_MS);

@@ -1,11 +1,11 @@
-//! Rules of classic groups, one table line each, and a walk through random histories.
+//! Table tests and randomized tests of classic groups.
 
 #![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
 
 mod admin;
-mod commit;
 mod join;
-mod member;
+mod liveness;
+mod offsets;
 mod random;
 mod rebalance;
 mod replace;
@@ -51,12 +51,12 @@ fn new(name: &str) -> JoinRequest {
     }
 }
 
-/// A JoinGroup of version 9, as modern clients begin.
+/// The first JoinGroup of a client that uses version 9.
 fn modern(fresh: &str) -> JoinRequest {
     JoinRequest { version: JoinVersion::V9, ..new(fresh) }
 }
 
-/// A JoinGroup of someone who has the id `name`.
+/// A JoinGroup with the member id `name`.
 fn again(name: &str) -> JoinRequest {
     JoinRequest { member: MemberId::from(name), ..modern("never-used") }
 }
@@ -66,7 +66,7 @@ fn instance(name: &str) -> Option<InstanceId> {
 }
 
 /// A new process of the static member `i`, to be called `name`.
-fn fixed(name: &str, i: &str) -> JoinRequest {
+fn static_join(name: &str, i: &str) -> JoinRequest {
     JoinRequest { instance: instance(i), ..modern(name) }
 }
 
@@ -84,7 +84,7 @@ fn sync_of(claim: MemberClaim, assignments: &[(&str, &str)]) -> SyncRequest {
     }
 }
 
-/// A group with its clock, and everything it has answered.
+/// A group with a clock and all of its replies so far.
 #[derive(Clone)]
 struct Bench {
     group: Group,
@@ -94,7 +94,6 @@ struct Bench {
     answers: BTreeMap<ReplyTo, GroupReply>,
     /// Whether the last step changed the durable row.
     stored: bool,
-    /// Everybody that the group has lost.
     departures: Vec<Departure>,
 }
 
@@ -112,14 +111,14 @@ impl Bench {
 
     fn take(&mut self, step: GroupStep) {
         let changed = step.next.row != self.group.row;
-        assert!(step.row_changed || !changed, "a changed row that nobody stores");
+        assert!(step.row_changed || !changed, "the row changed without row_changed");
         assert!(step.next.generation >= self.group.generation, "the generation fell");
         // A static member that came back under another id is not gone.
         let replaced = |i: &InstanceId| step.next.roster.holder(i).is_some();
         let left = |m: &&Arc<Member>| !step.next.roster.contains(&m.id) && !m.instance.as_ref().is_some_and(replaced);
         let gone: BTreeSet<&MemberId> = self.group.roster.iter().filter(left).map(|m| &m.id).collect();
-        let told: BTreeSet<&MemberId> = step.departures.iter().map(|departure| &departure.member.id).collect();
-        assert_eq!(told, gone, "members that are told of, and members that are gone");
+        let result: BTreeSet<&MemberId> = step.departures.iter().map(|departure| &departure.member.id).collect();
+        assert_eq!(result, gone, "departures differ from the removed members");
         self.departures.extend(step.departures);
         self.stored = step.row_changed;
         self.group = step.next;
@@ -174,11 +173,11 @@ impl Bench {
         }
     }
 
-    fn comes(&mut self, join: &JoinRequest) {
+    fn joins(&mut self, join: &JoinRequest) {
         self.join(join);
     }
 
-    fn goes(&mut self, member: &str) {
+    fn leaves(&mut self, member: &str) {
         assert_eq!(self.leave(&[(member, "")]), [None]);
     }
 
@@ -186,7 +185,7 @@ impl Bench {
         self.sync_as(member, &[]);
     }
 
-    /// Lets time pass, with every timer at its moment.
+    /// Advances the clock and runs each timer at its deadline.
     fn pass(&mut self, ms: i64) {
         let end = self.now.mono_ms + ms;
         while let Some(due) = self.group.deadline().filter(|due| *due <= end) {
@@ -210,8 +209,8 @@ impl Bench {
         }
     }
 
-    /// The answer under this number, if it is one to a JoinGroup.
-    fn told_join(&self, reply: ReplyTo) -> Option<&JoinReply> {
+    /// Returns the reply to this request, if it is a JoinGroup reply.
+    fn join_reply(&self, reply: ReplyTo) -> Option<&JoinReply> {
         if let Some(GroupReply::Joined(answer)) = self.answers.get(&reply) { Some(answer) } else { None }
     }
 
@@ -234,7 +233,7 @@ impl Bench {
         refusal.map_or_else(|| "ok".to_owned(), |refusal| refusal.to_string())
     }
 
-    /// Members (id, instance) that joined together; the first leads. Generation 1, nobody has synced.
+    /// A group in generation 1 whose members (id, instance) have not synced. The first one leads.
     fn completing(members: &[(&str, &str)]) -> Self {
         let mut bench = Self::empty();
         for (name, i) in members {
@@ -245,7 +244,7 @@ impl Bench {
         bench
     }
 
-    /// The same, with everyone synced: each is assigned "for-" and its name.
+    /// Like `completing`, but all have synced. Each assignment is "for-" plus the member's name.
     fn stable(members: &[(&str, &str)]) -> Self {
         let mut bench = Self::completing(members);
         let shares: Vec<String> = members.iter().map(|(name, _)| format!("for-{name}")).collect();
@@ -259,7 +258,7 @@ impl Bench {
         bench
     }
 
-    /// The same, after which a newcomer "z" has parked its JoinGroup; nobody else has re-joined.
+    /// Like `stable`, but the newcomer "z" has parked a JoinGroup and no member has rejoined.
     fn preparing(members: &[(&str, &str)]) -> Self {
         let mut bench = Self::stable(members);
         let reply = bench.join(&new("z"));
@@ -276,7 +275,7 @@ impl Bench {
         bench
     }
 
-    /// In the state of that name, with the members a (leader) and b; in "Empty" they are gone.
+    /// A group in the named state, with the leader a and the follower b. In "Empty", both have left.
     fn in_state(state: &str) -> Self {
         let members = [("a", ""), ("b", "ib")];
         match state {
@@ -289,7 +288,7 @@ impl Bench {
     }
 }
 
-/// What must hold of any group (V-1202).
+/// Checks the invariants of every group (V-1202).
 fn check_invariants(group: &Group) {
     let ids = group.roster.ids();
     assert!(group.sessions.keys().eq(&ids), "sessions and members differ");

@@ -1,9 +1,9 @@
 use super::*;
 
-/// SplitMix64: one seed, one history.
-struct Dice(u64);
+/// A SplitMix64 generator, so that a seed determines the whole history.
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn roll(&mut self, sides: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -18,9 +18,9 @@ impl Dice {
     }
 }
 
-/// Some clients, each remembering what it was last told, and a zombie's chance of saying something older.
+/// Simulated clients that mostly follow their latest reply and sometimes act as zombies.
 struct Clients {
-    dice: Dice,
+    rng: Rng,
     bench: Bench,
     asked: u64,
     /// Ids ever used, with their instance.
@@ -29,26 +29,26 @@ struct Clients {
 
 impl Clients {
     fn new(seed: u64) -> Self {
-        let mut dice = Dice(seed);
+        let mut rng = Rng(seed);
         let mut bench = Bench::empty();
-        bench.settings.initial_rebalance_delay_ms = *dice.pick(&[0, 0, 3000]);
-        bench.settings.max_size = *dice.pick(&[2, 3, 100]);
-        Self { dice, bench, asked: 0, ids: vec![(String::new(), "")] }
+        bench.settings.initial_rebalance_delay_ms = *rng.pick(&[0, 0, 3000]);
+        bench.settings.max_size = *rng.pick(&[2, 3, 100]);
+        Self { rng, bench, asked: 0, ids: vec![(String::new(), "")] }
     }
 
     fn join(&mut self) {
-        let i = *self.dice.pick(&["", "", "", "i1", "i2"]);
+        let i = *self.rng.pick(&["", "", "", "i1", "i2"]);
         let fresh = format!("m{}", self.bench.replies);
-        let known = self.dice.roll(2) == 0;
-        let (member, i) = if known { self.dice.pick(&self.ids).clone() } else { (String::new(), i) };
-        let offered = *self.dice.pick(&["range", "range,sticky", "sticky,range", "odd"]);
+        let known = self.rng.roll(2) == 0;
+        let (member, i) = if known { self.rng.pick(&self.ids).clone() } else { (String::new(), i) };
+        let offered = *self.rng.pick(&["range", "range,sticky", "sticky,range", "odd"]);
         let offered: Vec<&str> = offered.split(',').collect();
         let join = JoinRequest {
             member: MemberId::from(member),
             instance: instance(i),
-            rebalance_timeout_ms: *self.dice.pick(&[-1, 0, 5000, REBALANCE_MS, i32::MAX]),
+            rebalance_timeout_ms: *self.rng.pick(&[-1, 0, 5000, REBALANCE_MS, i32::MAX]),
             protocols: protocols(&offered),
-            version: *self.dice.pick(&[JoinVersion::V0, JoinVersion::V4, JoinVersion::V9]),
+            version: *self.rng.pick(&[JoinVersion::V0, JoinVersion::V4, JoinVersion::V9]),
             ..new(&fresh)
         };
         self.ids.push((fresh, i));
@@ -57,16 +57,16 @@ impl Clients {
     }
 
     fn claim(&mut self) -> MemberClaim {
-        let (member, i) = self.dice.pick(&self.ids).clone();
-        let generation = self.bench.group.generation - i32::from(self.dice.roll(8) == 0);
-        claim(generation, &member, if self.dice.roll(4) == 0 { "i1" } else { i })
+        let (member, i) = self.rng.pick(&self.ids).clone();
+        let generation = self.bench.group.generation - i32::from(self.rng.roll(8) == 0);
+        claim(generation, &member, if self.rng.roll(4) == 0 { "i1" } else { i })
     }
 
-    /// SyncGroup of the leader half of the time, else of anyone.
+    /// Sends a SyncGroup, half of the time from the leader and otherwise from a random client.
     fn sync(&mut self) {
         let leader = self.bench.group.elected().map(|elected| elected.leader.clone());
         let mut claim = self.claim();
-        if let Some(leader) = leader.filter(|_| self.dice.roll(2) == 0) {
+        if let Some(leader) = leader.filter(|_| self.rng.roll(2) == 0) {
             claim = MemberClaim { generation: self.bench.group.generation, member: leader, instance: None };
         }
         let mut sync = sync_of(claim, &[]);
@@ -77,7 +77,7 @@ impl Clients {
     }
 
     fn turn(&mut self) {
-        match self.dice.roll(20) {
+        match self.rng.roll(20) {
             0..=6 => self.join(),
             7..=11 => self.sync(),
             12..=14 => {
@@ -86,7 +86,7 @@ impl Clients {
                 self.asked += 1;
             }
             15 => {
-                let (member, i) = self.dice.pick(&self.ids).clone();
+                let (member, i) = self.rng.pick(&self.ids).clone();
                 self.bench.leave(&[(&member, i)]);
                 self.asked += 1;
             }
@@ -98,13 +98,13 @@ impl Clients {
             }
             17 => self.bench.take(self.bench.group.sync_not_stored(Refusal::NotCoordinator, self.bench.now)),
             _ => {
-                let ms = *self.dice.pick(&[0, 1, 1000, 5000, 11_000, 61_000]);
+                let ms = *self.rng.pick(&[0, 1, 1000, 5000, 11_000, 61_000]);
                 self.bench.pass(ms);
             }
         }
     }
 
-    /// Nobody asks any more: every timer runs out.
+    /// Lets every timer expire without further requests.
     fn run_out(&mut self) {
         for _ in 0..20_000 {
             let Some(due) = self.bench.group.deadline() else { return };
@@ -131,13 +131,13 @@ fn random_histories() {
             State::Completing(completing) => completing.parked.len(),
             State::Empty { .. } | State::Stable(_) => 0,
         };
-        assert_eq!(unanswered, parked as u64, "seed {seed}: who is not answered is parked");
+        assert_eq!(unanswered, parked as u64, "seed {seed}: a request without a reply is parked");
         let half_way = clients.bench.clone();
         clients.run_out();
         assert_eq!(clients.asked, clients.bench.answers.len() as u64, "seed {seed}: all are answered");
         assert_eq!(clients.bench.group.state_name(), "Empty", "seed {seed}");
         generations += clients.bench.group.generation;
-        // The same from any restart: a stored group ends by itself, too.
+        // A group that is restored from its row must also become empty on its own.
         let row = (**half_way.group.row()).clone();
         clients.bench.group = Group::from_row(row, &half_way.settings, clients.bench.now);
         clients.run_out();

@@ -8,7 +8,7 @@ fn names(group: &Group) -> Vec<String> {
 #[rustfmt::skip] // a table is read by its lines
 fn transitions() {
     // G-407: (rule, group before, what happens, state after, generation after).
-    type Deed = fn(&mut Bench);
+    type Action = fn(&mut Bench);
     fn changed() -> JoinRequest {
         JoinRequest {
             protocols: protocols(&["range", "sticky"]),
@@ -16,23 +16,23 @@ fn transitions() {
         }
     }
     let (preparing, completing, stable) = ("PreparingRebalance", "CompletingRebalance", "Stable");
-    let lines: &[(&str, &str, Deed, &str, i32)] = &[
-        ("a member added", "Empty", |b| b.comes(&new("n")), preparing, 2),
-        ("b member added", stable, |b| b.comes(&new("n")), preparing, 1),
-        ("b leader re-joins", stable, |b| b.comes(&again("a")), preparing, 1),
-        ("b changed metadata", stable, |b| b.comes(&changed()), preparing, 1),
-        ("b member left", stable, |b| b.goes("b"), preparing, 1),
+    let lines: &[(&str, &str, Action, &str, i32)] = &[
+        ("a member added", "Empty", |b| b.joins(&new("n")), preparing, 2),
+        ("b member added", stable, |b| b.joins(&new("n")), preparing, 1),
+        ("b leader re-joins", stable, |b| b.joins(&again("a")), preparing, 1),
+        ("b changed metadata", stable, |b| b.joins(&changed()), preparing, 1),
+        ("b member left", stable, |b| b.leaves("b"), preparing, 1),
         ("b members expired", stable, |b| b.pass(i64::from(SESSION_MS)), "Empty", 2),
-        ("c member added", completing, |b| b.comes(&new("n")), preparing, 1),
-        ("c changed metadata", completing, |b| b.comes(&changed()), preparing, 1),
-        ("c member left", completing, |b| b.goes("b"), preparing, 1),
-        ("c static replacement", completing, |b| b.comes(&fixed("b2", "ib")), preparing, 1),
+        ("c member added", completing, |b| b.joins(&new("n")), preparing, 1),
+        ("c changed metadata", completing, |b| b.joins(&changed()), preparing, 1),
+        ("c member left", completing, |b| b.leaves("b"), preparing, 1),
+        ("c static replacement", completing, |b| b.joins(&static_join("b2", "ib")), preparing, 1),
         ("g leader syncs", completing, |b| b.syncs("a"), stable, 1),
         ("g a follower syncs", completing, |b| b.syncs("b"), completing, 1),
     ];
-    for (rule, state, deed, after, generation) in lines {
+    for (rule, state, action, after, generation) in lines {
         let mut bench = Bench::in_state(state);
-        deed(&mut bench);
+        action(&mut bench);
         assert_eq!(
             (bench.group.state_name(), bench.group.generation),
             (*after, *generation),
@@ -42,7 +42,7 @@ fn transitions() {
 }
 
 #[test]
-fn a_rebalance_ends_when_all_are_here() {
+fn a_rebalance_ends_when_all_have_joined() {
     // G-407d, G-1302.
     let mut bench = Bench::in_state("PreparingRebalance");
     let a = bench.join(&again("a"));
@@ -51,15 +51,15 @@ fn a_rebalance_ends_when_all_are_here() {
     assert_eq!((bench.group.state_name(), bench.group.generation), ("CompletingRebalance", 2));
     assert_eq!(bench.joined(a).expect("a").members.len(), 3);
     assert_eq!(bench.joined(b).expect("b").leader.as_str(), "a", "the leader stays");
-    // A sole member's re-join is complete in itself.
+    // The rebalance completes at once when the only member rejoins.
     let mut bench = Bench::stable(&[("a", "")]);
     let a = bench.join(&again("a"));
     assert_eq!(bench.joined(a).map(|answer| answer.generation), Some(2));
 }
 
 #[test]
-fn an_id_given_out_is_waited_for() {
-    // G-407d: and no longer than its session.
+fn a_rebalance_waits_for_an_issued_id() {
+    // G-407d: the wait lasts at most for the id's session timeout.
     for ending in ["joins", "leaves", "expires"] {
         let mut bench = Bench::in_state("PreparingRebalance");
         bench.join(&modern("n"));
@@ -67,7 +67,7 @@ fn an_id_given_out_is_waited_for() {
         let b = bench.join(&again("b"));
         assert_eq!(bench.outcome(b), "parked", "{ending}");
         match ending {
-            "joins" => bench.comes(&again("n")),
+            "joins" => bench.joins(&again("n")),
             "leaves" => assert_eq!(bench.leave(&[("n", "")]), [None]),
             _ => bench.pass(i64::from(SESSION_MS)),
         }
@@ -84,13 +84,13 @@ fn leaving_completing_clears_and_refuses() {
     bench.join(&new("n"));
     assert_eq!(bench.outcome(b), "RebalanceInProgress");
     assert!(bench.group.roster.iter().all(|m| m.assignment.is_empty()));
-    // G-407b keeps them: tools may still look (G-461).
+    // G-407b keeps the assignments, which DescribeGroups still reports (G-461).
     let bench = Bench::in_state("PreparingRebalance");
     assert_eq!(bench.group.roster.get(&MemberId::from("a")).expect("a").assignment, "for-a");
 }
 
 #[test]
-fn who_does_not_come_is_left_behind_unless_static() {
+fn an_absent_member_is_removed_unless_static() {
     // G-431.1, G-431.2, G-429: "a" is dynamic, "b" static, the newcomer "z" is here. Both keep their sessions alive.
     let mut bench = Bench::in_state("PreparingRebalance");
     for _ in 0..7 {
@@ -103,14 +103,14 @@ fn who_does_not_come_is_left_behind_unless_static() {
     }
     assert_eq!((bench.group.state_name(), bench.group.generation), ("CompletingRebalance", 2));
     assert_eq!(names(&bench.group), ["b", "z"]);
-    let answer = bench.answers.keys().filter_map(|reply| bench.told_join(*reply)).filter(|j| j.member.as_str() == "z");
+    let answer = bench.answers.keys().filter_map(|reply| bench.join_reply(*reply)).filter(|j| j.member.as_str() == "z");
     let answer = answer.last().expect("z was answered");
     assert_eq!((answer.leader.as_str(), answer.members.len()), ("z", 2), "the kept one is listed to the new leader");
     assert_eq!(bench.group.row().generation, 1, "G-485: what was not synced is not stored");
 }
 
 #[test]
-fn nobody_came_but_static_members_remain() {
+fn static_members_remain_when_none_rejoins() {
     // G-431.2: the timer starts again, the generation stays.
     let mut bench = Bench::stable(&[("a", "ia"), ("b", "")]);
     let mut short = again("b");
@@ -133,7 +133,7 @@ fn nobody_came_but_static_members_remain() {
 #[test]
 fn a_static_member_without_rebalance_time_does_not_spin() {
     let mut bench = Bench::empty();
-    bench.join(&JoinRequest { rebalance_timeout_ms: 0, session_timeout_ms: 1_800_000, ..fixed("a", "ia") });
+    bench.join(&JoinRequest { rebalance_timeout_ms: 0, session_timeout_ms: 1_800_000, ..static_join("a", "ia") });
     bench.pass(3000);
     bench.sync_as("a", &[]);
     let eager = JoinRequest { rebalance_timeout_ms: -5, session_timeout_ms: 6000, ..new("b") };
@@ -178,7 +178,7 @@ fn choice_of_protocol() {
 #[test]
 #[rustfmt::skip] // a table is read by its lines
 fn initial_delay() {
-    // G-433: (delay, rebalance time-out, ms at which others join, ms at which generation 1 is told).
+    // G-433. Columns: delay, rebalance timeout, times at which others join, time at which generation 1 begins.
     for (rule, delay_ms, rebalance_ms, others, done_ms) in [
         ("alone", 3000, 60_000, vec![], 3000),
         ("all here does not cut it short", 3000, 60_000, vec![0], 6000),
@@ -214,7 +214,7 @@ fn initial_delay() {
 }
 
 #[test]
-fn delay_0_does_not_wait_for_ids_given_out() {
+fn delay_0_does_not_wait_for_issued_ids() {
     let mut bench = Bench::empty();
     bench.settings.initial_rebalance_delay_ms = 0;
     bench.join(&modern("a"));
@@ -236,8 +236,8 @@ fn the_last_one_leaves_during_the_initial_delay() {
 }
 
 #[test]
-fn an_empty_group_counts_on() {
-    // G-436: and its former members are refused.
+fn an_empty_group_keeps_counting_generations() {
+    // G-436: its former members are refused.
     let mut bench = Bench::left();
     let a = bench.join(&new("n"));
     bench.pass(3000);
@@ -265,7 +265,7 @@ fn session_timers() {
     assert_eq!(bench.outcome(a), "parked");
     bench.join(&again("b"));
     assert_eq!((bench.outcome(a).as_str(), names(&bench.group)), ("ok", vec!["a".into(), "b".into(), "z".into()]));
-    // Nor while its SyncGroup is.
+    // It is also paused while its SyncGroup is parked.
     bench.sync_as("b", &[]);
     for _ in 0..3 {
         bench.pass(8000);
@@ -274,7 +274,7 @@ fn session_timers() {
     }
     let a = bench.sync_as("a", &[]);
     assert_eq!((bench.outcome(a).as_str(), bench.group.roster.len()), ("ok", 3));
-    // Both completions restart it: 24 s after its SyncGroup b has its whole session before it.
+    // The end of each phase renews the session, so b has a full one 24 s after its SyncGroup.
     bench.pass(9999);
     assert_eq!(bench.group.roster.len(), 3);
     bench.pass(1);
@@ -283,7 +283,7 @@ fn session_timers() {
 
 #[test]
 fn removal_of_the_leader() {
-    // G-435 R: the oldest that is here leads.
+    // G-435 R: the oldest member that has rejoined becomes the leader.
     let mut bench = Bench::stable(&[("c", ""), ("b", ""), ("a", "")]);
     bench.leave(&[("c", "")]);
     bench.join(&again("a"));
@@ -292,7 +292,7 @@ fn removal_of_the_leader() {
 }
 
 #[test]
-fn who_never_syncs_is_removed() {
+fn a_member_that_never_syncs_is_removed() {
     // G-407i, C-83, KAFKA-12890: heartbeats do not help.
     for (rule, syncs, remaining) in [("a follower", "a", "a"), ("the leader", "b", "b")] {
         let mut bench = Bench::completing(&[("a", ""), ("b", "")]);
@@ -307,7 +307,7 @@ fn who_never_syncs_is_removed() {
         let expected = if syncs == "a" { "ok" } else { "RebalanceInProgress" };
         assert_eq!(bench.outcome(synced), expected, "{rule}");
     }
-    // Nobody ever does.
+    // No member ever syncs.
     let mut bench = Bench::completing(&[("a", ""), ("b", "")]);
     for _ in 0..6 {
         bench.pass(9000);
@@ -319,8 +319,8 @@ fn who_never_syncs_is_removed() {
 }
 
 #[test]
-fn a_leader_that_comes_back_leads_on() {
-    // G-431.2: "c" is older but static and away for one generation, so "b" comes to lead, and stays.
+fn a_leader_that_rejoins_stays_leader() {
+    // G-431.2: the older, static "c" misses one generation, so "b" becomes the leader and remains so.
     let mut bench = Bench::stable(&[("c", "ic"), ("b", "")]);
     let b = bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..again("b") });
     while bench.outcome(b) == "parked" {
@@ -331,25 +331,25 @@ fn a_leader_that_comes_back_leads_on() {
     let c = bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..again("c") });
     let b = bench.join(&again("b"));
     assert_eq!((bench.outcome(c).as_str(), bench.joined(b).expect("b").leader.as_str()), ("ok", "b"));
-    // It named no instance, and is the same static member all the same.
+    // The member stays static although its request had no instance id.
     assert_eq!(bench.heartbeat(&claim(3, "c", "ic")), Ok(()));
 }
 
 #[test]
 fn an_abandoned_generation_leaves_no_assignment() {
-    // G-407c: of the generation before either.
+    // G-407c: the previous generation's assignments are cleared too.
     let mut bench = Bench::in_state("Stable");
-    bench.comes(&again("a"));
-    bench.comes(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..again("b") });
+    bench.joins(&again("a"));
+    bench.joins(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..again("b") });
     assert_eq!(bench.group.state_name(), "CompletingRebalance");
     assert!(bench.group.roster.iter().all(|m| !m.assignment.is_empty()));
-    bench.comes(&new("n"));
+    bench.joins(&new("n"));
     assert!(bench.group.roster.iter().all(|m| m.assignment.is_empty()));
 }
 
 #[test]
-fn a_newcomer_s_heartbeat_does_not_cost_it_its_first_session() {
-    // G-434: it is told to rebalance, and keeps what is left of its 300 s.
+fn a_heartbeat_does_not_shorten_the_first_session() {
+    // G-434: it gets REBALANCE_IN_PROGRESS and keeps the rest of its 300 s.
     let mut bench = Bench::empty();
     bench.settings.initial_rebalance_delay_ms = 100_000;
     let a = bench.join(&new("a"));

@@ -2,7 +2,7 @@ use super::*;
 
 #[test]
 fn a_stable_group_is_not_disturbed() {
-    // G-425, G-426, G-1305: (rule, who returns, v9 and above, leader told, members told, skip).
+    // G-425, G-426, G-1305. Columns: rule, old id, instance, version, and the reply's leader, members and skip flag.
     for (rule, old, i, version, leader, members, skip) in [
         ("the leader, v9", "a", "ia", JoinVersion::V9, "a2", 2, true),
         ("the leader, v8", "a", "ia", JoinVersion::V4, "a", 0, false),
@@ -12,7 +12,7 @@ fn a_stable_group_is_not_disturbed() {
         let mut bench = Bench::stable(&[("a", "ia"), ("b", "ib")]);
         let new = format!("{old}2");
         let host = "/10.0.0.9".to_owned();
-        let join = JoinRequest { version, client_host: host, ..fixed(&new, i) };
+        let join = JoinRequest { version, client_host: host, ..static_join(&new, i) };
         let reply = bench.join(&join);
         let answer = bench.joined(reply).expect(rule);
         assert_eq!((answer.refusal, answer.generation), (None, 1), "{rule}");
@@ -33,44 +33,44 @@ fn a_stable_group_is_not_disturbed() {
 #[test]
 fn a_stable_group_whose_choice_would_change_rebalances() {
     let mut bench = Bench::empty();
-    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..fixed("a", "ia") });
-    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..fixed("b", "ib") });
+    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..static_join("a", "ia") });
+    bench.join(&JoinRequest { protocols: protocols(&["range", "sticky"]), ..static_join("b", "ib") });
     bench.pass(6000);
     bench.sync_as("a", &[("a", "x")]);
     bench.sync_as("b", &[]);
-    let same = bench.join(&JoinRequest { protocols: protocols(&["range"]), ..fixed("b2", "ib") });
+    let same = bench.join(&JoinRequest { protocols: protocols(&["range"]), ..static_join("b2", "ib") });
     assert_eq!(bench.outcome(same), "ok");
-    let other = bench.join(&JoinRequest { protocols: protocols(&["sticky", "range"]), ..fixed("b3", "ib") });
+    let other = bench.join(&JoinRequest { protocols: protocols(&["sticky", "range"]), ..static_join("b3", "ib") });
     assert_eq!(bench.outcome(other), "ok", "the leader's order decides a tie, so range stays");
-    let other = bench.join(&JoinRequest { protocols: protocols(&["sticky", "range"]), ..fixed("a2", "ia") });
+    let other = bench.join(&JoinRequest { protocols: protocols(&["sticky", "range"]), ..static_join("a2", "ia") });
     assert_eq!((bench.outcome(other).as_str(), bench.group.state_name()), ("parked", "PreparingRebalance"));
 }
 
 #[test]
-fn what_the_old_process_parked_is_fenced() {
+fn parked_requests_of_the_old_process_are_fenced() {
     // G-426, G-428: a JoinGroup in Preparing, a SyncGroup in Completing.
     let mut bench = Bench::preparing(&[("a", ""), ("b", "ib")]);
     let old = bench.join(&JoinRequest { instance: instance("ib"), ..again("b") });
-    let new = bench.join(&fixed("b2", "ib"));
+    let new = bench.join(&static_join("b2", "ib"));
     assert_eq!((bench.outcome(old).as_str(), bench.outcome(new).as_str()), ("FencedInstanceId", "parked"));
-    assert_eq!(bench.joined(old).expect("told").member.as_str(), "b");
+    assert_eq!(bench.joined(old).expect("a reply").member.as_str(), "b");
     bench.join(&again("a"));
     assert_eq!(bench.outcome(new), "ok", "complete when all are here");
 
     let mut bench = Bench::completing(&[("a", ""), ("b", "ib"), ("c", "")]);
     let (old, c) = (bench.sync_as("b", &[]), bench.sync_as("c", &[]));
-    let new = bench.join(&fixed("b2", "ib"));
+    let new = bench.join(&static_join("b2", "ib"));
     assert_eq!(bench.outcome(old), "FencedInstanceId");
     assert_eq!(bench.outcome(c), "RebalanceInProgress", "G-407c");
     assert_eq!((bench.outcome(new).as_str(), bench.group.state_name()), ("parked", "PreparingRebalance"));
 }
 
 #[test]
-fn the_replaced_id_is_nobody_s_debt() {
-    // G-427 R: b never synced; its successor does, and nothing happens at the sync time-out.
+fn the_sync_barrier_does_not_wait_for_a_replaced_id() {
+    // G-427 R: b never synced, but its successor does, so the sync timeout has no effect.
     let mut bench = Bench::completing(&[("a", "ia"), ("b", "ib")]);
     bench.sync_as("a", &[]);
-    bench.join(&fixed("b2", "ib"));
+    bench.join(&static_join("b2", "ib"));
     bench.sync_as("b2", &[]);
     for _ in 0..10 {
         bench.pass(9000);
@@ -81,12 +81,12 @@ fn the_replaced_id_is_nobody_s_debt() {
 }
 
 #[test]
-fn a_newcomer_s_successor_is_one_too() {
+fn the_successor_of_a_newcomer_is_a_newcomer() {
     let mut bench = Bench::empty();
     bench.settings.initial_rebalance_delay_ms = 600_000;
-    bench.join(&fixed("a", "ia"));
+    bench.join(&static_join("a", "ia"));
     bench.pass(200_000);
-    let reply = bench.join(&fixed("a2", "ia"));
+    let reply = bench.join(&static_join("a2", "ia"));
     bench.pass(299_999);
     assert_eq!(bench.outcome(reply), "parked");
     bench.pass(1);

@@ -35,8 +35,8 @@ fn checks_in_order() {
 }
 
 #[test]
-fn the_leader_s_assignment_is_everyone_s() {
-    // G-444, G-447, C-81: unknown ids are passed over, who is not named gets nothing.
+fn the_leader_assigns_to_all_members() {
+    // G-444, G-447, C-81: unknown ids are ignored, and a member that is not listed gets an empty assignment.
     let mut bench = Bench::completing(&[("a", ""), ("b", ""), ("c", "")]);
     let b = bench.sync_as("b", &[("b", "stolen")]);
     let c = bench.sync_as("c", &[]);
@@ -54,7 +54,7 @@ fn the_leader_s_assignment_is_everyone_s() {
 
 #[test]
 fn late_and_repeated_syncs() {
-    // G-445: a follower after the leader, and the leader again with other content.
+    // G-445: a follower syncs after the leader, and the leader syncs again with a different assignment.
     let mut bench = Bench::completing(&[("a", ""), ("b", "")]);
     bench.sync_as("a", &[("a", "1"), ("b", "2")]);
     let b = bench.sync_as("b", &[]);
@@ -62,7 +62,7 @@ fn late_and_repeated_syncs() {
     assert_eq!(bench.synced(b).expect("b").assignment, "2");
     assert_eq!(bench.synced(a).expect("a").assignment, "1");
     assert!(!bench.stored);
-    // G-445 R: of two parked ones the last is answered in the end.
+    // G-445 R: if a member parks two requests, the later one gets the assignment.
     let mut bench = Bench::completing(&[("a", ""), ("b", "")]);
     let (first, second) = (bench.sync_as("b", &[]), bench.sync_as("b", &[]));
     bench.sync_as("a", &[]);

@@ -1,7 +1,7 @@
 use super::*;
 
-/// What a request with this claim is told in this state: "parked", "ok" or the refusal.
-fn told(request: &str, state: &str, claim: &MemberClaim) -> String {
+/// Returns the result of a request in this state: "parked", "ok" or the refusal.
+fn result(request: &str, state: &str, claim: &MemberClaim) -> String {
     let mut bench = Bench::in_state(state);
     let verdict = |v: Result<(), Refusal>| v.map_or_else(|refusal| refusal.to_string(), |()| "ok".to_owned());
     match request {
@@ -23,7 +23,7 @@ fn told(request: &str, state: &str, claim: &MemberClaim) -> String {
 
 #[test]
 fn error_by_state() {
-    // The table of section 4.8; b is a follower, its generation 1 (2 once the group is empty).
+    // b is a follower. The generation is 1, or 2 once the group is empty.
     let (u, r, g) = ("UnknownMemberId", "RebalanceInProgress", "IllegalGeneration");
     let states = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
     for (request, member, generation, expected) in [
@@ -46,7 +46,7 @@ fn error_by_state() {
     ] {
         for (state, expected) in states.iter().zip(expected) {
             let claim = claim(generation, member, "");
-            assert_eq!(told(request, state, &claim), expected, "4.8 {request} of {member:?}/{generation} in {state}");
+            assert_eq!(result(request, state, &claim), expected, "4.8 {request} of {member:?}/{generation} in {state}");
         }
     }
 }

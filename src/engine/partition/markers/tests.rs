@@ -9,7 +9,7 @@ fn sent(epoch: Epoch, sequence: i32, txn: Option<&'static str>) -> Header {
     header(&Sent { id: P, epoch, sequence, count: 5, txn })
 }
 
-/// What stands on the partition when a marker comes.
+/// The partition's contents before the marker arrives.
 #[derive(Debug, Clone, Copy)]
 enum Known {
     Nothing,
@@ -34,7 +34,7 @@ fn partition(known: Known) -> Partition {
     partition
 }
 
-/// The same, and no coordinator knows of it.
+/// Like `partition`, but without a grant.
 fn orphaned(known: Known) -> Partition {
     let mut partition = partition(known);
     partition.grants.close(Producer { id: P, epoch: 0 }, Some(1));
@@ -87,8 +87,7 @@ fn admin() {
     }
 }
 
-/// T-846 R: a transaction that the coordinator has let in is not a tool's to end, whether its end is being decided or not;
-/// what is left open of an older epoch is.
+/// T-846 R: a tool may not end a granted transaction, sealed or not. It may end an orphan of an older epoch.
 #[test]
 fn admin_and_coordinator() {
     let mark = |epoch| AdminMarker {
@@ -122,74 +121,74 @@ fn admin_and_coordinator() {
     assert_eq!(partition.apply_admin_marker(&mark(5), now(2)).map(|written| written.closes), Ok(Some(0)));
     assert_eq!(partition.first_unstable(), None);
     let txn = TransactionalId::from("orders");
-    assert!(partition.admit(&sent(6, 0, Some("orders")), Some(&txn), now(3)).is_ok(), "the permission stands");
+    assert!(partition.admit(&sent(6, 0, Some("orders")), Some(&txn), now(3)).is_ok(), "the grant remains");
     assert_eq!(partition.apply_admin_marker(&mark(5), now(4)), Err(Refusal::InvalidProducerEpoch), "T-406");
 }
 
 #[derive(Debug, PartialEq)]
-enum Came {
+enum Effect {
     Closes,
     ClosesNothing,
     Done,
     Fenced,
 }
 
-/// The coordinator's orders: T-405, T-413, and storage 4.3, the trap of the equal epoch. What is known, the marker's
-/// epoch, the log end of the decision, whether it is a second try.
+/// Markers from the coordinator (T-405, T-413). Columns: the partition's contents, the marker's epoch, the sealed end,
+/// and whether it is a retry.
 #[rustfmt::skip]
-const OWED: &[(Known, Epoch, Offset, bool, Came, &str)] = &[
-    (Known::Open(5), 5, 5, false, Came::Closes, "plain"),
-    (Known::Open(5), 6, 5, false, Came::Closes, "T-404 fence"),
-    (Known::Open(5), 5, 5, true, Came::Closes, "4.3: below the noted end, the marker was lost"),
-    (Known::Open(5), 5, 1, true, Came::Closes, "4.3: first offset below the noted end"),
-    (Known::Open(5), 5, 0, true, Came::Done, "4.3: at the noted end, the next transaction"),
-    (Known::Open(5), 5, 0, false, Came::Done, "4.3: a late first try does not end it either"),
-    (Known::Open(5), 6, 0, true, Came::Done, "4.3: nor does a fence"),
-    (Known::Open(5), 6, Offset::MAX, true, Came::Closes, "an orphan"),
-    (Known::Idle(5), 5, 5, false, Came::ClosesNothing, "T-405"),
-    (Known::Nothing, 5, 0, false, Came::ClosesNothing, "T-405"),
-    (Known::Idle(5), 5, 5, true, Came::Done, "nothing open"),
-    (Known::Idle(5), 6, 5, true, Came::ClosesNothing, "the fence was lost"),
-    (Known::Nothing, 6, 0, true, Came::ClosesNothing, "the marker was lost"),
-    (Known::Open(7), 6, 5, false, Came::Fenced, "T-413"),
-    (Known::Idle(7), 6, 5, true, Came::Fenced, "T-413"),
+const COORDINATOR_MARKERS: &[(Known, Epoch, Offset, bool, Effect, &str)] = &[
+    (Known::Open(5), 5, 5, false, Effect::Closes, "plain"),
+    (Known::Open(5), 6, 5, false, Effect::Closes, "T-404 fence"),
+    (Known::Open(5), 5, 5, true, Effect::Closes, "below the sealed end, the marker was lost"),
+    (Known::Open(5), 5, 1, true, Effect::Closes, "first offset below the sealed end"),
+    (Known::Open(5), 5, 0, true, Effect::Done, "at the sealed end, the next transaction"),
+    (Known::Open(5), 5, 0, false, Effect::Done, "a late first try does not end it either"),
+    (Known::Open(5), 6, 0, true, Effect::Done, "nor does a fence"),
+    (Known::Open(5), 6, Offset::MAX, true, Effect::Closes, "an orphan"),
+    (Known::Idle(5), 5, 5, false, Effect::ClosesNothing, "T-405"),
+    (Known::Nothing, 5, 0, false, Effect::ClosesNothing, "T-405"),
+    (Known::Idle(5), 5, 5, true, Effect::Done, "nothing open"),
+    (Known::Idle(5), 6, 5, true, Effect::ClosesNothing, "the fence was lost"),
+    (Known::Nothing, 6, 0, true, Effect::ClosesNothing, "the marker was lost"),
+    (Known::Open(7), 6, 5, false, Effect::Fenced, "T-413"),
+    (Known::Idle(7), 6, 5, true, Effect::Fenced, "T-413"),
 ];
 
 #[test]
-fn owed() {
-    for (known, epoch, sealed_end, redo, wanted, why) in OWED {
+fn coordinator_markers() {
+    for (known, epoch, sealed_end, redo, wanted, why) in COORDINATOR_MARKERS {
         let (known, epoch, sealed_end, redo) = (*known, *epoch, *sealed_end, *redo);
         let mut partition = partition(known);
         let (before, end) = (partition.snapshot(), partition.log_end());
         let producer = Producer { id: P, epoch };
-        let order =
+        let request =
             MarkerRequest { producer, outcome: Outcome::Abort, coordinator_epoch: 1, sealed_end, txn_no: None, redo };
-        let line = format!("{why}: {known:?} {order:?}");
-        let came = match partition.apply_marker(&order, now(2)) {
+        let line = format!("{why}: {known:?} {request:?}");
+        let came = match partition.apply_marker(&request, now(2)) {
             MarkerStep::Write(written) => {
                 assert_eq!((written.offset, partition.log_end()), (end, end + 1), "{line}");
                 assert_eq!(partition.first_unstable(), None, "{line}");
                 assert_eq!(written.aborted.is_some(), written.closes.is_some(), "{line}: T-505");
-                if written.closes.is_some() { Came::Closes } else { Came::ClosesNothing }
+                if written.closes.is_some() { Effect::Closes } else { Effect::ClosesNothing }
             }
-            MarkerStep::AlreadyDone => Came::Done,
-            MarkerStep::Fenced => Came::Fenced,
+            MarkerStep::AlreadyDone => Effect::Done,
+            MarkerStep::Fenced => Effect::Fenced,
         };
         assert_eq!(came, *wanted, "{line}");
-        if matches!(came, Came::Done | Came::Fenced) {
+        if matches!(came, Effect::Done | Effect::Fenced) {
             assert_eq!((partition.snapshot(), partition.log_end()), (before, end), "{line}");
         }
     }
 }
 
-/// Storage 4.3 as it happens: the first marker is in the log, its completion is not, and the second transaction of the
-/// same epoch runs when the first is redone.
+/// The first transaction's marker is in the log, but its completion was lost. The marker is repeated while a second
+/// transaction with the same epoch is open.
 #[test]
 fn equal_epoch() {
     let mut partition = partition(Known::Open(5));
     let sealed_end = partition.seal(P, 1);
     let producer = Producer { id: P, epoch: 5 };
-    let order = MarkerRequest {
+    let request = MarkerRequest {
         producer,
         outcome: Outcome::Commit,
         coordinator_epoch: 1,
@@ -197,14 +196,14 @@ fn equal_epoch() {
         txn_no: Some(1),
         redo: false,
     };
-    assert!(matches!(partition.apply_marker(&order, now(2)), MarkerStep::Write(_)));
+    assert!(matches!(partition.apply_marker(&request, now(2)), MarkerStep::Write(_)));
     partition.grant(give(5, 2));
     partition.admit(&sent(5, 5, Some("orders")), Some(&"orders".into()), now(3)).unwrap();
-    let again = MarkerRequest { redo: true, ..order };
+    let again = MarkerRequest { redo: true, ..request };
     assert_eq!(partition.apply_marker(&again, now(4)), MarkerStep::AlreadyDone);
     assert_eq!(partition.first_unstable(), Some(6));
-    assert!(partition.grants.get(P).is_some(), "the second's grant stands");
-    let second = MarkerRequest { sealed_end: partition.seal(P, 2), txn_no: Some(2), redo: true, ..order };
+    assert!(partition.grants.get(P).is_some(), "the second grant remains");
+    let second = MarkerRequest { sealed_end: partition.seal(P, 2), txn_no: Some(2), redo: true, ..request };
     assert!(matches!(
         partition.apply_marker(&second, now(5)),
         MarkerStep::Write(AppendedMarker { closes: Some(6), .. })

@@ -10,7 +10,7 @@ const TWO: &str = "0001f4cf7ee7000000020000
     0000000003e900020000000a0000000000000014000000040000018bcfe5680c00000003ffffffffffffffff
     00000000000003e90002000000130000000000000021000000080000018bcfe5681e000000030000000000000019";
 
-/// T-711, T-712 R: two batches of one producer, byte for byte, there and back.
+/// T-711, T-712 R: two batches of one producer survive a round trip byte for byte.
 #[test]
 fn golden() {
     assert_eq!(Partition::new(0, 0).snapshot(), hex("0001 48674bc7 00000000"));

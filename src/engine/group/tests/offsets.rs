@@ -7,7 +7,7 @@ const REBALANCE: Result<(), Refusal> = Err(Refusal::RebalanceInProgress);
 
 #[test]
 fn to_a_group_that_does_not_exist() {
-    // O-606, T-244: (generation, the version has the name, refused).
+    // O-606, T-244. Columns: generation, whether the version has GROUP_ID_NOT_FOUND, refusal.
     let now = Bench::empty().now;
     for (generation, names_it, expected) in [
         (-1, true, None),
@@ -26,7 +26,7 @@ fn to_a_group_that_does_not_exist() {
 
 #[test]
 #[rustfmt::skip] // a table is read by its lines
-fn who_may_commit() {
+fn commit_checks() {
     // (rule, state, claim, OffsetCommit by O-607, TxnOffsetCommit by T-244)
     let (empty, preparing, completing, stable) = ("Empty", "PreparingRebalance", "CompletingRebalance", "Stable");
     for (rule, state, claim, commit, stage) in [
@@ -63,7 +63,7 @@ fn who_may_commit() {
 }
 
 #[test]
-fn a_zombie_of_an_older_generation_is_out_from_the_join_answer_on() {
+fn an_older_generation_is_fenced_once_the_join_completes() {
     let mut bench = Bench::in_state("PreparingRebalance");
     bench.join(&again("a"));
     bench.join(&again("b"));

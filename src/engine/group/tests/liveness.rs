@@ -28,7 +28,7 @@ fn heartbeats() {
 }
 
 #[test]
-fn commits_are_a_sign_of_life() {
+fn commits_renew_the_session() {
     // G-452.
     for (state, restarts) in
         [("Empty", false), ("PreparingRebalance", true), ("CompletingRebalance", false), ("Stable", true)]
@@ -74,7 +74,7 @@ fn leaving() {
 
 #[test]
 fn many_leave_at_once() {
-    // v3 and above: each by itself, named twice is gone the second time; then one rebalance for all.
+    // From version 3 on, each entry has its own result, and a repeated one is unknown. One rebalance follows.
     let mut bench = Bench::stable(&[("a", ""), ("b", "ib"), ("c", "ic")]);
     let left = bench.leave(&[("a", ""), ("", "ib"), ("a", ""), ("", "ib"), ("c", "ic")]);
     let unknown = Some(Refusal::UnknownMemberId);
@@ -84,7 +84,7 @@ fn many_leave_at_once() {
 }
 
 #[test]
-fn leaving_answers_what_is_parked() {
+fn leaving_refuses_parked_requests() {
     // G-435: a JoinGroup, and the same for a SyncGroup.
     let mut bench = Bench::in_state("PreparingRebalance");
     let a = bench.join(&again("a"));
@@ -95,7 +95,7 @@ fn leaving_answers_what_is_parked() {
     let b = bench.sync_as("b", &[]);
     bench.leave(&[("b", "")]);
     assert_eq!(bench.outcome(b), "UnknownMemberId");
-    // Whoever else is here completes.
+    // The remaining members complete the rebalance.
     let mut bench = Bench::in_state("PreparingRebalance");
     let a = bench.join(&again("a"));
     bench.leave(&[("", "ib")]);
@@ -103,36 +103,36 @@ fn leaving_answers_what_is_parked() {
 }
 
 #[test]
-fn it_is_told_who_went_why_and_after_which_silence() {
-    let told = |bench: &Bench| -> Vec<(String, DepartureReason, i64, usize)> {
+fn departures_report_member_reason_and_idle_time() {
+    let result = |bench: &Bench| -> Vec<(String, DepartureReason, i64, usize)> {
         let row = |d: &Departure| (d.member.id.as_str().to_owned(), d.reason.clone(), d.silent_ms, d.members_left);
         bench.departures.iter().map(row).collect()
     };
     let members = [("a", ""), ("b", "")];
 
-    let mut leaves = Bench::stable(&members);
-    leaves.pass(700);
-    leaves.goes("a");
-    assert_eq!(told(&leaves), [("a".to_owned(), DepartureReason::Left(None), 700, 1)]);
+    let mut leaving = Bench::stable(&members);
+    leaving.pass(700);
+    leaving.leaves("a");
+    assert_eq!(result(&leaving), [("a".to_owned(), DepartureReason::Left(None), 700, 1)]);
 
-    // "a" speaks every second, "b" does not.
+    // "a" sends a heartbeat every second, and "b" sends none.
     let mut silent = Bench::stable(&members);
     while silent.departures.is_empty() {
         silent.pass(1_000);
         assert!(silent.heartbeat(&claim(1, "a", "")).is_ok() || !silent.departures.is_empty());
     }
     let timeout_ms = i64::from(new("b").session_timeout_ms);
-    assert_eq!(told(&silent), [("b".to_owned(), DepartureReason::SessionTimedOut, timeout_ms, 1)]);
+    assert_eq!(result(&silent), [("b".to_owned(), DepartureReason::SessionTimedOut, timeout_ms, 1)]);
 
     let mut never_syncs = Bench::completing(&members);
     never_syncs.sync_as("a", &[]);
     while never_syncs.departures.is_empty() {
         never_syncs.pass(1_000);
-        let _told = never_syncs.heartbeat(&claim(1, "a", ""));
-        let _told = never_syncs.heartbeat(&claim(1, "b", ""));
+        let _result = never_syncs.heartbeat(&claim(1, "a", ""));
+        let _result = never_syncs.heartbeat(&claim(1, "b", ""));
     }
     assert_eq!(
-        told(&never_syncs).first().map(|(id, why, ..)| (id.as_str(), why)),
+        result(&never_syncs).first().map(|(id, why, ..)| (id.as_str(), why)),
         Some(("b", &DepartureReason::DidNotSync))
     );
 
@@ -140,12 +140,12 @@ fn it_is_told_who_went_why_and_after_which_silence() {
     while stays_away.departures.is_empty() {
         stays_away.pass(1_000);
         for member in ["a", "b"] {
-            let _told = stays_away.heartbeat(&claim(1, member, ""));
+            let _result = stays_away.heartbeat(&claim(1, member, ""));
         }
     }
     assert!(
-        told(&stays_away).iter().all(|(.., why, _, _)| *why == DepartureReason::DidNotRejoin),
+        result(&stays_away).iter().all(|(.., why, _, _)| *why == DepartureReason::DidNotRejoin),
         "{:?}",
-        told(&stays_away)
+        result(&stays_away)
     );
 }

@@ -1,14 +1,12 @@
-#![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
-
-use super::*;
 use crate::engine::batch::marker::Marker;
 use crate::engine::batch::samples;
-use crate::engine::partition::tests::{Sent, Want, answer, header, now};
-use crate::engine::partition::{Aborted, Grant, MarkerRequest, MarkerStep, OpenTransaction};
+use crate::engine::batch::{Header, marker};
+use crate::engine::partition::tests::{Expected, Sent, answer, header, now};
+use crate::engine::partition::{Aborted, Grant, MarkerRequest, MarkerStep, OpenTransaction, Partition};
 use crate::engine::{Epoch, Now, Offset, Outcome, Producer, TransactionalId};
 use proptest::prelude::*;
 
-/// What the log holds: a batch's header, the marker's bytes if it is one, and when it arrived.
+/// Each entry has a batch's header, the marker's bytes if it is one, and when it arrived.
 type Log = Vec<(Header, Option<Vec<u8>>, Now)>;
 
 fn replayed(log: &Log, from: Partition) -> (Partition, Vec<Aborted>) {
@@ -34,14 +32,14 @@ fn mark(offset: Offset, outcome: Outcome) -> (Header, Vec<u8>) {
     (Header::read(&bytes).unwrap(), bytes)
 }
 
-/// T-714: what is in the log is so, whatever a client would have been told.
+/// T-714: replay accepts batches that Produce would refuse.
 #[test]
 fn nothing_is_refused() {
     let mut partition = Partition::new(0, 0);
     assert_eq!(partition.replay(&data(0, 3, 9, 2), None, now(0)), None);
     partition.replay(&data(2, 3, 50, 2), None, now(0));
     assert_eq!(partition.describe()[0].last_sequence, 51);
-    // No continuity of epochs either.
+    // Epochs are not checked either.
     partition.replay(&data(4, 1, 0, 1), None, now(0));
     assert_eq!((partition.describe()[0].epoch, partition.first_unstable()), (1, Some(0)));
 
@@ -64,10 +62,10 @@ fn nothing_is_refused() {
     assert_eq!(partition.log_end(), 10);
 }
 
-/// One thing that happens.
+/// One step of a random history.
 #[derive(Debug, Clone, Copy)]
-enum Deed {
-    /// Producer, sequence less the next one, records, transactional.
+enum Action {
+    /// Producer, distance from the next sequence, records, transactional.
     Send(i64, i32, i32, bool),
     /// The producer sends its last batch once more.
     Resend(i64),
@@ -78,16 +76,16 @@ enum Deed {
     Bump(i64),
 }
 
-fn deed() -> impl Strategy<Value = Deed> {
+fn action() -> impl Strategy<Value = Action> {
     let id = 0_i64..4;
     let outcome = prop_oneof![Just(Outcome::Commit), Just(Outcome::Abort)];
     prop_oneof![
         8 => (id.clone(), prop_oneof![9 => Just(0), 1 => -2..3], 1..5_i32, any::<bool>())
-            .prop_map(|(id, off, count, txn)| Deed::Send(id, off, count, txn)),
-        2 => id.clone().prop_map(Deed::Resend),
-        3 => id.clone().prop_map(Deed::Add),
-        3 => (id.clone(), outcome, any::<bool>()).prop_map(|(id, outcome, bump)| Deed::End(id, outcome, bump)),
-        1 => id.prop_map(Deed::Bump),
+            .prop_map(|(id, off, count, txn)| Action::Send(id, off, count, txn)),
+        2 => id.clone().prop_map(Action::Resend),
+        3 => id.clone().prop_map(Action::Add),
+        3 => (id.clone(), outcome, any::<bool>()).prop_map(|(id, outcome, bump)| Action::End(id, outcome, bump)),
+        1 => id.prop_map(Action::Bump),
     ]
 }
 
@@ -101,7 +99,7 @@ struct Client {
     added: bool,
 }
 
-struct World {
+struct Model {
     partition: Partition,
     log: Log,
     aborted: Vec<Aborted>,
@@ -109,7 +107,7 @@ struct World {
     ms: i64,
 }
 
-impl World {
+impl Model {
     fn new() -> Self {
         // The first producer's sequences wrap early on (T-351).
         let mut clients = [Client::default(); 4];
@@ -121,13 +119,13 @@ impl World {
         &mut self.clients[usize::try_from(id).unwrap()]
     }
 
-    fn send(&mut self, id: i64, sequence: i32, count: i32, transactional: bool) -> Want {
+    fn send(&mut self, id: i64, sequence: i32, count: i32, transactional: bool) -> Expected {
         let client = *self.client(id);
         let sent = Sent { id, epoch: client.epoch, sequence, count, txn: transactional.then_some("t") };
         let (header, now) = (header(&sent), now(self.ms));
         let txn = sent.txn.map(TransactionalId::from);
         let answer = answer(self.partition.admit(&header, txn.as_ref(), now));
-        if let Want::At(base_offset) = answer {
+        if let Expected::At(base_offset) = answer {
             self.log.push((Header { base_offset, ..header }, None, now));
             let client = self.client(id);
             client.next = header.last_sequence().wrapping_add(1) & i32::MAX;
@@ -141,7 +139,7 @@ impl World {
         let epoch = if bump { client.epoch + 1 } else { client.epoch };
         let producer = Producer { id, epoch };
         let sealed_end = self.partition.seal(id, client.txn_no);
-        let order = MarkerRequest {
+        let request = MarkerRequest {
             producer,
             outcome,
             coordinator_epoch: 1,
@@ -149,14 +147,14 @@ impl World {
             txn_no: Some(client.txn_no),
             redo: false,
         };
-        let MarkerStep::Write(written) = self.partition.apply_marker(&order, now(self.ms)) else {
-            panic!("{order:?} was not written");
+        let MarkerStep::Write(written) = self.partition.apply_marker(&request, now(self.ms)) else {
+            panic!("{request:?} was not written");
         };
         let marker = Marker { producer, outcome, coordinator_epoch: 1 };
         let bytes = marker::write(&marker, written.offset, 0, now(self.ms).wall_ms, false).to_vec();
         self.log.push((Header::read(&bytes).unwrap(), Some(bytes), now(self.ms)));
         self.aborted.extend(written.aborted);
-        let again = MarkerRequest { redo: true, ..order };
+        let again = MarkerRequest { redo: true, ..request };
         assert_eq!(
             self.partition.apply_marker(&again, now(self.ms)),
             MarkerStep::AlreadyDone,
@@ -173,29 +171,29 @@ impl World {
         (client.epoch, client.next, client.last) = (client.epoch + 1, 0, None);
     }
 
-    fn carry_out(&mut self, deed: Deed) {
+    fn apply(&mut self, action: Action) {
         self.ms += 1;
         let before = (seen(&self.partition), self.log.len());
-        match deed {
-            Deed::Send(id, off, count, transactional) => {
+        match action {
+            Action::Send(id, off, count, transactional) => {
                 let client = *self.client(id);
                 let sequence = client.next.wrapping_add(off) & i32::MAX;
                 let answer = self.send(id, sequence, count, transactional);
                 let unverified = transactional && !client.added;
-                assert_eq!(answer == Want::Unverified, unverified, "{deed:?}");
+                assert_eq!(answer == Expected::Unverified, unverified, "{action:?}");
                 let gap = off != 0 && client.last.is_some();
-                assert!(!gap || !matches!(answer, Want::At(_)), "{deed:?}: T-354");
+                assert!(!gap || !matches!(answer, Expected::At(_)), "{action:?}: T-354");
             }
-            Deed::Resend(id) => {
+            Action::Resend(id) => {
                 let client = *self.client(id);
                 let Some((sequence, count, transactional)) = client.last else {
                     return;
                 };
                 let answer = self.send(id, sequence, count, transactional);
                 let wanted_repeat = !transactional || client.added;
-                assert_eq!(matches!(answer, Want::Repeat(_)), wanted_repeat, "{deed:?}: P5");
+                assert_eq!(matches!(answer, Expected::Repeat(_)), wanted_repeat, "{action:?}: P5");
             }
-            Deed::Add(id) => {
+            Action::Add(id) => {
                 let client = self.client(id);
                 if !client.added {
                     (client.added, client.txn_no) = (true, client.txn_no + 1);
@@ -204,48 +202,48 @@ impl World {
                     self.partition.grant(grant);
                 }
             }
-            Deed::End(id, outcome, bump) => {
+            Action::End(id, outcome, bump) => {
                 if self.client(id).added {
                     self.end(id, outcome, bump);
                 }
             }
-            Deed::Bump(id) => {
+            Action::Bump(id) => {
                 if !self.client(id).added {
                     self.bump(id);
                 }
             }
         }
         if self.log.len() == before.1 {
-            assert_eq!(seen(&self.partition), before.0, "{deed:?}: nothing stored, nothing changed");
+            assert_eq!(seen(&self.partition), before.0, "{action:?}: nothing stored, nothing changed");
         }
     }
 }
 
 proptest! {
-    /// The log says all that the live state knows, from its start or from a snapshot at any place.
+    /// Replay rebuilds the live state, from the log start or from a snapshot at any offset.
     #[test]
-    fn log_is_the_state(deeds in proptest::collection::vec(deed(), 1..120), cut in 0_usize..120) {
-        let mut world = World::new();
+    fn log_is_the_state(actions in proptest::collection::vec(action(), 1..120), cut in 0_usize..120) {
+        let mut model = Model::new();
         let mut snapshot = None;
-        for (at, deed) in deeds.iter().enumerate() {
+        for (at, action) in actions.iter().enumerate() {
             if at == cut {
-                let partition = &world.partition;
-                snapshot = Some((partition.snapshot(), partition.log_end(), world.log.len(), world.aborted.len()));
+                let partition = &model.partition;
+                snapshot = Some((partition.snapshot(), partition.log_end(), model.log.len(), model.aborted.len()));
             }
-            world.carry_out(*deed);
+            model.apply(*action);
         }
-        let (from_start, aborted) = replayed(&world.log, Partition::new(0, 0));
-        prop_assert_eq!(seen(&from_start), seen(&world.partition));
-        prop_assert_eq!(&aborted, &world.aborted);
+        let (from_start, aborted) = replayed(&model.log, Partition::new(0, 0));
+        prop_assert_eq!(seen(&from_start), seen(&model.partition));
+        prop_assert_eq!(&aborted, &model.aborted);
 
         let Some((bytes, log_end, at, aborted_before)) = snapshot else { return Ok(()) };
         let mut loaded = Partition::new(0, log_end);
-        loaded.restore(&bytes, now(world.ms)).unwrap();
-        prop_assert_eq!(loaded.snapshot(), bytes, "a snapshot says what it was made of");
-        let (loaded, aborted) = replayed(&world.log.split_off(at), loaded);
-        prop_assert_eq!(&aborted[..], &world.aborted[aborted_before..]);
-        prop_assert_eq!(loaded.log_end(), world.partition.log_end());
-        prop_assert_eq!(loaded.first_unstable(), world.partition.first_unstable());
-        prop_assert_eq!(loaded.describe(), world.partition.describe());
+        loaded.restore(&bytes, now(model.ms)).unwrap();
+        prop_assert_eq!(loaded.snapshot(), bytes, "a snapshot survives a round trip");
+        let (loaded, aborted) = replayed(&model.log.split_off(at), loaded);
+        prop_assert_eq!(&aborted[..], &model.aborted[aborted_before..]);
+        prop_assert_eq!(loaded.log_end(), model.partition.log_end());
+        prop_assert_eq!(loaded.first_unstable(), model.partition.first_unstable());
+        prop_assert_eq!(loaded.describe(), model.partition.describe());
     }
 }

@@ -1,0 +1,261 @@
+//! Decides whether a partition accepts a Produce batch, and which error the client gets otherwise.
+//!
+//! INVALID_TXN_STATE has these causes:
+//!
+//! - The batch is transactional, but the partition is not in an open transaction of its producer. AddPartitionsToTxn
+//!   was not sent, or the transaction has ended. `check_grant` finds no grant, the broker asks the coordinator, and
+//!   [`Txn::may_write`](crate::engine::txn::Txn::may_write) refuses. This is the usual cause.
+//! - The batch is not transactional, but its producer has an open transaction here (`check_writer`).
+//! - ACLs are enforced, and a non-transactional batch uses a transactional producer's id (`check_ownership`).
+//!
+//! | Other error | Cause | Check |
+//! |---|---|---|
+//! | INVALID_PRODUCER_EPOCH | The producer was fenced. | `check_epoch`, `check_grant` |
+//! | INVALID_PRODUCER_ID_MAPPING | The grant is for another transactional id. | `check_grant` |
+//! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequence is not the next one. | `check_sequence`, `retries.rs` |
+//! | POLICY_VIOLATION | The partition has too many producers. | `check_limit` |
+//!
+//! The owner calls `check_limit`, `check_ownership` and `admit`, in this order.
+
+use super::Partition;
+use super::markers::{GrantEntry, GrantState};
+use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
+use super::retries::PendingRetries;
+use crate::engine::batch::{Header, add_sequence};
+use crate::engine::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
+
+/// A batch that may be acknowledged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Admission {
+    /// The batch is new. The caller must write it at this offset.
+    Append { base_offset: Offset },
+    /// The batch is already stored at these offsets but may not be synced. The response must wait until the high
+    /// watermark has passed it (T-352).
+    Duplicate {
+        base_offset: Offset,
+        last_offset: Offset,
+        /// When the original arrived. Only topics that use LogAppendTime report it (T-352 R).
+        arrived_wall_ms: i64,
+    },
+}
+
+/// Why a batch was not accepted. No stored state has changed (T-359, X-95).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NotAdmitted {
+    Refused(Refusal),
+    /// The producer has no grant here. The caller asks the coordinator, which sends a grant or the error (T-373).
+    Unverified,
+    /// The transaction is sealed, or the marker of an earlier one is pending. The caller treats this as
+    /// CONCURRENT_TRANSACTIONS (X-98, T-373).
+    Deciding,
+}
+
+impl From<Refusal> for NotAdmitted {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl Partition {
+    /// Accepts or refuses a batch that has passed `batch::check`. `txn` is the request's transactional id.
+    ///
+    /// [`Admission::Append`] has advanced the log end and the producer's sequence, and may have opened a transaction.
+    /// An error changes only the [`PendingRetries`].
+    pub fn admit(
+        &mut self,
+        header: &Header,
+        txn: Option<&TransactionalId>,
+        now: Now,
+    ) -> Result<Admission, NotAdmitted> {
+        match self.check_batch(header, txn, now) {
+            Ok(Some(batch)) => Ok(Admission::Duplicate {
+                base_offset: batch.base_offset(),
+                last_offset: batch.last_offset,
+                arrived_wall_ms: batch.arrived_wall_ms,
+            }),
+            Ok(None) => {
+                let base_offset = self.log_end;
+                self.apply_batch(&Header { base_offset, ..*header }, now);
+                self.pending_retries.remove(header.producer_id);
+                Ok(Admission::Append { base_offset })
+            }
+            Err(error) => {
+                if matches!(error, NotAdmitted::Unverified | NotAdmitted::Deciding) {
+                    self.pending_retries.record(header, now);
+                }
+                Err(error)
+            }
+        }
+    }
+
+    /// Runs the checks in order. Returns the stored batch if this one is a duplicate.
+    fn check_batch(
+        &mut self,
+        header: &Header,
+        txn: Option<&TransactionalId>,
+        now: Now,
+    ) -> Result<Option<RetainedBatch>, NotAdmitted> {
+        let Some(producer) = header.producer() else { return Ok(None) };
+        let entry = self.producers.get(&producer.id);
+        check_epoch(entry, producer.epoch)?;
+        let grant_state = self.check_grant(header, producer, txn)?;
+        if let Some(batch) = entry.and_then(|entry| entry.duplicate_of(header)) {
+            return Ok(Some(*batch));
+        }
+        check_writer(entry, header, grant_state)?;
+        if entry.is_none() && self.pending_retries.holds_back(header, now) {
+            return Err(Refusal::OutOfOrderSequence.into());
+        }
+        Ok(None)
+    }
+
+    /// Returns the state of a transactional batch's grant, or `None` if the batch is not transactional.
+    fn check_grant(
+        &self,
+        header: &Header,
+        producer: Producer,
+        txn: Option<&TransactionalId>,
+    ) -> Result<Option<GrantState>, NotAdmitted> {
+        if !header.is_transactional() {
+            return Ok(None);
+        }
+        let Some(GrantEntry { grant, state }) = self.grants.get(producer.id) else {
+            return Err(NotAdmitted::Unverified);
+        };
+        if producer.epoch < grant.producer.epoch {
+            return Err(Refusal::InvalidProducerEpoch.into());
+        }
+        if txn != Some(&grant.txn) {
+            return Err(Refusal::InvalidProducerIdMapping.into());
+        }
+        if producer.epoch > grant.producer.epoch {
+            return Err(NotAdmitted::Unverified);
+        }
+        Ok(Some(*state))
+    }
+
+    /// Protects a transactional producer's epoch and sequences from non-transactional batches, which need no ACL on the
+    /// transactional id. Kafka does not check this.
+    ///
+    /// # Errors
+    /// - `InvalidTxnState`: a non-transactional batch uses a producer id that has a grant or a marker here.
+    /// - `OutOfOrderSequence`: a transactional batch duplicates one from outside its transaction. That one may have
+    ///   been forged before the first grant, and the real batch would be acknowledged without being stored.
+    pub fn check_ownership(&self, header: &Header, txn: Option<&TransactionalId>) -> Result<(), NotAdmitted> {
+        let Some(producer) = header.producer() else { return Ok(()) };
+        let entry = self.producers.get(&producer.id);
+        if !header.is_transactional() {
+            let has_marker = entry.is_some_and(|entry| entry.coordinator_epoch >= 0);
+            if has_marker || self.grants.get(producer.id).is_some() {
+                return Err(Refusal::InvalidTxnState.into());
+            }
+        } else if let Some(entry) = entry
+            && let Some(stored) = entry.duplicate_of(header)
+            && entry.open.is_none_or(|first| stored.last_offset < first)
+            && self.check_grant(header, producer, txn).is_ok()
+        {
+            return Err(Refusal::OutOfOrderSequence.into());
+        }
+        Ok(())
+    }
+
+    /// Refuses a new idempotent producer at the limit. No producer is evicted, because its retries would then be stored
+    /// twice. Transactional producers always pass, because the coordinator limits their number and their markers must
+    /// be written in any case.
+    pub fn check_limit(&self, header: &Header, max_ids: usize) -> Result<(), NotAdmitted> {
+        let is_new = |producer: Producer| !self.producers.contains_key(&producer.id);
+        if self.is_at_limit(max_ids) && !header.is_transactional() && header.producer().is_some_and(is_new) {
+            return Err(Refusal::PolicyViolation.into());
+        }
+        Ok(())
+    }
+
+    /// Whether `max_ids` producers or more are known. 0 means no limit.
+    #[must_use]
+    pub fn is_at_limit(&self, max_ids: usize) -> bool {
+        max_ids > 0 && self.producers.len() >= max_ids
+    }
+
+    /// Advances the log end and the producer's entry over a new or replayed batch, which may open a transaction.
+    pub(super) fn apply_batch(&mut self, header: &Header, now: Now) {
+        self.log_end = self.log_end.max(header.next_offset());
+        let Some(producer) = header.producer() else { return };
+        let entry = self.producers.entry(producer.id).or_insert_with(|| ProducerEntry::new(producer.epoch, now));
+        entry.set_epoch(producer.epoch);
+        entry.arrived = now;
+        if header.base_sequence >= 0 {
+            entry.recent.push(RetainedBatch {
+                last_sequence: header.last_sequence(),
+                last_offset: header.last_offset(),
+                offset_delta: header.last_offset_delta,
+                arrived_wall_ms: now.wall_ms,
+            });
+        }
+        // A batch that compaction has emptied belongs to a finished transaction (T-550, T-555).
+        if header.is_transactional() && header.count > 0 && entry.open.is_none() {
+            entry.open = Some(header.base_offset);
+            let grant = self.grants.get(producer.id).map(|known| &known.grant);
+            let began = grant.filter(|grant| grant.producer == producer).map(|grant| grant.started_wall_ms);
+            self.open.begin(producer, header.base_offset, began.map_or(now.wall_ms, |began| began.min(now.wall_ms)));
+        }
+    }
+
+    /// Lets the owner record batches that it refuses before they reach [`Self::admit`].
+    pub fn pending_retries(&mut self) -> &mut PendingRetries {
+        &mut self.pending_retries
+    }
+}
+
+/// Checks a batch that is not a duplicate against the seal, the sequence and the producer's open transaction.
+fn check_writer(
+    entry: Option<&ProducerEntry>,
+    header: &Header,
+    grant_state: Option<GrantState>,
+) -> Result<(), NotAdmitted> {
+    let open = entry.and_then(|entry| entry.open.map(|_| entry.epoch));
+    match grant_state {
+        Some(GrantState::Sealed) => return Err(NotAdmitted::Deciding),
+        // This is defensive, because a grant follows the previous transaction's markers. A batch must never join a
+        // transaction of another epoch.
+        Some(GrantState::Open) if open.is_some_and(|epoch| epoch != header.producer_epoch) => {
+            return Err(NotAdmitted::Deciding);
+        }
+        Some(GrantState::Open) | None => {}
+    }
+    let opens = grant_state.filter(|_| open.is_none()).map(|_| TxnProtocol::Classic);
+    check_sequence(entry, header, opens)?;
+    if grant_state.is_none() && open.is_some() {
+        return Err(Refusal::InvalidTxnState.into());
+    }
+    Ok(())
+}
+
+/// Refuses an epoch below the producer's latest one (T-353).
+fn check_epoch(entry: Option<&ProducerEntry>, epoch: Epoch) -> Result<(), Refusal> {
+    match entry {
+        Some(entry) if epoch < entry.epoch => Err(Refusal::InvalidProducerEpoch),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Checks that the batch starts with the next sequence (T-354, T-355). `opens` is set if the batch opens a transaction
+/// here. The caller has already handled duplicates and lower epochs.
+pub(super) fn check_sequence(
+    entry: Option<&ProducerEntry>,
+    header: &Header,
+    opens: Option<TxnProtocol>,
+) -> Result<(), Refusal> {
+    let expected = match entry {
+        Some(entry) if entry.epoch >= 0 => {
+            let newest = entry.recent.newest().filter(|_| entry.epoch == header.producer_epoch);
+            newest.map_or(0, |batch| add_sequence(batch.last_sequence, 1))
+        }
+        // The producer's state may have expired, so any sequence is accepted. An epoch that was created for this
+        // transaction must still start at 0.
+        Some(_) | None => match opens {
+            Some(TxnProtocol::EpochPerTransaction) => 0,
+            Some(TxnProtocol::Classic) | None => return Ok(()),
+        },
+    };
+    if header.base_sequence == expected { Ok(()) } else { Err(Refusal::OutOfOrderSequence) }
+}
