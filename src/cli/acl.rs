@@ -17,27 +17,23 @@ NAME* is a prefix, and * is every name:
   oncelog acl add allow alice Write transactional-id shop
   oncelog acl remove deny bob All cluster from 10.0.0.7";
 
-/// What is asked of ACLs.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(after_help = RULES)]
 pub struct Acls {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
-    /// Who is asked.
     #[command(flatten)]
     pub broker: BrokerArgs,
-    /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<AclCommand>,
+    pub subcommand: Option<AclCommand>,
 }
 
-/// What is wanted of ACLs.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum AclCommand {
-    /// List ACLs, one rule in each line (when nothing is said)
+    /// List ACLs, one rule per line (default)
     List {
-        /// Only those that name this principal
+        /// List only the ACLs of this principal
         #[arg(long)]
         principal: Option<String>,
     },
@@ -64,12 +60,9 @@ impl Rule {
 }
 
 impl Acls {
-    /// Asks the broker, and gives what is to be printed.
-    ///
-    /// # Errors
-    /// What went wrong, in one sentence.
+    /// Runs the command and returns its output.
     pub fn run(&self) -> Result<String, String> {
-        let (action, acls) = match &self.wish {
+        let (action, acls) = match &self.subcommand {
             None => return self.list(None),
             Some(AclCommand::List { principal }) => return self.list(principal.as_deref()),
             Some(AclCommand::Add(rule)) => {
@@ -103,7 +96,7 @@ impl Acls {
     }
 }
 
-/// Denials go first, so that no more is allowed in between than at the end.
+/// Adds Deny rules first, so that no intermediate state allows more than the final one.
 async fn add(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> {
     let mut acls = acls.to_vec();
     acls.sort_by_key(|acl| acl.0.permission);
@@ -113,7 +106,7 @@ async fn add(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> 
     Ok(())
 }
 
-/// An ACL that does not exist is an error: the right that was to be taken away may come from another one.
+/// A missing ACL is an error, because another ACL may still grant the access that the user wants to revoke.
 async fn remove(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> {
     let mut absent = Vec::new();
     for acl in acls {
@@ -125,7 +118,7 @@ async fn remove(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), Strin
         return Ok(());
     }
     let rest = if absent.len() < acls.len() { ", but the rest is removed" } else { "" };
-    Err(format!("there is no ACL {}{rest}: `oncelog acl list` shows what is in force", absent.join(" or ")))
+    Err(format!("there is no ACL {}{rest}: `oncelog acl list` lists the existing ACLs", absent.join(" or ")))
 }
 
 fn explained(failure: ClientError) -> String {

@@ -3,16 +3,14 @@
 use clap::Args;
 use clap_complete::{Shell, generate};
 
-/// For which shell.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Completions {
-    /// The shell that is to complete commands and flags
+    /// The shell to generate the script for
     #[arg(value_name = "SHELL")]
     pub shell: Shell,
 }
 
 impl Completions {
-    /// The script, to be read by the shell when it starts.
     #[must_use]
     pub fn script(&self) -> Vec<u8> {
         let mut script = Vec::new();

@@ -37,16 +37,13 @@ pub struct Credentials {
     /// The SASL mechanism for a password: SCRAM-SHA-256 (the default), SCRAM-SHA-512 or PLAIN
     #[arg(long, value_name = "NAME", global = true, value_parser = mechanism)]
     pub mechanism: Option<Mechanism>,
-    /// Read an OAUTHBEARER token, or the admin port's, from FILE, not from ONCELOG_CLIENT_TOKEN
+    /// Read an OAUTHBEARER or admin token from FILE, not from ONCELOG_CLIENT_TOKEN
     #[arg(long, value_name = "FILE", global = true, conflicts_with = "user")]
     pub token_file: Option<PathBuf>,
 }
 
 impl Credentials {
-    /// How to connect to the Kafka brokers at these addresses.
-    ///
-    /// # Errors
-    /// Which flag, variable or file is missing or wrong.
+    /// Returns the options for connecting to the Kafka brokers at these addresses.
     pub fn bootstrap(&self, addresses: &[HostPort]) -> Result<Bootstrap, String> {
         let named = || {
             variable("MECHANISM").map(|name| mechanism(&name).map_err(|why| format!("ONCELOG_CLIENT_MECHANISM: {why}")))
@@ -65,19 +62,13 @@ impl Credentials {
         Ok(Bootstrap { addresses: addresses.to_vec(), security: Security { tls: self.tls_config()?, login } })
     }
 
-    /// How to connect to an admin port that the user named. The token in the local settings is never sent there.
-    ///
-    /// # Errors
-    /// Which flag, variable or file is missing or wrong.
+    /// Returns the options for an admin port given with `--admin`. The token in the local settings is never sent there.
     pub fn named_admin(&self, address: &HostPort) -> Result<AdminPort, String> {
         Ok(AdminPort { address: address.local(), tls: self.tls_config()?, authorization: self.authorization()? })
     }
 
-    /// How to connect to the admin port of the broker that has these settings. They win over variables, which may be
-    /// meant for the Kafka listener.
-    ///
-    /// # Errors
-    /// Which flag, variable or file is missing or wrong.
+    /// Returns the options for the admin port in `config`. Its token overrides the `ONCELOG_CLIENT_` variables, which
+    /// may be meant for the Kafka listener.
     pub fn local_admin(&self, config: &Config) -> Result<AdminPort, String> {
         let authorization = match &config.admin.token {
             Some(token) if self.user.is_none() && self.token_file.is_none() => {
@@ -88,15 +79,12 @@ impl Credentials {
         Ok(AdminPort { authorization, ..self.local_port(config)? })
     }
 
-    /// The same without a token or password, which a health check does not need.
-    ///
-    /// # Errors
-    /// Which flag, variable or file is missing or wrong.
+    /// Like [`Self::local_admin`], but without a token or password, which a health check does not need.
     pub fn local_port(&self, config: &Config) -> Result<AdminPort, String> {
         let port = AdminPort::open(&config.admin.bind);
         let Some(tls) = &config.admin.tls else {
-            let is_asked = self.tls || self.ca_file.is_some() || self.cert_file.is_some();
-            return Ok(AdminPort { tls: if is_asked { self.tls_config()? } else { None }, ..port });
+            let use_tls = self.tls || self.ca_file.is_some() || self.cert_file.is_some();
+            return Ok(AdminPort { tls: if use_tls { self.tls_config()? } else { None }, ..port });
         };
         let certs = config.data_dir.join(CERTS_DIR);
         let is_dev = config.dev_certs.is_some() && tls.client_auth == ClientAuth::Required;
@@ -111,8 +99,8 @@ impl Credentials {
         let by_variable = variable("TLS").map_or(Ok(false), |text| text.to_lowercase().parse());
         let by_variable = by_variable.map_err(|_| "ONCELOG_CLIENT_TLS must be true or false")?;
         let (ca_file, identity) = (file(self.ca_file.as_deref(), "CA_FILE"), self.identity()?);
-        let is_wanted = self.tls || by_variable || ca_file.is_some() || identity.is_some();
-        is_wanted
+        let use_tls = self.tls || by_variable || ca_file.is_some() || identity.is_some();
+        use_tls
             .then(|| connector(ca_file.as_deref().map_or(Trust::System, Trust::CaFile), identity.as_ref()))
             .transpose()
     }

@@ -8,23 +8,21 @@ use clap::{ArgAction, Args};
 use super::{Credentials, values};
 use crate::config::HostPort;
 
-/// Where the demo puts its load, and for how long.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Demo {
-    /// Where it connects first
+    /// The bootstrap servers
     #[arg(long, value_name = "HOST:PORT,…", required = true, action = ArgAction::Set, value_delimiter = ',')]
     #[arg(allow_hyphen_values = true, value_parser = values::bootstrap)]
     pub bootstrap: Vec<HostPort>,
-    /// Stop after N seconds, not only when told to
+    /// Stop after N seconds (default: run until interrupted)
     #[arg(long = "seconds", value_name = "N", allow_hyphen_values = true, value_parser = values::seconds)]
     pub length: Option<Duration>,
-    /// Check instead that no answered transaction is lost, torn or there twice; exit 0 if so
+    /// Instead of the demo, check that no acknowledged transaction is lost, partial or duplicated; exit 0 if none is
     #[arg(long)]
     pub verify: bool,
-    /// Remember what was answered in FILE; the next run checks it too
+    /// Record acknowledged transactions in FILE, so that the next run checks them too
     #[arg(long, value_name = "FILE", requires = "verify")]
     pub state: Option<PathBuf>,
-    /// TLS and authentication.
     #[command(flatten)]
     pub credentials: Credentials,
 }

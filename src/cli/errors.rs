@@ -1,8 +1,8 @@
-//! What cannot be read, said in one sentence.
+//! Formats command-line errors.
 
 use crate::config::ConfigError;
 
-/// What clap says in paragraphs: what is wrong, what was probably meant, how it is used, and where to read more.
+/// Condenses clap's paragraphs (the error, a tip and the usage) into one line.
 pub(super) fn sentence(error: &clap::Error) -> ConfigError {
     let text = error.to_string();
     let mut paragraphs = text.split("\n\n").map(|lines| lines.split_whitespace().collect::<Vec<_>>().join(" "));
@@ -15,7 +15,7 @@ pub(super) fn sentence(error: &clap::Error) -> ConfigError {
         } else if let Some(usage) = more.strip_prefix("Usage: ") {
             let is_name = |word: &&str| word.starts_with(char::is_alphanumeric);
             let command = usage.split(' ').take_while(is_name).collect::<Vec<_>>().join(" ");
-            sentence.push_str(&format!("; `{command} --help` shows what can be written"));
+            sentence.push_str(&format!("; `{command} --help` shows the usage"));
         }
     }
     ConfigError(sentence)

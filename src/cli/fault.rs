@@ -1,4 +1,4 @@
-//! `oncelog fault`: faults on demand, asked for at `/v1/faults…`.
+//! `oncelog fault`: injects faults through `/v1/faults`.
 
 use std::time::Duration;
 
@@ -12,111 +12,102 @@ use crate::http::admin_client::{AdminPort, AdminRequest, AdminResponse, RESPONSE
 use crate::http::faults::{FaultResponse, FaultView};
 use crate::http::v1::{Page, Problem};
 
-/// Which fault a broker is asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Fault {
-    /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<FaultCommand>,
-    /// The broker's admin port; admin.bind if it is not given
+    pub subcommand: Option<FaultCommand>,
+    /// The broker's admin port (default: admin.bind)
     #[arg(long, value_name = "HOST:PORT", global = true, allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
-    /// Print what the broker answers
+    /// Print the broker's JSON response
     #[arg(long, global = true)]
     pub json: bool,
-    /// TLS and authentication.
     #[command(flatten)]
     pub credentials: Credentials,
 }
 
-/// A fault, or what is to become of those there are.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum FaultCommand {
-    /// List the faults that wait or last (when nothing is said)
+    /// List pending and active faults (default)
     List,
-    /// End an id's open transaction as if its timeout had passed
+    /// Abort an open transaction as if it had timed out
     Timeout {
         /// The transactional id
         #[arg(value_name = "TRANSACTIONAL_ID")]
         id: String,
     },
-    /// Fence the producer that has an id
+    /// Fence the current producer of a transactional id
     Fence {
         /// The transactional id
         #[arg(value_name = "TRANSACTIONAL_ID")]
         id: String,
     },
-    /// Hold back the markers of the next commit
+    /// Delay the markers of the next commit
     HoldMarkers {
-        /// Of this id's next commit; of anybody's if it is not given
+        /// Match only this transactional id (default: any)
         #[arg(long, value_name = "ID")]
         transactional_id: Option<String>,
-        /// For so long; until they are released if it is not given
+        /// Delay them for N milliseconds (default: until the fault is lifted or expires)
         #[arg(long, value_name = "N")]
         for_ms: Option<u64>,
     },
-    /// Carry out a request and lose its answer
+    /// Execute a request but drop its response
     LoseAnswer {
         /// EndTxn or Produce
         api: String,
-        /// Which requests.
         #[command(flatten)]
-        whose: RequestFilter,
+        filter: RequestFilter,
     },
-    /// Answer requests with an error, and do not carry them out
+    /// Fail requests with an error code instead of executing them
     Error {
-        /// Kafka's name of the request, such as Produce
+        /// The Kafka API name, such as Produce
         api: String,
-        /// Kafka's name or number of the error, such as NOT_ENOUGH_REPLICAS
+        /// The Kafka error name or code, such as NOT_ENOUGH_REPLICAS
         #[arg(allow_negative_numbers = true)]
         error: String,
-        /// Which requests.
         #[command(flatten)]
-        whose: RequestFilter,
+        filter: RequestFilter,
     },
-    /// Refuse records and new topics as on a full disk
+    /// Reject records and new topics as if the disk were full
     DiskFull {
-        /// For so long; until it is lifted if it is not given
+        /// Reject them for N milliseconds (default: until the fault is lifted or expires)
         #[arg(long, value_name = "N")]
         for_ms: Option<u64>,
     },
-    /// Empty the broker: topics, records, groups, offsets, transactions
+    /// Delete all topics, records, groups, offsets and transactions
     Reset,
     /// End a fault, or all of them
     Lift {
-        /// Its number; all if it is not given
+        /// The fault's number (default: all faults)
         number: Option<u64>,
     },
 }
 
-/// Whose requests a fault meets, and how many.
+/// Selects the requests that a fault applies to.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct RequestFilter {
-    /// Those that name this transactional id
+    /// Match only requests with this transactional id
     #[arg(long, value_name = "ID")]
     pub transactional_id: Option<String>,
-    /// Those of clients with this client.id
+    /// Match only requests with this client.id
     #[arg(long, value_name = "ID")]
     pub client_id: Option<String>,
-    /// So many; one if it is not given
+    /// The number of requests to affect (default: 1)
     #[arg(long, value_name = "N")]
     pub count: Option<u64>,
 }
 
-/// How long a fault may take to be carried out: as long as the broker waits for markers, and a little.
+/// Slightly longer than the broker waits for markers.
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Asks the broker whose admin port is given; `operator` stands in its log. Gives what is to be printed.
-///
-/// # Errors
-/// What went wrong, in one sentence.
+/// Runs the command and returns its output. The broker logs `operator` as the requester.
 pub fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, String> {
-    let path = fault.wish.as_ref().and_then(FaultCommand::path);
-    let (request, patience) = match &path {
+    let path = fault.subcommand.as_ref().and_then(FaultCommand::path);
+    let (request, timeout) = match &path {
         Some(path) => (AdminRequest { method: "POST", path, operator: Some(operator) }, ACTION_TIMEOUT),
         None => (AdminRequest { method: "GET", path: "/v1/faults", operator: None }, RESPONSE_TIMEOUT),
     };
-    let AdminResponse { status, body } = call_admin(admin, &request, patience).map_err(|why| why.to_string())?;
+    let AdminResponse { status, body } = call_admin(admin, &request, timeout).map_err(|why| why.to_string())?;
     if status != 200 {
         let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
         return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));
@@ -124,19 +115,19 @@ pub fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, S
     if fault.json {
         return Ok(body);
     }
-    let unclear = |error: serde_json::Error| format!("the broker's answer is not understood: {error}");
+    let malformed = |error: serde_json::Error| format!("cannot parse the broker's response: {error}");
     if path.is_none() {
-        return serde_json::from_str(&body).map(|page| list(&page)).map_err(unclear);
+        return serde_json::from_str(&body).map(|page| list(&page)).map_err(malformed);
     }
-    serde_json::from_str(&body).map(|done| summary(&done)).map_err(unclear)
+    serde_json::from_str(&body).map(|done| summary(&done)).map_err(malformed)
 }
 
 impl FaultCommand {
-    /// Where it is asked for; `None` for the list.
+    /// Returns the path and query to POST to, or `None` for `list`.
     pub(super) fn path(&self) -> Option<String> {
         let number = |number: &Option<u64>| number.map(|number| number.to_string());
-        let of = |whose: &RequestFilter| {
-            let RequestFilter { transactional_id, client_id, count } = whose.clone();
+        let of = |filter: &RequestFilter| {
+            let RequestFilter { transactional_id, client_id, count } = filter.clone();
             [("transactional_id", transactional_id), ("client_id", client_id), ("count", number(&count))]
         };
         let (name, parameters) = match self {
@@ -146,22 +137,22 @@ impl FaultCommand {
             Self::HoldMarkers { transactional_id, for_ms } => {
                 ("hold-markers", vec![("transactional_id", transactional_id.clone()), ("for_ms", number(for_ms))])
             }
-            Self::LoseAnswer { api, whose } => {
-                ("lose-answer", [("api", Some(api.clone()))].into_iter().chain(of(whose)).collect())
+            Self::LoseAnswer { api, filter } => {
+                ("lose-answer", [("api", Some(api.clone()))].into_iter().chain(of(filter)).collect())
             }
-            Self::Error { api, error, whose } => {
+            Self::Error { api, error, filter } => {
                 let what = [("api", Some(api.clone())), ("error", Some(error.clone()))];
-                ("error", what.into_iter().chain(of(whose)).collect())
+                ("error", what.into_iter().chain(of(filter)).collect())
             }
             Self::DiskFull { for_ms } => ("disk-full", vec![("for_ms", number(for_ms))]),
             Self::Reset => ("reset", Vec::new()),
             Self::Lift { number: which } => ("lift", vec![("number", number(which))]),
         };
-        let said = parameters.into_iter().filter_map(|(name, value)| {
+        let pairs = parameters.into_iter().filter_map(|(name, value)| {
             let value = value?;
             Some(format!("{name}={}", utf8_percent_encode(&value, NON_ALPHANUMERIC)))
         });
-        let query = said.collect::<Vec<_>>().join("&");
+        let query = pairs.collect::<Vec<_>>().join("&");
         Some(format!("/v1/faults/{name}{}{query}", if query.is_empty() { "" } else { "?" }))
     }
 }
@@ -186,7 +177,7 @@ fn summary(done: &FaultResponse) -> String {
 
 fn list(page: &Page<FaultView>) -> String {
     if page.total == 0 {
-        return "no fault waits or lasts\n".to_owned();
+        return "there are no active faults\n".to_owned();
     }
     let head = ["NUMBER", "FAULT", "API", "ERROR", "TRANSACTIONAL ID", "CLIENT ID", "LEFT", "ENDS IN", "ASKED BY"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];

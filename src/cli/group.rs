@@ -1,4 +1,4 @@
-//! `oncelog group`: consumer groups, how far they have come, and where they go on, on any Kafka broker.
+//! `oncelog group`: consumer groups with their offsets and lag, on any Kafka broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,49 +10,42 @@ use super::reset::Reset;
 use super::table::{done, escape, json, or_dash, table, with_header};
 use crate::client::{self, ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
 
-/// What is asked of groups.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Group {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
-    /// Who is asked.
     #[command(flatten)]
     pub broker: BrokerArgs,
-    /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<GroupCommand>,
+    pub subcommand: Option<GroupCommand>,
 }
 
-/// What is wanted of groups.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum GroupCommand {
-    /// List all groups (when nothing is said)
+    /// List all groups (default)
     List,
-    /// Show a group's members, its committed offsets, and how far it is behind
+    /// Show a group's members, committed offsets and lag
     Show {
-        /// Its name
+        /// The group id
         #[arg(value_name = "GROUP")]
         name: String,
     },
-    /// Let a group that is stopped go on from another place
+    /// Reset the offsets of a group that has no members
     Reset(Reset),
-    /// Delete a group with its offsets; nothing is asked
+    /// Delete a group and its offsets, without confirmation
     Delete {
-        /// Its name
+        /// The group id
         #[arg(value_name = "GROUP")]
         name: String,
     },
 }
 
 impl Group {
-    /// Asks the broker, and gives what is to be printed.
-    ///
-    /// # Errors
-    /// What went wrong, in one sentence.
+    /// Runs the command and returns its output.
     pub fn run(&self) -> Result<String, String> {
-        let wish = self.wish.as_ref().unwrap_or(&GroupCommand::List);
-        self.broker.with_cluster(async |cluster| match wish {
+        let subcommand = self.subcommand.as_ref().unwrap_or(&GroupCommand::List);
+        self.broker.with_cluster(async |cluster| match subcommand {
             GroupCommand::List => self.list(cluster).await,
             GroupCommand::Show { name } => self.show(cluster, name).await,
             GroupCommand::Reset(reset) => reset.run(cluster, self.json).await,
@@ -66,8 +59,11 @@ impl Group {
 
     async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
         let groups = cluster.groups().await.map_err(|failure| failure.to_string())?;
-        let row =
-            |own: client::GroupOverview| Row { group: own.name, state: own.state, protocol_type: own.protocol_type };
+        let row = |group: client::GroupOverview| Row {
+            group: group.name,
+            state: group.state,
+            protocol_type: group.protocol_type,
+        };
         let rows: Vec<Row> = groups.into_iter().map(row).collect();
         if self.json {
             return json(&rows);
@@ -80,35 +76,37 @@ impl Group {
     }
 
     async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
-        let shown = describe(cluster, name).await.map_err(|failure| explain("group", name, &failure))?;
+        let output = describe(cluster, name).await.map_err(|failure| explain("group", name, &failure))?;
         if self.json {
-            return json(&shown);
+            return json(&output);
         }
-        let mut text =
-            table(&[vec!["state".to_owned(), cell(&shown.state)], vec!["assignor".to_owned(), cell(&shown.assignor)]]);
-        let member = |own: &MemberRow| {
-            let parts: Vec<String> = own.partitions.iter().map(|own| escape(own)).collect();
-            vec![cell(&own.member), cell(&own.client), cell(&own.host), cell(&parts.join(" "))]
+        let mut text = table(&[
+            vec!["state".to_owned(), cell(&output.state)],
+            vec!["assignor".to_owned(), cell(&output.assignor)],
+        ]);
+        let member = |item: &MemberRow| {
+            let parts: Vec<String> = item.partitions.iter().map(|item| escape(item)).collect();
+            vec![cell(&item.member), cell(&item.client), cell(&item.host), cell(&parts.join(" "))]
         };
-        if shown.members.is_empty() {
+        if output.members.is_empty() {
             text.push_str("\nit has no members\n");
         } else {
             let head = ["MEMBER", "CLIENT", "HOST", "PARTITIONS"];
-            text = text + "\n" + &with_header(&head, shown.members.iter().map(member));
+            text = text + "\n" + &with_header(&head, output.members.iter().map(member));
         }
-        if shown.offsets.is_empty() {
+        if output.offsets.is_empty() {
             return Ok(text + "\nit has committed no offsets\n");
         }
-        let offset = |own: &OffsetRow| {
-            let numbers = [own.committed, own.lag, own.lag_to_end].map(or_dash);
-            [format!("{}-{}", escape(&own.topic), own.partition)].into_iter().chain(numbers).collect()
+        let offset = |item: &OffsetRow| {
+            let numbers = [item.committed, item.lag, item.lag_to_end].map(or_dash);
+            [format!("{}-{}", escape(&item.topic), item.partition)].into_iter().chain(numbers).collect()
         };
         let head = ["PARTITION", "COMMITTED", "LAG", "LAG TO END"];
-        Ok(text + "\n" + &with_header(&head, shown.offsets.iter().map(offset)))
+        Ok(text + "\n" + &with_header(&head, output.offsets.iter().map(offset)))
     }
 }
 
-/// A word of the broker's; `-` if it says none.
+/// Escapes text for a table. Empty text becomes `-`.
 fn cell(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { escape(text) }
 }
@@ -118,23 +116,23 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
     let committed = cluster.all_committed(name).await?;
     let assigned = group.members.iter().flat_map(|member| member.assigned.iter().cloned());
     let parts: BTreeSet<PartitionName> = committed.keys().cloned().chain(assigned).collect();
-    let there = existing(cluster, &parts).await?;
-    let starts = cluster.readable_offsets(&there, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
-    let stable = cluster.readable_offsets(&there, Isolation::ReadCommitted, OffsetSpec::End).await?;
-    let ends = cluster.readable_offsets(&there, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+    let found = existing(cluster, &parts).await?;
+    let starts = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+    let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
+    let ends = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::End).await?;
     let offset = |part: PartitionName| {
-        let own = committed.get(&part).copied();
-        // What was removed from the log before the group read it cannot be read any more. Without an offset all is ahead.
-        let from = own.max(starts.get(&part).copied());
+        let position = committed.get(&part).copied();
+        // Lag counts from the log start offset if the committed offset is missing or below it.
+        let from = position.max(starts.get(&part).copied());
         let behind = |ends: &BTreeMap<PartitionName, i64>| Some(ends.get(&part)?.saturating_sub(from?).max(0));
         let (lag, lag_to_end) = (behind(&stable), behind(&ends));
-        OffsetRow { topic: part.topic.to_string(), partition: part.index, committed: own, lag, lag_to_end }
+        OffsetRow { topic: part.topic.to_string(), partition: part.index, committed: position, lag, lag_to_end }
     };
-    let member = |own: client::MemberDetails| MemberRow {
-        member: own.id,
-        client: own.client,
-        host: own.host,
-        partitions: own.assigned.iter().map(|part| format!("{}-{}", part.topic, part.index)).collect(),
+    let member = |item: client::MemberDetails| MemberRow {
+        member: item.id,
+        client: item.client,
+        host: item.host,
+        partitions: item.assigned.iter().map(|part| format!("{}-{}", part.topic, part.index)).collect(),
     };
     Ok(GroupOutput {
         group: name.to_owned(),
@@ -145,21 +143,19 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
     })
 }
 
-/// Those of them that there are: a group may have offsets of topics that are gone.
+/// Returns the partitions that still exist. A group can have offsets for deleted topics.
 async fn existing(cluster: &mut Cluster, parts: &BTreeSet<PartitionName>) -> Result<Vec<PartitionName>, ClientError> {
     let topics = cluster.topics().await?;
-    let there: BTreeSet<PartitionName> = topics.iter().flat_map(client::Topic::parts).collect();
-    Ok(parts.intersection(&there).cloned().collect())
+    let found: BTreeSet<PartitionName> = topics.iter().flat_map(client::Topic::parts).collect();
+    Ok(parts.intersection(&found).cloned().collect())
 }
 
-/// What was done to a group.
 #[derive(Serialize)]
 struct GroupAction<'a> {
     group: &'a str,
     action: &'static str,
 }
 
-/// A group in the list.
 #[derive(Serialize)]
 struct Row {
     group: String,
@@ -167,7 +163,6 @@ struct Row {
     protocol_type: String,
 }
 
-/// A group by itself.
 #[derive(Serialize)]
 struct GroupOutput {
     group: String,
@@ -185,7 +180,7 @@ struct MemberRow {
     partitions: Vec<String>,
 }
 
-/// How far the group has come, and how far that is behind: to the last stable offset, and to the log's end.
+/// `lag` counts to the last stable offset, and `lag_to_end` to the high watermark.
 #[derive(Serialize)]
 struct OffsetRow {
     topic: String,

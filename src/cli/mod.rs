@@ -1,7 +1,7 @@
-//! The command line: what can be written, and what is read from it.
+//! The command line.
 //!
-//! Each group of commands has a file, which holds its flags as `clap` reads them; what they say in `///` is their help.
-//! [`settings`] has the flags that change the broker's settings.
+//! Each group of commands has one file. `clap` prints the doc comments of its flags and subcommands as their help
+//! texts. [`settings`] has the flags that override the broker's settings.
 
 mod acl;
 mod backup;
@@ -47,9 +47,9 @@ pub use verify::Verify;
 
 const AFTER_HELP: &str = "\
 Settings come from oncelog.toml, then the environment (ONCELOG_TOPICS__AUTO_CREATE is topics.auto_create), then flags.
-`oncelog COMMAND --help` says more of a command.";
+`oncelog COMMAND --help` describes a command.";
 
-/// A Kafka-protocol broker whose heart is exactly-once transactions
+/// A Kafka-protocol broker built for exactly-once transactions
 #[derive(Debug, Parser)]
 #[command(name = "oncelog", version, propagate_version = true, args_override_self = true, after_help = AFTER_HELP)]
 struct CommandLine {
@@ -57,56 +57,52 @@ struct CommandLine {
     command: Option<Command>,
 }
 
-/// What the program is asked to do.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum Command {
-    /// Run the broker (when no command is given)
+    /// Run the broker (default)
     Serve,
     /// Print every setting, its value and where it came from
     Config,
-    /// Ask the broker at admin.bind whether it is ready; exit 0 if it is
+    /// Check whether the broker at admin.bind is ready; exit 0 if it is
     Healthcheck(Credentials),
-    /// List, show, make, change and delete topics
+    /// List, show, create, configure and delete topics
     Topic(Topic),
-    /// List and show groups with their lag; reset their offsets, delete them
+    /// List, show and delete consumer groups, and reset their offsets
     Group(Group),
     /// List users, set their passwords, delete them
     User(User),
     /// List, add and remove ACLs
     Acl(Acls),
-    /// Make a CA, a server certificate and a client certificate for tests, in the data directory
+    /// Create a CA, a server certificate and a client certificate for tests, in the data directory
     DevCerts(DevCerts),
-    /// See a broker's transactions and who holds readers back; abort and fence
+    /// List transactions, find those that block consumers, abort them and fence producers
     Txn(Txn),
-    /// Copy the data of a running broker, all as of one moment, to a new directory
+    /// Write a consistent backup of a running broker to a new directory
     Backup(Backup),
-    /// Put a backup into an empty directory, for a broker to be started on
+    /// Restore a backup into an empty data directory
     Restore(Restore),
-    /// Have a broker for tests fail: time out, fence, lose answers, refuse; empty it
+    /// Inject faults into a test broker: timeouts, fencing, lost responses, errors, a reset
     Fault(Fault),
-    /// Find out what clients of a broker are told, and whether they can connect there; exit 0 if they can
+    /// Check that a broker's advertised addresses are reachable; exit 0 if they are
     Doctor(Doctor),
-    /// Put a load on a broker that commits, aborts, hangs and is fenced, until it is told to stop
+    /// Generate demo load with committed, aborted, hanging and fenced transactions
     Demo(Demo),
-    /// Read a data directory or a backup whole, and say whether it is sound
+    /// Check a data directory or a backup for corruption
     Verify(Verify),
-    /// Print a script that completes commands and flags in your shell
+    /// Print a shell completion script
     Completions(Completions),
     /// Print the version
     #[command(hide = true)]
     Version,
-    /// Print how to use the program, or one of its commands.
+    /// Holds the help text to print.
     #[command(skip)]
     Help(String),
 }
 
-/// Commands that ask a broker from outside, as any client does, and read no settings.
+/// The commands that act as ordinary Kafka clients and read no settings.
 const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "topic", "group", "user", "acl"];
 
-/// Reads the command line, the program's own name left out.
-///
-/// # Errors
-/// What is not understood, in one sentence.
+/// Parses the arguments that follow the program name.
 pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flags), ConfigError> {
     let words = std::iter::once(OsString::from("oncelog")).chain(words);
     let matches = match grammar().try_get_matches_from(words) {
@@ -124,18 +120,17 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flag
     let name = matches.subcommand_name().filter(|name| CLIENT_COMMANDS.contains(name));
     match (name, line.command.unwrap_or(Command::Serve)) {
         (Some(name), _) if flags != Flags::default() => Err(ConfigError(format!(
-            "oncelog {name} asks a broker from outside: it reads no settings, so --config, --data-dir and --set mean \
-             nothing to it"
+            "oncelog {name} is a Kafka client and reads no settings, so it does not accept --config, --data-dir or --set"
         ))),
         (_, Command::Txn(txn)) => Ok((Command::Txn(txn.with_states(&matches)), flags)),
         (_, command) => Ok((command, flags)),
     }
 }
 
-/// All that can be written.
+/// Builds the complete clap definition.
 fn grammar() -> clap::Command {
-    let own = CommandLine::command().mut_subcommand("txn", txn::grammar);
-    settings::add(own)
+    let command = CommandLine::command().mut_subcommand("txn", txn::grammar);
+    settings::add(command)
 }
 
 #[cfg(test)]

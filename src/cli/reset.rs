@@ -1,4 +1,4 @@
-//! `oncelog group reset`: where a group goes on.
+//! `oncelog group reset`: resets a group's committed offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,16 +11,14 @@ use super::values;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use crate::clock::Clock;
 
-/// Which group goes on, and from where.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Reset {
-    /// Its name
+    /// The group id
     #[arg(value_name = "GROUP")]
     pub name: String,
-    /// Where it goes on.
     #[command(flatten)]
     pub target: ResetPosition,
-    /// Only this topic, or these partitions of it; may be repeated. All that the group has offsets of if it is not said
+    /// Reset only this topic or these partitions; may be repeated (default: all with a committed offset)
     #[arg(long = "topic", value_name = "TOPIC[:0,1,…]", value_parser = values::topic_selection)]
     pub topics: Vec<TopicArg>,
     /// Show what would change, and change nothing
@@ -28,38 +26,35 @@ pub struct Reset {
     pub dry_run: bool,
 }
 
-/// A topic, and those of its partitions that are meant; all if none is named.
+/// One `--topic` value. An empty `partitions` selects all partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicArg {
-    /// Its name.
     pub topic: String,
-    /// The numbers of the partitions.
     pub partitions: Vec<i32>,
 }
 
-/// Where a group goes on; one of these.
+/// The position to reset to. Exactly one flag is set.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(required = true, multiple = false)]
-#[expect(clippy::struct_excessive_bools, reason = "a flag each, of which clap lets one be given")]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag, and clap allows only one of them")]
 pub struct ResetPosition {
-    /// Go on from the first record
+    /// Reset to the log start offset
     #[arg(long)]
     pub to_earliest: bool,
-    /// Go on from the end: only what comes from now on is read
+    /// Reset to the end of the log, skipping all existing records
     #[arg(long)]
     pub to_latest: bool,
-    /// Go on from offset N
+    /// Reset to offset N
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i64).range(0..))]
     pub to_offset: Option<i64>,
-    /// Go on from the first record of this time on, such as 2026-12-24T18:00:00+01:00; UTC if no zone is said
+    /// Reset to the first record at or after TIME, such as 2026-12-24T18:00:00+01:00 (default zone: UTC)
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub to_datetime: Option<i64>,
-    /// Go on from the first record that is no older than this, such as 2h, "1d 12h" or PT2H
+    /// Reset to the first record no older than DURATION, such as 2h, "1d 12h" or PT2H
     #[arg(long, value_name = "DURATION", value_parser = values::duration_ms)]
     pub by_duration: Option<i64>,
 }
 
-/// A partition, and how the group's offset there changes.
 #[derive(Serialize)]
 struct Row {
     topic: String,
@@ -69,7 +64,7 @@ struct Row {
 }
 
 impl Reset {
-    /// Changes the offsets, or says what would change.
+    /// Commits the new offsets, unless this is a dry run, and returns the output.
     pub(super) async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
         let wrong = |failure: ClientError| explain("group", &self.name, &failure);
         let is_active = match cluster.group(&self.name).await {
@@ -99,35 +94,36 @@ impl Reset {
             vec![format!("{}-{}", escape(&row.topic), row.partition), or_dash(row.from), row.to.to_string()]
         };
         let end = match (self.dry_run, is_active) {
-            (false, _) => "the group goes on from there",
+            (false, _) => "the offsets are reset",
             (true, false) => "nothing is changed: this is a dry run",
             (true, true) => "nothing is changed: this is a dry run, and the group is active: stop its members first",
         };
         Ok(format!("{}{end}\n", with_header(&["PARTITION", "FROM", "TO"], rows.iter().map(cells))))
     }
 
-    /// The partitions that are meant, all of which there are.
+    /// Returns the selected partitions. Fails if `--topic` names one that does not exist.
     async fn chosen(
         &self,
         cluster: &mut Cluster,
         committed: &BTreeMap<PartitionName, i64>,
     ) -> Result<Vec<PartitionName>, String> {
         if self.topics.is_empty() {
-            let there = cluster.topics().await.map_err(|failure| failure.to_string())?;
-            let there: Vec<PartitionName> =
-                there.iter().flat_map(Topic::parts).filter(|part| committed.contains_key(part)).collect();
-            let none = || format!("group {:?} has committed no offsets: say --topic TOPIC", self.name);
-            return if there.is_empty() { Err(none()) } else { Ok(there) };
+            let found = cluster.topics().await.map_err(|failure| failure.to_string())?;
+            let found: Vec<PartitionName> =
+                found.iter().flat_map(Topic::parts).filter(|part| committed.contains_key(part)).collect();
+            let none = || format!("group {:?} has committed no offsets: pass --topic TOPIC", self.name);
+            return if found.is_empty() { Err(none()) } else { Ok(found) };
         }
         // Brokers refuse a partition that is named twice.
         let mut parts = BTreeSet::new();
         for TopicArg { topic, partitions } in &self.topics {
-            let there = cluster.topic(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
-            if let Some(index) = partitions.iter().find(|index| there.partitions.iter().all(|own| own.index != **index))
+            let found = cluster.topic(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
+            if let Some(index) =
+                partitions.iter().find(|index| found.partitions.iter().all(|info| info.index != **index))
             {
-                return Err(format!("topic {topic:?} has no partition {index}, only {}", there.partitions.len()));
+                return Err(format!("topic {topic:?} has no partition {index}, only {}", found.partitions.len()));
             }
-            parts.extend(there.parts().filter(|part| partitions.is_empty() || partitions.contains(&part.index)));
+            parts.extend(found.parts().filter(|part| partitions.is_empty() || partitions.contains(&part.index)));
         }
         Ok(parts.into_iter().collect())
     }
@@ -156,7 +152,7 @@ impl ResetPosition {
         }
         let since = self.by_duration.map(|back| Clock::system().now().wall_ms.saturating_sub(back));
         let Some(since) = self.to_datetime.or(since) else { return Ok(ends) };
-        // A partition without a record of that time goes on from its end, as with Kafka's own tool.
+        // A partition with no record at or after that time is reset to its end, as in Kafka's own tool.
         let found = cluster
             .offsets(parts, all, OffsetSpec::Since(since.max(0)))
             .await

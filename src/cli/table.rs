@@ -1,13 +1,13 @@
-//! Tables for people: columns under one another, in which nothing acts on a terminal.
+//! Formats command output as tables or JSON.
 
 use serde::Serialize;
 
-/// An id may be any text: nothing in it may act on a terminal.
+/// Escapes control characters. Clients choose ids, so an id could contain terminal escape sequences.
 pub(super) fn escape(text: &str) -> String {
     text.escape_debug().to_string()
 }
 
-/// A length of time in a few letters; `-` if there is none.
+/// Formats a duration, or `-` for `None`.
 pub(super) fn time(ms: Option<i64>) -> String {
     match ms {
         None => "-".to_owned(),
@@ -18,12 +18,11 @@ pub(super) fn time(ms: Option<i64>) -> String {
     }
 }
 
-/// A number; `-` if there is none.
 pub(super) fn or_dash(number: Option<i64>) -> String {
     number.map_or_else(|| "-".to_owned(), |number| number.to_string())
 }
 
-/// A number of bytes as `ls -h` writes it, which `sort -h` can put in order; `-` if there is none.
+/// Formats a size like `ls -h`, so that `sort -h` can sort it.
 pub(super) fn size(bytes: Option<i64>) -> String {
     let Some(bytes) = bytes else { return "-".to_owned() };
     let units = [(1_i64 << 40, 'T'), (1 << 30, 'G'), (1 << 20, 'M'), (1 << 10, 'K')];
@@ -32,24 +31,23 @@ pub(super) fn size(bytes: Option<i64>) -> String {
     format!("{}.{}{character}", tenths / 10, tenths % 10)
 }
 
-/// The same for programs.
-pub(super) fn json(shown: &impl Serialize) -> Result<String, String> {
-    let text = serde_json::to_string_pretty(shown).map_err(|error| format!("it cannot be written as JSON: {error}"))?;
+pub(super) fn json(output: &impl Serialize) -> Result<String, String> {
+    let text =
+        serde_json::to_string_pretty(output).map_err(|error| format!("it cannot be written as JSON: {error}"))?;
     Ok(text + "\n")
 }
 
-/// What was done, in one sentence or for programs.
+/// Reports a completed action as a sentence or as JSON.
 pub(super) fn done(as_json: bool, done: &impl Serialize, sentence: &str) -> Result<String, String> {
     if as_json { json(done) } else { Ok(format!("{sentence}\n")) }
 }
 
-/// A table with the names of its columns.
 pub(super) fn with_header(names: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
     table(&std::iter::once(names).chain(rows).collect::<Vec<_>>())
 }
 
-/// Characters of a cell that are shown.
+/// The maximum width of a cell.
 const CELL_CHARS: usize = 120;
 
 fn truncate(cell: &str) -> String {
@@ -59,7 +57,7 @@ fn truncate(cell: &str) -> String {
     cell.chars().take(CELL_CHARS).chain(['…']).collect()
 }
 
-/// Columns under one another. The last one is as long as it is; the others are cut, for anybody chooses how long an id is.
+/// Aligns rows in columns. All columns but the last are truncated, because an id can be very long.
 pub(super) fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let last = columns.saturating_sub(1);
@@ -110,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_stands_in_columns_and_ids_do_nothing_to_a_terminal() {
+    fn tables_are_aligned_escaped_and_truncated() {
         let rows = [vec!["A".to_owned(), "B".to_owned()], vec![escape("x\u{1b}[31m"), "2".to_owned()]];
         assert_eq!(table(&rows), "A            B\nx\\u{1b}[31m  2\n");
         let long = [vec!["x".repeat(100_000), "y".repeat(100_000)]];

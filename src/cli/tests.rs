@@ -1,4 +1,4 @@
-//! Everything that can be written on the command line, and what is read from it.
+//! Tests of command-line parsing.
 
 use std::ffi::OsString;
 use std::fmt::Write;
@@ -16,72 +16,78 @@ fn json(wanted: bool) -> &'static str {
     if wanted { " json" } else { "" }
 }
 
-/// What was read, in a few words.
+fn txn_summary(args: Txn) -> String {
+    let subcommand = match args.subcommand {
+        None | Some(TxnCommand::List) => "list".to_owned(),
+        Some(TxnCommand::Blocked) => "blocked".to_owned(),
+        Some(TxnCommand::Show(args)) => format!("show {:?}", args.id),
+        Some(TxnCommand::Abort(args)) => format!("abort {:?}", args.id),
+        Some(TxnCommand::Fence(args)) => format!("fence {:?}", args.id),
+    };
+    let mut text = format!("txn {subcommand}");
+    args.admin.iter().for_each(|admin| write!(text, " admin={admin}").unwrap());
+    args.states.iter().for_each(|state| write!(text, " state={state}").unwrap());
+    args.prefix.iter().for_each(|prefix| write!(text, " prefix={prefix}").unwrap());
+    args.longer_than.iter().for_each(|longer| write!(text, " longer={longer:?}").unwrap());
+    text + json(args.json)
+}
+
+/// Parses the arguments and summarizes the result.
 fn read(words: &[&str]) -> Result<String, String> {
     let (command, flags) = parse(words.iter().map(OsString::from)).map_err(|error| error.to_string())?;
     let mut text = match command {
         Command::Serve => "serve".to_owned(),
         Command::Config => "config".to_owned(),
-        Command::User(own) => format!("user {:?}", own.wish),
-        Command::Acl(own) => format!("acl {:?}", own.wish),
-        Command::DevCerts(own) => format!("dev-certs {:?}", own.hosts),
+        Command::User(args) => format!("user {:?}", args.subcommand),
+        Command::Acl(args) => format!("acl {:?}", args.subcommand),
+        Command::DevCerts(args) => format!("dev-certs {:?}", args.hosts),
         Command::Healthcheck(_) => "healthcheck".to_owned(),
         Command::Version => "version".to_owned(),
-        Command::Completions(own) => format!("completions {}", own.shell),
+        Command::Completions(args) => format!("completions {}", args.shell),
         Command::Help(text) => {
             assert!(text.contains("Usage: oncelog"), "{text}");
             "help".to_owned()
         }
-        Command::Backup(own) => format!("backup {}{}", own.target.display(), list(own.admin.as_slice())),
-        Command::Restore(own) => format!("restore {} {:?}", own.backup.display(), own.data_dir),
-        Command::Topic(own) => format!("topic{}{} {:?}", list(&own.broker.bootstrap), json(own.json), own.wish),
-        Command::Group(own) => format!("group{}{} {:?}", list(&own.broker.bootstrap), json(own.json), own.wish),
-        Command::Doctor(own) => {
-            let trial = if own.transaction { " transaction" } else { "" };
-            format!("doctor{} {:?}{trial}", list(&own.bootstrap), own.timeout)
+        Command::Backup(args) => format!("backup {}{}", args.target.display(), list(args.admin.as_slice())),
+        Command::Restore(args) => format!("restore {} {:?}", args.backup.display(), args.data_dir),
+        Command::Topic(args) => {
+            format!("topic{}{} {:?}", list(&args.broker.bootstrap), json(args.json), args.subcommand)
         }
-        Command::Demo(own) => {
-            let length = own.length.map(|length| format!(" {length:?}"));
-            let state = own.state.map(|state| format!(" state={}", state.display()));
-            let verify = if own.verify { " verify" } else { "" };
-            format!("demo{}{}{verify}{}", list(&own.bootstrap), length.unwrap_or_default(), state.unwrap_or_default())
+        Command::Group(args) => {
+            format!("group{}{} {:?}", list(&args.broker.bootstrap), json(args.json), args.subcommand)
         }
-        Command::Verify(own) => {
-            let accepts = if own.accept_copy { " accept" } else { "" };
-            let damaged = if own.even_damaged { " damaged" } else { "" };
-            format!("verify {:?}{accepts}{damaged}{}", own.dir, json(own.json))
+        Command::Doctor(args) => {
+            let trial = if args.transaction { " transaction" } else { "" };
+            format!("doctor{} {:?}{trial}", list(&args.bootstrap), args.timeout)
         }
-        Command::Fault(own) => {
-            let admin = own.admin.iter().map(|admin| format!(" admin={admin}")).collect::<String>();
+        Command::Demo(args) => {
+            let length = args.length.map(|length| format!(" {length:?}"));
+            let state = args.state.map(|state| format!(" state={}", state.display()));
+            let verify = if args.verify { " verify" } else { "" };
+            format!("demo{}{}{verify}{}", list(&args.bootstrap), length.unwrap_or_default(), state.unwrap_or_default())
+        }
+        Command::Verify(args) => {
+            let accepts = if args.accept_copy { " accept" } else { "" };
+            let damaged = if args.even_damaged { " damaged" } else { "" };
+            format!("verify {:?}{accepts}{damaged}{}", args.dir, json(args.json))
+        }
+        Command::Fault(args) => {
+            let admin = args.admin.iter().map(|admin| format!(" admin={admin}")).collect::<String>();
             format!(
                 "fault {}{admin}{}",
-                own.wish.and_then(|wish| wish.path()).unwrap_or_default(),
-                if own.json { " json" } else { "" }
+                args.subcommand.and_then(|subcommand| subcommand.path()).unwrap_or_default(),
+                if args.json { " json" } else { "" }
             )
         }
-        Command::Txn(own) => {
-            let wish = match own.wish {
-                None | Some(TxnCommand::List) => "list".to_owned(),
-                Some(TxnCommand::Blocked) => "blocked".to_owned(),
-                Some(TxnCommand::Show(own)) => format!("show {:?}", own.id),
-                Some(TxnCommand::Abort(own)) => format!("abort {:?}", own.id),
-                Some(TxnCommand::Fence(own)) => format!("fence {:?}", own.id),
-            };
-            let mut text = format!("txn {wish}");
-            own.admin.iter().for_each(|admin| write!(text, " admin={admin}").unwrap());
-            own.states.iter().for_each(|state| write!(text, " state={state}").unwrap());
-            own.prefix.iter().for_each(|prefix| write!(text, " prefix={prefix}").unwrap());
-            own.longer_than.iter().for_each(|longer| write!(text, " longer={longer:?}").unwrap());
-            text + json(own.json)
-        }
+        Command::Txn(args) => txn_summary(args),
     };
     flags.config.iter().for_each(|file| write!(text, " | file {}", file.display()).unwrap());
     flags.set.iter().for_each(|(key, value, written)| write!(text, " | {key}={value} by {written}").unwrap());
     Ok(text)
 }
 
-/// Words, and what is read from them.
-const SPELLINGS: &[(&[&str], &str)] = &[
+/// Arguments and the expected summary.
+const VALID: &[(&[&str], &str)] = &[
     // The broker and its settings.
     (&[], "serve"),
     (&["serve"], "serve"),
@@ -108,7 +114,7 @@ const SPELLINGS: &[(&[&str], &str)] = &[
     (&["healthcheck"], "healthcheck"),
     (&["--set", "a=b", "healthcheck"], "healthcheck | a=b by --set a"),
     (&["healthcheck", "--set", "admin.bind=:1"], "healthcheck | admin.bind=:1 by --set admin.bind"),
-    // What the program says of itself.
+    // Version, help and completions.
     (&["version"], "version"),
     (&["--version"], "version"),
     (&["-V"], "version"),
@@ -122,7 +128,7 @@ const SPELLINGS: &[(&[&str], &str)] = &[
     (&["txn", "show", "--help"], "help"),
     (&["completions", "bash"], "completions bash"),
     (&["completions", "fish"], "completions fish"),
-    // Is it reachable?
+    // Doctor, verify and demo.
     (&["doctor"], "doctor localhost:9092 30s"),
     (&["doctor", "--bootstrap", "a:1"], "doctor a:1 30s"),
     (&["doctor", "--bootstrap=a:1,[::1]:2", "--transaction"], "doctor a:1 [::1]:2 30s transaction"),
@@ -197,14 +203,14 @@ const SPELLINGS: &[(&[&str], &str)] = &[
 ];
 
 #[test]
-fn what_can_be_written() {
-    for (words, want) in SPELLINGS {
+fn valid_arguments_are_parsed() {
+    for (words, want) in VALID {
         assert_eq!(read(words).as_deref(), Ok(*want), "{words:?}");
     }
 }
 
-/// Words that cannot be read, and something that must be said of them.
-const MISTAKES: &[(&[&str], &str)] = &[
+/// Invalid arguments and a fragment of the expected error.
+const INVALID: &[(&[&str], &str)] = &[
     (&["serve", "config"], "config"),
     (&["sevre"], "sevre"),
     (&["--nonsense"], "--nonsense"),
@@ -245,7 +251,7 @@ const MISTAKES: &[(&[&str], &str)] = &[
     (&["group", "reset", "--to-earliest"], "<GROUP>"),
     (&["group", "reset", "g", "--to-offset", "-1"], "-1"),
     (&["group", "reset", "g", "--to-datetime", "yesterday"], "write a time such as"),
-    (&["group", "reset", "g", "--by-duration", "1 month"], "write a length of time such as"),
+    (&["group", "reset", "g", "--by-duration", "1 month"], "write a duration such as"),
     (&["group", "reset", "g", "--by-duration", "-2h"], "-2"),
     (&["group", "reset", "g", "--to-latest", "--topic", "t:"], "write TOPIC"),
     (&["txn", "commit", "x"], "commit"),
@@ -261,15 +267,15 @@ const MISTAKES: &[(&[&str], &str)] = &[
 ];
 
 #[test]
-fn what_cannot() {
-    for (words, says) in MISTAKES {
-        let said = read(words).expect_err(&format!("{words:?}"));
-        assert!(said.contains(says) && said.lines().count() == 1, "{words:?}: {said}");
+fn invalid_arguments_give_a_one_line_error() {
+    for (words, fragment) in INVALID {
+        let error = read(words).expect_err(&format!("{words:?}"));
+        assert!(error.contains(fragment) && error.lines().count() == 1, "{words:?}: {error}");
     }
 }
 
 #[test]
-fn where_a_group_goes_on() {
+fn reset_positions_are_parsed() {
     let nowhere =
         ResetPosition { to_earliest: false, to_latest: false, to_offset: None, to_datetime: None, by_duration: None };
     let hour = 3_600_000;
@@ -291,7 +297,9 @@ fn where_a_group_goes_on() {
     ] {
         let line = [&["group", "reset", "g", "--topic", "t", "--topic", "u:0,2", "--dry-run"], words].concat();
         let (command, _) = parse(line.iter().map(OsString::from)).unwrap();
-        let Command::Group(Group { wish: Some(GroupCommand::Reset(reset)), .. }) = command else { panic!("{line:?}") };
+        let Command::Group(Group { subcommand: Some(GroupCommand::Reset(reset)), .. }) = command else {
+            panic!("{line:?}")
+        };
         let choice =
             |topic: &str, partitions: &[i32]| TopicArg { topic: topic.to_owned(), partitions: partitions.to_vec() };
         assert_eq!(reset.topics, [choice("t", &[]), choice("u", &[0, 2])]);
@@ -300,7 +308,7 @@ fn where_a_group_goes_on() {
 }
 
 #[test]
-fn shells_are_told_every_command() {
+fn completions_include_commands_and_flags() {
     grammar().debug_assert();
     for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
         let script = String::from_utf8(Completions { shell }.script()).unwrap();

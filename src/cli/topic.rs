@@ -12,31 +12,27 @@ use crate::client::{
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
-/// What is asked of topics.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Topic {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
-    /// Who is asked.
     #[command(flatten)]
     pub broker: BrokerArgs,
-    /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<TopicCommand>,
+    pub subcommand: Option<TopicCommand>,
 }
 
-/// What is wanted of topics.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum TopicCommand {
-    /// List all topics (when nothing is said)
+    /// List all topics (default)
     List,
-    /// Make a topic
+    /// Create a topic
     Create {
-        /// Its name
+        /// The topic name
         #[arg(value_name = "TOPIC")]
         name: String,
-        /// How many partitions it has; as many as the broker gives a topic by itself if it is not said
+        /// The number of partitions (default: the broker's num.partitions)
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
         partitions: Option<i32>,
         /// A setting of the topic, such as retention.ms=86400000; may be repeated
@@ -45,38 +41,35 @@ pub enum TopicCommand {
     },
     /// Show a topic's partitions with their offsets, and its settings that differ from the default
     Show {
-        /// Its name
+        /// The topic name
         #[arg(value_name = "TOPIC")]
         name: String,
     },
-    /// Change a topic's settings, all of them or none
+    /// Change a topic's settings atomically
     Set {
-        /// Its name
+        /// The topic name
         #[arg(value_name = "TOPIC")]
         name: String,
-        /// What is set, such as retention.ms=86400000
+        /// The settings to change, such as retention.ms=86400000
         #[arg(value_name = "KEY=VALUE", value_parser = values::setting, required_unless_present = "remove")]
         settings: Vec<(String, String)>,
-        /// Take the topic's own value of KEY away, so that the broker's holds; may be repeated
+        /// Remove the topic's override of KEY, so that the broker's default applies; may be repeated
         #[arg(long, value_name = "KEY")]
         remove: Vec<String>,
     },
-    /// Delete a topic with all its records; nothing is asked
+    /// Delete a topic and all its records, without confirmation
     Delete {
-        /// Its name
+        /// The topic name
         #[arg(value_name = "TOPIC")]
         name: String,
     },
 }
 
 impl Topic {
-    /// Asks the broker, and gives what is to be printed.
-    ///
-    /// # Errors
-    /// What went wrong, in one sentence.
+    /// Runs the command and returns its output.
     pub fn run(&self) -> Result<String, String> {
-        let wish = self.wish.as_ref().unwrap_or(&TopicCommand::List);
-        self.broker.with_cluster(async |cluster| match wish {
+        let subcommand = self.subcommand.as_ref().unwrap_or(&TopicCommand::List);
+        self.broker.with_cluster(async |cluster| match subcommand {
             TopicCommand::List => self.list(cluster).await,
             TopicCommand::Create { name, partitions, settings } => {
                 self.create(cluster, name, *partitions, settings).await
@@ -93,7 +86,7 @@ impl Topic {
 
     async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
         let topics = cluster.topics().await.map_err(|failure| failure.to_string())?;
-        // Not every broker tells everybody; the list is worth something without the sizes.
+        // The broker may refuse to report sizes. The list is still useful without them.
         let sizes = cluster.sizes().await.unwrap_or_default();
         let rows: Vec<Row> = topics.iter().map(|topic| Row::of(topic, sizes.get(&topic.name).copied())).collect();
         if self.json {
@@ -108,25 +101,25 @@ impl Topic {
     }
 
     async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
-        let shown = describe(cluster, name).await.map_err(|failure| explain("topic", name, &failure))?;
+        let output = describe(cluster, name).await.map_err(|failure| explain("topic", name, &failure))?;
         if self.json {
-            return json(&shown);
+            return json(&output);
         }
-        let partition = |own: &PartitionOutput| {
-            let offsets = [own.start, own.last_stable, own.end].map(or_dash);
-            [own.partition.to_string(), own.leader.to_string()].into_iter().chain(offsets).collect()
+        let partition = |row: &PartitionOutput| {
+            let offsets = [row.start, row.last_stable, row.end].map(or_dash);
+            [row.partition.to_string(), row.leader.to_string()].into_iter().chain(offsets).collect()
         };
         let head = ["PARTITION", "LEADER", "START", "LAST STABLE", "END"];
-        let mut text = with_header(&head, shown.partitions.iter().map(partition));
-        let Some(settings) = &shown.settings else {
+        let mut text = with_header(&head, output.partitions.iter().map(partition));
+        let Some(settings) = &output.settings else {
             return Ok(text + "\nits settings are not shown: that needs DescribeConfigs on the topic\n");
         };
         if settings.is_empty() {
             return Ok(text + "\nall its settings have their defaults\n");
         }
-        let setting = |own: &SettingRow| {
-            let value = own.value.as_deref().map_or("(secret)".to_owned(), escape);
-            vec![escape(&own.name), value, own.set_for.to_owned()]
+        let setting = |row: &SettingRow| {
+            let value = row.value.as_deref().map_or("(secret)".to_owned(), escape);
+            vec![escape(&row.name), value, row.set_for.to_owned()]
         };
         text.push('\n');
         Ok(text + &with_header(&["SETTING", "VALUE", "SET FOR"], settings.iter().map(setting)))
@@ -140,9 +133,9 @@ impl Topic {
         settings: &[(String, String)],
     ) -> Result<String, String> {
         let settings: Vec<_> = settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-        let made = cluster.create_topic(name, partitions.unwrap_or(-1), &settings).await;
-        made.map_err(|failure| explain("topic", name, &failure))?;
-        done(self.json, &TopicAction { topic: name, action: "created" }, &format!("topic {} is made", escape(name)))
+        let created = cluster.create_topic(name, partitions.unwrap_or(-1), &settings).await;
+        created.map_err(|failure| explain("topic", name, &failure))?;
+        done(self.json, &TopicAction { topic: name, action: "created" }, &format!("topic {} is created", escape(name)))
     }
 
     async fn set(
@@ -172,8 +165,8 @@ impl Topic {
     }
 }
 
-/// Those of the settings to be removed that are set for the topic, and those that are not. Brokers take either, and names
-/// that there are not as well.
+/// Splits `remove` into the keys that the topic overrides and those that it does not. Unknown keys are rejected here,
+/// because brokers silently accept their removal.
 async fn removable<'a>(
     cluster: &mut Cluster,
     topic: &str,
@@ -182,23 +175,24 @@ async fn removable<'a>(
     if remove.is_empty() {
         return Ok((Vec::new(), Vec::new()));
     }
-    let there = cluster.settings(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
-    if let Some(key) = remove.iter().find(|key| there.iter().all(|own| own.name != **key)) {
+    let found = cluster.settings(topic).await.map_err(|failure| explain("topic", topic, &failure))?;
+    if let Some(key) = remove.iter().find(|key| found.iter().all(|setting| setting.name != **key)) {
         return Err(format!("nothing is changed: topics have no setting {key:?}"));
     }
-    let is_set = |key: &&str| there.iter().any(|own| own.name == *key && own.source == SettingOrigin::Topic);
+    let is_set =
+        |key: &&str| found.iter().any(|setting| setting.name == *key && setting.source == SettingOrigin::Topic);
     Ok(remove.iter().map(String::as_str).partition(is_set))
 }
 
 async fn describe(cluster: &mut Cluster, name: &str) -> Result<TopicOutput, ClientError> {
     let topic = cluster.topic(name).await?;
-    let parts: Vec<PartitionName> = topic.partitions.iter().map(|own| PartitionName::new(name, own.index)).collect();
+    let parts: Vec<PartitionName> = topic.partitions.iter().map(|info| PartitionName::new(name, info.index)).collect();
     let starts = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
     let stable = cluster.readable_offsets(&parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
     let ends = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
-    let partition = |(own, part): (&Partition, &PartitionName)| PartitionOutput {
-        partition: own.index,
-        leader: own.leader,
+    let partition = |(info, part): (&Partition, &PartitionName)| PartitionOutput {
+        partition: info.index,
+        leader: info.leader,
         start: starts.get(part).copied(),
         last_stable: stable.get(part).copied(),
         end: ends.get(part).copied(),
@@ -211,14 +205,13 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<TopicOutput, Clie
     Ok(TopicOutput { topic: topic.name, partitions, settings })
 }
 
-/// What was done to a topic.
 #[derive(Serialize)]
 struct TopicAction<'a> {
     topic: &'a str,
     action: &'static str,
 }
 
-/// Which of a topic's settings were set or removed, and which were to be removed and not set.
+/// The output of `topic set`. `not_set` lists the `--remove` keys that had no override.
 #[derive(Serialize)]
 struct Altered<'a> {
     topic: &'a str,
@@ -228,7 +221,6 @@ struct Altered<'a> {
     not_set: Vec<&'a str>,
 }
 
-/// A topic in the list.
 #[derive(Serialize)]
 struct Row<'a> {
     topic: &'a str,
@@ -240,12 +232,11 @@ struct Row<'a> {
 
 impl<'a> Row<'a> {
     fn of(topic: &'a client::Topic, bytes: Option<i64>) -> Self {
-        let replicas = topic.partitions.iter().map(|own| own.replicas).max().unwrap_or(0);
+        let replicas = topic.partitions.iter().map(|info| info.replicas).max().unwrap_or(0);
         Self { topic: &topic.name, partitions: topic.partitions.len(), replicas, bytes, internal: topic.internal }
     }
 }
 
-/// A topic by itself.
 #[derive(Serialize)]
 struct TopicOutput {
     topic: String,
@@ -271,7 +262,7 @@ struct SettingRow {
 }
 
 impl SettingRow {
-    /// Nothing for a setting that has its default.
+    /// Returns `None` for a setting that has its default value.
     fn of(setting: Setting) -> Option<Self> {
         let set_for = match setting.source {
             SettingOrigin::Topic => "this topic",

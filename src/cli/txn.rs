@@ -1,4 +1,4 @@
-//! `oncelog txn`: what `/v1/…` says, as a table for people.
+//! `oncelog txn`: inspects, aborts and fences transactions through the admin port.
 
 use std::time::Duration;
 
@@ -13,49 +13,44 @@ use crate::config::HostPort;
 use crate::http::admin_client::{AdminError, AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
 use crate::http::v1::{Action, ActionReport, BlockedPartition, Client, Page, Problem, TopicPartition, Transaction};
 
-/// What is asked of a broker's transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Txn {
-    /// What is wanted; all of them if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<TxnCommand>,
-    /// The broker's admin port; admin.bind if it is not given
+    pub subcommand: Option<TxnCommand>,
+    /// The broker's admin port (default: admin.bind)
     #[arg(long, value_name = "HOST:PORT", global = true, allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
-    /// Print what the broker answers
+    /// Print the broker's JSON response
     #[arg(long, global = true)]
     pub json: bool,
-    /// Only these states; the flag stands at each level of the command and adds up.
+    /// The values of `--state`, which `with_states` fills in.
     #[arg(skip)]
     pub states: Vec<String>,
-    /// list: those whose id begins with TEXT
+    /// list: only ids that begin with TEXT
     #[arg(long, value_name = "TEXT", global = true, allow_hyphen_values = true)]
     pub prefix: Option<String>,
-    /// list: those open for longer than N seconds
+    /// list: only transactions open for longer than N seconds
     #[arg(long = "longer-than-s", value_name = "N", global = true, allow_hyphen_values = true)]
     #[arg(value_parser = values::seconds)]
     pub longer_than: Option<Duration>,
-    /// TLS and authentication.
     #[command(flatten)]
     pub credentials: Credentials,
 }
 
-/// What is wanted of transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum TxnCommand {
-    /// List all transactional ids and how they stand (when nothing is said)
+    /// List all transactional ids and their states (default)
     List,
-    /// List the partitions and groups whose consumers are held back by an open transaction
+    /// List the partitions and groups whose consumers are blocked by an open transaction
     Blocked,
     /// Show one transactional id with its partitions and groups
     Show(Id),
-    /// Abort an open transaction; its producer is fenced
+    /// Abort an open transaction and fence its producer
     Abort(Id),
-    /// Take an id away from the producer that has it
+    /// Fence the current producer of a transactional id
     Fence(Id),
 }
 
-/// Which transactional id.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct Id {
     /// The transactional id
@@ -65,42 +60,38 @@ pub struct Id {
 
 const STATE: &str = "state";
 
-/// Adds the flags that derive cannot: those that may be repeated before and behind the word that says what is wanted.
+/// Adds `--state`. clap's derive cannot accumulate a flag that is repeated before and after the subcommand.
 pub(super) fn grammar(command: clap::Command) -> clap::Command {
-    let help = "list: those in this state, such as Ongoing; may be repeated";
+    let help = "list: only ids in this state, such as Ongoing; may be repeated";
     let state = Arg::new(STATE).long(STATE).value_name("STATE").action(ArgAction::Append).help(help);
     let state = state.allow_hyphen_values(true).help_heading(None);
     command.arg(state.clone()).mut_subcommands(|below| below.arg(state.clone()))
 }
 
 impl Txn {
-    /// With the states that were given at any level.
+    /// Collects `--state` from every level of the command.
     pub(super) fn with_states(self, matches: &ArgMatches) -> Self {
         let given = settings::levels(matches).filter_map(|level| level.try_get_many::<String>(STATE).ok().flatten());
         Self { states: given.flatten().cloned().collect(), ..self }
     }
 }
 
-/// Transactions that are open for longer than those of a busy application are.
+/// Selects transactions that have been open for longer than is normal for a busy application.
 const LONG_OPEN: &str = "/v1/transactions?state=Ongoing&open_longer_than_ms=10000";
 
-/// How long an abort may take: as long as the broker waits for its markers, and a little.
+/// Slightly longer than the broker waits for an abort's markers.
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Asks the broker whose admin port is given; `operator` is told to it where something is to be done. Gives what is to be
-/// printed.
-///
-/// # Errors
-/// What went wrong, in one sentence.
+/// Runs the command and returns its output. An abort or fence names `operator` as the requester.
 pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, String> {
-    let id = |own: &Id| utf8_percent_encode(&own.id, NON_ALPHANUMERIC).to_string();
-    let wish = txn.wish.as_ref().unwrap_or(&TxnCommand::List);
-    let (path, action) = match wish {
+    let id = |arg: &Id| utf8_percent_encode(&arg.id, NON_ALPHANUMERIC).to_string();
+    let subcommand = txn.subcommand.as_ref().unwrap_or(&TxnCommand::List);
+    let (path, action) = match subcommand {
         TxnCommand::List => (format!("/v1/transactions?{}", query(txn)), None),
         TxnCommand::Blocked => ("/v1/partitions/blocked".to_owned(), None),
-        TxnCommand::Show(own) => (format!("/v1/transactions/{}", id(own)), None),
-        TxnCommand::Abort(own) => (format!("/v1/transactions/{}/abort", id(own)), Some(Action::Abort)),
-        TxnCommand::Fence(own) => (format!("/v1/transactions/{}/fence", id(own)), Some(Action::Fence)),
+        TxnCommand::Show(arg) => (format!("/v1/transactions/{}", id(arg)), None),
+        TxnCommand::Abort(arg) => (format!("/v1/transactions/{}/abort", id(arg)), Some(Action::Abort)),
+        TxnCommand::Fence(arg) => (format!("/v1/transactions/{}/fence", id(arg)), Some(Action::Fence)),
     };
     let request = AdminRequest {
         method: if action.is_some() { "POST" } else { "GET" },
@@ -111,7 +102,7 @@ pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, Strin
     if txn.json {
         return Ok(body);
     }
-    match wish {
+    match subcommand {
         TxnCommand::List => Ok(list(&read(&body)?)),
         TxnCommand::Blocked => {
             let long = AdminRequest { method: "GET", path: LONG_OPEN, operator: None };
@@ -126,8 +117,8 @@ pub fn run(txn: &Txn, admin: &AdminPort, operator: &str) -> Result<String, Strin
     }
 }
 
-fn response_body(admin: &AdminPort, request: &AdminRequest<'_>, patience: Duration) -> Result<String, String> {
-    let AdminResponse { status, body } = call_admin(admin, request, patience).map_err(AdminError::with_advice)?;
+fn response_body(admin: &AdminPort, request: &AdminRequest<'_>, timeout: Duration) -> Result<String, String> {
+    let AdminResponse { status, body } = call_admin(admin, request, timeout).map_err(AdminError::with_advice)?;
     if matches!(status, 200 | 202) {
         return Ok(body);
     }
@@ -136,14 +127,14 @@ fn response_body(admin: &AdminPort, request: &AdminRequest<'_>, patience: Durati
 }
 
 fn read<T: DeserializeOwned>(body: &str) -> Result<T, String> {
-    serde_json::from_str(body).map_err(|error| format!("the broker's answer is not understood: {error}"))
+    serde_json::from_str(body).map_err(|error| format!("cannot parse the broker's response: {error}"))
 }
 
 fn done(acted: &ActionReport) -> &'static str {
     match (acted.action.as_str(), acted.fenced, acted.done) {
         (_, _, false) => "decided, and its producer is fenced; its markers are still to be written",
         ("abort", true, true) => "aborted, and its producer is fenced",
-        ("abort", false, true) => "aborted, as its producer wanted it itself: it is not fenced",
+        ("abort", false, true) => "aborted at its producer's own request: it is not fenced",
         (_, _, true) => "its producer is fenced",
     }
 }
@@ -201,7 +192,7 @@ fn blocked(page: &Page<BlockedPartition>) -> String {
     table(&rows) + &more(page)
 }
 
-/// Groups whose offsets an open transaction carries: a consumer that starts is not told where to begin until it ends.
+/// Lists groups with offsets in an open transaction. Their consumers cannot fetch those offsets until it ends.
 fn waiting_groups(page: &Page<Transaction>) -> String {
     let head = ["GROUP", "FOR", "TRANSACTIONAL ID", "PRODUCER", "LEFT", "CLIENT"].map(str::to_owned);
     let mut rows = vec![head.to_vec()];
@@ -256,7 +247,7 @@ fn producer(id: i64, epoch: i16) -> String {
     format!("{id}/{epoch}")
 }
 
-/// Whom the id was last taken from, if two clients had it.
+/// Formats the client that had the id before the last takeover.
 fn taken_from(txn: &Transaction) -> String {
     txn.taken_over.as_ref().map_or_else(
         || "-".to_owned(),
@@ -288,9 +279,9 @@ mod tests {
             waiting_groups(&read(&serde_json::json!({"total": items.len(), "items": items}).to_string()).unwrap())
         };
         assert_eq!(page(&[open("writes-only", &[])]), "");
-        let said = page(&[open("writes-only", &[]), open("copier", &["billing", "audit"])]);
-        let lines: Vec<&str> = said.lines().filter(|line| line.contains("copier")).collect();
-        assert!(lines.len() == 2 && lines[0].starts_with("billing ") && lines[1].starts_with("audit "), "{said}");
-        assert!(!said.contains("writes-only"), "{said}");
+        let output = page(&[open("writes-only", &[]), open("copier", &["billing", "audit"])]);
+        let lines: Vec<&str> = output.lines().filter(|line| line.contains("copier")).collect();
+        assert!(lines.len() == 2 && lines[0].starts_with("billing ") && lines[1].starts_with("audit "), "{output}");
+        assert!(!output.contains("writes-only"), "{output}");
     }
 }

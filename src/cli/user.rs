@@ -12,28 +12,24 @@ use crate::client::{ClientError, Cluster};
 use crate::config::Secret;
 use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramMechanism};
 
-/// What is asked of users.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct User {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
-    /// Who is asked.
     #[command(flatten)]
     pub broker: BrokerArgs,
-    /// What is wanted; the list if nothing is said.
     #[command(subcommand)]
-    pub wish: Option<UserCommand>,
+    pub subcommand: Option<UserCommand>,
 }
 
-/// What is wanted of users.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum UserCommand {
-    /// List the users that have a password (when nothing is said)
+    /// List the users that have a password (default)
     List,
     /// Add a user, or change its password
     Set(NewPassword),
-    /// Delete a user's password; its ACLs stay
+    /// Delete a user's password and keep its ACLs
     Delete {
         /// The user's name
         #[arg(value_parser = name)]
@@ -41,7 +37,6 @@ pub enum UserCommand {
     },
 }
 
-/// Whose password is set, and how.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct NewPassword {
     /// The user's name
@@ -53,19 +48,16 @@ pub struct NewPassword {
     /// Store it for SCRAM-SHA-256 or SCRAM-SHA-512 alone, and delete the other credential
     #[arg(long, value_name = "MECHANISM", value_parser = scram)]
     pub only: Option<ScramMechanism>,
-    /// How often the password is hashed
+    /// The number of PBKDF2 iterations
     #[arg(long, value_name = "N", default_value = "4096")]
     #[arg(value_parser = value_parser!(u16).range(i64::from(MIN_ITERATIONS)..=i64::from(MAX_ITERATIONS)))]
     pub iterations: u16,
 }
 
 impl User {
-    /// Asks the broker, and gives what is to be printed.
-    ///
-    /// # Errors
-    /// What went wrong, in one sentence.
+    /// Runs the command and returns its output.
     pub fn run(&self) -> Result<String, String> {
-        match self.wish.as_ref().unwrap_or(&UserCommand::List) {
+        match self.subcommand.as_ref().unwrap_or(&UserCommand::List) {
             UserCommand::List => self.broker.with_cluster(async |cluster| self.list(cluster).await),
             UserCommand::Set(new) => {
                 let password = read_password(new.new_password_file.as_deref())?;

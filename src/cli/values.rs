@@ -1,4 +1,4 @@
-//! What flags take. The errors say what to write instead.
+//! Parsers for flag values. Each error names the expected form.
 
 use std::time::Duration;
 
@@ -9,43 +9,41 @@ use jiff::{Span, SpanRelativeTo, Timestamp};
 use super::reset::TopicArg;
 use crate::config::HostPort;
 
-/// The longest time that can be asked for.
 const MAX_SECONDS: u64 = 365 * 24 * 3600;
 
-/// `HOST:PORT` of a Kafka broker, also as Kafka writes it in its settings: `PLAINTEXT://HOST:PORT`.
+/// Parses `HOST:PORT` or `PLAINTEXT://HOST:PORT`.
 pub(super) fn bootstrap(text: &str) -> Result<HostPort, String> {
     address(text, "PLAINTEXT")
 }
 
-/// `HOST:PORT` of an admin port, also as `http://HOST:PORT`.
+/// Parses `HOST:PORT` or `http://HOST:PORT`.
 pub(super) fn admin(text: &str) -> Result<HostPort, String> {
     address(text, "http")
 }
 
-/// `HOST:PORT` of something to connect to, where only `spoken` is spoken.
-fn address(text: &str, spoken: &str) -> Result<HostPort, String> {
+/// Parses `HOST:PORT` with an optional scheme, which must be `allowed`.
+fn address(text: &str, allowed: &str) -> Result<HostPort, String> {
     let text = text.trim();
     let address = match text.split_once("://") {
         None => text,
-        Some((scheme, rest)) if scheme.eq_ignore_ascii_case(spoken) => rest.strip_suffix('/').unwrap_or(rest),
+        Some((scheme, rest)) if scheme.eq_ignore_ascii_case(allowed) => rest.strip_suffix('/').unwrap_or(rest),
         Some((scheme, _)) => {
             let needs = match scheme.to_ascii_uppercase().as_str() {
                 "SSL" | "HTTPS" => "TLS; write HOST:PORT with --tls or --ca-file".to_owned(),
                 "SASL_SSL" => "TLS and SASL; write HOST:PORT with --user, and with --tls or --ca-file".to_owned(),
                 "SASL_PLAINTEXT" => "SASL; write HOST:PORT with --user".to_owned(),
-                _ => format!("something else than is spoken here; write HOST:PORT or {spoken}://HOST:PORT"),
+                _ => format!("an unsupported protocol; write HOST:PORT or {allowed}://HOST:PORT"),
             };
             return Err(format!("{scheme}:// means {needs}"));
         }
     };
     match address.parse::<HostPort>() {
         Ok(address) if address.port > 0 => Ok(address),
-        Ok(_) => Err("nobody can connect to port 0".to_owned()),
+        Ok(_) => Err("cannot connect to port 0".to_owned()),
         Err(why) => Err(format!("{why}; write HOST:PORT")),
     }
 }
 
-/// A whole number of seconds.
 pub(super) fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse() {
         Ok(seconds @ 1..=MAX_SECONDS) => Ok(Duration::from_secs(seconds)),
@@ -53,13 +51,13 @@ pub(super) fn seconds(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// `KEY=VALUE`.
+/// Parses `KEY=VALUE`.
 pub(super) fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or_else(|| format!("write {text}=VALUE"))?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
-/// `TOPIC`, or `TOPIC:0,1` for some of its partitions.
+/// Parses `TOPIC` or `TOPIC:0,1`.
 pub(super) fn topic_selection(text: &str) -> Result<TopicArg, String> {
     let (topic, partitions) = text.split_once(':').map_or((text, None), |(topic, rest)| (topic, Some(rest)));
     let number = |word: &str| word.trim().parse::<i32>().ok().filter(|number| *number >= 0);
@@ -70,7 +68,7 @@ pub(super) fn topic_selection(text: &str) -> Result<TopicArg, String> {
     }
 }
 
-/// A time, as milliseconds since 1970.
+/// Parses a date and time. Without a zone it is UTC.
 pub(super) fn unix_ms(text: &str) -> Result<i64, String> {
     let utc = |_| text.parse::<DateTime>().and_then(|time| TimeZone::UTC.to_timestamp(time));
     let time = text.parse::<Timestamp>().or_else(utc);
@@ -78,10 +76,10 @@ pub(super) fn unix_ms(text: &str) -> Result<i64, String> {
     Ok(time.as_millisecond())
 }
 
-/// A length of time, in milliseconds.
+/// Parses a duration such as `2h` or `PT2H`.
 pub(crate) fn duration_ms(text: &str) -> Result<i64, String> {
     let length = text.parse::<Span>().ok().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
     let length =
         length.filter(|length| !length.is_negative()).and_then(|length| i64::try_from(length.as_millis()).ok());
-    length.ok_or_else(|| "write a length of time such as 90s, 2h, \"1d 12h\" or PT2H".to_owned())
+    length.ok_or_else(|| "write a duration such as 90s, 2h, \"1d 12h\" or PT2H".to_owned())
 }

@@ -4,20 +4,19 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-/// Which directory is read, and what is done with it then.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-#[expect(clippy::struct_excessive_bools, reason = "a flag each")]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
 pub struct Verify {
-    /// A data directory that no broker is using, a backup, or a copy; data_dir if it is not given
+    /// A stopped broker's data directory, a backup or a copy (default: data_dir)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// If all is sound, let a broker start on a copy that it refuses because it was made file by file
+    /// If nothing is damaged, allow a broker to start on a file-by-file copy that it would otherwise refuse
     #[arg(long)]
     pub accept_copy: bool,
-    /// Accept the copy although something in it is damaged
+    /// Accept the copy even if it is damaged
     #[arg(long, requires = "accept_copy")]
     pub even_damaged: bool,
-    /// Write what was found as JSON
+    /// Print the findings as JSON
     #[arg(long)]
     pub json: bool,
 }
