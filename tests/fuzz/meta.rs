@@ -49,7 +49,7 @@ static KILLED: LazyLock<Killed> = LazyLock::new(|| {
 
 pub(crate) fn open(root: &Path) -> Result<Meta, StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
-    Meta::open(&disk, root, ("cluster", NOW.wall_ms)).map(|(meta, ..)| meta)
+    Meta::open(&disk, root, "cluster", NOW.wall_ms).map(|(meta, ..)| meta)
 }
 
 pub(crate) fn state(meta: &Meta) -> String {

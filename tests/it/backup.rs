@@ -285,7 +285,7 @@ fn replacing_removes_a_brokers_files_only_and_for_a_sound_backup_only() {
     let replace = |dir: &Path, why: &str| refused(&["restore", text(&backup), text(dir), "--replace"], why);
 
     for dir in [&backup, &link, &backup.join("new/data")] {
-        replace(dir, "is the backup itself, or lies in it");
+        replace(dir, "is the backup itself, or is inside it");
     }
     assert!(!backup.join("new").exists());
     replace(&other, "so it is a backup");

@@ -63,7 +63,7 @@ fn a_declaration_that_cannot_be_stops_the_start() {
     assert_eq!(broker.connect().create_topic("held.name", 1), 0);
     broker.stop();
     for (wrong, said) in [
-        (declared("a b", None, &[]), "declares \"a b\", which cannot be: "),
+        (declared("a b", None, &[]), "declares \"a b\", which is invalid: "),
         (declared("held_name", None, &[]), "collides with held.name"),
         (declared("c", None, &[("retention.ms", "soon")]), "Invalid value soon for configuration retention.ms"),
         (declared("c", None, &[("retention.hours", "1")]), "Unknown topic config name: retention.hours"),

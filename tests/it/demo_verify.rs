@@ -131,7 +131,7 @@ fn what_is_wrong_is_said_and_told_apart() {
     let said = run(&server);
     assert_eq!(said.code, Some(1), "{said:?}");
     assert!(
-        said.stderr.contains("another cluster (") && said.stderr.contains("remove state.json to begin anew"),
+        said.stderr.contains("another cluster (") && said.stderr.contains("remove state.json to start over"),
         "{said:?}"
     );
 }

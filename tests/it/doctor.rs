@@ -77,7 +77,7 @@ fn nobody_or_somebody_else_at_the_bootstrap_address() {
 
     let broker = TestBroker::start();
     let admin = broker.admin().to_string();
-    fails(&admin, &[], &[&format!("{admin} is no Kafka listener")]);
+    fails(&admin, &[], &[&format!("{admin} is not a Kafka listener")]);
     let (one, other) = (broker.address(), TestBroker::start());
     fails(&format!("{one},{}", other.address()), &[], &["belong to different clusters"]);
 }

@@ -136,11 +136,11 @@ fn what_cannot_be_is_refused_with_a_sentence() {
         ("lose-answer?api=Fetch", 400, "those to Produce, EndTxn can"),
         ("lose-answer?api=EndTxn&count=10001", 400, "1 to 10000"),
         ("error?api=EndTransaction&error=16", 400, "EndTransaction is not an API"),
-        ("error?api=DescribeAcls&error=16", 400, "only tools ask it"),
+        ("error?api=DescribeAcls&error=16", 400, "only tools send it"),
         ("error?api=EndTxn", 400, "error needs error=…"),
-        ("error?api=EndTxn&error=TIRED", 400, "TIRED is not an error of Kafka's"),
-        ("error?api=EndTxn&error=0", 400, "0 is not an error of Kafka's"),
-        ("error?api=EndTxn&error=9999", 400, "9999 is not an error of Kafka's"),
+        ("error?api=EndTxn&error=TIRED", 400, "TIRED is not a Kafka error"),
+        ("error?api=EndTxn&error=0", 400, "0 is not a Kafka error"),
+        ("error?api=EndTxn&error=9999", 400, "9999 is not a Kafka error"),
         ("error?api=Produce&error=DUPLICATE_SEQUENCE_NUMBER", 400, "report records as delivered"),
         ("error?api=0&error=46", 400, "not stored"),
         ("error?api=Heartbeat&error=16&transactional_id=a", 400, "Heartbeat names no transactional id"),
@@ -332,7 +332,7 @@ fn a_full_disk_is_pretended_for_a_time() {
     cause(&broker, "disk-full?for_ms=1000");
     assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, STORAGE_ERROR);
     assert_eq!(client.create_topic("new", 1), STORAGE_ERROR);
-    assert!(admin(&broker, "/readyz").contains("a full disk is pretended"));
+    assert!(admin(&broker, "/readyz").contains("a full disk is simulated"));
     assert_eq!(client.end_txn("id", owner, true), 0, "decisions are taken and carried out");
     clock.advance(1_000);
     assert_eq!(client.create_topic("new", 1), 0);

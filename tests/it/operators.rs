@@ -302,7 +302,7 @@ fn no_name_forges_a_line_of_the_log() {
     assert!(answer.starts_with("HTTP/1.1 404"), "{answer}");
     assert_eq!(server.terminate().code(), Some(0));
     let log = server.log();
-    let line = log.lines().find(|line| line.contains("asked for by an operator")).unwrap();
+    let line = log.lines().find(|line| line.contains("requested by an operator")).unwrap();
     assert!(line.contains("forged") && line.contains("operator=\"ada address=10.0.0.1\""), "{line}");
     assert!(log.lines().all(|line| !line.starts_with("2026-01-01")), "{log}");
 }

@@ -1,4 +1,4 @@
-// The log: dividers, folds, lanes, both lines, what read_committed sees, reading on, and Follow.
+// The log: dividers, folds, tracks, both lines, what read_committed sees, reading on, and Follow.
 import assert from 'node:assert/strict';
 import { textOf } from '../stage/clients.mjs';
 import { payments } from '../stage/payments.mjs';
@@ -23,7 +23,7 @@ scene('an aborted transaction is folded, and can be unfolded', async (tab) => {
   await tab.counts('tr.record.never', 0);
 });
 
-scene('three producers at the same time have a lane each', async (tab) => {
+scene('three producers at the same time have a track each', async (tab) => {
   await tab.open('topics/payments?from=offset:1');
   await tab.click('Show');
   const places = await tab.page.locator('tr.record .dot').evaluateAll((dots) => dots.map((dot) => dot.getBoundingClientRect().x));

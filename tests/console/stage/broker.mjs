@@ -30,7 +30,7 @@ export class Broker {
     this.process = start(given('ONCELOG'), ['--data-dir', this.data, ...words]);
     for (const output of [this.process.stdout, this.process.stderr]) output.on('data', (text) => { this.log += text; });
     const said = (/** @type {RegExp} */ line) => eventually(() => line.exec(this.log)?.[1] ?? assert.fail(`no ${line} in the broker's log:\n${this.log}`));
-    this.settings['listeners.external.bind'] = await said(/who connects to (\S+) /);
+    this.settings['listeners.external.bind'] = await said(/listener (\S+) \(external\) advertises/);
     this.settings['admin.bind'] = await said(/ready admin=(\S+)\s/);
     if (this.settings['console.bind'] === 'off') return this;
     const port = await said(/the console is at http:\S+:(\d+)\D/);

@@ -1,4 +1,4 @@
-// node --test: the log's rows, lanes and lines.
+// node --test: the log's rows, tracks and lines.
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { arrange, standing } from '../../../console/app/rows.js';
@@ -27,22 +27,22 @@ test('oldest first is the same, turned round', () => {
 });
 
 test('what read_committed sees, and where it stops', () => {
-  const { rows, lanes } = arrange(newest, { view: 'committed' });
+  const { rows, tracks } = arrange(newest, { view: 'committed' });
   assert.equal(kinds(rows), 'stable record record');
   assert.deepEqual(rows.slice(1).map(offsetOf), [4, 0]);
-  assert.equal(lanes, 0);
+  assert.equal(tracks, 0);
 });
 
-test('transactions at the same time have lanes of their own; an open one runs to its row at the end', () => {
-  const { rows, lanes } = arrange(newest, { opened: new Set(['b']) });
-  assert.equal(lanes, 2);
-  const at = (/** @type {number} */ offset) => rows.find((row) => offsetOf(row) === offset)?.lanes?.map((each) => `${each.ref}${each.lane}`).sort().join(' ');
+test('transactions at the same time have tracks of their own; an open one runs to its row at the end', () => {
+  const { rows, tracks } = arrange(newest, { opened: new Set(['b']) });
+  assert.equal(tracks, 2);
+  const at = (/** @type {number} */ offset) => rows.find((row) => offsetOf(row) === offset)?.tracks?.map((each) => `${each.ref}${each.track}`).sort().join(' ');
   assert.equal(at(2), 'a0 b1');
-  assert.equal(rows.find((row) => row.kind === 'open')?.lanes?.[0].ref, 'c');
-  assert.equal(rows[0].lanes?.length, 0);
+  assert.equal(rows.find((row) => row.kind === 'open')?.tracks?.[0].ref, 'c');
+  assert.equal(rows[0].tracks?.length, 0);
 });
 
-test('what was searched for has gaps: no lanes, no lines, nothing folded', () => {
+test('what was searched for has gaps: no tracks, no lines, nothing folded', () => {
   const { rows } = arrange({ ...newest, items: [record(7), record(2, 'b')] }, { single: false, found: true });
   assert.equal(kinds(rows), 'record record');
   assert.equal(rows[1].standing, 'never');

@@ -2,7 +2,7 @@
 
 use oncelog::clock::Clock;
 use oncelog::engine::Refusal;
-use oncelog::engine::coordinator::progress::OffsetReset;
+use oncelog::engine::coordinator::offsets::OffsetReset;
 use serde_json::json;
 
 use super::{fields, open, with_topic};

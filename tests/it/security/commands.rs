@@ -247,7 +247,7 @@ fn the_log_drops_lines_beyond_its_limit_but_no_audit_line() {
     let server = serve(&["log.max_lines_per_second=5", "console.bind=off", "acl.enabled=true", &topics, &acls]);
     let log =
         eventually("a line about dropped lines", || Some(server.log()).filter(|log| log.contains("were dropped")));
-    assert!((1..40).contains(&log.matches("declared topic made").count()), "{log}");
+    assert!((1..40).contains(&log.matches("declared topic created").count()), "{log}");
     assert_eq!(log.matches("User:reader").count(), 40, "{log}");
 }
 

@@ -1,4 +1,4 @@
-//! Authorization where Kafka cannot be compared. The codes of every API are in `conformance/scripts/secured-*`.
+//! Authorization where Kafka cannot be compared. The codes of every API are in `conformance/replay/scripts/secured-*`.
 
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest};
