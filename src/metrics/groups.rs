@@ -1,4 +1,4 @@
-//! Consumer groups, and how far they are behind.
+//! Consumer group states and lag.
 
 use std::collections::BTreeSet;
 use std::iter::Sum;
@@ -9,20 +9,20 @@ use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 use super::labels::Label;
 use super::series::{Gauges, Registrar};
 use super::topics::{CAP, OTHER};
-use super::{GroupState, LagTo, count};
+use super::{GroupState, LagTo, Metrics, count};
 use crate::engine::GroupId;
 
-/// How many records a group has not committed yet, over all its partitions.
+/// A group's lag in records, summed over its partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct GroupLag {
-    /// Of those that read_committed members may have.
+    /// The lag to the last stable offset.
     pub to_stable: u64,
-    /// Of all.
+    /// The lag to the high watermark.
     pub to_watermark: u64,
 }
 
 impl GroupLag {
-    /// What is left of it without another one that is part of it.
+    /// Subtracts a part of the total.
     #[must_use]
     pub fn without(self, part: Self) -> Self {
         Self {
@@ -41,12 +41,11 @@ impl Sum for GroupLag {
     }
 }
 
-/// What is shown of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct GroupGauges {
-    /// How far it is behind; `None` while that is not known.
+    /// `None` while the lag is unknown.
     pub lag: Option<GroupLag>,
-    /// Whether it has members, or committed lately.
+    /// Whether the group has members or has committed recently.
     pub is_active: bool,
 }
 
@@ -57,11 +56,11 @@ pub(super) struct Groups {
     lag: GaugeVec,
     active: GaugeVec,
     dropped: IntCounter,
-    /// Groups with series of their own, for as long as they exist. Held while the lags are being filled.
-    own: Mutex<BTreeSet<GroupId>>,
+    /// The groups that have their own series. The lock also keeps a scrape from seeing a partial update.
+    labeled: Mutex<BTreeSet<GroupId>>,
 }
 
-/// Longest name that becomes a label. A group may be called by any text of any length.
+/// The longest group id that becomes a label value. Clients can choose ids of any length.
 const NAME_BYTES: usize = 200;
 
 fn is_label(group: &GroupId) -> bool {
@@ -70,23 +69,23 @@ fn is_label(group: &GroupId) -> bool {
 }
 
 impl Groups {
-    pub(super) fn new(table: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
-        let lag = "Records that a consumer group has not read yet, counted from the log's start in partitions that its members \
-                   share and where it never committed; absent after a restart until all ends of its partitions are known";
+    pub(super) fn new(registrar: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
+        let lag = "Consumer group lag in records, counted from the log start offset in assigned partitions without a \
+                   committed offset; absent after a restart until all end offsets are known";
         let active = "1 while a consumer group has members or has committed offsets in the last ten minutes";
         let groups = Self {
-            states: table.gauges("groups", "Consumer groups by state", "state")?,
-            members: table.int_gauge("group_members", "Members of all consumer groups")?,
-            lag: table.open_gauges("group_lag_records", lag, &["group", "to"])?,
-            active: table.open_gauges("group_active", active, &["group"])?,
+            states: registrar.gauges("groups", "Consumer groups by state", "state")?,
+            members: registrar.int_gauge("group_members", "Members of all consumer groups")?,
+            lag: registrar.open_gauges("group_lag_records", lag, &["group", "to"])?,
+            active: registrar.open_gauges("group_active", active, &["group"])?,
             dropped,
-            own: Mutex::default(),
+            labeled: Mutex::default(),
         };
         groups.fill(Vec::new())?;
         Ok(groups)
     }
 
-    pub(super) fn set(&self, states: &[(GroupState, u64)], members: u64) {
+    fn set(&self, states: &[(GroupState, u64)], members: u64) {
         for state in GroupState::ALL {
             let sum = states.iter().filter(|(named, _)| named == state).map(|(_, count)| *count).sum();
             self.states.set(*state, count(sum));
@@ -94,34 +93,34 @@ impl Groups {
         self.members.set(count(members));
     }
 
-    /// Replaces what was there. A group keeps its series while it exists; of new ones those that are furthest behind get some
-    /// of what is free. All others share one.
-    pub(super) fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
-        let mut own = self.own.lock();
-        let rank = |shown: &GroupGauges| shown.lag.map(|lag| (lag.to_watermark, lag.to_stable));
+    /// Replaces all values. A group keeps its series while it exists, and free slots go to the groups with the most
+    /// lag. The remaining groups are summed in one series.
+    fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
+        let mut labeled = self.labeled.lock();
+        let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_watermark, lag.to_stable));
         lags.sort_by(|(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
-        let there: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect();
-        own.retain(|group| there.contains(group));
+        let existing: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect();
+        labeled.retain(|group| existing.contains(group));
         for (group, _) in lags.iter().filter(|(group, _)| is_label(group)) {
-            if own.len() < CAP {
-                own.insert(group.clone());
+            if labeled.len() < CAP {
+                labeled.insert(group.clone());
             }
         }
-        let (kept, folded): (Vec<_>, Vec<_>) = lags.into_iter().partition(|(group, _)| own.contains(group));
-        let rest = GroupGauges { lag: folded.iter().map(|(_, shown)| shown.lag).sum(), is_active: false };
+        let (kept, folded): (Vec<_>, Vec<_>) = lags.into_iter().partition(|(group, _)| labeled.contains(group));
+        let rest = GroupGauges { lag: folded.iter().map(|(_, gauges)| gauges.lag).sum(), is_active: false };
         self.lag.reset();
         self.active.reset();
         self.put(OTHER, rest)?;
-        for (group, shown) in &kept {
-            self.put(group.as_str(), *shown)?;
+        for (group, gauges) in &kept {
+            self.put(group.as_str(), *gauges)?;
         }
         self.dropped.inc_by(u64::try_from(folded.len()).unwrap_or(u64::MAX));
-        drop(own);
+        drop(labeled);
         Ok(())
     }
 
     pub(super) fn with_lock<T>(&self, read: impl FnOnce() -> T) -> T {
-        let _held = self.own.lock();
+        let _held = self.labeled.lock();
         read()
     }
 
@@ -134,5 +133,16 @@ impl Groups {
             self.lag.get_metric_with_label_values(&[group, to.text()])?.set(records as f64);
         }
         Ok(())
+    }
+}
+
+impl Metrics {
+    pub fn set_groups(&self, states: &[(GroupState, u64)], members: u64) {
+        self.groups.set(states, members);
+    }
+
+    /// Replaces the lag of all groups. Fails only on a wrong label count, which would be a bug in this file.
+    pub fn set_group_lag(&self, lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
+        self.groups.fill(lags)
     }
 }

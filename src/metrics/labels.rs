@@ -1,13 +1,12 @@
-//! The values labels may have. Enums, so that no label is taken from what a client sent, and each has its series from the
-//! start. Names of topics and groups are the exception, with a cap each (`topics`, `traffic`, `groups`).
+//! Label values. They are enums, so that clients cannot create series and every series exists from startup. Topic and
+//! group names are the exception, and `topics.rs`, `traffic.rs` and `groups.rs` cap their number.
 
 use crate::engine::Outcome;
 
 /// A closed set of label values.
 pub(super) trait Label: Copy + Ord + 'static {
-    /// All of them.
     const ALL: &'static [Self];
-    /// As it is exposed.
+    /// Returns the exported value.
     fn text(self) -> &'static str;
 }
 
@@ -30,23 +29,18 @@ macro_rules! labels {
 }
 
 labels! {
-    /// How a client proves who it is.
+    /// The authentication mechanism.
     Credential {
-        /// SASL/PLAIN.
         Plain = "plain",
-        /// SASL/SCRAM-SHA-256.
         ScramSha256 = "scram_sha_256",
-        /// SASL/SCRAM-SHA-512.
         ScramSha512 = "scram_sha_512",
-        /// SASL/OAUTHBEARER.
         OAuthBearer = "oauthbearer",
-        /// A client certificate.
         Certificate = "certificate",
     }
 
     /// How an authentication ended.
     AuthenticationResult {
-        /// A new connection was let in.
+        /// A new connection authenticated.
         Succeeded = "succeeded",
         /// An open connection renewed its session.
         Reauthenticated = "reauthenticated",
@@ -64,7 +58,7 @@ labels! {
         Credentials = "credentials",
         /// It did not authenticate in time.
         Timeout = "timeout",
-        /// It had not authenticated, and a newer connection needed its place.
+        /// It had not authenticated, and a newer connection needed its slot.
         Displaced = "displaced",
         /// Its session expired.
         Expired = "expired",
@@ -72,81 +66,69 @@ labels! {
         AddressLimit = "address_limit",
     }
 
-    /// The type of resource on which a request lacked a right.
+    /// The type of resource on which a request was denied.
     DeniedResource {
-        /// A topic.
         Topic = "topic",
-        /// A group.
         Group = "group",
-        /// The cluster.
         Cluster = "cluster",
-        /// A transactional id.
         TransactionalId = "transactional_id",
     }
 
-    /// Why somebody was fenced.
+    /// Why a producer was fenced.
     FencingReason {
-        /// A new owner called `InitProducerId` while the old one had a transaction open.
+        /// A new producer called `InitProducerId` while the old one had a transaction open.
         InitProducerId = "init_producer_id",
         /// A request came with an epoch that has been replaced.
         StaleEpoch = "stale_epoch",
         /// A marker came with a coordinator epoch that has been replaced.
         StaleCoordinatorEpoch = "stale_coordinator_epoch",
-        /// The transaction ran out of time.
+        /// The transaction timed out.
         TimeoutBump = "timeout_bump",
-        /// The id had been forgotten for want of use.
+        /// The transactional id had expired.
         IdExpired = "id_expired",
-        /// An operator ended it.
+        /// An operator aborted the transaction or fenced the producer.
         Admin = "admin",
     }
 
-    /// What had become of the client from which a transactional id was taken.
+    /// The state of the previous client when a transactional id is taken over.
     PreviousClient {
-        /// It was still connected: two use the id at the same time.
+        /// It was still connected, so two clients use the id at the same time.
         Connected = "connected",
-        /// It was another one, and had gone, or had lost the id before.
+        /// It was a different client that had disconnected or had already lost the id.
         Gone = "gone",
-        /// It has the same name and host, and was not connected any more: a program that was started again.
+        /// It had the same client id and host and had disconnected, as after an application restart.
         Same = "same",
     }
 
-    /// Who ended a transaction.
+    /// Why a transaction ended.
     EndReason {
-        /// Its producer.
+        /// The producer sent EndTxn.
         Client = "client",
-        /// Its time ran out.
+        /// The transaction timed out.
         Timeout = "timeout",
-        /// A new owner of its id.
+        /// A new producer took over the transactional id.
         Fenced = "fenced",
-        /// An operator.
+        /// An operator aborted it.
         Admin = "admin",
-        /// The broker, when it found it open at a start.
+        /// The broker completed it during recovery.
         Failover = "failover",
     }
 
-    /// A transaction's state as tools are shown it.
+    /// A transaction's state, under Kafka's names.
     TransactionState {
-        /// No transaction yet.
         Empty = "empty",
-        /// Open.
         Ongoing = "ongoing",
-        /// Decided, markers still to be written.
         PrepareCommit = "prepare_commit",
-        /// Decided, markers still to be written.
         PrepareAbort = "prepare_abort",
-        /// Over.
         CompleteCommit = "complete_commit",
-        /// Over.
         CompleteAbort = "complete_abort",
     }
 
     /// Why a marker could not be written and is tried again.
     MarkerError {
-        /// The disk is full.
         StorageFull = "storage_full",
-        /// The partition is damaged; its marker is parked.
+        /// The partition is damaged, so its marker stays pending.
         PartitionDamaged = "partition_damaged",
-        /// Anything else.
         Other = "other",
     }
 
@@ -158,101 +140,81 @@ labels! {
         UnknownProducer = "unknown_producer",
         /// The epoch has been replaced.
         InvalidEpoch = "invalid_epoch",
-        /// No transaction is open for it here.
+        /// The producer has no open transaction on this partition.
         InvalidTxnState = "invalid_txn_state",
         /// The transaction is being ended.
         Concurrent = "concurrent",
     }
 
-    /// What became of a marker that was to be written.
+    /// The result of an attempt to write a marker.
     MarkerResult {
-        /// It is in the log.
         Ok = "ok",
-        /// It could not be written; it is tried again.
+        /// The write failed and will be retried.
         Error = "error",
     }
 
-    /// A part of the way from EndTxn to the transaction's end.
+    /// A phase of a commit or abort.
     Phase {
-        /// From being asked to the decision being stored: partitions are sealed, and a commit's records synced.
+        /// From the request until the decision is stored. Partitions are sealed, and a commit's records are synced.
         Prepare = "prepare",
-        /// From there to every marker being written, as far as the answer waits for it.
+        /// From the stored decision until all markers that the response waits for are written.
         Markers = "markers",
-        /// From there to every marker being on disk.
+        /// From then until all markers are on disk.
         Complete = "complete",
     }
 
-    /// What the coordinator said of a producer that a partition did not know.
+    /// The coordinator's verdict on a transactional write for which the partition had no grant.
     Verified {
-        /// It may write.
         Ok = "ok",
-        /// It may not.
         Refused = "refused",
     }
 
-    /// What must never be.
+    /// An invariant violation, which always indicates a bug.
     Invariant {
-        /// A transaction open in a log that the coordinator knows nothing of.
+        /// A log has an open transaction that the coordinator does not know.
         OrphanTransaction = "orphan_transaction",
-        /// A last stable offset above its high watermark.
+        /// A last stable offset is above the high watermark.
         StableAboveWatermark = "stable_above_watermark",
-        /// A high watermark that was lower than before.
+        /// A high watermark decreased.
         WatermarkMovedBack = "watermark_moved_back",
     }
 
-    /// What an operator did by the admin port.
+    /// An operator's action through the admin port.
     OperatorAction {
-        /// Aborted a transaction.
         Abort = "abort",
-        /// Fenced the owner of a transactional id.
         Fence = "fence",
     }
 
-    /// A fault that was asked for, to test an application.
+    /// An injected fault.
     FaultKind {
-        /// A transaction timed out at once.
         Timeout = "timeout",
-        /// A producer was fenced.
         Fence = "fence",
-        /// A commit's markers were held back.
         HoldMarkers = "hold_markers",
-        /// An answer was lost.
         LoseAnswer = "lose_answer",
-        /// A request was answered with an error.
         Error = "error",
-        /// A full disk was pretended.
         DiskFull = "disk_full",
-        /// The broker was emptied.
         Reset = "reset",
     }
 
-    /// A group's state, as tools are shown it.
+    /// A group's state, under Kafka's names.
     GroupState {
-        /// No members.
         Empty = "empty",
-        /// Members are joining.
         PreparingRebalance = "preparing_rebalance",
-        /// The leader's assignment is awaited.
         CompletingRebalance = "completing_rebalance",
-        /// At work.
         Stable = "stable",
     }
 
-    /// Which end of a partition a group's lag is counted to.
+    /// The offset up to which a group's lag is counted.
     LagTo {
-        /// What read_committed members may have.
         LastStableOffset = "last_stable_offset",
-        /// What all others may have.
         Watermark = "watermark",
     }
 
-    /// What was synced.
+    /// The kind of file that was synced.
     SyncedFile {
-        /// A partition's log.
         Log = "log",
-        /// The coordinator, `meta.db`.
+        /// `meta.db`.
         MetaDb = "ledger",
-        /// The journal.
         Journal = "journal",
     }
 }

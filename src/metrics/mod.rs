@@ -1,7 +1,28 @@
-//! Every metric, in one place: name, kind, help, labels. Call sites say what happened and never name a label.
+//! The Prometheus metrics. All names, HELP lines and labels are defined in this module, and other code only calls
+//! methods of [`Metrics`].
 //!
-//! No transactional id, producer id, client id, principal or host is ever a label: those are in the log and at
-//! `/v1/transactions`. Topics and groups are, by name, so many and no more; the others share one series.
+//! # Adding a metric
+//!
+//! `journal_stalls` in `storage.rs` is a short example to copy.
+//!
+//! 1. Pick the file for the subject from the list at [`Metrics`], and add a field to its struct:
+//!    `journal_stalls: IntCounter`.
+//! 2. Register it in that struct's `new`: `registrar.counter("journal_stalls_total", "HELP text")`. `series.rs` has the
+//!    other types and adds the prefix `oncelog_`. A counter's name must end in `_total`. For a label, add an enum to
+//!    `labels.rs`, re-export it below, and use `counters`, `gauges` or `histograms`.
+//! 3. Add a method to `impl Metrics` in the same file: `journal_stalled` for an event, or `set_…` for a gauge.
+//! 4. Call it. Count an event where it happens, but not in `engine`, which has no side effects. Set a gauge of the
+//!    broker's state in `src/server/ops/gauges.rs`, which runs for each scrape. Gauges are hidden during startup unless
+//!    `is_always_valid` lists them.
+//! 5. Add a row to `each_event_updates_its_series` in `tests.rs`, and run `cargo test --lib metrics`.
+//! 6. Add a panel in `dashboards/source/` and run `dashboards/generate`.
+//! 7. Run `conformance/run observe check --write`. It updates the table in `docs/monitoring.md`, and fails for a metric
+//!    that is on no dashboard.
+//!
+//! # Label cardinality
+//!
+//! Transactional ids, producer ids, client ids, principals and hosts are never labels. They appear in the log and at
+//! `/v1/transactions`. Up to 200 topics and 200 groups get their own series, and the rest share `(other)`.
 
 mod groups;
 mod labels;
@@ -14,7 +35,6 @@ mod traffic;
 mod transactions;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -35,7 +55,6 @@ pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, OpenTransactions};
 
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
-use crate::engine::{GroupId, Refusal, TopicName};
 use groups::Groups;
 use requests::Requests;
 use security::Security;
@@ -48,24 +67,32 @@ use transactions::{Producers, Transactions};
 /// The content type of [`Metrics::render`].
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Seconds, for what a disk or a request takes.
+/// The bucket bounds for disk and request latency, in seconds.
 const BUCKETS: &[f64] =
     &[0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// Seconds, for what a transaction takes.
+/// The bucket bounds for transaction duration, in seconds.
 const LONG_BUCKETS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0, 900.0];
 
-/// The process goes on when the broker starts itself over, so its own start time does not tell.
+/// `process_start_time_seconds` does not change when the broker restarts itself, so this is a separate metric.
 const STARTED: &str = "When the broker last started, as a Unix timestamp";
 
-const WRONG_LISTENERS: &str =
-    "Connections from other machines to a listener that advertises an address of this machine only";
+const WRONG_LISTENERS: &str = "Connections from other machines to a listener that advertises a loopback address";
 
-/// The broker's metrics. One for the process, shared by reference.
+/// The broker's metrics, shared by the whole process. Each file has the metrics of one subject and their methods:
+///
+/// - `transactions.rs`: transactions, markers, producers and fencing
+/// - `requests.rs`: request counts, latency and errors
+/// - `storage.rs`: logs, the journal, fsync and disk space
+/// - `groups.rs`: consumer groups and their lag
+/// - `topics.rs`: last stable offset lag by topic
+/// - `traffic.rs`: records and bytes by topic
+/// - `security.rs`: authentication and certificates
+/// - this file: startup, topic counts, connections, fetches, and [`Metrics::render`]
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
-    /// Whether gauges of the broker's state are left out: a 0 that nobody has looked for would say that all is well.
+    /// Whether state gauges are omitted. Before they are first set, their 0 would falsely look healthy.
     hides_state: AtomicBool,
     ready: IntGauge,
     started: Gauge,
@@ -86,197 +113,129 @@ pub struct Metrics {
     trace_spans_dropped: IntCounter,
 }
 
-/// What consumers are given.
 #[derive(Debug)]
 struct Fetches {
     sessions: IntGauge,
     evicted: IntCounter,
-    told_evicted: Mutex<u64>,
+    counted_evictions: Mutex<u64>,
     held: IntCounter,
     aborted_ranges: IntCounter,
 }
 
 impl Metrics {
-    /// Registers everything. `apis` holds the key and Kafka's name of every API that is served.
-    ///
-    /// # Errors
-    /// A name that is malformed or given twice: a mistake in this file.
+    /// Registers all metrics. `apis` has the key and name of every supported API. Fails only if a metric name is
+    /// malformed or duplicated.
     pub fn new(config: &Config, apis: &[(i16, &'static str)]) -> Result<Self, Error> {
-        let table = Registrar(Registry::new());
-        register_info(&table, config)?;
+        let registrar = Registrar(Registry::new());
+        register_info(&registrar, config)?;
         #[cfg(target_os = "linux")]
-        table.0.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))?;
+        registrar.0.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))?;
         let folded = "Times a topic or group was counted as (other) because 200 others have series of their own";
         let listeners = listeners(config);
-        let dropped = table.counter("metrics_series_dropped_total", folded)?;
+        let dropped = registrar.counter("metrics_series_dropped_total", folded)?;
         Ok(Self {
-            ready: table.int_gauge("ready", "1 while the broker can serve all clients")?,
-            started: table.gauge("start_time_seconds", STARTED)?,
-            start: table.gauge("start_duration_seconds", "Duration of the last start, including recovery")?,
-            lag: ByTopic::new(&table, dropped.clone())?,
-            traffic: Traffic::new(&table, dropped.clone())?,
-            transactions: Transactions::new(&table, config.transactions.max_timeout_ms)?,
-            producers: Producers::new(&table)?,
-            requests: Requests::new(&table, apis)?,
-            security: Security::new(&table)?,
-            connections: table.gauges_named("connections", "Open client connections", "listener", &listeners)?,
-            wrong_listeners: table.counters_named(
+            ready: registrar.int_gauge("ready", "1 while the broker can serve all clients")?,
+            started: registrar.gauge("start_time_seconds", STARTED)?,
+            start: registrar.gauge("start_duration_seconds", "Duration of the last startup, including recovery")?,
+            lag: ByTopic::new(&registrar, dropped.clone())?,
+            traffic: Traffic::new(&registrar, dropped.clone())?,
+            transactions: Transactions::new(&registrar, config.transactions.max_timeout_ms)?,
+            producers: Producers::new(&registrar)?,
+            requests: Requests::new(&registrar, apis)?,
+            security: Security::new(&registrar)?,
+            connections: registrar.gauges_named("connections", "Open client connections", "listener", &listeners)?,
+            wrong_listeners: registrar.counters_named(
                 "wrong_door_connections_total",
                 WRONG_LISTENERS,
                 "listener",
                 &listeners,
             )?,
-            topics: table.int_gauge("topics", "Number of topics")?,
-            partitions: table.int_gauge("partitions", "Number of partitions of all topics")?,
-            groups: Groups::new(&table, dropped)?,
-            fetches: Fetches::new(&table)?,
-            storage: Storage::new(&table)?,
-            trace_spans_dropped: table
+            topics: registrar.int_gauge("topics", "Number of topics")?,
+            partitions: registrar.int_gauge("partitions", "Number of partitions of all topics")?,
+            groups: Groups::new(&registrar, dropped)?,
+            fetches: Fetches::new(&registrar)?,
+            storage: Storage::new(&registrar)?,
+            trace_spans_dropped: registrar
                 .counter("trace_spans_dropped_total", "Trace spans that did not reach the collector")?,
             hides_state: AtomicBool::new(false),
-            registry: table.0,
+            registry: registrar.0,
         })
     }
 
-    /// Leaves gauges of the broker's state out until there is something to show.
+    /// Omits the state gauges until [`Self::show_state`] is called.
     pub fn hide_state(&self) {
         self.hides_state.store(true, Ordering::Release);
     }
 
-    /// All gauges have been set.
+    /// Exports the state gauges. Call it after they have all been set.
     pub fn show_state(&self) {
         self.hides_state.store(false, Ordering::Release);
     }
 
-    /// Spans were lost: no room in the queue, or no collector.
+    /// Counts spans that were lost to a full queue or an unreachable collector.
     pub fn trace_spans_dropped(&self, count: u64) {
         self.trace_spans_dropped.inc_by(count);
     }
 
-    /// Sets whether clients can be served.
     pub fn set_ready(&self, is_ready: bool) {
         self.ready.set(i64::from(is_ready));
     }
 
-    /// The start is over: it took so long, and this is the wall time.
+    /// Records the duration of startup and the time at which it finished.
     pub fn started(&self, took: Duration, wall_ms: i64) {
         self.start.set(took.as_secs_f64());
         self.started.set(seconds(wall_ms));
     }
 
-    /// Sets how many topics and partitions there are.
     pub fn set_catalog(&self, topics: u64, partitions: u64) {
         self.topics.set(count(topics));
         self.partitions.set(count(partitions));
     }
 
-    /// The counters of a topic, to be kept by whoever counts.
-    #[must_use]
-    pub fn topic(&self, name: &TopicName) -> Arc<TopicTraffic> {
-        self.traffic.topic(name)
-    }
-
-    /// Another number says that the counters of a topic may be others than before.
-    #[must_use]
-    pub fn topic_generation(&self) -> u64 {
-        self.traffic.generation()
-    }
-
-    /// Forgets the counters of topics that are gone.
-    pub fn keep_topics(&self, exists: impl Fn(&TopicName) -> bool) {
-        self.traffic.keep(exists);
-    }
-
-    /// Sets how many groups are in each state, and how many members they have.
-    pub fn set_groups(&self, states: &[(GroupState, u64)], members: u64) {
-        self.groups.set(states, members);
-    }
-
-    /// Replaces the lag of all groups. Groups beyond the cap share one series.
-    ///
-    /// # Errors
-    /// Never for what is registered here; the library's own check of label counts.
-    pub fn set_group_lag(&self, lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
-        self.groups.fill(lags)
-    }
-
-    /// Sets how many fetch sessions there are, and how many gave way to others since the start.
+    /// Sets the number of fetch sessions. `evicted` is the total since startup.
     pub fn set_fetch_sessions(&self, sessions: u64, evicted: u64) {
         self.fetches.sessions.set(count(sessions));
-        let mut told = self.fetches.told_evicted.lock();
-        self.fetches.evicted.inc_by(evicted.saturating_sub(*told));
-        *told = evicted.max(*told);
+        let mut counted = self.fetches.counted_evictions.lock();
+        self.fetches.evicted.inc_by(evicted.saturating_sub(*counted));
+        *counted = evicted.max(*counted);
     }
 
-    /// A read_committed reader was given nothing though there are records above the last stable offset.
+    /// Counts a read_committed fetch that got nothing although records exist above the last stable offset.
     pub fn fetch_held(&self) {
         self.fetches.held.inc();
     }
 
-    /// So many aborted transactions were named to a read_committed reader.
+    /// Counts the aborted transactions listed in a Fetch response.
     pub fn aborted_ranges(&self, ranges: u64) {
         self.fetches.aborted_ranges.inc_by(ranges);
     }
 
-    /// Replaces the last-stable-offset lag of all topics. Topics beyond the cap share one series.
-    ///
-    /// # Errors
-    /// Never for what is registered here; the library's own check of label counts.
-    pub fn set_stable_lag(&self, lags: Vec<(TopicName, StableLag)>) -> Result<(), Error> {
-        self.lag.fill(lags)
-    }
-
-    /// A request of that API key was answered, `took` after it was read.
-    pub fn request_answered(&self, api_key: i16, took: Duration) {
-        self.requests.answered(api_key, took);
-    }
-
-    /// A request was denied, as a whole or in part.
-    pub fn request_denied(&self, resource: DeniedResource) {
-        self.requests.denials.inc(resource);
-    }
-
-    /// An answer of that API key carried an error.
-    pub fn request_refused(&self, api_key: i16, refusal: Refusal) {
-        self.requests.refused(api_key, refusal);
-    }
-
-    /// A connection was opened.
     pub fn connection_opened(&self, listener: &ListenerName) {
         self.connections.add(listener, 1);
     }
 
-    /// A connection was closed.
     pub fn connection_closed(&self, listener: &ListenerName) {
         self.connections.add(listener, -1);
     }
 
-    /// A frame waited for so long until there was room for it in memory.
-    pub fn request_queued(&self, waited: Duration) {
-        self.requests.queued(waited);
-    }
-
-    /// A connection came from another machine through a listener whose clients are told to connect to their own.
+    /// Counts a connection from another machine to a listener that advertises a loopback address.
     pub fn wrong_listener(&self, listener: &ListenerName) {
         self.wrong_listeners.inc(listener);
     }
 
-    /// How long the start took, recovery included.
+    /// Returns the duration of startup, including recovery.
     #[must_use]
     pub fn start_seconds(&self) -> f64 {
         self.start.get()
     }
 
-    /// A listener's open connections, and how many since the start were given an address that they cannot reach.
+    /// Returns a listener's open connections, and the total of those that were advertised an unreachable address.
     #[must_use]
     pub fn connections_of(&self, listener: &ListenerName) -> (i64, u64) {
         (self.connections.get(listener), self.wrong_listeners.get(listener))
     }
 
-    /// Everything as Prometheus reads it; its type is [`CONTENT_TYPE`].
-    ///
-    /// # Errors
-    /// A family without series, which the library will not write.
+    /// Encodes all metrics in the Prometheus text format ([`CONTENT_TYPE`]).
     pub fn render(&self) -> Result<Vec<u8>, Error> {
         let mut families = self.lag.with_lock(|| self.groups.with_lock(|| self.registry.gather()));
         if self.hides_state.load(Ordering::Acquire) {
@@ -289,35 +248,35 @@ impl Metrics {
 }
 
 impl Fetches {
-    fn new(table: &Registrar) -> Result<Self, Error> {
+    fn new(registrar: &Registrar) -> Result<Self, Error> {
         let held = "Partitions for which a read_committed fetch returned nothing because of an open transaction";
         Ok(Self {
-            sessions: table.int_gauge("fetch_sessions", "Open fetch sessions")?,
-            evicted: table.counter("fetch_sessions_evicted_total", "Fetch sessions closed to make room for others")?,
-            told_evicted: Mutex::new(0),
-            held: table.counter("read_committed_fetches_held_total", held)?,
-            aborted_ranges: table.counter(
+            sessions: registrar.int_gauge("fetch_sessions", "Open fetch sessions")?,
+            evicted: registrar
+                .counter("fetch_sessions_evicted_total", "Fetch sessions evicted from the full session cache")?,
+            counted_evictions: Mutex::new(0),
+            held: registrar.counter("read_committed_fetches_held_total", held)?,
+            aborted_ranges: registrar.counter(
                 "aborted_ranges_sent_total",
-                "Aborted transactions that read_committed consumers were told to skip",
+                "Aborted transactions listed in Fetch responses to read_committed consumers",
             )?,
         })
     }
 }
 
-/// The values of the label `listener`: those that are open, and the two whose series exist everywhere, so that a dashboard
-/// finds them.
+/// Returns the values of the `listener` label. `external` and `internal` are always included for dashboards.
 fn listeners(config: &Config) -> BTreeSet<ListenerName> {
     let always = [ListenerName::External, ListenerName::Internal];
     always.into_iter().chain(config.listeners.iter().map(|(name, _)| name.clone())).collect()
 }
 
-/// What stays as it is for the life of the process.
-fn register_info(table: &Registrar, config: &Config) -> Result<(), Error> {
+/// Registers the constant `_info` gauges.
+fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
     let version = env!("CARGO_PKG_VERSION");
     let revision = option_env!("ONCELOG_REVISION").unwrap_or("unknown");
     let rustc = env!("ONCELOG_RUSTC");
     let labels = [("version", version), ("revision", revision), ("rustc", rustc)];
-    table.info("build_info", "Version, revision and compiler of the broker", &labels)?;
+    registrar.info("build_info", "Version, revision and compiler of the broker", &labels)?;
     let durability = match config.durability {
         Durability::Strict => "strict",
         Durability::Relaxed => "relaxed",
@@ -327,16 +286,15 @@ fn register_info(table: &Registrar, config: &Config) -> Result<(), Error> {
         MarkerSync::Redo => "redo",
     };
     let labels = [("durability", durability), ("marker_sync", marker_sync)];
-    table.info("durability_info", "Settings that decide what is on disk when a request is acknowledged", &labels)
+    registrar.info("durability_info", "Settings that decide what is on disk when a request is acknowledged", &labels)
 }
 
-/// Gauges that are right though nobody has looked: settings, and what is counted where it happens.
+/// Whether a gauge is correct before the broker's state is first read: a constant, or one that events keep current.
 fn is_always_valid(name: &str) -> bool {
     const ALWAYS: [&str; 3] = ["oncelog_ready", "oncelog_connections", "oncelog_transaction_max_timeout_seconds"];
     name.starts_with("process_") || name.ends_with("_info") || ALWAYS.contains(&name)
 }
 
-/// Milliseconds in seconds.
 #[expect(clippy::cast_precision_loss, reason = "a gauge is a float; exact for any date")]
 fn seconds(ms: i64) -> f64 {
     ms as f64 / 1000.0

@@ -1,4 +1,4 @@
-//! Series by request kind.
+//! Request counts, latency and errors by API.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -7,10 +7,10 @@ use std::time::Duration;
 use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 
 use super::series::{Counters, Registrar};
-use super::{BUCKETS, DeniedResource};
+use super::{BUCKETS, DeniedResource, Metrics};
 use crate::engine::Refusal;
 
-/// The API of a request that is not in the table; it cannot take a served one's name.
+/// The `api` label for an unsupported API key.
 const UNKNOWN: &str = "unknown";
 
 #[derive(Debug)]
@@ -20,24 +20,22 @@ struct Api {
     duration: Histogram,
 }
 
-/// Requests by API.
 #[derive(Debug)]
 pub(super) struct Requests {
     apis: BTreeMap<i16, Api>,
     unknown: Api,
     errors: IntCounterVec,
     queue: Histogram,
-    pub(super) denials: Counters<DeniedResource>,
+    denials: Counters<DeniedResource>,
 }
 
 impl Requests {
-    /// `apis`: the key and Kafka's name of every API that is served.
-    pub(super) fn new(table: &Registrar, apis: &[(i16, &'static str)]) -> Result<Self, Error> {
-        let requests = table.open_counters("requests_total", "Requests by type", &["api"])?;
+    pub(super) fn new(registrar: &Registrar, apis: &[(i16, &'static str)]) -> Result<Self, Error> {
+        let requests = registrar.open_counters("requests_total", "Requests by type", &["api"])?;
         let help = "Time from reading a request until its response is ready";
-        let duration = table.open_histograms("request_duration_seconds", help, &["api"], BUCKETS)?;
-        // Not filled in from the start: APIs times refusals are thousands. Bounded all the same, by those two tables.
-        let errors = table.open_counters(
+        let duration = registrar.open_histograms("request_duration_seconds", help, &["api"], BUCKETS)?;
+        // These series are created on first use, because APIs times error codes would be thousands.
+        let errors = registrar.open_counters(
             "request_errors_total",
             "Responses with an error code, by request type and error",
             &["api", "error"],
@@ -48,26 +46,10 @@ impl Requests {
         };
         let known = apis.iter().map(|(key, name)| Ok((*key, api(name)?))).collect::<Result<_, Error>>()?;
         let queue = "Time that requests waited for memory before they were read (net.request_memory_bytes)";
-        let queue = table.histogram("request_queue_seconds", queue, BUCKETS)?;
+        let queue = registrar.histogram("request_queue_seconds", queue, BUCKETS)?;
         let denials = "Requests that ACLs denied as a whole or in part, by the type of the first resource denied";
-        let denials = table.counters("authorization_denials_total", denials, "resource_type")?;
+        let denials = registrar.counters("authorization_denials_total", denials, "resource_type")?;
         Ok(Self { apis: known, unknown: api(UNKNOWN)?, errors, queue, denials })
-    }
-
-    pub(super) fn answered(&self, key: i16, took: Duration) {
-        let api = self.api(key);
-        api.requests.inc();
-        api.duration.observe(took.as_secs_f64());
-    }
-
-    pub(super) fn refused(&self, key: i16, refusal: Refusal) {
-        if let Ok(series) = self.errors.get_metric_with_label_values(&[self.api(key).name, &snake(refusal)]) {
-            series.inc();
-        }
-    }
-
-    pub(super) fn queued(&self, waited: Duration) {
-        self.queue.observe(waited.as_secs_f64());
     }
 
     fn api(&self, key: i16) -> &Api {
@@ -75,7 +57,7 @@ impl Requests {
     }
 }
 
-/// `ConcurrentTransactions` as `concurrent_transactions`.
+/// Formats `ConcurrentTransactions` as `concurrent_transactions`.
 fn snake(refusal: Refusal) -> String {
     let mut camel = String::new();
     if write!(camel, "{refusal:?}").is_err() {
@@ -89,4 +71,31 @@ fn snake(refusal: Refusal) -> String {
         snake.push(character.to_ascii_lowercase());
     }
     snake
+}
+
+impl Metrics {
+    /// Counts a request. `took` is the time from reading it until its response was ready.
+    pub fn request_answered(&self, api_key: i16, took: Duration) {
+        let api = self.requests.api(api_key);
+        api.requests.inc();
+        api.duration.observe(took.as_secs_f64());
+    }
+
+    /// Counts a request that ACLs denied in whole or in part.
+    pub fn request_denied(&self, resource: DeniedResource) {
+        self.requests.denials.inc(resource);
+    }
+
+    /// Counts an error code in a response.
+    pub fn request_refused(&self, api_key: i16, refusal: Refusal) {
+        let api = self.requests.api(api_key).name;
+        if let Ok(series) = self.requests.errors.get_metric_with_label_values(&[api, &snake(refusal)]) {
+            series.inc();
+        }
+    }
+
+    /// Records how long a request waited for memory.
+    pub fn request_queued(&self, waited: Duration) {
+        self.requests.queue.observe(waited.as_secs_f64());
+    }
 }

@@ -14,14 +14,14 @@ pub(super) struct Security {
 }
 
 impl Security {
-    pub(super) fn new(table: &Registrar) -> Result<Self, Error> {
+    pub(super) fn new(registrar: &Registrar) -> Result<Self, Error> {
         let authentications = "Authentications of Kafka clients, by mechanism and result";
         let refused = "Connections closed for lack of authentication or at the limit per address, by reason";
         let expiry = "When the certificate that a port with TLS uses expires, as a Unix timestamp";
         Ok(Self {
-            authentications: table.pairs("authentications_total", authentications, ["mechanism", "result"])?,
-            refused: table.counters("connections_refused_total", refused, "reason")?,
-            expiry: table.open_gauges("certificate_expiry_timestamp_seconds", expiry, &["listener"])?,
+            authentications: registrar.pairs("authentications_total", authentications, ["mechanism", "result"])?,
+            refused: registrar.counters("connections_refused_total", refused, "reason")?,
+            expiry: registrar.open_gauges("certificate_expiry_timestamp_seconds", expiry, &["listener"])?,
         })
     }
 }
@@ -40,12 +40,10 @@ impl CertificateExpiry {
 }
 
 impl Metrics {
-    /// A client's credential was checked.
     pub fn authenticated(&self, credential: Credential, result: AuthenticationResult) {
         self.security.authentications.inc((credential, result));
     }
 
-    /// A connection was closed for this reason.
     pub fn connection_refused(&self, reason: ConnectionRefusal) {
         self.security.refused.inc(reason);
     }

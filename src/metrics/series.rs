@@ -1,5 +1,4 @@
-//! Families of series behind typed handles. Every series of a closed label set exists from the start, at 0, so that a
-//! rate sees the first event.
+//! Typed handles for metric families. Every series of an enum label starts at 0, so that `rate()` sees the first event.
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +11,7 @@ use prometheus::{
 
 use super::labels::Label;
 
-/// A registry that knows the prefix of every name.
+/// Creates metrics and registers them with the prefix `oncelog_`.
 #[derive(Debug)]
 pub(super) struct Registrar(pub(super) Registry);
 
@@ -38,7 +37,7 @@ impl Registrar {
         self.add(Histogram::with_opts(histogram_opts(name, help, buckets))?)
     }
 
-    /// A gauge that is 1 and says what it has to say in its labels.
+    /// Registers a gauge with the constant value 1 that carries its information in labels.
     pub(super) fn info(&self, name: &str, help: &str, labels: &[(&str, &str)]) -> Result<(), Error> {
         let options = labels.iter().fold(opts(name, help), |all, (label, value)| all.const_label(*label, *value));
         let gauge = self.add(IntGauge::with_opts(options)?)?;
@@ -52,7 +51,7 @@ impl Registrar {
         Ok(Counters(series.collect::<Result<_, Error>>()?))
     }
 
-    /// Counters under two labels.
+    /// Registers counters with two enum labels.
     pub(super) fn pairs<A: Label, B: Label>(
         &self,
         name: &str,
@@ -71,7 +70,7 @@ impl Registrar {
         Ok(Gauges(series.collect::<Result<_, Error>>()?))
     }
 
-    /// Counters for names that the configuration gives; so many as are in it.
+    /// Registers one counter for each label value from the configuration.
     pub(super) fn counters_named<L: Ord + Clone + AsRef<str>>(
         &self,
         name: &str,
@@ -80,11 +79,11 @@ impl Registrar {
         values: &BTreeSet<L>,
     ) -> Result<Counters<L>, Error> {
         let family = self.add(IntCounterVec::new(opts(name, help), &[label])?)?;
-        let series = values.iter().map(|own| Ok((own.clone(), family.get_metric_with_label_values(&[own.as_ref()])?)));
+        let series = values.iter().map(|key| Ok((key.clone(), family.get_metric_with_label_values(&[key.as_ref()])?)));
         Ok(Counters(series.collect::<Result<_, Error>>()?))
     }
 
-    /// Gauges for names that the configuration gives; so many as are in it.
+    /// Registers one gauge for each label value from the configuration.
     pub(super) fn gauges_named<L: Ord + Clone + AsRef<str>>(
         &self,
         name: &str,
@@ -93,13 +92,14 @@ impl Registrar {
         values: &BTreeSet<L>,
     ) -> Result<Gauges<L>, Error> {
         let family = self.add(IntGaugeVec::new(opts(name, help), &[label])?)?;
-        let series = values.iter().map(|own| Ok((own.clone(), family.get_metric_with_label_values(&[own.as_ref()])?)));
+        let series = values.iter().map(|key| Ok((key.clone(), family.get_metric_with_label_values(&[key.as_ref()])?)));
         Ok(Gauges(series.collect::<Result<_, Error>>()?))
     }
 
     pub(super) fn histograms<L: Label>(
         &self,
-        (name, help): (&str, &str),
+        name: &str,
+        help: &str,
         label: &str,
         buckets: &[f64],
     ) -> Result<Histograms<L>, Error> {
@@ -108,17 +108,17 @@ impl Registrar {
         Ok(Histograms(series.collect::<Result<_, Error>>()?))
     }
 
-    /// A family whose label set is not an enum; whoever calls bounds it.
+    /// The caller must bound the number of label values.
     pub(super) fn open_counters(&self, name: &str, help: &str, labels: &[&str]) -> Result<IntCounterVec, Error> {
         self.add(IntCounterVec::new(opts(name, help), labels)?)
     }
 
-    /// A family whose label set is not an enum; whoever calls bounds it.
+    /// The caller must bound the number of label values.
     pub(super) fn open_gauges(&self, name: &str, help: &str, labels: &[&str]) -> Result<GaugeVec, Error> {
         self.add(GaugeVec::new(opts(name, help), labels)?)
     }
 
-    /// A family whose label set is not an enum; whoever calls bounds it.
+    /// The caller must bound the number of label values.
     pub(super) fn open_histograms(
         &self,
         name: &str,
@@ -181,7 +181,8 @@ impl<L: Ord> Gauges<L> {
 pub(super) struct Histograms<L>(BTreeMap<L, Histogram>);
 
 impl<L: Ord> Histograms<L> {
-    /// The lowest bucket bound that covers 99 of 100 observations in each series; `None` without any, or beyond the last.
+    /// Returns the lowest bucket bound that covers the 99th percentile of every series. Returns `None` if there are no
+    /// observations or the percentile is above the last bucket.
     pub(super) fn p99(&self) -> Option<f64> {
         let bound = |series: &Histogram| {
             let metric = series.metric();

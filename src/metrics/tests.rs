@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::topics::{CAP, OTHER};
 use super::*;
-use crate::engine::{Now, Outcome};
+use crate::engine::{GroupId, Now, Outcome, Refusal, TopicName};
 
 const APIS: &[(i16, &str)] = &[(0, "Produce"), (26, "EndTxn")];
 
@@ -14,7 +14,7 @@ fn text(metrics: &Metrics) -> String {
     String::from_utf8(metrics.render().unwrap()).unwrap()
 }
 
-/// Series → value, comments left out.
+/// Returns the value of each exported series.
 fn series(metrics: &Metrics) -> BTreeMap<String, f64> {
     let text = text(metrics);
     let lines = text.lines().filter(|line| !line.starts_with('#'));
@@ -88,21 +88,20 @@ fn every_series_of_a_closed_set_is_there_from_the_start() {
     assert!(series.contains_key("process_resident_memory_bytes"));
 }
 
-/// Something that is told to the metrics.
-type Deed = fn(&Metrics);
+type Update = fn(&Metrics);
 
-/// One deed, one series, by one.
-fn moved(table: &[(Deed, &str)]) {
-    for (deed, name) in table {
+/// Checks that each update brings its series to 1.
+fn moved(table: &[(Update, &str)]) {
+    for (update, name) in table {
         let metrics = metrics();
-        deed(&metrics);
+        update(&metrics);
         assert_eq!(series(&metrics).get(*name), Some(&1.0), "{name}");
     }
 }
 
 #[test]
-fn each_deed_moves_its_own_series() {
-    let table: &[(Deed, &str)] = &[
+fn each_event_updates_its_series() {
+    let table: &[(Update, &str)] = &[
         (|m| m.fenced(FencingReason::InitProducerId), "oncelog_fencing_events_total{reason=\"init_producer_id\"}"),
         (Metrics::duplicate_batch, "oncelog_producer_duplicate_batches_total"),
         (
@@ -142,8 +141,8 @@ fn each_deed_moves_its_own_series() {
 }
 
 #[test]
-fn each_look_sets_its_own_series() {
-    let table: &[(Deed, &str)] = &[
+fn each_measurement_updates_its_series() {
+    let table: &[(Update, &str)] = &[
         (|m| m.fetch_held(), "oncelog_read_committed_fetches_held_total"),
         (|m| m.aborted_ranges(1), "oncelog_aborted_ranges_sent_total"),
         (|m| m.set_fetch_sessions(1, 0), "oncelog_fetch_sessions"),
@@ -192,7 +191,7 @@ fn each_look_sets_its_own_series() {
 }
 
 #[test]
-fn what_is_open_shows_while_it_is_open() {
+fn open_transaction_gauges_reset_when_none_is_open() {
     let metrics = metrics();
     let since = Now { mono_ms: 1_000, wall_ms: 1_700_000_000_500 };
     let now = Now { mono_ms: 3_500, wall_ms: 5 };
@@ -249,7 +248,7 @@ fn groups_beyond_the_cap_share_one_sum() {
 }
 
 #[test]
-fn a_lag_that_is_not_known_is_not_shown_and_makes_no_sum_too_small() {
+fn an_unknown_lag_is_omitted_along_with_its_sum() {
     let known = GroupGauges { lag: Some(GroupLag { to_stable: 1, to_watermark: 5 }), is_active: true };
     for (count, other) in [(3, Some(0.0)), (CAP, None)] {
         let groups = (0..count).map(|n| (GroupId::from(format!("g-{n}").as_str()), known));
@@ -263,9 +262,9 @@ fn a_lag_that_is_not_known_is_not_shown_and_makes_no_sum_too_small() {
     }
 }
 
-/// The admin port answers before there is anything to show, and a 0 would say that all is well.
+/// The admin port serves scrapes during startup, when a 0 would falsely look healthy.
 #[test]
-fn the_state_is_left_out_until_it_was_looked_at() {
+fn state_gauges_are_hidden_until_they_are_set() {
     let metrics = metrics();
     let names = || series(&metrics).into_keys().collect::<BTreeSet<_>>();
     let all = names();
@@ -304,8 +303,8 @@ fn topics_beyond_the_cap_share_one_series() {
     assert_eq!((of(&few, "a"), of(&few, "t-202"), of(&few, OTHER)), (Some(7.0), None, Some(0.0)));
 }
 
-/// The text format's own rules: each family once, with help and type before its series; counters end in `_total`;
-/// names and labels of the allowed letters.
+/// Each family appears once, with HELP and TYPE before its series. Counters end in `_total`, and names use only valid
+/// characters.
 #[test]
 fn the_text_is_what_prometheus_reads() {
     let metrics = metrics();

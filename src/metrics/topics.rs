@@ -1,21 +1,22 @@
-//! Gauges by topic, with a cap: what does not fit is folded into one series, so a scrape never grows with the topics.
+//! Last stable offset lag by topic. Topics beyond a cap share one series, which bounds the size of a scrape.
 
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter};
 
+use super::Metrics;
 use super::series::Registrar;
 use crate::engine::TopicName;
 
-/// Topics that have series of their own.
+/// The maximum number of topics or groups with their own series.
 pub(super) const CAP: usize = 200;
 
-/// The series of all other topics. The brackets keep it apart from any topic's name.
+/// The label value for all remaining topics. No topic name can contain parentheses.
 pub(super) const OTHER: &str = "(other)";
 
-/// How far a topic's worst partition holds read_committed readers back: high watermark minus last stable offset.
+/// The high watermark minus the last stable offset, for a topic's worst partition.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd, Default)]
 pub struct StableLag {
-    /// Records a read_committed reader may not have yet.
+    /// The number of records that read_committed consumers cannot read yet.
     pub records: i64,
     /// Age of the oldest of them, in seconds.
     pub seconds: f64,
@@ -27,22 +28,22 @@ pub(super) struct ByTopic {
     records: GaugeVec,
     seconds: GaugeVec,
     dropped: IntCounter,
-    /// Held while the families are being filled or read: a scrape sees the old topics or the new ones.
+    /// Keeps a scrape from seeing a partial update.
     filling: Mutex<()>,
 }
 
 impl ByTopic {
-    pub(super) fn new(table: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
+    pub(super) fn new(registrar: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
         let records = "partition_lso_lag_records";
         let seconds = "partition_lso_lag_seconds";
         let by = &["topic"];
         let families = Self {
-            records: table.open_gauges(
+            records: registrar.open_gauges(
                 records,
                 "Records that read_committed consumers cannot read yet because of an open transaction, worst partition",
                 by,
             )?,
-            seconds: table.open_gauges(
+            seconds: registrar.open_gauges(
                 seconds,
                 "How long an open transaction has been blocking read_committed consumers, worst partition",
                 by,
@@ -54,8 +55,8 @@ impl ByTopic {
         Ok(families)
     }
 
-    /// Replaces what was there. The topics that lag most keep series of their own.
-    pub(super) fn fill(&self, mut lags: Vec<(TopicName, StableLag)>) -> Result<(), Error> {
+    /// Replaces all values. The topics with the most lag get their own series.
+    fn fill(&self, mut lags: Vec<(TopicName, StableLag)>) -> Result<(), Error> {
         let held = self.filling.lock();
         lags.sort_by(|(a, x), (b, y)| {
             y.records.cmp(&x.records).then(y.seconds.total_cmp(&x.seconds)).then_with(|| a.cmp(b))
@@ -76,7 +77,7 @@ impl ByTopic {
         Ok(())
     }
 
-    /// Runs `read` while nobody fills.
+    /// Runs `read` while updates are locked out.
     pub(super) fn with_lock<T>(&self, read: impl FnOnce() -> T) -> T {
         let _held = self.filling.lock();
         read()
@@ -88,5 +89,12 @@ impl ByTopic {
         self.records.get_metric_with_label_values(&[topic])?.set(lag.records as f64);
         self.seconds.get_metric_with_label_values(&[topic])?.set(lag.seconds);
         Ok(())
+    }
+}
+
+impl Metrics {
+    /// Replaces the lag of all topics. Fails only on a wrong label count, which would be a bug in this file.
+    pub fn set_stable_lag(&self, lags: Vec<(TopicName, StableLag)>) -> Result<(), Error> {
+        self.lag.fill(lags)
     }
 }

@@ -1,4 +1,4 @@
-//! What is written and read, by topic. A topic keeps its series while it exists, the first ones up to a cap.
+//! Produce and fetch counters by topic. The first topics, up to a cap, keep their own series while they exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 use prometheus::{Error, IntCounter, IntCounterVec};
 
+use super::Metrics;
 use super::series::Registrar;
 use super::topics::{CAP, OTHER};
 use crate::engine::TopicName;
 
-/// One topic's counters; cheap to keep.
+/// One topic's counters.
 #[derive(Debug)]
 pub struct TopicTraffic {
     produced_batches: IntCounter,
@@ -23,19 +24,19 @@ pub struct TopicTraffic {
 }
 
 impl TopicTraffic {
-    /// A batch was appended.
+    /// Counts one appended batch.
     pub fn produced(&self, records: u64, bytes: u64) {
         self.produced_batches.inc();
         self.produced_records.inc_by(records);
         self.produced_bytes.inc_by(bytes);
     }
 
-    /// Bytes of batches were sent to a consumer.
+    /// Counts batch bytes sent to a consumer.
     pub fn fetched(&self, bytes: u64) {
         self.fetched_bytes.inc_by(bytes);
     }
 
-    /// Batches turned out to be in vain: their transaction was aborted.
+    /// Counts the batches of an aborted transaction.
     pub fn aborted(&self, batches: u64, bytes: u64) {
         self.aborted_batches.inc_by(batches);
         self.aborted_bytes.inc_by(bytes);
@@ -45,27 +46,26 @@ impl TopicTraffic {
 #[derive(Debug)]
 struct Families([IntCounterVec; 6]);
 
-/// All topics' counters.
 #[derive(Debug)]
 pub(super) struct Traffic {
     families: Families,
     other: Arc<TopicTraffic>,
     known: RwLock<TrackedTopics>,
-    /// Rises when a topic may have found room for series of its own.
+    /// Increases when a topic is deleted, because another topic may then get its own series.
     generation: AtomicU64,
     dropped: IntCounter,
 }
 
 #[derive(Debug, Default)]
 struct TrackedTopics {
-    own: BTreeMap<TopicName, Arc<TopicTraffic>>,
-    /// Those that share one series.
+    labeled: BTreeMap<TopicName, Arc<TopicTraffic>>,
+    /// The topics that are counted as `(other)`.
     folded: BTreeSet<TopicName>,
 }
 
 impl TrackedTopics {
     fn get(&self, name: &TopicName, other: &Arc<TopicTraffic>) -> Option<Arc<TopicTraffic>> {
-        self.own.get(name).or_else(|| self.folded.contains(name).then_some(other)).map(Arc::clone)
+        self.labeled.get(name).or_else(|| self.folded.contains(name).then_some(other)).map(Arc::clone)
     }
 }
 
@@ -85,8 +85,8 @@ impl Families {
 }
 
 impl Traffic {
-    pub(super) fn new(table: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
-        let family = |name, help| table.open_counters(name, help, &["topic"]);
+    pub(super) fn new(registrar: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
+        let family = |name, help| registrar.open_counters(name, help, &["topic"]);
         let families = Families([
             family("produced_batches_total", "Batches written by producers")?,
             family("produced_records_total", "Records written by producers")?,
@@ -99,8 +99,8 @@ impl Traffic {
         Ok(Self { families, other, known: RwLock::default(), generation: AtomicU64::new(0), dropped })
     }
 
-    /// A topic's counters, until [`generation`](Self::generation) is another.
-    pub(super) fn topic(&self, name: &TopicName) -> Arc<TopicTraffic> {
+    /// Returns a topic's counters, which are valid until [`generation`](Self::generation) changes.
+    fn topic(&self, name: &TopicName) -> Arc<TopicTraffic> {
         if let Some(known) = self.known.read().get(name, &self.other) {
             return known;
         }
@@ -108,32 +108,32 @@ impl Traffic {
         if let Some(known) = known.get(name, &self.other) {
             return known;
         }
-        if known.own.len() < CAP
-            && let Ok(made) = self.families.of(name.as_str())
+        if known.labeled.len() < CAP
+            && let Ok(counters) = self.families.of(name.as_str())
         {
-            let made = Arc::new(made);
-            known.own.insert(name.clone(), Arc::clone(&made));
-            return made;
+            let counters = Arc::new(counters);
+            known.labeled.insert(name.clone(), Arc::clone(&counters));
+            return counters;
         }
         known.folded.insert(name.clone());
         self.dropped.inc();
         Arc::clone(&self.other)
     }
 
-    pub(super) fn generation(&self) -> u64 {
+    fn generation(&self) -> u64 {
         self.generation.load(Ordering::Relaxed)
     }
 
-    /// Forgets topics that are gone; others that found no room may find some then.
-    pub(super) fn keep(&self, exists: impl Fn(&TopicName) -> bool) {
-        let is_gone = |known: &TrackedTopics| known.own.keys().chain(&known.folded).any(|name| !exists(name));
+    /// Removes deleted topics, which frees their slots for topics counted as `(other)`.
+    fn keep(&self, exists: impl Fn(&TopicName) -> bool) {
+        let is_gone = |known: &TrackedTopics| known.labeled.keys().chain(&known.folded).any(|name| !exists(name));
         if !is_gone(&self.known.read()) {
             return;
         }
         let mut known = self.known.write();
-        let gone: Vec<TopicName> = known.own.keys().filter(|name| !exists(name)).cloned().collect();
+        let gone: Vec<TopicName> = known.labeled.keys().filter(|name| !exists(name)).cloned().collect();
         for name in gone {
-            known.own.remove(&name);
+            known.labeled.remove(&name);
             self.remove(&name);
         }
         known.folded.clear();
@@ -142,10 +142,29 @@ impl Traffic {
 
     fn remove(&self, name: &TopicName) {
         for family in &self.families.0 {
-            // An error says that there was none.
+            // An error means that the topic had no series.
             if family.remove_label_values(&[name.as_str()]).is_err() {
                 return;
             }
         }
+    }
+}
+
+impl Metrics {
+    /// Returns a topic's counters. The caller may cache them until [`Self::topic_generation`] changes.
+    #[must_use]
+    pub fn topic(&self, name: &TopicName) -> Arc<TopicTraffic> {
+        self.traffic.topic(name)
+    }
+
+    /// Returns a number that changes when cached topic counters may be stale.
+    #[must_use]
+    pub fn topic_generation(&self) -> u64 {
+        self.traffic.generation()
+    }
+
+    /// Removes the series of deleted topics.
+    pub fn keep_topics(&self, exists: impl Fn(&TopicName) -> bool) {
+        self.traffic.keep(exists);
     }
 }
