@@ -1,6 +1,6 @@
-//! Notes which compiler made the program, for `oncelog_build_info`, and packs the console's files into it.
+//! Records the compiler version for `oncelog_build_info`, and embeds the console's files in the binary.
 
-#![allow(clippy::print_stdout, reason = "it is how a build script speaks")]
+#![allow(clippy::print_stdout, reason = "Cargo reads a build script's standard output")]
 #![allow(clippy::disallowed_methods, reason = "these files are sources, not the broker's data")]
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,7 +12,7 @@ use std::{env, fs};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// The files of `console/` that browsers load, by their endings. The others are for the type checker.
+/// The extensions of the files in `console/` that browsers load. The other files are for the type checker.
 const TYPES: [(&str, &str); 3] =
     [(".js", "text/javascript; charset=utf-8"), (".css", "text/css; charset=utf-8"), (".svg", "image/svg+xml")];
 
@@ -26,7 +26,7 @@ struct File {
 fn main() -> io::Result<()> {
     let rustc = env::var("RUSTC").unwrap_or_else(|_| "rustc".to_owned());
     let version = match Command::new(rustc).arg("--version").output() {
-        Ok(said) => String::from_utf8_lossy(&said.stdout).split(' ').nth(1).map(str::to_owned),
+        Ok(output) => String::from_utf8_lossy(&output.stdout).split(' ').nth(1).map(str::to_owned),
         Err(_) => None,
     };
     let version = version.unwrap_or_else(|| "unknown".to_owned());
@@ -53,9 +53,9 @@ fn pack_console() -> io::Result<()> {
     writeln!(source, "const FILES: &[File] = &[")?;
     for (number, File { path, content_type, bytes }) in files.iter().enumerate() {
         let name = format!("console-{number}.gz");
-        let mut packed = GzEncoder::new(fs::File::create(out.join(&name))?, Compression::best());
-        packed.write_all(bytes)?;
-        packed.finish()?;
+        let mut encoder = GzEncoder::new(fs::File::create(out.join(&name))?, Compression::best());
+        encoder.write_all(bytes)?;
+        encoder.finish()?;
         writeln!(source, "File {{ path: {path:?}, content_type: {content_type:?}, gzip: include_bytes!({name:?}) }},")?;
     }
     writeln!(source, "];")

@@ -33,29 +33,24 @@ const HOSTS: &str = "server.hosts";
 const EARLIER_HOSTS: usize = 32;
 const CERTIFICATES: [&str; 3] = ["ca.crt", "server.crt", "client.crt"];
 
-type Outcome<T> = Result<T, Box<dyn Error>>;
+type CertResult<T> = Result<T, Box<dyn Error>>;
 
 /// The names by which clients reach this broker: `tls.dev_hosts`, what it advertises, and the machine's.
 #[must_use]
 pub fn hosts(config: &Config) -> Vec<String> {
-    let advertised = config.listeners.iter().map(|(_, own)| own.advertised.host.clone());
+    let advertised = config.listeners.iter().map(|(_, listener)| listener.advertised.host.clone());
     let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let all = config.dev_certs.iter().flatten().cloned().chain(advertised).chain([machine]);
     all.filter_map(|host| certificate_host(&host).ok()).collect()
 }
 
-/// Makes what is missing, is about to expire or lacks one of `hosts`, and gives the names of the files that it wrote.
-///
-/// # Errors
-/// One sentence. Certificates that were made in another way are left alone.
+/// Creates the files that are missing, are about to expire or lack one of `hosts`, and returns their names.
+/// Certificates from another source cause an error and are left unchanged.
 pub fn ensure(data_dir: &Path, hosts: &[String]) -> Result<Vec<String>, String> {
     ensure_at(data_dir, hosts, Clock::system().now().wall_ms / 1_000)
 }
 
-/// `oncelog dev-certs`. Gives what is to be printed.
-///
-/// # Errors
-/// As [`ensure`].
+/// Runs `oncelog dev-certs`, and returns the text to print.
 pub fn run(config: &Config, more_hosts: &[String]) -> Result<String, String> {
     let written = ensure(&config.data_dir, &[more_hosts, &hosts(config)].concat())?;
     let done =
@@ -82,7 +77,7 @@ struct Folder {
 }
 
 impl Folder {
-    fn complete(&mut self, hosts: &[String]) -> Outcome<()> {
+    fn complete(&mut self, hosts: &[String]) -> CertResult<()> {
         fs::create_dir_all(&self.path)?;
         let lock = File::open(&self.path)?;
         flock(&lock, FlockOperation::LockExclusive)?;
@@ -97,7 +92,7 @@ impl Folder {
         Ok(())
     }
 
-    fn authority(&mut self) -> Outcome<Issuer<'static, KeyPair>> {
+    fn authority(&mut self) -> CertResult<Issuer<'static, KeyPair>> {
         const ADVICE: &str = "move the folder away, or use its files with tls.cert_file and tls.key_file";
         let exists = |name: &str| self.path.join(name).exists();
         if CERTIFICATES.into_iter().any(exists) && !exists("ca.key") {
@@ -119,7 +114,7 @@ impl Folder {
         Ok(Issuer::new(params, key))
     }
 
-    fn server(&mut self, ca: &Issuer<'_, KeyPair>, hosts: &[String]) -> Outcome<()> {
+    fn server(&mut self, ca: &Issuer<'_, KeyPair>, hosts: &[String]) -> CertResult<()> {
         let key = self.key("server")?;
         let earlier = self.read(HOSTS)?.unwrap_or_default();
         let wanted = || ["localhost", "127.0.0.1", "::1"].into_iter().chain(hosts.iter().map(String::as_str));
@@ -138,7 +133,7 @@ impl Folder {
         self.write(HOSTS, &(names.join("\n") + "\n"))
     }
 
-    fn params(&self, common_name: &str, days: i64, hosts: Vec<String>) -> Outcome<CertificateParams> {
+    fn params(&self, common_name: &str, days: i64, hosts: Vec<String>) -> CertResult<CertificateParams> {
         let after = |days: i64| {
             let seconds = u64::try_from(self.now_s + days * DAY_S).unwrap_or(0);
             rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds)
@@ -155,7 +150,7 @@ impl Folder {
         Ok(params)
     }
 
-    fn key(&mut self, owner: &str) -> Outcome<KeyPair> {
+    fn key(&mut self, owner: &str) -> CertResult<KeyPair> {
         let name = format!("{owner}.key");
         if let Some(pem) = self.read(&name)? {
             return Ok(KeyPair::from_pem(&pem).map_err(|_| format!("{name} is not a PKCS#8 key: remove it"))?);
@@ -166,17 +161,17 @@ impl Folder {
         Ok(key)
     }
 
-    fn is_due(&self, name: &str) -> Outcome<bool> {
+    fn is_due(&self, name: &str) -> CertResult<bool> {
         Ok(self.certificate(name)?.is_none_or(|found| found.not_after_s < self.now_s + RENEWAL_DAYS * DAY_S))
     }
 
-    fn certificate(&self, name: &str) -> Outcome<Option<Certificate>> {
+    fn certificate(&self, name: &str) -> CertResult<Option<Certificate>> {
         let Some(pem) = self.read(name)? else { return Ok(None) };
         let found = CertificateDer::from_pem_slice(pem.as_bytes()).ok().and_then(|der| certificate::parse(&der).ok());
         Ok(Some(found.ok_or_else(|| format!("{name} is not a certificate: remove it"))?))
     }
 
-    fn read(&self, name: &str) -> Outcome<Option<String>> {
+    fn read(&self, name: &str) -> CertResult<Option<String>> {
         match fs::read_to_string(self.path.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             read => Ok(Some(read.map_err(|error| format!("{name}: {error}"))?)),
@@ -184,7 +179,7 @@ impl Folder {
     }
 
     #[expect(clippy::disallowed_methods, reason = "the store's disk cannot create a file that only its owner may read")]
-    fn write(&mut self, name: &str, text: &str) -> Outcome<()> {
+    fn write(&mut self, name: &str, text: &str) -> CertResult<()> {
         let partial = format!("{name}.tmp");
         self.remove(&partial)?;
         let mode = if name.ends_with(".key") { 0o600 } else { 0o644 };

@@ -15,6 +15,7 @@ pub mod dev_certs;
 pub mod doctor;
 pub mod engine;
 pub mod http;
+mod http_client;
 pub mod known_bugs;
 pub mod metrics;
 pub mod net;

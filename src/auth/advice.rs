@@ -1,4 +1,4 @@
-//! What a TLS error means to the user of one of our commands, and which flag helps.
+//! Explains TLS errors to the users of the `oncelog` commands, and names the flag that helps.
 
 use std::io;
 

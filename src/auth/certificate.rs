@@ -1,6 +1,7 @@
-//! The subject and the expiry of an X.509 certificate. Whether it is trusted is for rustls to say.
+//! Parses the subject and the expiry of an X.509 certificate. Checking trust is left to rustls.
 //!
-//! The subject is written as Java's `X500Principal` writes it, so that ACLs and mapping rules made for Kafka fit (S-801).
+//! The subject is formatted like Java's `X500Principal`, so that ACLs and mapping rules written for Kafka match
+//! (S-801).
 
 use super::AuthError;
 
@@ -30,7 +31,7 @@ const KEYWORDS: [(&str, &str); 9] = [
     ("0.9.2342.19200300.100.1.25", "DC"),
 ];
 
-/// What the broker needs of a certificate.
+/// The fields of a certificate that the broker uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
     /// The distinguished name in the form of RFC 2253.
@@ -39,10 +40,7 @@ pub struct Certificate {
     pub not_after_s: i64,
 }
 
-/// Reads a certificate in DER.
-///
-/// # Errors
-/// If it is malformed up to the end of its subject.
+/// Parses a DER certificate. Fields after the subject are not validated.
 pub fn parse(der: &[u8]) -> Result<Certificate, AuthError> {
     let parse = || {
         let mut fields = Der(der).take(SEQUENCE)?.take(SEQUENCE)?;
@@ -57,7 +55,7 @@ pub fn parse(der: &[u8]) -> Result<Certificate, AuthError> {
     parse().ok_or(AuthError::Malformed("certificate"))
 }
 
-/// Values that are still to be read.
+/// The DER values that have not been read yet.
 struct Der<'a>(&'a [u8]);
 
 impl<'a> Der<'a> {
@@ -90,7 +88,7 @@ fn timestamp((tag, content): (u8, &[u8])) -> Option<i64> {
         GENERALIZED_TIME => "",
         _ => return None,
     };
-    // Not by way of a `Timestamp`: certificates that never expire name a moment beyond its range.
+    // A `Timestamp` cannot be used here: certificates that never expire have a date beyond its range.
     let time = jiff::civil::DateTime::strptime("%Y%m%d%H%M%SZ", format!("{century}{text}")).ok()?;
     Some(time.duration_since(jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0)).as_secs())
 }
@@ -130,7 +128,7 @@ fn object_id(bytes: &[u8]) -> Option<String> {
     arcs.try_fold(format!("{root}.{}", first - root * 40), |id, arc| Some(id + &format!(".{}", arc?)))
 }
 
-/// Never lossy: two different names must not become one principal.
+/// Decodes a string without loss, because two different names must not become one principal.
 fn string((tag, content): (u8, &[u8])) -> Option<String> {
     match tag {
         UTF8_STRING | PRINTABLE_STRING | IA5_STRING => String::from_utf8(content.to_vec()).ok(),

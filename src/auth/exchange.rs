@@ -11,9 +11,9 @@ use crate::engine::access::{Access, Principal, ScramMechanism};
 
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
-/// What credentials are checked against.
+/// Checks the credentials of SASL clients.
 pub struct Authenticator {
-    /// Gives the users as they are now.
+    /// Returns the current users.
     pub access: Box<dyn Fn() -> Arc<Access> + Send + Sync>,
     /// Present if OAUTHBEARER is configured.
     pub tokens: Option<Tokens>,
@@ -27,15 +27,14 @@ enum State {
     Proof(Box<scram::Server>),
 }
 
-/// Who a client has proved to be.
+/// The identity that a client has proved.
 pub struct Identity {
-    /// The user.
     pub principal: Principal,
     /// How much longer its credential is valid, if it expires.
     pub lifetime: Option<Duration>,
 }
 
-/// What follows a client's message, with the bytes to send to it.
+/// The result of one client message, with the bytes to send back.
 pub enum Step {
     /// The client must send another message.
     Challenge(Exchange, Vec<u8>),
@@ -46,7 +45,6 @@ pub enum Step {
 }
 
 impl Exchange {
-    /// An exchange before its first message.
     #[must_use]
     pub const fn new(mechanism: Mechanism) -> Self {
         Self(State::First(mechanism))
@@ -54,7 +52,7 @@ impl Exchange {
 }
 
 impl AuthError {
-    /// What the client is told, in the words that it knows from Kafka. It never shows whether a user exists (S-806).
+    /// Returns the error message for the client, in Kafka's wording. It never reveals whether a user exists (S-806).
     #[must_use]
     pub fn for_client(&self, mechanism: Mechanism) -> String {
         match self {
@@ -75,10 +73,7 @@ impl AuthError {
 }
 
 impl Authenticator {
-    /// Takes the client's next message.
-    ///
-    /// # Errors
-    /// Why the client is refused. The exchange is over then.
+    /// Handles the client's next message. An error ends the exchange.
     pub async fn step(&self, exchange: Exchange, message: &[u8], from: IpAddr) -> Result<Step, AuthError> {
         let access = (self.access)();
         let done = |user: &str, last| Step::Done(Identity { principal: Principal::user(user), lifetime: None }, last);
@@ -92,7 +87,7 @@ impl Authenticator {
             State::First(Mechanism::ScramSha512) => challenge(&access, ScramMechanism::Sha512, message),
             State::First(Mechanism::OAuthBearer) => self.bearer(message, from).await,
             State::Proof(server) => {
-                // Looked up again, so that a user who was deleted since the challenge stays out.
+                // The credential is looked up again, so that a user who was deleted since the challenge is refused.
                 let stored = credential_or_decoy(&access, &server.user, server.mechanism);
                 Ok(done(&server.user, server.verify(message, &stored)?))
             }

@@ -7,13 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::header::{ACCEPT, HOST, USER_AGENT};
+use hyper::header::{ACCEPT, USER_AGENT};
 use hyper::{Request, StatusCode, Uri};
-use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -23,13 +19,14 @@ use super::tls::{self, Trust};
 use super::{AuthError, workers};
 use crate::clock::Clock;
 use crate::config::{Jwks, OAuth};
+use crate::http_client;
 
-/// The least time between two reads, however many unknown keys clients name. A file is read this often.
-const PAUSE: Duration = Duration::from_secs(1);
-/// How often a URL is read when no token asks for it.
+/// The minimum time between two reads, however many unknown keys clients name. A file is read at this interval.
+const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a URL is read when no unknown key triggers a read.
 const REFRESH: Duration = Duration::from_secs(300);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
-const DOCUMENT_BYTES: usize = 1 << 20;
+const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 
 type Fetched = Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
 
@@ -37,30 +34,28 @@ type Fetched = Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
 pub struct Tokens {
     expected: Arc<ExpectedClaims>,
     keys: watch::Receiver<Arc<KeySet>>,
-    wanted: Arc<Notify>,
+    refresh_requested: Arc<Notify>,
     clock: Clock,
     _refresh: JoinSet<()>,
 }
 
 impl Tokens {
-    /// Begins to follow the key set. An identity provider that is down does not stop the start.
-    ///
-    /// # Errors
-    /// A sentence, if a file cannot be used or the URL is malformed.
+    /// Starts refreshing the key set. Fails if a file is unusable or the URL is malformed. An identity provider that is
+    /// down does not prevent startup.
     pub async fn open(settings: &OAuth, clock: Clock) -> Result<Self, String> {
-        let source = Source::of(settings)?;
+        let source = KeySource::of(settings)?;
         let first = match source {
-            Source::File(_) => source.load().await?,
-            Source::Url(..) => KeySet::default(),
+            KeySource::File(_) => source.load().await?,
+            KeySource::Url(..) => KeySet::default(),
         };
         let (publish, keys) = watch::channel(Arc::new(first));
-        let (wanted, mut refresh) = (Arc::new(Notify::new()), JoinSet::new());
-        refresh.spawn(source.follow(publish, Arc::clone(&wanted)));
+        let (refresh_requested, mut refresh) = (Arc::new(Notify::new()), JoinSet::new());
+        refresh.spawn(source.refresh_loop(publish, Arc::clone(&refresh_requested)));
         let OAuth { issuer, audience: audiences, subject_claim, .. } = settings.clone();
         Ok(Self {
             expected: Arc::new(ExpectedClaims { issuer, audiences, subject_claim }),
             keys,
-            wanted,
+            refresh_requested,
             clock,
             _refresh: refresh,
         })
@@ -76,7 +71,7 @@ impl Tokens {
         };
         let mut verdict = check(&mut keys).await;
         if verdict == Some(Err(AuthError::UnknownKey)) {
-            self.wanted.notify_one();
+            self.refresh_requested.notify_one();
             if keys.changed().await.is_ok() {
                 verdict = check(&mut keys).await;
             }
@@ -85,12 +80,12 @@ impl Tokens {
     }
 }
 
-enum Source {
+enum KeySource {
     File(PathBuf),
     Url(Uri, Option<Arc<ClientConfig>>),
 }
 
-impl Source {
+impl KeySource {
     fn of(settings: &OAuth) -> Result<Self, String> {
         let url: Uri = match &settings.jwks {
             Jwks::File(path) => return Ok(Self::File(path.clone())),
@@ -101,7 +96,7 @@ impl Source {
         Ok(Self::Url(url, tls))
     }
 
-    async fn follow(self, publish: watch::Sender<Arc<KeySet>>, wanted: Arc<Notify>) {
+    async fn refresh_loop(self, publish: watch::Sender<Arc<KeySet>>, refresh_requested: Arc<Notify>) {
         let mut last_error = None;
         loop {
             let error = self.load().await.map(|keys| publish.send_replace(Arc::new(keys))).err();
@@ -113,10 +108,10 @@ impl Source {
                 publish.send_modify(|_| {});
             }
             last_error = error;
-            sleep(PAUSE).await;
+            sleep(MIN_REFRESH_INTERVAL).await;
             if matches!(self, Self::Url(..)) {
                 tokio::select! {
-                    () = wanted.notified() => {}
+                    () = refresh_requested.notified() => {}
                     () = sleep(REFRESH) => {}
                 }
             }
@@ -134,32 +129,27 @@ impl Source {
                 let path = path.clone();
                 Ok(tokio::task::spawn_blocking(move || super::read(&path)).await??)
             }
-            Self::Url(url, config) => {
-                let host = url.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
-                let port = url.port_u16().unwrap_or(if config.is_some() { 443 } else { 80 });
-                let socket = TcpStream::connect((host, port)).await?;
-                match config {
-                    Some(config) => get(url, tls::connect(Arc::clone(config), host, socket).await?).await,
-                    None => get(url, socket).await,
-                }
-            }
+            Self::Url(url, config) => fetch(url, config.clone()).await,
         }
     }
 }
 
-/// Redirects are not followed: keys come only from where the operator said.
-async fn get(url: &Uri, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Fetched {
-    let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()))
-        .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+/// A redirect is an error, so that keys come only from the configured URL.
+async fn fetch(url: &Uri, config: Option<Arc<ClientConfig>>) -> Fetched {
+    let request = Request::get(url)
         .header(ACCEPT, "application/jwk-set+json, application/json")
         .header(USER_AGENT, "oncelog")
-        .body(Empty::<Bytes>::new())?;
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let mut driver = JoinSet::new();
-    driver.spawn(connection);
-    let answer = sender.send_request(request).await?;
-    if answer.status() != StatusCode::OK {
-        return Err(format!("the server answered {}", answer.status()).into());
+        .body(Bytes::new())?;
+    let socket = http_client::connect(url, if config.is_some() { 443 } else { 80 }).await?;
+    let response = match config {
+        Some(config) => {
+            let stream = tls::connect(config, http_client::host(url)?, socket).await?;
+            http_client::send(stream, request, MAX_DOCUMENT_BYTES).await?
+        }
+        None => http_client::send(socket, request, MAX_DOCUMENT_BYTES).await?,
+    };
+    if response.status() != StatusCode::OK {
+        return Err(format!("the server answered {}", response.status()).into());
     }
-    Ok(Limited::new(answer.into_body(), DOCUMENT_BYTES).collect().await?.to_bytes().to_vec())
+    Ok(response.into_body().into())
 }

@@ -1,7 +1,7 @@
-//! Authentication: who a client is. What it may do is decided in `engine::access`.
+//! Authentication of clients. Authorization is in `engine::access`.
 //!
-//! The parsers (`certificate`, `oauth`, `plain`, `rules`, `scram`) are pure. `tls` and `jwks` follow files and URLs, and
-//! `workers` keeps expensive cryptography off the threads that serve requests.
+//! The parsers (`certificate`, `oauth`, `plain`, `rules`, `scram`) are pure. `tls` and `jwks` reload files and URLs,
+//! and `workers` keeps expensive cryptography off the threads that serve requests.
 
 pub mod advice;
 pub mod certificate;
@@ -24,16 +24,13 @@ pub use exchange::{Authenticator, Exchange, Identity, Step};
 pub use jwks::Tokens;
 pub use passwords::Passwords;
 
-/// Why authentication failed. The text is for the log and holds no secret; clients are told less.
+/// An authentication failure. The text is for the log and contains no secret. Clients get [`Self::for_client`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AuthError {
-    /// The named message does not follow its grammar.
     #[error("the {0} is malformed")]
     Malformed(&'static str),
-    /// The named feature was asked for.
     #[error("{0} is not supported")]
     Unsupported(&'static str),
-    /// The password or the proof of this user is wrong, or there is no such user.
     #[error("the password of user {0:?} is wrong, or there is no such user")]
     Credentials(String),
     /// The client wants to act as another user (S-823).
@@ -42,13 +39,12 @@ pub enum AuthError {
     /// A SCRAM message belongs to another exchange (C-98).
     #[error("the SCRAM nonce is not the one of this exchange")]
     Nonce,
-    /// Seen by a client: the server does not have the user's credential.
+    /// The server does not have the user's credential. Only the client side returns this.
     #[error("the server's SCRAM signature is wrong")]
     ServerSignature,
     /// The key set may be out of date.
     #[error("sasl.oauth.jwks has no key with the token's key id and algorithm")]
     UnknownKey,
-    /// A bearer token is refused.
     #[error("the token {0}")]
     Token(&'static str),
 }
@@ -65,7 +61,6 @@ pub fn same_secret(a: &[u8], b: &[u8]) -> bool {
     sha256(a).ct_eq(&sha256(b)).into()
 }
 
-/// The SHA-256 digest.
 #[must_use]
 pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     let mut digest = [0; 32];
@@ -73,10 +68,10 @@ pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     digest
 }
 
-/// Bytes that nobody can guess.
+/// Returns cryptographically secure random bytes.
 ///
 /// # Panics
-/// If the kernel has no random numbers: nothing is safe then.
+/// Panics if the kernel provides no random numbers, because no secret would be safe.
 #[must_use]
 pub fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
@@ -84,7 +79,7 @@ pub fn random<const N: usize>() -> [u8; N] {
     bytes
 }
 
-/// What counts as one sender when resources are shared fairly. One IPv6 host can use all addresses of its /64.
+/// Returns the address under which a sender's share of resources is counted. One IPv6 host can use its whole /64.
 #[must_use]
 pub fn origin(address: IpAddr) -> IpAddr {
     match address.to_canonical() {

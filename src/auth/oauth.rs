@@ -15,14 +15,10 @@ const SKEW_MS: i64 = 30_000;
 pub struct Bearer<'a> {
     /// The authorization id; empty if there is none.
     pub acts_as: String,
-    /// The token.
     pub token: &'a str,
 }
 
-/// Reads a client's message (S-841). Extensions are ignored.
-///
-/// # Errors
-/// If it is malformed.
+/// Parses a client's message (S-841). Extensions are ignored.
 pub fn parse(message: &[u8]) -> Result<Bearer<'_>, AuthError> {
     let parse = || {
         let (acts_as, rest) = scram::split_gs2(std::str::from_utf8(message).ok()?)?;
@@ -33,29 +29,28 @@ pub fn parse(message: &[u8]) -> Result<Bearer<'_>, AuthError> {
     parse().ok_or(AuthError::Malformed("OAUTHBEARER message"))
 }
 
-/// What a client sends.
+/// Builds the client's message.
 #[must_use]
 pub fn message(token: &str) -> Vec<u8> {
     format!("n,,\x01auth=Bearer {token}\x01\x01").into_bytes()
 }
 
-/// What a token must say.
+/// The claims that a token must have.
 #[derive(Debug, Clone)]
 pub struct ExpectedClaims {
-    /// Its `iss`, if that is checked.
+    /// The required `iss`, if it is checked.
     pub issuer: Option<String>,
-    /// One of these must be in its `aud`. Without any, it must have no `aud`.
+    /// The token's `aud` must contain one of these. If the list is empty, the token must have no `aud`.
     pub audiences: Vec<String>,
     /// The claim that names the user.
     pub subject_claim: String,
 }
 
-/// What a valid token says.
+/// The claims of a valid token.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Claims {
-    /// The user.
     pub subject: String,
-    /// How much longer it is valid; above 0.
+    /// The remaining validity, always above 0.
     pub lifetime_ms: i64,
 }
 
@@ -77,7 +72,7 @@ enum Public {
     Curve(&'static str, UnparsedPublicKey<Vec<u8>>),
 }
 
-/// Read before the signature is checked, so nothing else of it is kept.
+/// A token's header. It is parsed before the signature is checked, so no other field is kept.
 #[derive(Deserialize)]
 struct Header {
     alg: String,
@@ -90,10 +85,7 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 }
 
 impl KeySet {
-    /// Reads a document, leaving out keys of other kinds and uses.
-    ///
-    /// # Errors
-    /// A sentence, if it is not a JWKS document.
+    /// Parses a JWKS document, and skips keys of unsupported types and uses.
     pub fn parse(json: &[u8]) -> Result<Self, String> {
         let document: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
         let keys = document.get("keys").and_then(Value::as_array).ok_or("it has no list named \"keys\"")?;
@@ -101,9 +93,6 @@ impl KeySet {
     }
 
     /// Checks a token's signature and claims (S-843).
-    ///
-    /// # Errors
-    /// Why the token is refused.
     pub fn verify(&self, token: &str, expected: &ExpectedClaims, now_ms: i64) -> Result<Claims, AuthError> {
         const MALFORMED: AuthError = AuthError::Token("is not a JSON Web Token");
         let (signed, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
@@ -148,10 +137,10 @@ impl Key {
         text("use").is_none_or(|purpose| purpose == "sig").then_some(Self { id, algorithm, public })
     }
 
-    /// `None` if the header does not ask for this key.
+    /// Returns `None` if the header does not select this key.
     fn verify(&self, header: &Header, signed: &[u8], given: &[u8]) -> Option<bool> {
         if (header.kid.is_some() && header.kid != self.id)
-            || self.algorithm.as_ref().is_some_and(|own| *own != header.alg)
+            || self.algorithm.as_ref().is_some_and(|algorithm| *algorithm != header.alg)
         {
             return None;
         }
@@ -190,7 +179,7 @@ impl ExpectedClaims {
         if self.issuer.is_some() && claims.get("iss").and_then(Value::as_str) != self.issuer.as_deref() {
             return Err(AuthError::Token("is not from sasl.oauth.issuer"));
         }
-        let is_ours = |audience: &Value| self.audiences.iter().any(|own| audience == own);
+        let is_ours = |audience: &Value| self.audiences.iter().any(|expected| audience == expected);
         let is_for_us = match claims.get("aud") {
             None => self.audiences.is_empty(),
             Some(Value::Array(audiences)) => audiences.iter().any(is_ours),

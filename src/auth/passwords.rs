@@ -1,4 +1,4 @@
-//! Looks up credentials and checks passwords without showing which users exist.
+//! Looks up credentials and checks passwords without revealing which users exist.
 
 use std::net::IpAddr;
 
@@ -11,7 +11,6 @@ use crate::engine::access::{Access, ScramCredential, ScramMechanism};
 pub struct Passwords(());
 
 impl Passwords {
-    /// A checker.
     #[must_use]
     pub const fn new() -> Self {
         Self(())
@@ -28,8 +27,8 @@ impl Passwords {
     }
 }
 
-/// The user's credential, or one that no password matches. The decoy has the same salt each time and is modelled on a
-/// stored credential. It is made for known users too, so that both cases take the same time.
+/// Returns the user's credential, or a decoy that no password matches. The decoy has the same salt each time and is
+/// modeled on a stored credential. It is built for known users too, so that both cases take the same time.
 pub(super) fn credential_or_decoy(access: &Access, user: &str, mechanism: ScramMechanism) -> ScramCredential {
     let model = access.users().take(16).find_map(|user| access.credential(user, mechanism));
     let mut salt = scram::sign(ScramMechanism::Sha512, access.secret(), &format!("{mechanism},{user}"));

@@ -2,10 +2,7 @@
 
 use super::AuthError;
 
-/// The user and the password of a client's message (S-821, S-823).
-///
-/// # Errors
-/// If it does not have three parts, if the user or the password is empty, or if it asks to act as another user.
+/// Returns the user and the password, neither of which may be empty (S-821). Acting as another user is refused (S-823).
 pub fn parse(message: &[u8]) -> Result<(&str, &str), AuthError> {
     const MALFORMED: AuthError = AuthError::Malformed("PLAIN message");
     let mut parts = std::str::from_utf8(message).map_err(|_| MALFORMED)?.split('\0');
@@ -21,7 +18,7 @@ pub fn parse(message: &[u8]) -> Result<(&str, &str), AuthError> {
     Ok((user, password))
 }
 
-/// What a client sends.
+/// Builds the client's message.
 #[must_use]
 pub fn message(user: &str, password: &str) -> Vec<u8> {
     format!("\0{user}\0{password}").into_bytes()

@@ -14,9 +14,6 @@ enum Rule {
 
 impl MappingRules {
     /// Reads `DEFAULT` and `RULE:pattern/replacement/[LU]`, separated by commas. An empty text means `DEFAULT`.
-    ///
-    /// # Errors
-    /// A sentence that names what is wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
         let (mut rules, mut rest) = (Vec::new(), text.trim());
         while !rest.is_empty() {
@@ -58,7 +55,7 @@ impl Rule {
             Some(("U", rest)) => (str::to_uppercase, rest),
             _ => (str::to_owned, rest),
         };
-        // Compiled alone first: a stray parenthesis could otherwise escape from the anchors.
+        // The pattern is compiled alone first, because a stray parenthesis could otherwise escape from the anchors.
         let whole = Regex::new(pattern).and_then(|_| Regex::new(&format!(r"\A(?:{pattern})\z")));
         let pattern = whole.map_err(|error| format!("the pattern {pattern:?} cannot be used: {error}"))?;
         Ok((Self::Replace { pattern, replacement: replacement.to_owned(), case }, rest))

@@ -12,9 +12,8 @@ use crate::engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential, Scr
 
 /// Kafka's default number of PBKDF2 iterations.
 pub const DEFAULT_ITERATIONS: u32 = 4096;
-/// The length of a new salt.
 pub const SALT_BYTES: usize = 26;
-/// The longest message. The first two are kept until the proof arrives.
+/// The maximum size of a message. The first two messages are kept until the proof arrives.
 const MESSAGE_BYTES: usize = 4096;
 
 fn algorithms(mechanism: ScramMechanism) -> (hmac::Algorithm, pbkdf2::Algorithm) {
@@ -36,7 +35,7 @@ fn xor(a: &[u8], b: &[u8]) -> Vec<u8> {
     a.iter().zip(b).map(|(a, b)| a ^ b).collect()
 }
 
-/// One base-36 digit for each byte: what salts and nonces of Kafka's Java code look like.
+/// Returns one base-36 digit for each byte, which is the form of salts and nonces in Kafka's Java code.
 pub(super) fn base36(bytes: &[u8]) -> String {
     bytes.iter().filter_map(|byte| char::from_digit(u32::from(byte % 36), 36)).collect()
 }
@@ -45,13 +44,12 @@ fn new_nonce() -> String {
     base36(&random::<SALT_BYTES>())
 }
 
-/// A random salt.
 #[must_use]
 pub fn new_salt() -> Vec<u8> {
     new_nonce().into_bytes()
 }
 
-/// `SaltedPassword`, which AlterUserScramCredentials carries. Takes milliseconds.
+/// Computes `SaltedPassword`, which AlterUserScramCredentials carries. This takes milliseconds.
 #[must_use]
 pub fn salted_password(mechanism: ScramMechanism, password: &[u8], salt: &[u8], iterations: u32) -> Vec<u8> {
     let mut salted = vec![0; mechanism.key_bytes()];
@@ -60,7 +58,7 @@ pub fn salted_password(mechanism: ScramMechanism, password: &[u8], salt: &[u8], 
     salted
 }
 
-/// What is stored of a salted password.
+/// Derives the stored credential from a salted password.
 #[must_use]
 pub fn credential_from_salted(
     mechanism: ScramMechanism,
@@ -72,14 +70,14 @@ pub fn credential_from_salted(
     ScramCredential { iterations, salt: salt.to_vec(), stored_key, server_key: sign(mechanism, salted, "Server Key") }
 }
 
-/// What is stored of a password, with a new salt. Takes milliseconds.
+/// Derives the stored credential from a password and a new salt. This takes milliseconds.
 #[must_use]
 pub fn credential(mechanism: ScramMechanism, password: &[u8], iterations: u32) -> ScramCredential {
     let salt = new_salt();
     credential_from_salted(mechanism, &salted_password(mechanism, password, &salt, iterations), &salt, iterations)
 }
 
-/// Whether the credential was made from this password. Takes milliseconds.
+/// Returns whether the credential was derived from this password. This takes milliseconds.
 #[must_use]
 pub fn matches(mechanism: ScramMechanism, stored: &ScramCredential, password: &[u8]) -> bool {
     let salted = salted_password(mechanism, password, &stored.salt, stored.iterations);
@@ -111,7 +109,7 @@ fn unescape(name: &str) -> Option<String> {
     Some(plain)
 }
 
-/// Takes off a GS2 header without channel binding: the authorization id, which may be empty, and the rest.
+/// Strips a GS2 header without channel binding. Returns the authorization id, which may be empty, and the rest.
 pub(super) fn split_gs2(message: &str) -> Option<(String, &str)> {
     let (acts_as, rest) = message.strip_prefix("n,")?.split_once(',')?;
     Some((if acts_as.is_empty() { String::new() } else { unescape(acts_as.strip_prefix("a=")?)? }, rest))
@@ -128,10 +126,7 @@ pub struct ClientFirst<'a> {
     bare: &'a str,
 }
 
-/// Reads a client's first message (S-831).
-///
-/// # Errors
-/// If it is malformed, or asks for channel binding, a delegation token or another user's identity.
+/// Parses a client's first message (S-831). Channel binding, delegation tokens and acting as another user are refused.
 pub fn parse_client_first(message: &[u8]) -> Result<ClientFirst<'_>, AuthError> {
     const MALFORMED: AuthError = AuthError::Malformed("first SCRAM message");
     let message = text(message).ok_or(MALFORMED)?;
@@ -153,7 +148,7 @@ pub fn parse_client_first(message: &[u8]) -> Result<ClientFirst<'_>, AuthError> 
 
 /// A client's final message.
 pub struct ClientFinal<'a> {
-    /// The whole nonce.
+    /// The client's nonce followed by the server's.
     pub nonce: &'a str,
     header: Vec<u8>,
     without_proof: &'a str,
@@ -161,9 +156,6 @@ pub struct ClientFinal<'a> {
 }
 
 /// Reads a client's final message (S-834).
-///
-/// # Errors
-/// If it is malformed.
 pub fn parse_client_final(message: &[u8]) -> Result<ClientFinal<'_>, AuthError> {
     let parse = || {
         let (without_proof, proof) = text(message)?.rsplit_once(",p=")?;
@@ -178,9 +170,8 @@ pub fn parse_client_final(message: &[u8]) -> Result<ClientFinal<'_>, AuthError> 
 /// A server's challenge.
 #[derive(Debug)]
 pub struct ServerFirst<'a> {
-    /// The whole nonce.
+    /// The client's nonce followed by the server's.
     pub nonce: &'a str,
-    /// The user's salt.
     pub salt: Vec<u8>,
     /// The number of PBKDF2 iterations.
     pub iterations: u32,
@@ -188,9 +179,6 @@ pub struct ServerFirst<'a> {
 }
 
 /// Reads a server's challenge (S-833).
-///
-/// # Errors
-/// If it is malformed.
 pub fn parse_server_first(message: &[u8]) -> Result<ServerFirst<'_>, AuthError> {
     let parse = || {
         let whole = text(message)?;
@@ -213,7 +201,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Also gives the challenge.
+    /// Returns the server's state and the challenge to send.
     #[must_use]
     pub fn new(mechanism: ScramMechanism, first: ClientFirst<'_>, stored: &ScramCredential) -> (Self, Vec<u8>) {
         let nonce = format!("{}{}", first.nonce, new_nonce());
@@ -223,10 +211,7 @@ impl Server {
         (Self { mechanism, user: first.user, header, client_nonce, nonce, transcript }, challenge.into_bytes())
     }
 
-    /// Checks the proof and gives the server's final message (S-835).
-    ///
-    /// # Errors
-    /// If the message is malformed, belongs to another exchange, or has a wrong proof.
+    /// Checks the nonce and the proof, and returns the server's final message (S-835).
     pub fn verify(&self, message: &[u8], stored: &ScramCredential) -> Result<Vec<u8>, AuthError> {
         let last = parse_client_final(message)?;
         // librdkafka before 2.6.1 puts its own nonce in front once more. That one form is as safe as the right one: it
@@ -256,7 +241,6 @@ pub struct Client {
 }
 
 impl Client {
-    /// An exchange with a new nonce.
     #[must_use]
     pub fn new(mechanism: ScramMechanism, user: &str, password: &str) -> Self {
         Self::with_nonce(mechanism, user, password, new_nonce())
@@ -267,16 +251,13 @@ impl Client {
         Self { mechanism, password: password.to_owned(), nonce, bare, server_signature: None }
     }
 
-    /// The first message.
     #[must_use]
     pub fn first(&self) -> Vec<u8> {
         format!("n,,{}", self.bare).into_bytes()
     }
 
-    /// The final message.
-    ///
-    /// # Errors
-    /// If the challenge is malformed, belongs to another exchange, or has iterations that Kafka does not allow.
+    /// Returns the client's final message. Fails if the challenge is malformed, belongs to another exchange, or has an
+    /// iteration count that Kafka does not allow.
     pub fn prove(&mut self, server_first: &[u8]) -> Result<Vec<u8>, AuthError> {
         let (mechanism, challenge) = (self.mechanism, parse_server_first(server_first)?);
         if challenge.nonce.strip_prefix(&self.nonce).is_none_or(str::is_empty) {
@@ -294,10 +275,7 @@ impl Client {
         Ok(format!("{without_proof},p={}", STANDARD.encode(proof)).into_bytes())
     }
 
-    /// Checks the server's final message.
-    ///
-    /// # Errors
-    /// If it does not prove that the server has the user's credential.
+    /// Checks that the server's final message proves that the server has the user's credential.
     pub fn verify(&self, server_final: &[u8]) -> Result<(), AuthError> {
         let given = text(server_final).and_then(|text| STANDARD.decode(attribute(&mut text.split(','), 'v')?).ok());
         let both = given.zip(self.server_signature.as_ref());

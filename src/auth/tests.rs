@@ -35,14 +35,14 @@ fn first_messages_name_one_user() {
 }
 
 #[tokio::test]
-async fn a_user_deleted_after_the_challenge_stays_out() {
+async fn a_user_deleted_after_the_challenge_is_refused() {
     let over = |access: Access| Authenticator { access: Box::new(move || Arc::new(access.clone())), tokens: None };
     let with = over(Access::of([], [("a".to_owned(), Sha256, scram::credential(Sha256, b"p", 4096))]));
-    for (later, is_let_in) in [(&with, true), (&over(Access::default()), false)] {
+    for (later, is_accepted) in [(&with, true), (&over(Access::default()), false)] {
         let (mut client, from) = (scram::Client::new(Sha256, "a", "p"), [127, 0, 0, 1].into());
         let first = with.step(Exchange::new(Mechanism::ScramSha256), &client.first(), from).await;
         let Ok(Step::Challenge(exchange, challenge)) = first else { panic!("no challenge") };
-        assert_eq!(later.step(exchange, &client.prove(&challenge).unwrap(), from).await.is_ok(), is_let_in);
+        assert_eq!(later.step(exchange, &client.prove(&challenge).unwrap(), from).await.is_ok(), is_accepted);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Threads for the work that a client can cause before it has authenticated.
 //!
-//! TLS handshakes have a quarter of the cores, password hashes and token signatures have another, and both run at a lower
-//! priority than requests. The threads start with their first use.
+//! TLS handshakes have a quarter of the cores, password hashes and token signatures have another, and both run at a
+//! lower priority than requests. The threads start with their first use.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -46,7 +46,7 @@ fn handle() -> Handle {
     WORKERS.runtime.as_ref().map_or_else(|_| Handle::current(), |runtime| runtime.handle().clone())
 }
 
-/// Runs blocking work for a client. Work whose caller leaves while it waits is never started.
+/// Runs blocking work for a client. The work never starts if this future is dropped while it is queued.
 pub(super) async fn compute<T: Send + 'static>(from: IpAddr, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let queue = usize::try_from(WORKERS.hasher.hash_one(super::origin(from)) % QUEUES).ok()?;
     let permits = (WORKERS.queues.get(queue)?.acquire().await.ok()?, WORKERS.threads.acquire().await.ok()?);
@@ -57,7 +57,7 @@ pub(super) async fn compute<T: Send + 'static>(from: IpAddr, work: impl FnOnce()
     running.await.ok()
 }
 
-/// Drives a handshake, which ends if the caller leaves.
+/// Runs a handshake, which is canceled if this future is dropped.
 pub(super) async fn drive<T: Send + 'static>(
     handshake: impl Future<Output = io::Result<T>> + Send + 'static,
 ) -> io::Result<T> {

@@ -1,4 +1,4 @@
-//! Who has to be asked: bootstrap, leaders of partitions, coordinators of groups and transactions.
+//! Routes requests to bootstrap brokers, partition leaders and coordinators, and retries them.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -14,37 +14,28 @@ use super::connection::{Connection, Stream, named};
 use super::{ClientError, Security, dial};
 use crate::config::HostPort;
 
-/// How long it is waited before something is asked again that may pass by itself.
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
-/// How long an address may take to be connected to.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PartitionName {
-    /// Its topic.
     pub topic: Arc<str>,
-    /// Its number.
     pub index: i32,
 }
 
 impl PartitionName {
-    /// That partition of that topic.
     #[must_use]
     pub fn new(topic: &str, index: i32) -> Self {
         Self { topic: Arc::from(topic), index }
     }
 }
 
-/// Who has to be asked.
+/// The broker that a request must be sent to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Recipient {
-    /// Any broker.
     AnyBroker,
-    /// One broker, by its number.
     Node(i32),
-    /// The leader of a partition.
     Leader(PartitionName),
     /// The coordinator of a group.
     Group(String),
@@ -52,91 +43,91 @@ pub enum Recipient {
     Transactions(String),
 }
 
-/// Where a client connects first, and how it secures all its connections.
+/// The bootstrap addresses, and the security settings for all connections.
 #[derive(Clone, Default)]
 pub struct Bootstrap {
-    /// They are tried in this order.
+    /// The addresses are tried in this order.
     pub addresses: Vec<HostPort>,
-    /// TLS and SASL.
     pub security: Security,
 }
 
-/// A client's view of a cluster, with at most one connection to each of its brokers.
+/// A client's view of a cluster, with at most one connection to each broker.
+///
+/// This file connects, routes and retries. After [`Self::connect`], the requests can be used in any order. They are
+/// grouped by job: `topics` and `groups` describe, `admin` creates and deletes, `access` manages users and ACLs,
+/// `membership` joins groups and commits offsets, and `reader` fetches.
 pub struct Cluster {
     bootstrap: Bootstrap,
     client_id: String,
-    patience: Duration,
+    request_timeout: Duration,
     nodes: BTreeMap<i32, HostPort>,
-    found: BTreeMap<Recipient, i32>,
+    node_ids: BTreeMap<Recipient, i32>,
     open: BTreeMap<i32, Connection>,
     is_pinned: bool,
 }
 
-/// The node that stands for whichever bootstrap address answered.
+/// The node id that stands for the bootstrap connection.
 const BOOTSTRAP_NODE: i32 = -1;
 
 impl Cluster {
-    /// Connects to the first of these addresses that answers. `patience` is how long any answer may take, and how
-    /// long something is asked again that may pass by itself.
-    ///
-    /// # Errors
-    /// Why none of them answers.
-    pub async fn connect(bootstrap: &Bootstrap, client_id: &str, patience: Duration) -> Result<Self, ClientError> {
-        let mut own = Self::new(bootstrap.clone(), client_id, patience);
-        own.connection(BOOTSTRAP_NODE).await?;
-        Ok(own)
+    /// Connects to the first bootstrap address that responds. `request_timeout` limits the wait for each response, and
+    /// also how long retriable errors are retried.
+    pub async fn connect(
+        bootstrap: &Bootstrap,
+        client_id: &str,
+        request_timeout: Duration,
+    ) -> Result<Self, ClientError> {
+        let mut cluster = Self::new(bootstrap.clone(), client_id, request_timeout);
+        cluster.connection(BOOTSTRAP_NODE).await?;
+        Ok(cluster)
     }
 
-    /// Sends every request over a stream to a single broker, and never connects by itself.
-    ///
-    /// # Errors
-    /// No broker answers on it.
-    pub async fn over(stream: impl Stream + 'static, client_id: &str, patience: Duration) -> Result<Self, ClientError> {
-        let open = BTreeMap::from([(BOOTSTRAP_NODE, Connection::open(Box::new(stream), client_id, patience).await?)]);
-        Ok(Self { open, is_pinned: true, ..Self::new(Bootstrap::default(), client_id, patience) })
+    /// Creates a client that sends every request over `stream` to a single broker, and opens no connections.
+    pub async fn over(
+        stream: impl Stream + 'static,
+        client_id: &str,
+        request_timeout: Duration,
+    ) -> Result<Self, ClientError> {
+        let open =
+            BTreeMap::from([(BOOTSTRAP_NODE, Connection::open(Box::new(stream), client_id, request_timeout).await?)]);
+        Ok(Self { open, is_pinned: true, ..Self::new(Bootstrap::default(), client_id, request_timeout) })
     }
 
-    fn new(bootstrap: Bootstrap, client_id: &str, patience: Duration) -> Self {
-        let (nodes, found, open) = Default::default();
-        Self { bootstrap, client_id: client_id.to_owned(), patience, nodes, found, open, is_pinned: false }
+    fn new(bootstrap: Bootstrap, client_id: &str, request_timeout: Duration) -> Self {
+        let (nodes, node_ids, open) = Default::default();
+        Self { bootstrap, client_id: client_id.to_owned(), request_timeout, nodes, node_ids, open, is_pinned: false }
     }
 
-    /// Asks whoever has to be asked. An error code in the answer is for the caller to see.
-    ///
-    /// # Errors
-    /// Nobody to ask, no answer, or one that is none.
+    /// Sends one request. The caller must check the error codes in the response.
     pub async fn call<R: Request>(
         &mut self,
-        whom: &Recipient,
+        recipient: &Recipient,
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        let node = self.find(whom).await?;
+        let node = self.find(recipient).await?;
         self.call_node(node, versions, request).await
     }
 
-    /// Asks until the answer's code is 0, as long as it is one that passes by itself.
-    ///
-    /// # Errors
-    /// As [`Self::call`], or refused for good, or for as long as the patience lasts.
+    /// Sends a request until `code` returns 0 for the response. Only retriable codes are retried, up to the timeout.
     pub async fn call_with_retry<R: Request>(
         &mut self,
-        whom: &Recipient,
+        recipient: &Recipient,
         versions: RangeInclusive<i16>,
         request: &R,
         code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, ClientError> {
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.request_timeout;
         loop {
-            let refusal = match self.call(whom, versions.clone(), request).await {
-                Ok(answer) => match code(&answer) {
-                    0 => return Ok(answer),
+            let refusal = match self.call(recipient, versions.clone(), request).await {
+                Ok(response) => match code(&response) {
+                    0 => return Ok(response),
                     code => ClientError::Refused { what: named::<R>(), code },
                 },
                 Err(failure) => failure,
             };
-            // Whoever does not answer may have been replaced, too.
-            self.forget(whom);
+            // A leader or coordinator that does not respond may have moved too.
+            self.forget(recipient);
             if !refusal.code().is_some_and(is_retriable) || Instant::now() >= deadline {
                 return Err(refusal);
             }
@@ -150,98 +141,100 @@ impl Cluster {
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        let answered = self.connection(node).await?.call(versions, request).await;
-        if answered.is_err() {
+        let result = self.connection(node).await?.call(versions, request).await;
+        if result.is_err() {
             self.open.remove(&node);
         }
-        answered
+        result
     }
 
-    /// Whether who has to be asked serves such requests in any version.
-    pub(super) async fn serves<R: Request>(&mut self, whom: &Recipient) -> Result<bool, ClientError> {
-        let node = self.find(whom).await?;
+    /// Returns whether the recipient supports any version of this request.
+    pub(super) async fn serves<R: Request>(&mut self, recipient: &Recipient) -> Result<bool, ClientError> {
+        let node = self.find(recipient).await?;
         Ok(self.connection(node).await?.serves::<R>())
     }
 
-    /// What is known of the cluster and, if a topic is named, of its partitions.
-    ///
-    /// # Errors
-    /// As [`Self::call`].
+    /// Fetches the metadata of the cluster and, optionally, of one topic.
     pub async fn metadata(&mut self, topic: Option<&str>) -> Result<MetadataResponse, ClientError> {
         let named = |name: &str| MetadataRequestTopic::default().with_name(Some(text(name).into()));
         self.fetch_metadata(Some(topic.map(named).into_iter().collect())).await
     }
 
-    /// What is known of the cluster and of these topics, or of all; who leads their partitions is remembered.
+    /// Fetches the metadata of these topics (`None` means all), and caches the nodes and partition leaders.
     pub(super) async fn fetch_metadata(
         &mut self,
         topics: Option<Vec<MetadataRequestTopic>>,
     ) -> Result<MetadataResponse, ClientError> {
         let request = MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false);
-        let answer = self.call_node(BOOTSTRAP_NODE, 4..=9, &request).await?;
-        self.nodes = answer.brokers.iter().map(|node| (node.node_id.0, address(&node.host, node.port))).collect();
-        for topic in &answer.topics {
+        let response = self.call_node(BOOTSTRAP_NODE, 4..=9, &request).await?;
+        self.nodes = response.brokers.iter().map(|node| (node.node_id.0, address(&node.host, node.port))).collect();
+        for topic in &response.topics {
             let name = topic.name.as_ref().map_or("", |name| name.as_str());
-            let led = topic.partitions.iter().filter(|own| own.error_code == 0 && own.leader_id.0 >= 0);
             let led =
-                led.map(|own| (Recipient::Leader(PartitionName::new(name, own.partition_index)), own.leader_id.0));
-            self.found.extend(led);
+                topic.partitions.iter().filter(|partition| partition.error_code == 0 && partition.leader_id.0 >= 0);
+            let led = led.map(|partition| {
+                (Recipient::Leader(PartitionName::new(name, partition.partition_index)), partition.leader_id.0)
+            });
+            self.node_ids.extend(led);
         }
-        Ok(answer)
+        Ok(response)
     }
 
-    /// All nodes that are known, which metadata says.
+    /// Returns the ids of the cached nodes.
     pub(super) fn nodes(&self) -> Vec<i32> {
         self.nodes.keys().copied().collect()
     }
 
-    /// The node that has to be asked, found if it is not known.
-    pub(super) async fn find(&mut self, whom: &Recipient) -> Result<i32, ClientError> {
+    /// Returns the recipient's node id, and looks it up if it is not cached.
+    pub(super) async fn find(&mut self, recipient: &Recipient) -> Result<i32, ClientError> {
         if self.is_pinned {
             return Ok(BOOTSTRAP_NODE);
         }
-        if let Some(node) = self.found.get(whom) {
+        if let Some(node) = self.node_ids.get(recipient) {
             return Ok(*node);
         }
-        let node = match whom {
+        let node = match recipient {
             Recipient::AnyBroker => return Ok(BOOTSTRAP_NODE),
             Recipient::Node(node) => return Ok(*node),
             Recipient::Leader(part) => self.find_leader(part).await?,
             Recipient::Group(id) => self.find_coordinator(id, 0).await?,
             Recipient::Transactions(id) => self.find_coordinator(id, 1).await?,
         };
-        self.found.insert(whom.clone(), node);
+        self.node_ids.insert(recipient.clone(), node);
         Ok(node)
     }
 
-    /// Finds out again, next time, who has to be asked.
-    pub(super) fn forget(&mut self, whom: &Recipient) {
-        self.found.remove(whom);
+    /// Removes the recipient's node id from the cache.
+    pub(super) fn forget(&mut self, recipient: &Recipient) {
+        self.node_ids.remove(recipient);
     }
 
     async fn find_leader(&mut self, part: &PartitionName) -> Result<i32, ClientError> {
-        const WHAT: &str = "Metadata";
-        let answer = self.metadata(Some(&part.topic)).await?;
-        let topic = answer.topics.first().ok_or_else(|| ClientError::protocol(WHAT, "the topic is left out"))?;
-        let own = topic.partitions.iter().find(|own| own.partition_index == part.index);
-        let code = match own {
-            Some(own) if own.error_code == 0 && own.leader_id.0 >= 0 => return Ok(own.leader_id.0),
-            Some(own) if own.error_code != 0 => own.error_code,
+        const API: &str = "Metadata";
+        let response = self.metadata(Some(&part.topic)).await?;
+        let topic =
+            response.topics.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
+        let partition = topic.partitions.iter().find(|partition| partition.partition_index == part.index);
+        let code = match partition {
+            Some(partition) if partition.error_code == 0 && partition.leader_id.0 >= 0 => {
+                return Ok(partition.leader_id.0);
+            }
+            Some(partition) if partition.error_code != 0 => partition.error_code,
             Some(_) | None if topic.error_code != 0 => topic.error_code,
             Some(_) => LEADER_NOT_AVAILABLE,
             None => UNKNOWN_TOPIC_OR_PARTITION,
         };
-        Err(ClientError::Refused { what: WHAT, code })
+        Err(ClientError::Refused { what: API, code })
     }
 
     async fn find_coordinator(&mut self, key: &str, kind: i8) -> Result<i32, ClientError> {
         let request = FindCoordinatorRequest::default().with_key(text(key)).with_key_type(kind);
-        let answer = self.call_node(BOOTSTRAP_NODE, 1..=3, &request).await?;
-        if answer.error_code != 0 {
-            return Err(ClientError::Refused { what: "FindCoordinator", code: answer.error_code });
+        let response = self.call_node(BOOTSTRAP_NODE, 1..=3, &request).await?;
+        if response.error_code != 0 {
+            return Err(ClientError::Refused { what: "FindCoordinator", code: response.error_code });
         }
-        self.nodes.insert(answer.node_id.0, address(&answer.host, answer.port));
-        Ok(answer.node_id.0)
+        self.nodes.insert(response.node_id.0, address(&response.host, response.port));
+        Ok(response.node_id.0)
     }
 
     async fn connection(&mut self, node: i32) -> Result<&mut Connection, ClientError> {
@@ -254,7 +247,7 @@ impl Cluster {
 
     async fn dial(&self, node: i32) -> Result<Connection, ClientError> {
         let known = self.nodes.get(&node).filter(|_| !self.is_pinned).map(std::slice::from_ref);
-        let mut last = ClientError::Unreachable(format!("the cluster does not say where node {node} is"));
+        let mut last = ClientError::Unreachable(format!("the metadata has no address for node {node}"));
         for at in known.unwrap_or(if node == BOOTSTRAP_NODE { &self.bootstrap.addresses } else { &[] }) {
             match self.dial_at(at).await {
                 Ok(connection) => return Ok(connection),
@@ -265,10 +258,10 @@ impl Cluster {
     }
 
     async fn dial_at(&self, at: &HostPort) -> Result<Connection, ClientError> {
-        let (_, socket) = dial::connect_to(at, CONNECT_TIMEOUT.min(self.patience)).await?;
+        let (_, socket) = dial::connect_to(at, CONNECT_TIMEOUT.min(self.request_timeout)).await?;
         let security = &self.bootstrap.security;
-        let stream = security.encrypt(&at.host, socket, self.patience).await?;
-        let mut connection = Connection::open(stream, &self.client_id, self.patience).await?;
+        let stream = security.encrypt(&at.host, socket, self.request_timeout).await?;
+        let mut connection = Connection::open(stream, &self.client_id, self.request_timeout).await?;
         if let Some(login) = &security.login {
             connection.log_in(login.clone()).await?;
         }
@@ -279,8 +272,8 @@ impl Cluster {
 const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
-/// Whether a refusal is one that passes by itself: leaders and coordinators that move or load, an earlier transaction
-/// whose markers are still being written, offsets that wait for them, a broker that has no room yet.
+/// Returns whether an error is temporary: a leader or coordinator is moving or loading, the request timed out, an
+/// earlier transaction's markers are pending, offsets wait for those markers, or the broker's disk is full.
 const fn is_retriable(code: i16) -> bool {
     matches!(code, UNKNOWN_TOPIC_OR_PARTITION | LEADER_NOT_AVAILABLE | 6 | 7 | 14 | 15 | 16 | 51 | 56 | 88)
 }

@@ -1,4 +1,4 @@
-//! One connection: frames, headers, versions.
+//! A connection to one broker, with framing, version negotiation and re-authentication.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,92 +15,86 @@ use super::{ClientError, Login};
 use crate::auth::advice;
 use crate::wire::Api;
 
-/// The longest answer that is taken.
-const MAX_ANSWER_BYTES: usize = 32 << 20;
+const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
-/// The bytes to and from a broker, with or without TLS.
+/// A byte stream to a broker, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync> Stream for S {}
 
-/// How far a connection is known to be accepted.
-enum Standing {
-    /// Only ApiVersions was answered, which needs no authentication.
+/// The authentication state of a connection.
+enum AuthState {
+    /// Only ApiVersions has succeeded, which needs no authentication.
     Untried,
     Accepted,
     /// It must authenticate again from this time on (KIP-368).
     Until(Instant, Login),
 }
 
-/// A connection to a broker that has said which versions it serves.
+/// A connection to a broker whose API versions are known.
 pub struct Connection {
     stream: Box<dyn Stream>,
     client_id: StrBytes,
     next_id: i32,
-    patience: Duration,
+    request_timeout: Duration,
     /// The lowest and the highest version, by API key.
     served: BTreeMap<i16, (i16, i16)>,
-    standing: Standing,
+    auth: AuthState,
 }
 
 impl Connection {
-    /// Asks whoever is at the other end which versions it serves. `patience` is how long any answer may take.
-    ///
-    /// # Errors
-    /// No answer, or none of a Kafka broker.
-    pub async fn open(stream: Box<dyn Stream>, client_id: &str, patience: Duration) -> Result<Self, ClientError> {
+    /// Requests the broker's API versions. `request_timeout` limits the wait for each response.
+    pub async fn open(
+        stream: Box<dyn Stream>,
+        client_id: &str,
+        request_timeout: Duration,
+    ) -> Result<Self, ClientError> {
         let client_id = StrBytes::from_string(client_id.to_owned());
-        let mut own =
-            Self { stream, client_id, next_id: 1, patience, served: BTreeMap::new(), standing: Standing::Untried };
-        // Version 0 is the one that every broker answers.
-        let answer = own.exchange(0, &ApiVersionsRequest::default()).await?;
-        if answer.error_code != 0 {
-            return Err(ClientError::Refused { what: named::<ApiVersionsRequest>(), code: answer.error_code });
+        let mut connection =
+            Self { stream, client_id, next_id: 1, request_timeout, served: BTreeMap::new(), auth: AuthState::Untried };
+        // Every broker supports version 0.
+        let response = connection.exchange(0, &ApiVersionsRequest::default()).await?;
+        if response.error_code != 0 {
+            return Err(ClientError::Refused { what: named::<ApiVersionsRequest>(), code: response.error_code });
         }
-        let rows = answer.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
-        own.served = rows.collect();
-        Ok(own)
+        let rows = response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
+        connection.served = rows.collect();
+        Ok(connection)
     }
 
-    /// Authenticates with SASL, now and again before each session ends.
-    ///
-    /// # Errors
-    /// Why the broker does not accept the credential.
+    /// Authenticates with SASL. Later calls re-authenticate before the session expires.
     pub async fn log_in(&mut self, login: Login) -> Result<(), ClientError> {
-        // The broker refuses to renew a short session in its first half, which it counts from its answer.
+        // The broker refuses to renew a short session in its first half, which it counts from its response.
         let renewal = login.authenticate(self).await?.and_then(|lifetime| Instant::now().checked_add(lifetime / 5 * 3));
-        self.standing = renewal.map_or(Standing::Accepted, |at| Standing::Until(at, login));
+        self.auth = renewal.map_or(AuthState::Accepted, |at| AuthState::Until(at, login));
         Ok(())
     }
 
-    /// Whether the broker serves such requests in any version.
+    /// Returns whether the broker supports any version of this request.
     pub(super) fn serves<R: Request>(&self) -> bool {
         self.served.contains_key(&R::KEY)
     }
 
-    /// Asks in the highest of `versions` that the broker serves.
-    ///
-    /// # Errors
-    /// No answer, or one that is none; after either the connection is of no use any more. That the answer holds an
-    /// error code is not looked at here.
+    /// Sends a request in the highest of `versions` that the broker supports. The caller must check the error codes in
+    /// the response. After an `Err` the connection is unusable.
     pub async fn call<R: Request>(
         &mut self,
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        match &self.standing {
-            Standing::Until(at, login) if *at <= Instant::now() => self.log_in(login.clone()).await?,
-            Standing::Until(..) | Standing::Accepted => {}
-            Standing::Untried => {
-                self.standing = Standing::Accepted;
-                return self.ask(versions, request).await.map_err(perhaps_unauthenticated);
+        match &self.auth {
+            AuthState::Until(at, login) if *at <= Instant::now() => self.log_in(login.clone()).await?,
+            AuthState::Until(..) | AuthState::Accepted => {}
+            AuthState::Untried => {
+                self.auth = AuthState::Accepted;
+                return self.call_unchecked(versions, request).await.map_err(perhaps_unauthenticated);
             }
         }
-        self.ask(versions, request).await
+        self.call_unchecked(versions, request).await
     }
 
-    /// As [`Self::call`], whether or not the connection is authenticated.
-    pub(super) async fn ask<R: Request>(
+    /// Works like [`Self::call`], but ignores the authentication state.
+    pub(super) async fn call_unchecked<R: Request>(
         &mut self,
         versions: RangeInclusive<i16>,
         request: &R,
@@ -109,7 +103,7 @@ impl Connection {
         let version = highest.min(*versions.end());
         if version < lowest || !versions.contains(&version) {
             let (from, to) = versions.into_inner();
-            let why = format!("the broker serves versions {lowest} to {highest}, this client asks in {from} to {to}");
+            let why = format!("the broker serves versions {lowest} to {highest}, this client supports {from} to {to}");
             return Err(ClientError::protocol(named::<R>(), why));
         }
         self.exchange(version, request).await
@@ -128,33 +122,33 @@ impl Connection {
             request.encode(bytes, version).map_err(|error| error.to_string())
         });
         let frame = frame.map_err(|why| ClientError::protocol(what, why))?;
-        let patience = self.patience;
-        let answered = timeout(patience, async {
+        let request_timeout = self.request_timeout;
+        let pending = timeout(request_timeout, async {
             let sent = async {
                 self.stream.write_all(&frame).await?;
                 self.stream.flush().await
             };
             let sent = sent.await;
-            // After a failed write, a TLS alert may still be there to say why.
-            let answer = read_frame(&mut self.stream).await?;
-            sent.map(|()| answer)
+            // After a failed write, a TLS alert with the reason may still be readable.
+            let response = read_frame(&mut self.stream).await?;
+            sent.map(|()| response)
         });
-        let mut answer = match answered.await {
-            Err(_) => return Err(ClientError::TimedOut { what, after: patience }),
-            Ok(Err(error)) => return Err(unanswered(what, error)),
-            Ok(Ok(answer)) => answer,
+        let mut response = match pending.await {
+            Err(_) => return Err(ClientError::TimedOut { what, after: request_timeout }),
+            Ok(Err(error)) => return Err(classify_io_error(what, error)),
+            Ok(Ok(response)) => response,
         };
-        let unreadable = |why: String| ClientError::protocol(what, format!("the answer cannot be read: {why}"));
-        let header = ResponseHeader::decode(&mut answer, R::Response::header_version(version));
+        let unreadable = |why: String| ClientError::protocol(what, format!("the response cannot be decoded: {why}"));
+        let header = ResponseHeader::decode(&mut response, R::Response::header_version(version));
         let header = header.map_err(|error| unreadable(error.to_string()))?;
         if header.correlation_id != id {
-            return Err(ClientError::protocol(what, "the answer is to another request"));
+            return Err(ClientError::protocol(what, "the response has the wrong correlation id"));
         }
-        R::Response::decode(&mut answer, version).map_err(|error| unreadable(error.to_string()))
+        R::Response::decode(&mut response, version).map_err(|error| unreadable(error.to_string()))
     }
 }
 
-fn unanswered(what: &'static str, error: io::Error) -> ClientError {
+fn classify_io_error(what: &'static str, error: io::Error) -> ClientError {
     if let Some(why) = advice::on_error(&error) {
         return ClientError::Tls(why);
     }
@@ -188,8 +182,8 @@ fn framed(
     header.encode(&mut frame, header_version).map_err(|error| error.to_string())?;
     body(&mut frame)?;
     let length = i32::try_from(frame.len().saturating_sub(4)).map_err(|error| error.to_string())?;
-    if let Some(place) = frame.get_mut(..4) {
-        place.copy_from_slice(&length.to_be_bytes());
+    if let Some(prefix) = frame.get_mut(..4) {
+        prefix.copy_from_slice(&length.to_be_bytes());
     }
     Ok(frame)
 }
@@ -197,16 +191,16 @@ fn framed(
 async fn read_frame(stream: &mut impl Stream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).await?;
-    let foreign = |why: &str| Err(io::Error::new(io::ErrorKind::InvalidData, why));
+    let invalid = |why: &str| Err(io::Error::new(io::ErrorKind::InvalidData, why));
     if &length == b"HTTP" {
-        return foreign("what answers there speaks HTTP, not Kafka's protocol: is it the admin port?");
+        return invalid("the server speaks HTTP, not Kafka's protocol: is it the admin port?");
     }
     if length.starts_with(&[0x15, 3]) {
         return Err(io::Error::other(ClientError::Tls("the listener wants TLS: give --tls or --ca-file".to_owned())));
     }
     let length = usize::try_from((&length[..]).get_i32()).unwrap_or(usize::MAX);
-    if length > MAX_ANSWER_BYTES {
-        return foreign("what answers there does not speak Kafka's protocol");
+    if length > MAX_RESPONSE_BYTES {
+        return invalid("the server does not speak Kafka's protocol");
     }
     let mut frame = vec![0; length];
     stream.read_exact(&mut frame).await?;

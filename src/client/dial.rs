@@ -1,4 +1,4 @@
-//! From a name to a socket, one hop at a time, so that it can be said which hop fails.
+//! Resolves names and opens sockets in separate steps, so that an error can name the step that failed.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,10 +10,7 @@ use tokio::time::timeout;
 use super::ClientError;
 use crate::config::HostPort;
 
-/// The addresses a name stands for, each once, in the order in which they are to be tried.
-///
-/// # Errors
-/// Why there are none.
+/// Returns the distinct addresses of a name, in the order in which to try them.
 pub async fn resolve(at: &HostPort, within: Duration) -> io::Result<Vec<SocketAddr>> {
     let looked_up = timeout(within, tokio::net::lookup_host((at.host.as_str(), at.port))).await;
     let found = looked_up.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
@@ -26,10 +23,6 @@ pub async fn resolve(at: &HostPort, within: Duration) -> io::Result<Vec<SocketAd
     if addresses.is_empty() { Err(io::Error::from(io::ErrorKind::AddrNotAvailable)) } else { Ok(addresses) }
 }
 
-/// A connection to one address.
-///
-/// # Errors
-/// What the system says; `TimedOut` when it says nothing for so long.
 pub async fn connect(address: SocketAddr, within: Duration) -> io::Result<TcpStream> {
     let connected = timeout(within, TcpStream::connect(address)).await;
     let stream = connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
@@ -37,10 +30,7 @@ pub async fn connect(address: SocketAddr, within: Duration) -> io::Result<TcpStr
     Ok(stream)
 }
 
-/// A connection to whichever of a name's addresses answers first in their order.
-///
-/// # Errors
-/// Why none does.
+/// Tries the addresses of a name in order, and returns the first connection that succeeds.
 pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, TcpStream), ClientError> {
     let unreachable = |why: String| ClientError::Unreachable(format!("{at}: {why}"));
     let addresses = resolve(at, within).await.map_err(|error| unreachable(explain_resolve_error(&error)))?;
@@ -54,14 +44,12 @@ pub async fn connect_to(at: &HostPort, within: Duration) -> Result<(SocketAddr, 
     Err(unreachable(last))
 }
 
-/// What it means that a name has no address.
 #[must_use]
 pub fn explain_resolve_error(error: &io::Error) -> String {
     let late = error.kind() == io::ErrorKind::TimedOut;
     if late { "the name is not resolved in time" } else { "the name cannot be resolved here" }.to_owned()
 }
 
-/// What it means that an address cannot be connected to.
 #[must_use]
 pub fn explain_connect_error(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::TimedOut {
@@ -69,6 +57,6 @@ pub fn explain_connect_error(error: &io::Error) -> String {
     } else if error.kind() == io::ErrorKind::ConnectionRefused {
         "nobody listens there".to_owned()
     } else {
-        format!("it cannot be connected to: {error}")
+        format!("the connection failed: {error}")
     }
 }

@@ -1,4 +1,4 @@
-//! What there is of groups: their states, members and offsets.
+//! Requests that list and describe groups and their offsets.
 
 use std::collections::BTreeMap;
 
@@ -8,130 +8,113 @@ use kafka_protocol::messages::{
 };
 
 use super::cluster::{Recipient, text};
-use super::group::assigned;
+use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
 
 const UNSUPPORTED_VERSION: i16 = 35;
 const GROUP_ID_NOT_FOUND: i16 = 69;
 
-/// A group as brokers list it.
+/// One entry of a ListGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupOverview {
-    /// Its name.
     pub name: String,
-    /// Kafka's name of its state; empty if the broker is too old to list it.
+    /// Kafka's name for the state. It is empty if the broker is too old to report it.
     pub state: String,
-    /// What its members are: `consumer`, `connect`; empty if it has offsets alone.
+    /// For example `consumer` or `connect`. It is empty for a group that only stores offsets.
     pub protocol_type: String,
 }
 
 /// A group as its coordinator describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupDetails {
-    /// Kafka's name of its state.
     pub state: String,
-    /// How partitions are shared out.
     pub assignor: String,
-    /// Its members.
     pub members: Vec<MemberDetails>,
 }
 
-/// A member of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberDetails {
-    /// Its id.
     pub id: String,
-    /// Its client's name for itself.
+    /// The client id.
     pub client: String,
-    /// Where it connects from.
     pub host: String,
-    /// The partitions that are its.
     pub assigned: Vec<PartitionName>,
 }
 
 impl Cluster {
-    /// All groups of all brokers, by name.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Returns the groups of all brokers, sorted by name.
     pub async fn groups(&mut self) -> Result<Vec<GroupOverview>, ClientError> {
         self.metadata(None).await?;
         let mut groups = Vec::new();
         for node in self.nodes() {
             let request = ListGroupsRequest::default();
-            let answer =
-                self.call_with_retry(&Recipient::Node(node), 0..=5, &request, |answer| answer.error_code).await?;
-            groups.extend(answer.groups.iter().map(|own| GroupOverview {
-                name: own.group_id.to_string(),
-                state: own.group_state.to_string(),
-                protocol_type: own.protocol_type.to_string(),
+            let response =
+                self.call_with_retry(&Recipient::Node(node), 0..=5, &request, |response| response.error_code).await?;
+            groups.extend(response.groups.iter().map(|group| GroupOverview {
+                name: group.group_id.to_string(),
+                state: group.group_state.to_string(),
+                protocol_type: group.protocol_type.to_string(),
             }));
         }
         groups.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(groups)
     }
 
-    /// One group, of either protocol.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`]; GROUP_ID_NOT_FOUND if there is none of this name.
+    /// Describes a group of either protocol. Fails with GROUP_ID_NOT_FOUND if it does not exist.
     pub async fn group(&mut self, name: &str) -> Result<GroupDetails, ClientError> {
         let request = DescribeGroupsRequest::default().with_groups(vec![text(name).into()]);
-        let code = |answer: &DescribeGroupsResponse| answer.groups.first().map_or(-1, |own| own.error_code);
-        let answer = self.call_with_retry(&Recipient::Group(name.to_owned()), 0..=5, &request, code).await?;
-        let Some(own) = answer.groups.first().filter(|own| own.group_state.as_str() != "Dead") else {
-            return self.newer_group(name).await;
+        let code = |response: &DescribeGroupsResponse| response.groups.first().map_or(-1, |group| group.error_code);
+        let response = self.call_with_retry(&Recipient::Group(name.to_owned()), 0..=5, &request, code).await?;
+        let Some(group) = response.groups.first().filter(|group| group.group_state.as_str() != "Dead") else {
+            return self.describe_consumer_group(name).await;
         };
         let mut members = Vec::new();
-        for member in &own.members {
+        for member in &group.members {
             members.push(MemberDetails {
                 id: member.member_id.to_string(),
                 client: member.client_id.to_string(),
                 host: member.client_host.to_string(),
-                // What the leader of a group writes there is its own affair; consumers write partitions.
+                // The group's leader chooses the format, and only consumers write partitions there.
                 assigned: assigned(member.member_assignment.clone()).unwrap_or_default(),
             });
         }
-        Ok(GroupDetails { state: own.group_state.to_string(), assignor: own.protocol_data.to_string(), members })
+        Ok(GroupDetails { state: group.group_state.to_string(), assignor: group.protocol_data.to_string(), members })
     }
 
-    /// Groups whose members speak the newer protocol (KIP-848) are described by a request of their own.
-    async fn newer_group(&mut self, name: &str) -> Result<GroupDetails, ClientError> {
-        const WHAT: &str = "DescribeGroups";
-        let whom = Recipient::Group(name.to_owned());
-        let none = ClientError::Refused { what: WHAT, code: GROUP_ID_NOT_FOUND };
-        if !self.serves::<ConsumerGroupDescribeRequest>(&whom).await? {
-            return Err(none);
+    /// Describes a group of the KIP-848 protocol, which needs a different request.
+    async fn describe_consumer_group(&mut self, name: &str) -> Result<GroupDetails, ClientError> {
+        const API: &str = "DescribeGroups";
+        let recipient = Recipient::Group(name.to_owned());
+        let not_found = ClientError::Refused { what: API, code: GROUP_ID_NOT_FOUND };
+        if !self.serves::<ConsumerGroupDescribeRequest>(&recipient).await? {
+            return Err(not_found);
         }
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![text(name).into()]);
-        let answer = self.call(&whom, 0..=1, &request).await?;
-        let Some(own) = answer.groups.first().filter(|own| own.error_code != UNSUPPORTED_VERSION) else {
-            return Err(none);
+        let response = self.call(&recipient, 0..=1, &request).await?;
+        let Some(group) = response.groups.first().filter(|group| group.error_code != UNSUPPORTED_VERSION) else {
+            return Err(not_found);
         };
-        ClientError::check_code(WHAT, own.error_code, own.error_message.as_ref())?;
-        let joined = |member: &Member| MemberDetails {
+        ClientError::check_code(API, group.error_code, group.error_message.as_ref())?;
+        let describe = |member: &Member| MemberDetails {
             id: member.member_id.to_string(),
             client: member.client_id.to_string(),
             host: member.client_host.to_string(),
             assigned: parts(&member.assignment),
         };
-        let members = own.members.iter().map(joined).collect();
-        Ok(GroupDetails { state: own.group_state.to_string(), assignor: own.assignor_name.to_string(), members })
+        let members = group.members.iter().map(describe).collect();
+        Ok(GroupDetails { state: group.group_state.to_string(), assignor: group.assignor_name.to_string(), members })
     }
 
-    /// How far a group has come, wherever it has committed an offset. What open transactions carry is not in it yet.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Returns all committed offsets of a group, without those pending in open transactions.
     pub async fn all_committed(&mut self, group: &str) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
         let request = OffsetFetchRequest::default().with_group_id(text(group).into()).with_topics(None);
-        let whom = Recipient::Group(group.to_owned());
-        let answer = self.call_with_retry(&whom, 2..=7, &request, |answer| answer.error_code).await?;
+        let recipient = Recipient::Group(group.to_owned());
+        let response = self.call_with_retry(&recipient, 2..=7, &request, |response| response.error_code).await?;
         let mut offsets = BTreeMap::new();
-        for topic in &answer.topics {
-            for own in &topic.partitions {
-                ClientError::check_code("OffsetFetch", own.error_code, None)?;
-                offsets.insert(PartitionName::new(&topic.name, own.partition_index), own.committed_offset);
+        for topic in &response.topics {
+            for partition in &topic.partitions {
+                ClientError::check_code("OffsetFetch", partition.error_code, None)?;
+                offsets.insert(PartitionName::new(&topic.name, partition.partition_index), partition.committed_offset);
             }
         }
         offsets.retain(|_, offset| *offset >= 0);

@@ -1,28 +1,27 @@
-//! A small Kafka client for our own commands. It asks one thing at a time, and waits a bounded time for an answer of
-//! bounded size. It speaks to any broker, so it knows only what the protocol says.
+//! A small Kafka client for the `oncelog` commands. It sends one request at a time, with a timeout and a limit on the
+//! response size. It relies only on the protocol, so it works with any broker.
 //!
-//! [`connection`] is one socket, [`cluster`] finds who has to be asked, and the others say what is asked.
+//! [`connection`] handles one socket, [`cluster`] routes requests, and the other modules build them.
 
 mod access;
 mod admin;
 pub mod cluster;
 pub mod connection;
 pub mod dial;
-mod failure;
-mod group;
+mod error;
 mod groups;
+mod membership;
 mod partitioner;
 mod producer;
 mod reader;
 mod records;
 mod security;
-mod sizes;
 mod topics;
 
 pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
-pub use failure::ClientError;
-pub use group::{Membership, must_rejoin};
+pub use error::ClientError;
 pub use groups::{GroupDetails, GroupOverview, MemberDetails};
+pub use membership::{Membership, must_rejoin};
 pub use partitioner::partition_for;
 pub use producer::Producer;
 pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions};
@@ -30,5 +29,5 @@ pub use records::Record;
 pub use security::{Login, Security};
 pub use topics::{Partition, Setting, SettingOrigin, Topic};
 
-/// What DescribeConfigs and its kind call a topic.
+/// The resource type of a topic in DescribeConfigs and IncrementalAlterConfigs.
 const TOPIC: i8 = 2;

@@ -1,4 +1,4 @@
-//! Which partition a key belongs to.
+//! Maps record keys to partitions.
 
 /// The partition that the Java client's default partitioner chooses for `key`.
 #[must_use]

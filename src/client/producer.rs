@@ -18,15 +18,14 @@ use super::records::{Batch, Record};
 use super::{ClientError, Cluster, Membership, PartitionName};
 use crate::clock::Clock;
 
-/// A code for an answer that leaves out what was asked for.
+/// The code used when a response omits the requested partition.
 const UNKNOWN_SERVER_ERROR: i16 = -1;
 
-/// A producer, and what it has told the broker so far.
 pub struct Producer {
     cluster: Cluster,
     clock: Clock,
     id: Option<String>,
-    /// Producer id and epoch, -1 for a plain one.
+    /// The producer id and epoch. Both are -1 for a plain producer.
     identity: (i64, i16),
     /// The sequence of the next batch.
     sequences: BTreeMap<PartitionName, i32>,
@@ -35,7 +34,7 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// One whose batches may be stored twice if they are sent twice.
+    /// Creates a producer without idempotence: a batch that is sent twice may be stored twice.
     #[must_use]
     pub fn plain(cluster: Cluster) -> Self {
         Self {
@@ -48,40 +47,32 @@ impl Producer {
         }
     }
 
-    /// One whose batches are stored once.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
     pub async fn idempotent(cluster: Cluster) -> Result<Self, ClientError> {
-        let mut own = Self::plain(cluster);
-        own.init(0).await?;
-        Ok(own)
+        let mut producer = Self::plain(cluster);
+        producer.init(0).await?;
+        Ok(producer)
     }
 
-    /// The owner of a transactional id: whoever was it before is fenced, and a transaction he left open is aborted.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Creates a transactional producer. This fences the id's previous producer and aborts its open transaction.
     pub async fn transactional(cluster: Cluster, id: &str, timeout_ms: i32) -> Result<Self, ClientError> {
-        let mut own = Self { id: Some(id.to_owned()), ..Self::plain(cluster) };
-        own.init(timeout_ms).await?;
-        Ok(own)
+        let mut producer = Self { id: Some(id.to_owned()), ..Self::plain(cluster) };
+        producer.init(timeout_ms).await?;
+        Ok(producer)
     }
 
     async fn init(&mut self, timeout_ms: i32) -> Result<(), ClientError> {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(self.id.as_deref().map(|id| text(id).into()))
             .with_transaction_timeout_ms(timeout_ms);
-        let whom = self.id.clone().map_or(Recipient::AnyBroker, Recipient::Transactions);
-        let answer = self.cluster.call_with_retry(&whom, 0..=4, &request, |answer| answer.error_code).await?;
-        self.identity = (answer.producer_id.0, answer.producer_epoch);
+        let recipient = self.id.clone().map_or(Recipient::AnyBroker, Recipient::Transactions);
+        let response =
+            self.cluster.call_with_retry(&recipient, 0..=4, &request, |response| response.error_code).await?;
+        self.identity = (response.producer_id.0, response.producer_epoch);
         Ok(())
     }
 
-    /// Sends one batch, and gives the offset of its first record. Within a transaction the partition is added first.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Sends one batch and returns its base offset. A transactional producer first adds the partition to its
+    /// transaction.
     pub async fn send(&mut self, part: &PartitionName, values: Vec<impl Into<Record>>) -> Result<i64, ClientError> {
         if self.id.is_some() && !self.added.contains(part) {
             self.add(part).await?;
@@ -89,10 +80,7 @@ impl Producer {
         self.send_unannounced(part, values).await
     }
 
-    /// The same, but a transaction is not told of the partition first: what a producer would do that has lost count.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Sends one batch without AddPartitionsToTxn. The demo calls this to imitate a faulty producer.
     pub async fn send_unannounced(
         &mut self,
         part: &PartitionName,
@@ -105,23 +93,20 @@ impl Producer {
         Ok(offset)
     }
 
-    /// Sends one batch and then the same again, as a producer does that has lost the answer; gives both offsets.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Sends the same batch twice, like a producer that lost the first response. Returns both base offsets.
     pub async fn send_twice(&mut self, part: &PartitionName, values: Vec<String>) -> Result<(i64, i64), ClientError> {
         let batch = self.batch(part, values.clone());
         let first = self.send(part, values).await?;
         Ok((first, self.deliver(part, &batch).await?))
     }
 
-    /// The epoch that the broker gave it; -1 for a plain producer.
+    /// Returns the producer epoch, or -1 for a plain producer.
     #[must_use]
     pub fn epoch(&self) -> i16 {
         self.identity.1
     }
 
-    /// Leaves out so many sequences, or goes back by so many.
+    /// Advances the next sequence number by `by`, which may be negative.
     pub fn skip(&mut self, part: &PartitionName, by: i32) {
         let next = self.sequences.entry(part.clone()).or_insert(0);
         *next = next.wrapping_add(by) & i32::MAX;
@@ -148,17 +133,17 @@ impl Producer {
             .with_acks(-1)
             .with_timeout_ms(10_000)
             .with_topic_data(vec![topic]);
-        let result = |answer: &ProduceResponse| {
-            let own = answer.responses.first().and_then(|topic| topic.partition_responses.first());
-            own.map_or((UNKNOWN_SERVER_ERROR, -1), |own| (own.error_code, own.base_offset))
+        let result = |response: &ProduceResponse| {
+            let partition = response.responses.first().and_then(|topic| topic.partition_responses.first());
+            partition.map_or((UNKNOWN_SERVER_ERROR, -1), |partition| (partition.error_code, partition.base_offset))
         };
-        let whom = Recipient::Leader(part.clone());
-        let answer = self.cluster.call_with_retry(&whom, 3..=9, &request, |answer| result(answer).0).await?;
-        Ok(result(&answer).1)
+        let recipient = Recipient::Leader(part.clone());
+        let response = self.cluster.call_with_retry(&recipient, 3..=9, &request, |response| result(response).0).await?;
+        Ok(result(&response).1)
     }
 
     async fn add(&mut self, part: &PartitionName) -> Result<(), ClientError> {
-        let (whom, (id, epoch)) = (self.own()?, self.identity);
+        let (recipient, (id, epoch)) = (self.coordinator()?, self.identity);
         let topic =
             AddPartitionsToTxnTopic::default().with_name(text(&part.topic).into()).with_partitions(vec![part.index]);
         let request = AddPartitionsToTxnRequest::default()
@@ -166,77 +151,73 @@ impl Producer {
             .with_v3_and_below_producer_id(ProducerId(id))
             .with_v3_and_below_producer_epoch(epoch)
             .with_v3_and_below_topics(vec![topic]);
-        let code = |answer: &AddPartitionsToTxnResponse| {
-            let results = answer.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
-            worst(results.map(|result| result.partition_error_code))
+        let code = |response: &AddPartitionsToTxnResponse| {
+            let results = response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+            first_error(results.map(|result| result.partition_error_code))
         };
-        self.cluster.call_with_retry(&whom, 0..=3, &request, code).await?;
+        self.cluster.call_with_retry(&recipient, 0..=3, &request, code).await?;
         self.added.insert(part.clone());
         Ok(())
     }
 
-    /// Makes a group's offsets part of the open transaction; `member` says who commits them.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Adds a group's offsets to the open transaction. `member` is the consumer that commits them.
     pub async fn send_offsets(
         &mut self,
         group: &str,
         member: Option<&Membership>,
         offsets: &[(PartitionName, i64)],
     ) -> Result<(), ClientError> {
-        let (whom, (id, epoch)) = (self.own()?, self.identity);
-        let own = text(self.id.as_deref().unwrap_or_default());
+        let (recipient, (id, epoch)) = (self.coordinator()?, self.identity);
+        let transactional_id = text(self.id.as_deref().unwrap_or_default());
         let request = AddOffsetsToTxnRequest::default()
-            .with_transactional_id(own.clone().into())
+            .with_transactional_id(transactional_id.clone().into())
             .with_producer_id(ProducerId(id))
             .with_producer_epoch(epoch)
             .with_group_id(text(group).into());
-        self.cluster.call_with_retry(&whom, 0..=3, &request, |answer| answer.error_code).await?;
+        self.cluster.call_with_retry(&recipient, 0..=3, &request, |response| response.error_code).await?;
         let topic = |(part, offset): &(PartitionName, i64)| {
-            let own = TxnOffsetCommitRequestPartition::default().with_partition_index(part.index);
-            let own = own.with_committed_offset(*offset).with_committed_metadata(Some(text("")));
-            TxnOffsetCommitRequestTopic::default().with_name(text(&part.topic).into()).with_partitions(vec![own])
+            let partition = TxnOffsetCommitRequestPartition::default().with_partition_index(part.index);
+            let partition = partition.with_committed_offset(*offset).with_committed_metadata(Some(text("")));
+            TxnOffsetCommitRequestTopic::default().with_name(text(&part.topic).into()).with_partitions(vec![partition])
         };
         let (generation, member) = member.map_or((-1, ""), Membership::generation_and_id);
         let request = TxnOffsetCommitRequest::default()
-            .with_transactional_id(own.into())
+            .with_transactional_id(transactional_id.into())
             .with_group_id(text(group).into())
             .with_producer_id(ProducerId(id))
             .with_producer_epoch(epoch)
             .with_generation_id(generation)
             .with_member_id(text(member))
             .with_topics(offsets.iter().map(topic).collect());
-        let code = |answer: &TxnOffsetCommitResponse| {
-            worst(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|own| own.error_code))
+        let code = |response: &TxnOffsetCommitResponse| {
+            first_error(
+                response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code),
+            )
         };
-        let whom = Recipient::Group(group.to_owned());
-        self.cluster.call_with_retry(&whom, 3..=3, &request, code).await.map(drop)
+        let recipient = Recipient::Group(group.to_owned());
+        self.cluster.call_with_retry(&recipient, 3..=3, &request, code).await.map(drop)
     }
 
-    /// Ends the transaction.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Commits or aborts the transaction.
     pub async fn end(&mut self, commit: bool) -> Result<(), ClientError> {
-        let (whom, (id, epoch)) = (self.own()?, self.identity);
+        let (recipient, (id, epoch)) = (self.coordinator()?, self.identity);
         let request = EndTxnRequest::default()
             .with_transactional_id(text(self.id.as_deref().unwrap_or_default()).into())
             .with_producer_id(ProducerId(id))
             .with_producer_epoch(epoch)
             .with_committed(commit);
-        self.cluster.call_with_retry(&whom, 0..=3, &request, |answer| answer.error_code).await?;
+        self.cluster.call_with_retry(&recipient, 0..=3, &request, |response| response.error_code).await?;
         self.added.clear();
         Ok(())
     }
 
-    fn own(&self) -> Result<Recipient, ClientError> {
+    fn coordinator(&self) -> Result<Recipient, ClientError> {
         let none = || ClientError::protocol("AddPartitionsToTxn", "the producer has no transactional id");
         self.id.clone().map(Recipient::Transactions).ok_or_else(none)
     }
 }
 
-/// The first code that is not 0; nothing asked for, nothing wrong.
-fn worst(codes: impl Iterator<Item = i16>) -> i16 {
+/// Returns the first nonzero error code, or 0.
+fn first_error(codes: impl Iterator<Item = i16>) -> i16 {
     codes.into_iter().find(|code| *code != 0).unwrap_or(0)
 }

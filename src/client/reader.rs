@@ -1,4 +1,4 @@
-//! Reading: what a consumer of either isolation is shown.
+//! Fetches records and filters them by isolation level.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,73 +13,71 @@ use super::{ClientError, Cluster, PartitionName, records};
 use crate::engine::Outcome;
 use crate::engine::batch::marker;
 
-/// What a reader is shown of transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
-    /// All records.
     ReadUncommitted,
-    /// Records of committed transactions, and those that belong to none.
+    /// Only non-transactional records and those of committed transactions are visible.
     ReadCommitted,
 }
 
-/// A place in a partition.
+/// The offset that ListOffsets is to look up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetSpec {
-    /// Its first record.
     Start,
-    /// Its end, as the isolation has it.
+    /// The high watermark, or the last stable offset for `read_committed`.
     End,
-    /// Its first record that is as new as this, in milliseconds since 1970.
+    /// The first record with at least this timestamp, in Unix milliseconds.
     Since(i64),
 }
 
-/// What was read of one partition.
+/// The result of a fetch from one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionRead {
-    /// Which.
     pub part: PartitionName,
-    /// Where to read on.
+    /// The offset for the next fetch.
     pub next: i64,
-    /// The end of what a reader of this isolation may have.
+    /// The high watermark, or the last stable offset for `read_committed`.
     pub end: i64,
-    /// How many records a consumer is shown.
+    /// The number of records that a consumer receives.
     pub visible: u64,
-    /// Offsets and values of those that are not compressed.
+    /// The offsets and values of the visible records in uncompressed batches.
     pub values: Vec<(i64, String)>,
 }
 
-/// What leaders remember of a reader who comes again and again: they leave out of their answers what has not changed
-/// (KIP-227). One id and epoch for each node; nothing where none is kept.
+/// The id and the epoch of a fetch session.
+type SessionEpoch = (i32, i32);
+
+/// The fetch session (KIP-227) on each node that keeps one.
 #[derive(Debug, Default)]
-pub struct ReadSessions(BTreeMap<i32, (i32, i32)>);
+pub struct ReadSessions(BTreeMap<i32, SessionEpoch>);
 
 impl ReadSessions {
-    /// Other partitions are read from now on: leaders are told all of them again.
+    /// Makes the next fetch from each node a full one. Call this when the set of partitions changes.
     pub fn renew(&mut self) {
         self.0.values_mut().for_each(|(_, epoch)| *epoch = 0);
     }
 
-    /// What the next answer of `node` is to be part of.
-    fn of(&self, node: i32) -> (i32, i32) {
+    /// Returns the session id and epoch for the next request to `node`.
+    fn of(&self, node: i32) -> SessionEpoch {
         self.0.get(&node).copied().unwrap_or((0, 0))
     }
 
-    fn answered(&mut self, node: i32, answer: &FetchResponse) {
+    fn advance(&mut self, node: i32, response: &FetchResponse) {
         let (_, epoch) = self.of(node);
-        match answer.session_id {
+        match response.session_id {
             0 => self.0.remove(&node),
-            // The numbers go round, and 0 begins again.
+            // The epoch wraps to 1, because 0 would start a new session.
             id => self.0.insert(node, (id, epoch.checked_add(1).unwrap_or(1))),
         };
     }
 }
 
-/// No session: the answer is whole.
-const WHOLE: (i32, i32) = (0, -1);
+/// The session id and epoch of a full fetch without a session.
+const NO_SESSION: SessionEpoch = (0, -1);
 const FETCH_SESSION_ID_NOT_FOUND: i16 = 70;
 const INVALID_FETCH_SESSION_EPOCH: i16 = 71;
 
-/// Most bytes of one answer, and of one partition in it.
+/// The size limit for a response, and for each partition in it.
 const MAX_BYTES: i32 = 1 << 20;
 
 impl Isolation {
@@ -92,10 +90,6 @@ impl Isolation {
 }
 
 impl Cluster {
-    /// Where a partition begins or ends.
-    ///
-    /// # Errors
-    /// As [`Cluster::insist`].
     pub async fn offset(
         &mut self,
         part: &PartitionName,
@@ -103,13 +97,10 @@ impl Cluster {
         at: OffsetSpec,
     ) -> Result<i64, ClientError> {
         let found = self.offsets(std::slice::from_ref(part), isolation, at).await?;
-        found.get(part).copied().ok_or_else(|| ClientError::protocol("ListOffsets", "the partition has no such place"))
+        found.get(part).copied().ok_or_else(|| ClientError::protocol("ListOffsets", "the partition has no such offset"))
     }
 
-    /// Reads on in these partitions. Where there is nothing new it is waited for, but not longer than `wait`.
-    ///
-    /// # Errors
-    /// As [`Cluster::insist`]; bytes that are no record batches.
+    /// Fetches from these offsets. Each leader waits up to `wait` for new records.
     pub async fn read(
         &mut self,
         from: &BTreeMap<PartitionName, i64>,
@@ -117,21 +108,18 @@ impl Cluster {
         wait: Duration,
     ) -> Result<Vec<PartitionRead>, ClientError> {
         let mut all = Vec::new();
-        for (leader, wanted) in self.by_leader(from).await? {
-            let answer = self.call_node(leader, 4..=12, &request(&wanted, isolation, (wait, WHOLE))).await?;
-            refused(answer.error_code)?;
-            for (part, offset) in wanted {
-                let read = self.taken(part, offset, isolation, &answer)?;
-                all.push(read.ok_or_else(|| ClientError::protocol("Fetch", "a partition is left out"))?);
+        for (leader, offsets) in self.by_leader(from).await? {
+            let response = self.call_node(leader, 4..=12, &request(&offsets, isolation, wait, NO_SESSION)).await?;
+            check_code(response.error_code)?;
+            for (part, offset) in offsets {
+                let read = self.partition_result(part, offset, isolation, &response)?;
+                all.push(read.ok_or_else(|| ClientError::protocol("Fetch", "the response omits a partition"))?);
             }
         }
         Ok(all)
     }
 
-    /// As [`Cluster::read`], for who reads the same partitions again and again; those where nothing is new are left out.
-    ///
-    /// # Errors
-    /// As [`Cluster::read`].
+    /// Works like [`Cluster::read`], but uses fetch sessions. Unchanged partitions are omitted from the result.
     pub async fn read_in_session(
         &mut self,
         session: &mut ReadSessions,
@@ -140,17 +128,17 @@ impl Cluster {
         wait: Duration,
     ) -> Result<Vec<PartitionRead>, ClientError> {
         let mut all = Vec::new();
-        for (leader, wanted) in self.by_leader(from).await? {
-            let asked = request(&wanted, isolation, (wait, session.of(leader)));
-            let answer = self.call_node(leader, 7..=12, &asked).await?;
-            if matches!(answer.error_code, FETCH_SESSION_ID_NOT_FOUND | INVALID_FETCH_SESSION_EPOCH) {
+        for (leader, offsets) in self.by_leader(from).await? {
+            let fetch = request(&offsets, isolation, wait, session.of(leader));
+            let response = self.call_node(leader, 7..=12, &fetch).await?;
+            if matches!(response.error_code, FETCH_SESSION_ID_NOT_FOUND | INVALID_FETCH_SESSION_EPOCH) {
                 session.0.remove(&leader);
                 continue;
             }
-            refused(answer.error_code)?;
-            session.answered(leader, &answer);
-            for (part, offset) in wanted {
-                all.extend(self.taken(part, offset, isolation, &answer)?);
+            check_code(response.error_code)?;
+            session.advance(leader, &response);
+            for (part, offset) in offsets {
+                all.extend(self.partition_result(part, offset, isolation, &response)?);
             }
         }
         Ok(all)
@@ -168,41 +156,43 @@ impl Cluster {
         Ok(by_leader)
     }
 
-    /// What the answer says of a partition, if it says anything.
-    fn taken(
+    /// Extracts one partition's result. Returns `None` if the response omits the partition.
+    fn partition_result(
         &mut self,
         part: &PartitionName,
         offset: i64,
         isolation: Isolation,
-        answer: &FetchResponse,
+        response: &FetchResponse,
     ) -> Result<Option<PartitionRead>, ClientError> {
-        let topics = answer.responses.iter().filter(|topic| topic.topic.as_str() == &*part.topic);
-        let own = topics.flat_map(|topic| &topic.partitions).find(|own| own.partition_index == part.index);
-        let Some(own) = own else { return Ok(None) };
-        refused(own.error_code).inspect_err(|_| self.forget(&Recipient::Leader(part.clone())))?;
+        let topics = response.responses.iter().filter(|topic| topic.topic.as_str() == &*part.topic);
+        let partition =
+            topics.flat_map(|topic| &topic.partitions).find(|partition| partition.partition_index == part.index);
+        let Some(partition) = partition else { return Ok(None) };
+        check_code(partition.error_code).inspect_err(|_| self.forget(&Recipient::Leader(part.clone())))?;
         let end = match isolation {
-            Isolation::ReadUncommitted => own.high_watermark,
-            Isolation::ReadCommitted => own.last_stable_offset,
+            Isolation::ReadUncommitted => partition.high_watermark,
+            Isolation::ReadCommitted => partition.last_stable_offset,
         };
         let mut read = PartitionRead { part: part.clone(), next: offset, end, visible: 0, values: Vec::new() };
-        show(own, isolation, &mut read).map_err(|why| ClientError::protocol("Fetch", why))?;
+        collect_visible(partition, isolation, &mut read).map_err(|why| ClientError::protocol("Fetch", why))?;
         Ok(Some(read))
     }
 }
 
-fn refused(code: i16) -> Result<(), ClientError> {
+fn check_code(code: i16) -> Result<(), ClientError> {
     if code == 0 { Ok(()) } else { Err(ClientError::Refused { what: "Fetch", code }) }
 }
 
 fn request(
-    wanted: &[(&PartitionName, i64)],
+    offsets: &[(&PartitionName, i64)],
     isolation: Isolation,
-    (wait, (session_id, session_epoch)): (Duration, (i32, i32)),
+    wait: Duration,
+    (session_id, session_epoch): SessionEpoch,
 ) -> FetchRequest {
     let topic = |(part, offset): &(&PartitionName, i64)| {
-        let own = FetchPartition::default().with_partition(part.index).with_fetch_offset(*offset);
-        let own = own.with_partition_max_bytes(MAX_BYTES);
-        FetchTopic::default().with_topic(text(&part.topic).into()).with_partitions(vec![own])
+        let partition = FetchPartition::default().with_partition(part.index).with_fetch_offset(*offset);
+        let partition = partition.with_partition_max_bytes(MAX_BYTES);
+        FetchTopic::default().with_topic(text(&part.topic).into()).with_partitions(vec![partition])
     };
     FetchRequest::default()
         .with_replica_id(BrokerId(-1))
@@ -212,17 +202,21 @@ fn request(
         .with_isolation_level(isolation.level())
         .with_session_id(session_id)
         .with_session_epoch(session_epoch)
-        .with_topics(wanted.iter().map(topic).collect())
+        .with_topics(offsets.iter().map(topic).collect())
 }
 
-/// Leaves out markers and, for who reads committed, the records of aborted transactions (KIP-98).
-fn show(own: &PartitionData, isolation: Isolation, read: &mut PartitionRead) -> Result<(), &'static str> {
-    let listed = own.aborted_transactions.iter().flatten();
+/// Adds the records to `read`, skipping markers and, for `read_committed`, aborted records (KIP-98).
+fn collect_visible(
+    partition: &PartitionData,
+    isolation: Isolation,
+    read: &mut PartitionRead,
+) -> Result<(), &'static str> {
+    let listed = partition.aborted_transactions.iter().flatten();
     let mut begins: Vec<(i64, i64)> = listed.map(|txn| (txn.first_offset, txn.producer_id.0)).collect();
     begins.sort_unstable();
     let mut begins = begins.into_iter().peekable();
     let mut aborting = BTreeSet::new();
-    let mut bytes: Bytes = own.records.clone().unwrap_or_default();
+    let mut bytes: Bytes = partition.records.clone().unwrap_or_default();
     let from = read.next;
     while let Some((header, batch)) = records::next(&mut bytes)? {
         while let Some((_, producer)) = begins.next_if(|(first, _)| *first <= header.last_offset()) {
@@ -239,7 +233,7 @@ fn show(own: &PartitionData, isolation: Isolation, read: &mut PartitionRead) -> 
         if aborted && isolation == Isolation::ReadCommitted {
             continue;
         }
-        // A batch is given whole, also to who has read a part of it.
+        // The broker returns whole batches, so the first one may start before the fetch offset.
         let new = header.next_offset().saturating_sub(from.max(header.base_offset));
         let count = new.min(i64::from(header.count));
         read.visible = read.visible.saturating_add(u64::try_from(count).unwrap_or(0));

@@ -1,4 +1,4 @@
-//! Record batches as a client writes and reads them: not compressed; of what is read, the values as text.
+//! Encodes uncompressed record batches, and decodes record values as text.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -6,14 +6,11 @@ use crate::engine::batch::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum};
 
 const TRANSACTIONAL: i16 = 1 << 4;
 
-/// A record to be sent.
 #[derive(Debug, Clone, Default)]
 pub struct Record {
-    /// `None` for no key.
     pub key: Option<Vec<u8>>,
     /// `None` for a tombstone.
     pub value: Option<Vec<u8>>,
-    /// Names and values, in order.
     pub headers: Vec<(String, Option<Vec<u8>>)>,
 }
 
@@ -23,19 +20,18 @@ impl From<String> for Record {
     }
 }
 
-/// A batch to be sent.
 #[derive(Debug, Clone)]
 pub(super) struct Batch {
-    /// Id and epoch of who writes, and the sequence of the first record; -1 each for nobody in particular.
+    /// The producer id, epoch and base sequence. All are -1 for a plain producer.
     pub(super) producer: (i64, i16, i32),
     pub(super) transactional: bool,
-    /// When it is written, in milliseconds since 1970.
+    /// The timestamp of all records, in Unix milliseconds.
     pub(super) wall_ms: i64,
     pub(super) records: Vec<Record>,
 }
 
 impl Batch {
-    /// Its bytes, or nothing if it holds more than one batch can.
+    /// Returns `None` if the records are too large for one batch.
     pub(super) fn encode(&self) -> Option<Bytes> {
         let records = self.records()?;
         let count = i32::try_from(self.records.len()).ok()?;
@@ -50,7 +46,7 @@ impl Batch {
         checked.put_i32(sequence);
         checked.put_i32(count);
         checked.put_slice(&records);
-        // Leader epoch, magic and checksum stand between the length and the bytes that are checked.
+        // The leader epoch, magic and CRC take 9 bytes between the length and the checksummed part.
         let length = i32::try_from(checked.len().saturating_add(9)).ok()?;
         let mut batch = BytesMut::new();
         batch.put_i64(0);
@@ -82,10 +78,7 @@ impl Batch {
     }
 }
 
-/// Takes the whole batch at the front of `bytes` off, or gives nothing if there is only a part of one.
-///
-/// # Errors
-/// What is wrong with its bytes.
+/// Splits the first batch off `bytes` and verifies its CRC. Returns `None` if the batch is incomplete.
 pub(super) fn next(bytes: &mut Bytes) -> Result<Option<(Header, Bytes)>, &'static str> {
     let Some(header) = Header::read(bytes) else { return Ok(None) };
     let size = header.size().ok_or("a batch has no length")?;
@@ -99,10 +92,7 @@ pub(super) fn next(bytes: &mut Bytes) -> Result<Option<(Header, Bytes)>, &'stati
     if checksum(&batch) != header.crc { Err("a batch has a wrong checksum") } else { Ok(Some((header, batch))) }
 }
 
-/// Offsets and values of a data batch; nothing for one that is compressed.
-///
-/// # Errors
-/// What is wrong with its bytes.
+/// Returns the offsets and values of a data batch, or an empty list if it is compressed.
 pub(super) fn values(header: &Header, batch: &Bytes) -> Result<Vec<(i64, String)>, &'static str> {
     if header.codec() != 0 {
         return Ok(Vec::new());
@@ -125,7 +115,7 @@ fn value(rest: &mut Bytes, base_offset: i64) -> Option<(i64, String)> {
     Some((offset, String::from_utf8_lossy(&value).into_owned()))
 }
 
-/// Bytes with their length before them; inside, `None` for null.
+/// Reads a length-prefixed field. Returns `Some(None)` for null, and `None` if the field is malformed.
 fn split(from: &mut Bytes) -> Option<Option<Bytes>> {
     match varint(from)? {
         -1 => Some(None),
@@ -151,7 +141,7 @@ fn put_varint(out: &mut BytesMut, value: i32) {
     out.put_u8(rest.to_le_bytes()[0]);
 }
 
-/// A number in zigzag form, of up to 64 bits: timestamps have as many.
+/// Reads a zigzag varint of up to 64 bits, which timestamps need.
 fn varint(from: &mut Bytes) -> Option<i64> {
     let mut value = 0_u64;
     for shift in (0..64).step_by(7) {

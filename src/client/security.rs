@@ -32,7 +32,6 @@ pub struct Security {
 /// A SASL credential.
 #[derive(Debug, Clone)]
 pub struct Login {
-    /// The mechanism.
     pub mechanism: Mechanism,
     /// The user; empty for OAUTHBEARER, where the token names it.
     pub user: String,
@@ -41,10 +40,7 @@ pub struct Login {
 }
 
 impl Security {
-    /// Does the TLS handshake with `host`, if TLS is wanted.
-    ///
-    /// # Errors
-    /// Why the handshake failed, and which flag helps.
+    /// Performs the TLS handshake with `host`, if TLS is configured.
     pub async fn encrypt(
         &self,
         host: &str,
@@ -61,14 +57,15 @@ impl Security {
 }
 
 impl Login {
-    /// Authenticates, and gives the lifetime of the session if it has one (KIP-368).
+    /// Authenticates, and returns the lifetime of the session if it has one (KIP-368).
     pub(super) async fn authenticate(&self, connection: &mut Connection) -> Result<Option<Duration>, ClientError> {
         let name = self.mechanism.as_str();
-        let answer = connection.ask(1..=1, &SaslHandshakeRequest::default().with_mechanism(text(name))).await?;
-        match answer.error_code {
+        let response =
+            connection.call_unchecked(1..=1, &SaslHandshakeRequest::default().with_mechanism(text(name))).await?;
+        match response.error_code {
             0 => {}
             UNSUPPORTED_SASL_MECHANISM => {
-                let offered = answer.mechanisms.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");
+                let offered = response.mechanisms.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");
                 return Err(ClientError::Sasl(format!(
                     "the listener does not offer {name}: choose from {offered} with --mechanism"
                 )));
@@ -104,9 +101,9 @@ impl Login {
     }
 
     async fn bearer(&self, connection: &mut Connection) -> Result<SaslAuthenticateResponse, ClientError> {
-        let answer = step(connection, oauth::message(self.secret.expose())).await?;
-        if answer.auth_bytes.is_empty() {
-            return Ok(answer);
+        let response = step(connection, oauth::message(self.secret.expose())).await?;
+        if response.auth_bytes.is_empty() {
+            return Ok(response);
         }
         // RFC 7628: a refusal comes as a challenge, and the error code follows once that is acknowledged.
         step(connection, vec![1]).await?;
@@ -115,9 +112,10 @@ impl Login {
 }
 
 async fn step(connection: &mut Connection, message: Vec<u8>) -> Result<SaslAuthenticateResponse, ClientError> {
-    let answer =
-        connection.ask(0..=2, &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(message))).await?;
-    ClientError::check_code("SaslAuthenticate", answer.error_code, answer.error_message.as_ref())
+    let response = connection
+        .call_unchecked(0..=2, &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(message)))
+        .await?;
+    ClientError::check_code("SaslAuthenticate", response.error_code, response.error_message.as_ref())
         .map_err(|refusal| ClientError::Sasl(refusal.to_string()))?;
-    Ok(answer)
+    Ok(response)
 }

@@ -1,4 +1,4 @@
-//! What there is: topics, their partitions and settings, and where partitions begin and end.
+//! Requests that describe topics: partitions, settings, offsets and sizes.
 
 use std::collections::BTreeMap;
 
@@ -6,140 +6,112 @@ use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
-use kafka_protocol::messages::{BrokerId, DescribeConfigsRequest, ListOffsetsRequest, ListOffsetsResponse};
+use kafka_protocol::messages::{
+    BrokerId, DescribeConfigsRequest, DescribeLogDirsRequest, ListOffsetsRequest, ListOffsetsResponse,
+};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, TOPIC};
 
-/// A topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {
-    /// Its name.
     pub name: String,
-    /// Whether it is the brokers' own.
     pub internal: bool,
-    /// Its partitions in order.
+    /// The partitions, sorted by index.
     pub partitions: Vec<Partition>,
 }
 
 impl Topic {
-    /// Its partitions by their names.
     pub fn parts(&self) -> impl Iterator<Item = PartitionName> {
-        self.partitions.iter().map(|own| PartitionName::new(&self.name, own.index))
+        self.partitions.iter().map(|partition| PartitionName::new(&self.name, partition.index))
     }
 }
 
-/// A partition, and who has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Partition {
-    /// Its number.
     pub index: i32,
-    /// The node that serves it; negative while none does.
+    /// The leader's node id. It is negative while there is no leader.
     pub leader: i32,
-    /// How many nodes keep it.
     pub replicas: usize,
 }
 
-/// A setting of a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
-    /// Its name.
     pub name: String,
-    /// Its value, unless the broker keeps it secret.
+    /// `None` if the broker hides the value.
     pub value: Option<String>,
-    /// Who set it.
     pub source: SettingOrigin,
 }
 
-/// Who set a value.
+/// The level at which a setting was configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SettingOrigin {
-    /// It was set for this topic.
     Topic,
-    /// It was set for the brokers.
     Broker,
-    /// Nobody: it is the default.
     Default,
 }
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
 
 impl Cluster {
-    /// The cluster's own id, which stays for as long as its data do.
-    ///
-    /// # Errors
-    /// As [`Cluster::call`].
+    /// Returns the cluster id, which stays the same as long as the cluster's data exists.
     pub async fn id(&mut self) -> Result<String, ClientError> {
-        let own = self.metadata(None).await?.cluster_id;
-        own.map(|id| id.to_string()).ok_or_else(|| ClientError::protocol("Metadata", "the cluster does not say its id"))
+        let id = self.metadata(None).await?.cluster_id;
+        id.map(|id| id.to_string()).ok_or_else(|| ClientError::protocol("Metadata", "the response has no cluster id"))
     }
 
-    /// All topics, by name.
-    ///
-    /// # Errors
-    /// As [`Cluster::call`].
+    /// Returns all topics, sorted by name.
     pub async fn topics(&mut self) -> Result<Vec<Topic>, ClientError> {
-        let answer = self.fetch_metadata(None).await?;
-        let mut topics: Vec<Topic> = answer.topics.iter().map(topic).collect();
+        let response = self.fetch_metadata(None).await?;
+        let mut topics: Vec<Topic> = response.topics.iter().map(topic).collect();
         topics.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(topics)
     }
 
-    /// One topic.
-    ///
-    /// # Errors
-    /// As [`Cluster::call`], or refused, as when there is none of this name.
     pub async fn topic(&mut self, name: &str) -> Result<Topic, ClientError> {
-        let answer = self.metadata(Some(name)).await?;
-        let own = answer.topics.first().ok_or_else(|| ClientError::protocol("Metadata", "the topic is left out"))?;
-        ClientError::check_code("Metadata", own.error_code, None)?;
-        Ok(topic(own))
+        let response = self.metadata(Some(name)).await?;
+        let metadata =
+            response.topics.first().ok_or_else(|| ClientError::protocol("Metadata", "the response omits the topic"))?;
+        ClientError::check_code("Metadata", metadata.error_code, None)?;
+        Ok(topic(metadata))
     }
 
-    /// All settings of a topic, by name.
-    ///
-    /// # Errors
-    /// As [`Cluster::call`], or refused.
+    /// Returns all settings of a topic, sorted by name.
     pub async fn settings(&mut self, topic: &str) -> Result<Vec<Setting>, ClientError> {
-        const WHAT: &str = "DescribeConfigs";
+        const API: &str = "DescribeConfigs";
         let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(text(topic));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
-        let answer = self.call(&Recipient::AnyBroker, 1..=4, &request).await?;
-        let own = answer.results.first().ok_or_else(|| ClientError::protocol(WHAT, "the topic is left out"))?;
-        ClientError::check_code(WHAT, own.error_code, own.error_message.as_ref())?;
-        let mut settings: Vec<Setting> = own.configs.iter().map(setting).collect();
+        let response = self.call(&Recipient::AnyBroker, 1..=4, &request).await?;
+        let result =
+            response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
+        ClientError::check_code(API, result.error_code, result.error_message.as_ref())?;
+        let mut settings: Vec<Setting> = result.configs.iter().map(setting).collect();
         settings.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(settings)
     }
 
-    /// Where these partitions begin or end, or have their first record of a time; those that have none are left out.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Looks up an offset in each partition. Partitions without such an offset are omitted.
     pub async fn offsets(
         &mut self,
         parts: &[PartitionName],
         isolation: Isolation,
         at: OffsetSpec,
     ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
-        self.offsets_but(None, parts, isolation, at).await
+        self.offsets_except(None, parts, isolation, at).await
     }
 
-    /// The same for people to see: a partition whose files are damaged is left out, so that the others can be shown.
-    ///
-    /// # Errors
-    /// As [`Cluster::call_with_retry`].
+    /// Works like [`Self::offsets`], but omits damaged partitions, so that the others can still be displayed.
     pub async fn readable_offsets(
         &mut self,
         parts: &[PartitionName],
         isolation: Isolation,
         at: OffsetSpec,
     ) -> Result<BTreeMap<PartitionName, i64>, ClientError> {
-        self.offsets_but(Some(KAFKA_STORAGE_ERROR), parts, isolation, at).await
+        self.offsets_except(Some(KAFKA_STORAGE_ERROR), parts, isolation, at).await
     }
 
-    /// Partitions that answer with the error `without` are left out.
-    async fn offsets_but(
+    /// Omits the partitions that return the error code `without`.
+    async fn offsets_except(
         &mut self,
         without: Option<i16>,
         parts: &[PartitionName],
@@ -151,41 +123,71 @@ impl Cluster {
             by_leader.entry(self.find(&Recipient::Leader(part.clone())).await?).or_default().push(part);
         }
         let mut offsets = BTreeMap::new();
-        for own in by_leader.values() {
-            let Some(first) = own.first() else { continue };
-            let request = request(own, isolation, at);
-            let code = |answer: &ListOffsetsResponse| {
-                let mut codes = answer.topics.iter().flat_map(|topic| &topic.partitions).map(|own| own.error_code);
+        for led in by_leader.values() {
+            let Some(first) = led.first() else { continue };
+            let request = request(led, isolation, at);
+            let code = |response: &ListOffsetsResponse| {
+                let mut codes =
+                    response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
                 codes.find(|code| *code != 0 && Some(*code) != without).unwrap_or(0)
             };
-            let answer = self.call_with_retry(&Recipient::Leader((*first).clone()), 2..=7, &request, code).await?;
-            let found = answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(|own| (&topic.name, own)));
-            let found = found.filter(|(_, own)| own.offset >= 0);
-            offsets.extend(found.map(|(topic, own)| (PartitionName::new(topic, own.partition_index), own.offset)));
+            let response = self.call_with_retry(&Recipient::Leader((*first).clone()), 2..=7, &request, code).await?;
+            let found = response
+                .topics
+                .iter()
+                .flat_map(|topic| topic.partitions.iter().map(|partition| (&topic.name, partition)));
+            let found = found.filter(|(_, partition)| partition.offset >= 0);
+            offsets
+                .extend(found.map(|(topic, partition)| {
+                    (PartitionName::new(topic, partition.partition_index), partition.offset)
+                }));
         }
         Ok(offsets)
     }
+
+    /// Returns the log size of each topic that a broker reports, in bytes. Only the largest replica of a partition
+    /// counts.
+    pub async fn sizes(&mut self) -> Result<BTreeMap<String, i64>, ClientError> {
+        self.metadata(None).await?;
+        let mut parts: BTreeMap<PartitionName, i64> = BTreeMap::new();
+        for node in self.nodes() {
+            let request = DescribeLogDirsRequest::default().with_topics(None);
+            let response = self.call(&Recipient::Node(node), 0..=4, &request).await?;
+            for topic in response.results.iter().flat_map(|dir| &dir.topics) {
+                for partition in topic.partitions.iter().filter(|partition| !partition.is_future_key) {
+                    let size = parts.entry(PartitionName::new(&topic.name, partition.partition_index)).or_default();
+                    *size = partition.partition_size.max(*size);
+                }
+            }
+        }
+        let mut topics = BTreeMap::new();
+        for (part, size) in parts {
+            let sum: &mut i64 = topics.entry(part.topic.to_string()).or_default();
+            *sum = sum.saturating_add(size);
+        }
+        Ok(topics)
+    }
 }
 
-fn topic(own: &MetadataResponseTopic) -> Topic {
-    let partition = |own: &MetadataResponsePartition| Partition {
-        index: own.partition_index,
-        leader: own.leader_id.0,
-        replicas: own.replica_nodes.len(),
+fn topic(metadata: &MetadataResponseTopic) -> Topic {
+    let partition = |partition: &MetadataResponsePartition| Partition {
+        index: partition.partition_index,
+        leader: partition.leader_id.0,
+        replicas: partition.replica_nodes.len(),
     };
-    let mut partitions: Vec<Partition> = own.partitions.iter().map(partition).collect();
+    let mut partitions: Vec<Partition> = metadata.partitions.iter().map(partition).collect();
     partitions.sort_by_key(|partition| partition.index);
-    let name = own.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
-    Topic { name, internal: own.is_internal, partitions }
+    let name = metadata.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
+    Topic { name, internal: metadata.is_internal, partitions }
 }
 
-fn setting(own: &DescribeConfigsResourceResult) -> Setting {
-    let source = match own.config_source {
+fn setting(config: &DescribeConfigsResourceResult) -> Setting {
+    let source = match config.config_source {
         1 => SettingOrigin::Topic,
         2..=4 => SettingOrigin::Broker,
         _ => SettingOrigin::Default,
     };
-    Setting { name: own.name.to_string(), value: own.value.as_ref().map(ToString::to_string), source }
+    Setting { name: config.name.to_string(), value: config.value.as_ref().map(ToString::to_string), source }
 }
 
 fn request(parts: &[&PartitionName], isolation: Isolation, at: OffsetSpec) -> ListOffsetsRequest {
@@ -196,8 +198,8 @@ fn request(parts: &[&PartitionName], isolation: Isolation, at: OffsetSpec) -> Li
     };
     let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for part in parts {
-        let own = ListOffsetsPartition::default().with_partition_index(part.index).with_timestamp(timestamp);
-        topics.entry(&part.topic).or_default().push(own);
+        let partition = ListOffsetsPartition::default().with_partition_index(part.index).with_timestamp(timestamp);
+        topics.entry(&part.topic).or_default().push(partition);
     }
     let topic =
         |(name, partitions)| ListOffsetsTopic::default().with_name(text(name).into()).with_partitions(partitions);

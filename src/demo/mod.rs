@@ -1,14 +1,14 @@
-//! `oncelog demo`: a modest load in which transactions commit, abort, hang, are timed out and fenced, so that there is
-//! something to see in every dashboard. It goes on over restarts of the broker. With `--verify` it checks instead that no answered
-//! transaction is lost.
+//! `oncelog demo` generates a light load in which transactions commit, abort, hang, time out and are fenced, so that
+//! every dashboard has data. It keeps running across broker restarts. With `--verify` it checks instead that no
+//! acknowledged transaction is lost.
 
-mod follower;
+mod consumer;
+mod counters;
+mod faulty;
 mod readers;
 mod shop;
-mod stage;
-mod tally;
-mod trouble;
 mod verify;
+mod workload;
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -22,54 +22,48 @@ use tokio::time::{Instant, interval, sleep};
 
 use crate::cli::Demo;
 use crate::client::{Bootstrap, ClientError};
-use stage::Stage;
+use workload::Workload;
 
-/// How often a line is written.
-const LINE: Duration = Duration::from_secs(10);
-/// How long an actor waits who has met a failure; longer each time, and from the beginning after a good while.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(4);
-const GOOD_WHILE: Duration = Duration::from_secs(10);
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+/// The backoff of a failed task doubles each time. It is reset once the task has run for `BACKOFF_RESET_AFTER`.
+const MIN_BACKOFF: Duration = Duration::from_millis(250);
+const MAX_BACKOFF: Duration = Duration::from_secs(4);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
-/// Why the demo ends with anything but a success.
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {
-    /// It was to run for a time, and nothing came about in it.
+    /// The demo ran for its whole duration without committing a transaction.
     #[error("no transaction was committed: {0}")]
     Idle(String),
-    /// What was answered is not what can be read, or the two could not be compared.
+    /// The readable records differ from the acknowledged ones, or could not be compared with them.
     #[error("{0}")]
     Unverified(String),
     /// The flags for TLS or SASL cannot be used.
     #[error("{0}")]
     Credentials(String),
-    /// The system does not give what is needed.
     #[error("the demo cannot run: {0}")]
     System(#[from] io::Error),
 }
 
-/// Runs until its time is over, or SIGTERM or SIGINT tells it to stop.
-///
-/// # Errors
-/// Nothing came about in the time that was given, an answered transaction is not there, or a line could not be written.
+/// Runs until the duration has passed, or until SIGTERM or SIGINT.
 pub fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
     let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DemoError::Credentials)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let ended = runtime.block_on(async {
-        if flags.verify { verify::run(flags, bootstrap, out).await } else { play(flags, bootstrap, out).await }
+        if flags.verify { verify::run(flags, bootstrap, out).await } else { run_load(flags, bootstrap, out).await }
     });
-    // A name that is still being looked up would be waited for otherwise.
+    // Dropping the runtime would wait for a pending DNS lookup.
     runtime.shutdown_background();
     ended
 }
 
-async fn play(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
+async fn run_load(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let stage = Arc::new(Stage::new(bootstrap));
-    let mut actors = JoinSet::new();
-    shop::enter(&stage, &mut actors);
-    trouble::enter(&stage, &mut actors);
-    readers::enter(&stage, &mut actors);
+    let workload = Arc::new(Workload::new(bootstrap));
+    let mut tasks = JoinSet::new();
+    shop::spawn_all(&workload, &mut tasks);
+    faulty::spawn_all(&workload, &mut tasks);
+    readers::spawn_all(&workload, &mut tasks);
     let began = Instant::now();
     let over = async {
         match flags.length {
@@ -78,36 +72,36 @@ async fn play(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) 
         }
     };
     tokio::pin!(over);
-    let mut lines = interval(LINE);
+    let mut lines = interval(REPORT_INTERVAL);
     lines.tick().await;
-    let told = loop {
+    let interrupted = loop {
         tokio::select! {
             () = &mut over => break false,
             _ = terminate.recv() => break true,
             _ = interrupt.recv() => break true,
-            _ = lines.tick() => writeln!(out, "{:>5} s: {}", began.elapsed().as_secs(), stage.tally)?,
+            _ = lines.tick() => writeln!(out, "{:>5} s: {}", began.elapsed().as_secs(), workload.counters)?,
         }
     };
-    actors.shutdown().await;
-    let written = writeln!(out, "ended: {}", stage.tally);
-    let idle = stage.tally.committed() == 0 && !told;
-    if idle { Err(DemoError::Idle(stage.tally.last_failure())) } else { Ok(written?) }
+    tasks.shutdown().await;
+    let written = writeln!(out, "ended: {}", workload.counters);
+    let idle = workload.counters.committed() == 0 && !interrupted;
+    if idle { Err(DemoError::Idle(workload.counters.last_failure())) } else { Ok(written?) }
 }
 
-/// Lets an actor begin again whenever it has met a failure.
-async fn forever<F>(stage: Arc<Stage>, act: impl Fn(Arc<Stage>) -> F)
+/// Restarts a task after each failure.
+async fn forever<F>(workload: Arc<Workload>, task: impl Fn(Arc<Workload>) -> F)
 where
     F: Future<Output = Result<Infallible, ClientError>>,
 {
-    let mut pause = SHORTEST_PAUSE;
+    let mut pause = MIN_BACKOFF;
     loop {
         let began = Instant::now();
-        let Err(failure) = act(Arc::clone(&stage)).await;
-        stage.failed(&failure);
-        if began.elapsed() > GOOD_WHILE {
-            pause = SHORTEST_PAUSE;
+        let Err(failure) = task(Arc::clone(&workload)).await;
+        workload.failed(&failure);
+        if began.elapsed() > BACKOFF_RESET_AFTER {
+            pause = MIN_BACKOFF;
         }
         sleep(pause).await;
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        pause = (pause * 2).min(MAX_BACKOFF);
     }
 }

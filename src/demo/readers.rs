@@ -1,4 +1,4 @@
-//! Those who only read, each in a group of its own.
+//! The demo's read-only consumers, each in its own group.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -7,76 +7,78 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::follower::Follower;
+use super::consumer::GroupConsumer;
 use super::forever;
-use super::stage::Stage;
+use super::workload::Workload;
 use crate::client::{ClientError, Isolation};
 
-/// How long it is waited for records.
-const WAIT: Duration = Duration::from_millis(500);
-/// How long the slow one does nothing at all.
-const REST: Duration = Duration::from_secs(20);
-/// The longest it then takes to catch up.
-const SPURT: Duration = Duration::from_secs(10);
+const FETCH_WAIT: Duration = Duration::from_millis(500);
+/// How long the slow consumer stops reading.
+const IDLE_TIME: Duration = Duration::from_secs(20);
+/// The maximum time that the slow consumer then spends catching up.
+const CATCH_UP_TIME: Duration = Duration::from_secs(10);
 
-/// Starts them.
-pub(super) fn enter(stage: &Arc<Stage>, actors: &mut JoinSet<()>) {
-    actors.spawn(forever(Arc::clone(stage), |stage| async move {
-        let payments = stage.payments.clone();
-        let own = Follower::new(&stage, "demo-statement", &payments, Isolation::ReadCommitted).await?;
-        steadily(&stage, own, Isolation::ReadCommitted).await
+pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
+    tasks.spawn(forever(Arc::clone(workload), |workload| async move {
+        let payments = workload.payments.clone();
+        let consumer = GroupConsumer::new(&workload, "demo-statement", &payments, Isolation::ReadCommitted).await?;
+        read_steadily(&workload, consumer, Isolation::ReadCommitted).await
     }));
-    // It is held back while a transaction is open that has written to its partition.
-    actors.spawn(forever(Arc::clone(stage), |stage| async move {
-        let audit = stage.audit.clone();
-        let own = Follower::new(&stage, "demo-audit-committed", &audit, Isolation::ReadCommitted).await?;
-        steadily(&stage, own, Isolation::ReadCommitted).await
+    // This consumer is blocked while an open transaction has records in its partition.
+    tasks.spawn(forever(Arc::clone(workload), |workload| async move {
+        let audit = workload.audit.clone();
+        let consumer = GroupConsumer::new(&workload, "demo-audit-committed", &audit, Isolation::ReadCommitted).await?;
+        read_steadily(&workload, consumer, Isolation::ReadCommitted).await
     }));
-    actors.spawn(forever(Arc::clone(stage), |stage| async move {
-        let audit = stage.audit.clone();
-        let own = Follower::new(&stage, "demo-audit-all", &audit, Isolation::ReadUncommitted).await?;
-        steadily(&stage, own, Isolation::ReadUncommitted).await
+    tasks.spawn(forever(Arc::clone(workload), |workload| async move {
+        let audit = workload.audit.clone();
+        let consumer = GroupConsumer::new(&workload, "demo-audit-all", &audit, Isolation::ReadUncommitted).await?;
+        read_steadily(&workload, consumer, Isolation::ReadUncommitted).await
     }));
-    actors.spawn(forever(Arc::clone(stage), now_and_then));
+    tasks.spawn(forever(Arc::clone(workload), read_in_bursts));
 }
 
-async fn steadily(stage: &Stage, mut own: Follower, isolation: Isolation) -> Result<Infallible, ClientError> {
+async fn read_steadily(
+    workload: &Workload,
+    mut consumer: GroupConsumer,
+    isolation: Isolation,
+) -> Result<Infallible, ClientError> {
     let mut committed = Instant::now();
-    let mut owes = false;
+    let mut has_uncommitted = false;
     loop {
-        let reads = own.poll(WAIT).await?;
-        stage.tally.read(isolation, reads.iter().map(|read| read.visible).sum());
-        owes |= own.advance(&reads);
-        if owes && committed.elapsed() >= Duration::from_secs(1) {
-            own.commit().await?;
-            (committed, owes) = (Instant::now(), false);
+        let reads = consumer.poll(FETCH_WAIT).await?;
+        workload.counters.read(isolation, reads.iter().map(|read| read.visible).sum());
+        has_uncommitted |= consumer.advance(&reads);
+        if has_uncommitted && committed.elapsed() >= Duration::from_secs(1) {
+            consumer.commit().await?;
+            (committed, has_uncommitted) = (Instant::now(), false);
         }
-        // A reader that is handed every record by itself keeps a core busy.
+        // Fetching every record separately would keep a core busy.
         sleep(Duration::from_millis(100)).await;
     }
 }
 
-/// A group that is behind more and more, catches up at once, and loses its only member and gets it back.
-async fn now_and_then(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
+/// Runs a group that builds up lag, loses its only member, gets it back and catches up.
+async fn read_in_bursts(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
     let isolation = Isolation::ReadCommitted;
-    let mut own = Follower::new(&stage, "demo-report", &stage.payments, isolation).await?;
+    let mut consumer = GroupConsumer::new(&workload, "demo-report", &workload.payments, isolation).await?;
     loop {
         let began = Instant::now();
-        while began.elapsed() < SPURT {
-            let reads = own.poll(WAIT).await?;
-            let shown: u64 = reads.iter().map(|read| read.visible).sum();
-            stage.tally.read(isolation, shown);
-            own.advance(&reads);
-            own.commit().await?;
+        while began.elapsed() < CATCH_UP_TIME {
+            let reads = consumer.poll(FETCH_WAIT).await?;
+            let records: u64 = reads.iter().map(|read| read.visible).sum();
+            workload.counters.read(isolation, records);
+            consumer.advance(&reads);
+            consumer.commit().await?;
             if reads.iter().all(|read| read.next >= read.end) {
                 break;
             }
         }
         let began = Instant::now();
-        while began.elapsed() < REST {
-            own.keep().await?;
+        while began.elapsed() < IDLE_TIME {
+            consumer.keep_alive().await?;
             sleep(Duration::from_secs(1)).await;
         }
-        own.leave().await?;
+        consumer.leave().await?;
     }
 }

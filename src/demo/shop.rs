@@ -1,4 +1,5 @@
-//! Those who do it right: orders come in, are settled in transactions that carry the group's offsets, and are paid.
+//! The demo's well-behaved clients. They produce orders and payments, and settle orders in transactions that include
+//! the group's offsets.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -6,70 +7,69 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use super::follower::Follower;
+use super::consumer::GroupConsumer;
 use super::forever;
-use super::stage::{Stage, every, pick};
+use super::workload::{Workload, every, pick};
 use crate::client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, must_rejoin};
 
 const TIMEOUT_MS: i32 = 30_000;
 const SETTLEMENT: &str = "demo-settlement";
 
-/// Starts them.
-pub(super) fn enter(stage: &Arc<Stage>, actors: &mut JoinSet<()>) {
-    actors.spawn(forever(Arc::clone(stage), web_shop));
-    actors.spawn(forever(Arc::clone(stage), branch));
+pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
+    tasks.spawn(forever(Arc::clone(workload), web_shop));
+    tasks.spawn(forever(Arc::clone(workload), branch));
     for id in ["demo-payer-1", "demo-payer-2"] {
-        actors.spawn(forever(Arc::clone(stage), move |stage| pay(stage, id)));
+        tasks.spawn(forever(Arc::clone(workload), move |workload| pay(workload, id)));
     }
     for id in ["demo-settler-1", "demo-settler-2"] {
-        actors.spawn(forever(Arc::clone(stage), move |stage| settle(stage, id)));
+        tasks.spawn(forever(Arc::clone(workload), move |workload| settle(workload, id)));
     }
 }
 
-/// Orders of a producer without any guarantee: 40 a second.
-async fn web_shop(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
-    let mut producer = Producer::plain(stage.connect("demo-web-shop").await?);
+/// Sends 40 orders a second without idempotence.
+async fn web_shop(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
+    let mut producer = Producer::plain(workload.connect("demo-web-shop").await?);
     let mut ticks = every(Duration::from_millis(100));
     for n in 0_usize.. {
         ticks.tick().await;
         let orders = (0..4).map(|item| format!("{{\"order\":\"web-{n}-{item}\",\"cents\":{}}}", 100 + n % 900));
-        producer.send(&pick(&stage.orders, n), orders.collect()).await?;
+        producer.send(&pick(&workload.orders, n), orders.collect()).await?;
     }
-    Err(counted_out())
+    Err(counter_overflow())
 }
 
-/// Orders of an idempotent producer: 4 a second.
-async fn branch(stage: Arc<Stage>) -> Result<Infallible, ClientError> {
-    let mut producer = Producer::idempotent(stage.connect("demo-branch").await?).await?;
+/// Sends 4 orders a second with idempotence.
+async fn branch(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
+    let mut producer = Producer::idempotent(workload.connect("demo-branch").await?).await?;
     let mut ticks = every(Duration::from_millis(250));
     for n in 0_usize.. {
         ticks.tick().await;
         let order = format!("{{\"order\":\"branch-{n}\",\"cents\":{}}}", 500 + n % 100);
-        producer.send(&pick(&stage.orders, n), vec![order]).await?;
+        producer.send(&pick(&workload.orders, n), vec![order]).await?;
     }
-    Err(counted_out())
+    Err(counter_overflow())
 }
 
-/// Short transactions over two topics, one in eight aborted: 12 a second.
-async fn pay(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, ClientError> {
-    let mut producer = Producer::transactional(stage.connect(id).await?, id, TIMEOUT_MS).await?;
+/// Runs 12 short transactions a second over two topics, and aborts one in eight.
+async fn pay(workload: Arc<Workload>, id: &'static str) -> Result<Infallible, ClientError> {
+    let mut producer = Producer::transactional(workload.connect(id).await?, id, TIMEOUT_MS).await?;
     let mut ticks = every(Duration::from_millis(80));
     for n in 0_usize.. {
         ticks.tick().await;
         let payment = format!("{{\"payment\":\"{id}-{n}\",\"cents\":{}}}", 100 + n % 900);
-        producer.send(&pick(&stage.payments, n), vec![payment]).await?;
-        producer.send(&pick(&stage.audit, 0), vec![format!("{id} {n}")]).await?;
+        producer.send(&pick(&workload.payments, n), vec![payment]).await?;
+        producer.send(&pick(&workload.audit, 0), vec![format!("{id} {n}")]).await?;
         let commit = n % 8 != 7;
         producer.end(commit).await?;
-        stage.tally.ended(commit);
+        workload.counters.ended(commit);
     }
-    Err(counted_out())
+    Err(counter_overflow())
 }
 
-/// Reads orders, writes payments, and commits the offsets in the same transaction; one in ten is aborted and done again.
-async fn settle(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, ClientError> {
-    let mut producer = Producer::transactional(stage.connect(id).await?, id, TIMEOUT_MS).await?;
-    let mut orders = Follower::new(&stage, SETTLEMENT, &stage.orders, Isolation::ReadCommitted).await?;
+/// Reads orders, writes payments, and commits the offsets in the same transaction. One in ten is aborted and repeated.
+async fn settle(workload: Arc<Workload>, id: &'static str) -> Result<Infallible, ClientError> {
+    let mut producer = Producer::transactional(workload.connect(id).await?, id, TIMEOUT_MS).await?;
+    let mut orders = GroupConsumer::new(&workload, SETTLEMENT, &workload.orders, Isolation::ReadCommitted).await?;
     for n in 0_usize.. {
         let reads: Vec<PartitionRead> = orders.poll(Duration::from_millis(300)).await?;
         let settled: u64 = reads.iter().map(|read| read.visible).sum();
@@ -77,13 +77,13 @@ async fn settle(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, Clien
             orders.advance(&reads);
             continue;
         }
-        stage.tally.read(Isolation::ReadCommitted, settled);
-        producer.send(&pick(&stage.payments, n), vec![format!("{{\"settled\":{settled},\"by\":\"{id}\"}}")]).await?;
+        workload.counters.read(Isolation::ReadCommitted, settled);
+        producer.send(&pick(&workload.payments, n), vec![format!("{{\"settled\":{settled},\"by\":\"{id}\"}}")]).await?;
         let offsets: Vec<(PartitionName, i64)> = reads.iter().map(|read| (read.part.clone(), read.next)).collect();
         match producer.send_offsets(SETTLEMENT, orders.member(), &offsets).await {
             Err(failure) if must_rejoin(&failure) => {
                 producer.end(false).await?;
-                stage.tally.ended(false);
+                workload.counters.ended(false);
                 orders.join().await?;
                 continue;
             }
@@ -91,15 +91,14 @@ async fn settle(stage: Arc<Stage>, id: &'static str) -> Result<Infallible, Clien
         }
         let commit = n % 10 != 9;
         producer.end(commit).await?;
-        stage.tally.ended(commit);
+        workload.counters.ended(commit);
         if commit {
             orders.advance(&reads);
         }
     }
-    Err(counted_out())
+    Err(counter_overflow())
 }
 
-/// What is said when a number has no next one.
-fn counted_out() -> ClientError {
-    ClientError::Unreachable("counted to the end of all numbers".to_owned())
+fn counter_overflow() -> ClientError {
+    ClientError::Unreachable("the counter overflowed".to_owned())
 }

@@ -1,4 +1,4 @@
-//! The doctor's report: a line for each thing looked at, under the heading it belongs to.
+//! Prints the report of `oncelog doctor`, with one line for each check.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use super::DoctorError;
 
-/// What was written so far, and what was found wrong.
 pub(super) struct Report<'a> {
     out: &'a mut (dyn Write + Send),
     written: io::Result<()>,
     heading: String,
-    wrong: Vec<String>,
+    problems: Vec<String>,
 }
 
 impl<'a> Report<'a> {
     pub(super) fn new(out: &'a mut (dyn Write + Send)) -> Self {
-        Self { out, written: Ok(()), heading: String::new(), wrong: Vec::new() }
+        Self { out, written: Ok(()), heading: String::new(), problems: Vec::new() }
     }
 
     pub(super) fn heading(&mut self, heading: String) {
@@ -28,38 +27,38 @@ impl<'a> Report<'a> {
         self.line(&format!("  ok    {what}"));
     }
 
-    /// Something that is worth knowing and not wrong.
+    /// Prints a remark that is not a failure.
     pub(super) fn note(&mut self, what: impl Display) {
         self.line(&format!("  note  {what}"));
     }
 
-    /// Something that is wrong: shortly, under its heading, and in a sentence that stands alone and says what to do.
-    pub(super) fn wrong(&mut self, what: impl Display, sentence: String) {
+    /// Prints a failed check. `sentence` is printed at the end, so it must stand alone and say what to do.
+    pub(super) fn fail(&mut self, what: impl Display, sentence: String) {
         self.line(&format!("  FAIL  {what}"));
-        self.wrong.push(sentence);
+        self.problems.push(sentence);
     }
 
-    pub(super) fn late(&mut self, limit: Duration) {
+    pub(super) fn timed_out(&mut self, limit: Duration) {
         let limit = limit.as_secs();
         let sentence = format!("not done within {limit} s (--timeout-s); it was at: {}", self.heading);
-        self.wrong(format!("not done within {limit} s"), sentence);
+        self.fail(format!("not done within {limit} s"), sentence);
     }
 
-    pub(super) fn is_wrong(&self) -> bool {
-        !self.wrong.is_empty()
+    pub(super) fn has_failed(&self) -> bool {
+        !self.problems.is_empty()
     }
 
-    /// The end of the report, and the first thing that is wrong; the others are written here.
-    pub(super) fn verdict(mut self) -> Result<(), DoctorError> {
-        let mut wrong = std::mem::take(&mut self.wrong).into_iter();
-        let first = wrong.next();
-        for sentence in wrong {
+    /// Ends the report. Returns the first problem as the error, and prints the others.
+    pub(super) fn finish(mut self) -> Result<(), DoctorError> {
+        let mut problems = std::mem::take(&mut self.problems).into_iter();
+        let first = problems.next();
+        for sentence in problems {
             self.line(&sentence);
         }
         if first.is_none() {
             self.line("everything answers");
         }
-        // What is wrong with the broker matters more than a report that nobody reads to its end.
+        // A problem with the broker takes precedence over an output error, such as a closed pipe.
         match first {
             Some(sentence) => Err(DoctorError::Problem(sentence)),
             None => Ok(self.written?),

@@ -1,4 +1,4 @@
-//! A trial: one transaction committed, another aborted, and all of it read back.
+//! A trial run that commits one transaction, aborts another, and reads both back.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,20 +8,17 @@ use tokio::time::Instant;
 use super::report::Report;
 use crate::client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Producer};
 
-/// How long one answer may take, and how long what passes by itself is asked again.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// The broker ends a transaction that this command has left open.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The broker aborts a transaction that this command leaves open after this time.
 const TIMEOUT_MS: i32 = 30_000;
 
-/// Names that nobody else uses, and where to ask.
 pub(super) struct Trial {
     bootstrap: Bootstrap,
-    /// Topic, group and transactional id alike.
+    /// A random name that serves as topic, group and transactional id.
     name: String,
     parts: [PartitionName; 2],
 }
 
-/// What must be read of the two partitions, in this order.
 type Values = Vec<String>;
 
 impl Trial {
@@ -31,21 +28,21 @@ impl Trial {
         Self { bootstrap, name, parts }
     }
 
-    /// Runs it, and reports what does not come out as it must.
+    /// Runs the trial and reports unexpected results.
     pub(super) async fn run(&self, report: &mut Report<'_>) {
         report.heading("a transaction".to_owned());
         if let Err(failure) = self.steps(report).await {
             let sentence = format!("a transaction does not go through: {failure}");
-            report.wrong(failure, sentence);
+            report.fail(failure, sentence);
         }
     }
 
     async fn connect(&self) -> Result<Cluster, ClientError> {
-        Cluster::connect(&self.bootstrap, "oncelog-doctor", PATIENCE).await
+        Cluster::connect(&self.bootstrap, "oncelog-doctor", REQUEST_TIMEOUT).await
     }
 
     async fn steps(&self, report: &mut Report<'_>) -> Result<(), ClientError> {
-        let mut watch = Watch(Instant::now());
+        let mut watch = Stopwatch(Instant::now());
         let mut cluster = self.connect().await?;
         cluster.ensure_topic(&self.name, 2, &[]).await?;
         report.ok(format!("topic {} with two partitions {}", self.name, watch.lap()));
@@ -70,7 +67,7 @@ impl Trial {
             other => {
                 let found = other.map_or("none".to_owned(), |offset| offset.to_string());
                 let sentence = format!("offset 1 was committed in a transaction, and the group has {found}");
-                report.wrong(format!("the group's offset is {found}, not 1"), sentence);
+                report.fail(format!("the group's offset is {found}, not 1"), sentence);
             }
         }
         Ok(())
@@ -84,29 +81,29 @@ impl Trial {
         producer.send_offsets(&self.name, None, &[(first.clone(), offset)]).await
     }
 
-    /// Reads both partitions from their start to their end.
+    /// Checks that both partitions contain exactly the expected values.
     async fn expect(
         &self,
         cluster: &mut Cluster,
         isolation: Isolation,
-        want: &[&str],
+        expected: &[&str],
         report: &mut Report<'_>,
     ) -> Result<(), ClientError> {
         for part in &self.parts {
             let found = read_all(cluster, part, isolation).await?;
-            if found != want {
+            if found != expected {
                 let level = match isolation {
                     Isolation::ReadCommitted => "read_committed",
                     Isolation::ReadUncommitted => "read_uncommitted",
                 };
-                let what = format!("{level} is shown {found:?} of partition {}, not {want:?}", part.index);
-                report.wrong(&what, format!("transactions are not kept apart: {what}"));
+                let what = format!("{level} is shown {found:?} of partition {}, not {expected:?}", part.index);
+                report.fail(&what, format!("transactions are not isolated: {what}"));
             }
         }
         Ok(())
     }
 
-    /// Removes what was made. What is left says its own name.
+    /// Deletes the group and the topic. If that fails, their names show where they came from.
     pub(super) async fn clean(&self, report: &mut Report<'_>) {
         let removed = async {
             let mut cluster = self.connect().await?;
@@ -132,17 +129,19 @@ async fn read_all(cluster: &mut Cluster, part: &PartitionName, isolation: Isolat
             from.insert(part.clone(), read.next);
         }
         if from.get(part) == Some(&at) {
-            return Err(ClientError::Protocol { what: "Fetch", why: format!("nothing comes from offset {at} on") });
+            return Err(ClientError::Protocol {
+                what: "Fetch",
+                why: format!("no records were returned from offset {at}"),
+            });
         }
     }
     Ok(values)
 }
 
-/// When a step began.
-struct Watch(Instant);
+struct Stopwatch(Instant);
 
-impl Watch {
-    /// How long the step took; the next one begins.
+impl Stopwatch {
+    /// Formats the elapsed time and restarts the stopwatch.
     fn lap(&mut self) -> String {
         let took = self.0.elapsed();
         self.0 = Instant::now();

@@ -1,78 +1,77 @@
-//! Asks a running broker's admin port, in a process of its own and without a runtime.
+//! The blocking client with which the `oncelog` commands call a broker's admin port.
 
-use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::error::Error;
+use std::io;
+use std::net::ToSocketAddrs;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use bytes::Bytes;
+use http_body_util::LengthLimitError;
+use hyper::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, HOST};
+use hyper::{Request, Response, Version};
 use rustls::ClientConfig;
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::net::tcp::OwnedReadHalf;
+use tokio::time::{Sleep, sleep};
 
+use super::caller::OPERATOR_HEADER;
 use super::v1::Problem;
 use crate::auth::{advice, tls};
 use crate::config::{HostPort, Secret};
+use crate::http_client;
 
-/// How long each step may take; a container's health check gives about this much in all.
-const STEP: Duration = Duration::from_secs(2);
-/// How long a broker may take to begin its answer where it has nothing to wait for.
+/// The connect timeout and the minimum read timeout. A container's health check allows about this much in total.
+const STEP_TIMEOUT: Duration = Duration::from_secs(2);
+/// The read timeout for requests that the broker can serve without waiting.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A page longer than this is not asked for.
-const MAX_ANSWER_BYTES: u64 = 64 << 20;
-/// How a TLS server begins its answer to plain HTTP.
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+/// The first bytes that a TLS server sends in response to plain HTTP.
 const TLS_ALERT: [u8; 2] = [0x15, 3];
 
-/// An admin port, and what is needed to use it.
+/// The address and credentials of an admin port.
 #[derive(Clone)]
 pub struct AdminPort {
-    /// Where to connect.
     pub address: HostPort,
-    /// Set if it speaks HTTPS.
     pub tls: Option<Arc<ClientConfig>>,
-    /// What is sent with each request.
     pub authorization: Option<Authorization>,
 }
 
-impl AdminPort {
-    /// A port without TLS that needs no credential, by the address that it is bound to.
-    #[must_use]
-    pub fn open(bind: &HostPort) -> Self {
-        Self { address: bind.local(), tls: None, authorization: None }
-    }
-}
-
-/// A credential for HTTP.
 #[derive(Debug, Clone)]
 pub enum Authorization {
-    /// A token.
     Bearer(Secret),
     /// A user and its password.
     Basic(String, Secret),
 }
 
-impl Authorization {
-    fn header(&self) -> String {
-        match self {
-            Self::Bearer(token) => format!("Authorization: Bearer {}\r\n", token.expose()),
-            Self::Basic(user, password) => {
-                format!("Authorization: Basic {}\r\n", BASE64_STANDARD.encode(format!("{user}:{}", password.expose())))
-            }
-        }
-    }
+pub(crate) struct AdminRequest<'a> {
+    pub(crate) method: &'a str,
+    pub(crate) path: &'a str,
+    /// The name for the audit log, which every change needs.
+    pub(crate) operator: Option<&'a str>,
 }
 
-/// Why a request was not served, in one sentence.
+pub(crate) struct AdminResponse {
+    pub(crate) status: u16,
+    pub(crate) body: String,
+}
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AdminError {
-    /// No admin port answers at the address.
+    /// No admin port responds at the address.
     #[error("{0}")]
     Unreachable(String),
-    /// TLS or authentication failed.
+    /// TLS or authentication failed, or the request or the response is unusable.
     #[error("{0}")]
     Refused(String),
 }
 
 impl AdminError {
-    /// The sentence for a command that has the flag `--admin`.
+    /// Returns the message for a command that has the flag `--admin`.
     pub(crate) fn with_advice(self) -> String {
         match self {
             Self::Unreachable(why) => format!("{why}; --admin HOST:PORT says where a broker's admin port is"),
@@ -81,100 +80,172 @@ impl AdminError {
     }
 }
 
-/// What came back.
-pub(crate) struct AdminResponse {
-    /// The status, as a number.
-    pub(crate) status: u16,
-    /// The body.
-    pub(crate) body: String,
-}
-
-/// A request without a body. `patience` is how long the answer may take to begin.
-///
-/// # Errors
-/// Why there is no answer, or that it is no answer of ours, in one sentence.
+/// Sends a request without a body. `timeout` applies to each read. This function blocks on its own runtime, so it must
+/// not be called from async code.
 pub(crate) fn call_admin(
     port: &AdminPort,
     request: &AdminRequest<'_>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<AdminResponse, AdminError> {
-    if patience > RESPONSE_TIMEOUT {
-        // What is to be done may take long; that nobody is there to do it is known sooner.
+    if timeout > RESPONSE_TIMEOUT {
+        // A quick request detects an unresponsive broker without waiting for the long timeout.
         call_admin(port, &AdminRequest { method: "GET", path: "/livez", operator: None }, RESPONSE_TIMEOUT)?;
     }
-    let (address, patience) = (&port.address, patience.max(STEP));
-    let absent =
-        |error: io::Error| AdminError::Unreachable(format!("nobody answers at {address} (admin.bind): {error}"));
-    let insecure = |why: String| AdminError::Refused(format!("TLS with {address}: {why}"));
-    let socket = connect(address).map_err(absent)?;
-    socket.set_read_timeout(Some(patience)).and_then(|()| socket.set_write_timeout(Some(STEP))).map_err(absent)?;
-    let mut received = Vec::new();
-    let ended = match &port.tls {
-        None => exchange(socket, port, request, &mut received),
-        Some(config) => {
-            let stream = tls::connect_blocking(Arc::clone(config), &address.host, socket);
-            exchange(stream.map_err(|error| insecure(advice::on_handshake(&error)))?, port, request, &mut received)
-        }
-    };
-    if received.starts_with(&TLS_ALERT) {
-        return Err(insecure("the port wants TLS: give --tls or --ca-file".to_owned()));
+    let request = port.build(request).map_err(|error| AdminError::Refused(format!("invalid request: {error}")))?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| port.unreachable(&error))?;
+    let response = runtime.block_on(port.send(request, timeout.max(STEP_TIMEOUT)))?;
+    if response.version() != Version::HTTP_11 {
+        return Err(port.wrong_service());
     }
-    match ended.map(|()| parsed(&String::from_utf8_lossy(&received))) {
-        Ok(Some(AdminResponse { status: 401, body })) => {
-            let why = serde_json::from_str::<Problem>(&body).map_or(body, |problem| problem.error);
-            let why = why.trim_end().trim_end_matches('.');
-            Err(AdminError::Refused(format!("{address}: {why}; give --token-file, or --user and --password-file")))
+    let (status, body) = (response.status().as_u16(), String::from_utf8_lossy(response.body()).into_owned());
+    if status == 401 {
+        let why = serde_json::from_str::<Problem>(&body).map_or(body, |problem| problem.error);
+        let (address, why) = (&port.address, why.trim_end().trim_end_matches('.'));
+        return Err(AdminError::Refused(format!("{address}: {why}; give --token-file, or --user and --password-file")));
+    }
+    Ok(AdminResponse { status, body })
+}
+
+impl AdminPort {
+    /// Describes a port without TLS or authentication, given the address that it is bound to.
+    #[must_use]
+    pub fn open(bind: &HostPort) -> Self {
+        Self { address: bind.local(), tls: None, authorization: None }
+    }
+
+    fn build(&self, request: &AdminRequest<'_>) -> hyper::http::Result<Request<Bytes>> {
+        let mut builder = Request::builder().method(request.method).uri(request.path);
+        builder = builder.header(HOST, self.address.to_string()).header(CONTENT_LENGTH, 0).header(CONNECTION, "close");
+        if let Some(operator) = request.operator {
+            builder = builder.header(OPERATOR_HEADER, operator);
         }
-        Ok(Some(answer)) => Ok(answer),
-        Ok(None) => Err(AdminError::Unreachable(format!("what answers at {address} is not oncelog's admin port"))),
-        Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => {
-            let seconds = patience.as_secs();
-            let why = format!("{address} (admin.bind) accepted the connection and did not answer in {seconds} s");
-            Err(AdminError::Unreachable(why))
+        let credential = match &self.authorization {
+            None => return builder.body(Bytes::new()),
+            Some(Authorization::Bearer(token)) => format!("Bearer {}", token.expose()),
+            Some(Authorization::Basic(user, password)) => {
+                format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{}", password.expose())))
+            }
+        };
+        builder.header(AUTHORIZATION, credential).body(Bytes::new())
+    }
+
+    async fn send(&self, request: Request<Bytes>, timeout: Duration) -> Result<Response<Bytes>, AdminError> {
+        let (socket, writer) = self.connect().await.map_err(|error| self.unreachable(&error))?.into_split();
+        let mut reader = TimedReader { socket, timeout, timer: Box::pin(sleep(timeout)), first_bytes: Vec::new() };
+        let stream = tokio::io::join(&mut reader, writer);
+        let result = match &self.tls {
+            None => http_client::send(stream, request, MAX_RESPONSE_BYTES).await,
+            Some(config) => {
+                let stream = tls::connect(Arc::clone(config), &self.address.host, stream).await;
+                let stream = stream.map_err(|error| self.tls_error(&advice::on_handshake(&error)))?;
+                http_client::send(stream, request, MAX_RESPONSE_BYTES).await
+            }
+        };
+        if self.tls.is_none() && reader.first_bytes == TLS_ALERT {
+            return Err(self.tls_error("the port wants TLS: give --tls or --ca-file"));
         }
-        Err(error) => Err(advice::on_error(&error).map_or_else(|| absent(error), insecure)),
+        result.map_err(|error| self.explain(&*error, timeout))
+    }
+
+    /// Tries each address of the host with its own timeout, so that a silent one does not hide the next.
+    async fn connect(&self) -> io::Result<TcpStream> {
+        let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
+        for candidate in (self.address.host.as_str(), self.address.port).to_socket_addrs()? {
+            last = match tokio::time::timeout(STEP_TIMEOUT, TcpStream::connect(candidate)).await {
+                Ok(Ok(socket)) => return Ok(socket),
+                Ok(Err(error)) => error,
+                Err(_) => io::Error::new(io::ErrorKind::TimedOut, "connection timed out"),
+            };
+        }
+        Err(last)
+    }
+
+    fn explain(&self, error: &(dyn Error + 'static), timeout: Duration) -> AdminError {
+        let (address, seconds) = (&self.address, timeout.as_secs());
+        let mut causes = std::iter::successors(Some(error), |&error| error.source());
+        match causes.find_map(|cause| cause.downcast_ref::<io::Error>()) {
+            Some(cause) if cause.kind() == io::ErrorKind::TimedOut => AdminError::Unreachable(format!(
+                "{address} (admin.bind) accepted the connection and did not answer in {seconds} s"
+            )),
+            Some(cause) => advice::on_error(cause).map_or_else(|| self.unreachable(cause), |why| self.tls_error(&why)),
+            None if error.is::<LengthLimitError>() => AdminError::Refused(format!("{address}: response too large")),
+            None => self.wrong_service(),
+        }
+    }
+
+    fn unreachable(&self, error: &io::Error) -> AdminError {
+        AdminError::Unreachable(format!("nobody answers at {} (admin.bind): {error}", self.address))
+    }
+
+    fn tls_error(&self, why: &str) -> AdminError {
+        AdminError::Refused(format!("TLS with {}: {why}", self.address))
+    }
+
+    pub(super) fn wrong_service(&self) -> AdminError {
+        AdminError::Unreachable(format!("the service at {} is not oncelog's admin port", self.address))
     }
 }
 
-/// What is asked for.
-pub(crate) struct AdminRequest<'a> {
-    /// `GET` or `POST`.
-    pub(crate) method: &'a str,
-    /// The address on the port.
-    pub(crate) path: &'a str,
-    /// Who asks, where something is to be done.
-    pub(crate) operator: Option<&'a str>,
+/// Fails a read after `timeout` without data. It also keeps the first bytes, because hyper's parse error does not show
+/// whether they were a TLS alert.
+struct TimedReader {
+    socket: OwnedReadHalf,
+    timeout: Duration,
+    timer: Pin<Box<Sleep>>,
+    first_bytes: Vec<u8>,
 }
 
-fn exchange(
-    mut stream: impl Read + Write,
-    port: &AdminPort,
-    request: &AdminRequest<'_>,
-    received: &mut Vec<u8>,
-) -> io::Result<()> {
-    let (AdminRequest { method, path, operator }, address) = (request, &port.address);
-    let mut who = operator.map(|name| format!("X-Oncelog-Operator: {name}\r\n")).unwrap_or_default();
-    who.extend(port.authorization.as_ref().map(Authorization::header));
-    let head =
-        format!("{method} {path} HTTP/1.1\r\nHost: {address}\r\n{who}Content-Length: 0\r\nConnection: close\r\n\r\n");
-    stream.write_all(head.as_bytes())?;
-    stream.flush()?;
-    stream.take(MAX_ANSWER_BYTES).read_to_end(received).map(drop)
+impl AsyncRead for TimedReader {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let Self { socket, timeout, timer, first_bytes } = self.get_mut();
+        let before = buffer.filled().len();
+        if Pin::new(socket).poll_read(context, buffer)?.is_pending() {
+            return timer.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()));
+        }
+        timer.set(sleep(*timeout));
+        first_bytes.extend(buffer.filled().iter().skip(before).take(TLS_ALERT.len() - first_bytes.len()));
+        Poll::Ready(Ok(()))
+    }
 }
 
-fn connect(address: &HostPort) -> io::Result<TcpStream> {
-    let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
-    for candidate in (address.host.as_str(), address.port).to_socket_addrs()? {
-        match TcpStream::connect_timeout(&candidate, STEP) {
-            Ok(socket) => return Ok(socket),
-            Err(error) => last = error,
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    /// Calls a mock server that reads one request head, sends `response` and closes the connection.
+    fn call_mock(response: &'static [u8]) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = AdminPort::open(&HostPort::new("127.0.0.1", listener.local_addr().unwrap().port()));
+        let server = std::thread::spawn(move || {
+            let (mut socket, _) = listener.accept().unwrap();
+            let lines = BufReader::new(&socket).lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            socket.write_all(response).unwrap();
+            head.join("\n")
+        });
+        let request = AdminRequest { method: "POST", path: "/a%2Fb?c=1", operator: Some("zoë") };
+        let result = call_admin(&port, &request, RESPONSE_TIMEOUT);
+        let head = server.join().unwrap();
+        assert!(head.starts_with("POST /a%2Fb?c=1 HTTP/1.1\n") && head.contains("x-oncelog-operator: zoë"), "{head}");
+        result.map_or_else(|error| error.to_string(), |response| format!("{} {}", response.status, response.body))
+    }
+
+    #[test]
+    fn responses_are_returned_or_explained() {
+        for (response, expected) in [
+            (&b"HTTP/1.1 409 Conflict\r\nContent-Length: 4\r\n\r\nbusy"[..], "409 busy"),
+            (b"HTTP/1.1 401 Unauthorized\r\n\r\n{\"error\":\"wrong.\"}", "wrong; give --token-file"),
+            (b"\x15\x03\x03\x00\x02\x02\x32", "give --tls or --ca-file"),
+            (b"HTTP/1.0 200 OK\r\n\r\n", "is not oncelog's admin port"),
+            (b"not HTTP\r\n", "is not oncelog's admin port"),
+            (b"", "is not oncelog's admin port"),
+        ] {
+            let result = call_mock(response);
+            assert!(result.contains(expected), "{expected}: {result}");
         }
     }
-    Err(last)
-}
-
-fn parsed(answer: &str) -> Option<AdminResponse> {
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    let first = head.lines().next()?.strip_prefix("HTTP/1.1 ")?;
-    Some(AdminResponse { status: first.split(' ').next()?.parse().ok()?, body: body.to_owned() })
 }

@@ -12,15 +12,15 @@ use crate::config::Config;
 
 /// Addresses share a fixed number of queues, so no number of clients makes this grow.
 const QUEUES: u8 = 255;
-const PATIENCE: Duration = Duration::from_secs(5);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Checks the credentials of one address one at a time, with a pause after each failure. Neither parallel connections nor
-/// hanging up early avoid the pause.
+/// Checks the credentials of one address one at a time, with a pause after each failure. Neither parallel connections
+/// nor hanging up early avoid the pause.
 pub(super) struct Attempts {
     port: &'static str,
     delay: Duration,
     hasher: RandomState,
-    /// When each queue may try again.
+    /// The earliest time of the next attempt in each queue.
     queues: Vec<Mutex<Instant>>,
 }
 
@@ -35,15 +35,16 @@ impl Attempts {
         }
     }
 
-    /// Returns what `check` found, which is `None` for a wrong credential.
-    pub(super) async fn make<T>(
+    /// Returns the result of `check`, which is `None` for a wrong credential.
+    pub(super) async fn throttle<T>(
         &self,
         address: SocketAddr,
         check: impl Future<Output = Option<T>>,
     ) -> Result<Option<T>, ApiError> {
         let busy = || ApiError::unavailable("Too many credentials from this address wait to be checked; try again.");
         let index = usize::try_from(self.hasher.hash_one(address.ip()) % u64::from(QUEUES)).unwrap_or_default();
-        let mut next = timeout(PATIENCE, self.queues.get(index).ok_or_else(busy)?.lock()).await.map_err(|_| busy())?;
+        let mut next =
+            timeout(QUEUE_TIMEOUT, self.queues.get(index).ok_or_else(busy)?.lock()).await.map_err(|_| busy())?;
         sleep_until(*next).await;
         let found = check.await;
         if found.is_none() {

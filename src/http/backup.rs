@@ -1,105 +1,91 @@
-//! `/v1/backup/…`: what `oncelog backup` asks while it copies the files of a broker that serves.
+//! The requests and responses of `/v1/backup/…`, which `oncelog backup` calls while it copies a running broker's files.
 
 use serde::{Deserialize, Serialize};
 
 use super::v1::decoded;
 
-/// What is wanted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackupStep {
-    /// Say what there is at this moment, and keep it.
+    /// Takes a snapshot of the file sizes, and keeps the files from being deleted.
     Begin,
-    /// It goes on.
+    /// Extends the lease.
     Renew {
-        /// Which backup.
         backup: i64,
-        /// `meta.db` is copied, and may change again.
+        /// `meta.db` has been copied and may change again.
         meta_copied: bool,
     },
-    /// Everything is copied, or nothing more will be.
-    End {
-        /// Which backup.
-        backup: i64,
-    },
+    /// Releases the files, because the copy is complete or was abandoned.
+    End { backup: i64 },
 }
 
-/// What came of it.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum BackupResponse {
-    /// It has begun.
     Begun(Box<BackupStart>),
-    /// It was held all the time until now.
+    /// The lease has been held without interruption.
     Held(BackupLease),
 }
 
-/// A moment, and what belongs to it.
+/// The snapshot that a backup copies.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct BackupStart {
-    /// Which backup this is: to be said with all that follows.
+    /// The backup's id, which later requests must include.
     pub backup: i64,
-    /// It is over if nothing is heard of it for so long.
+    /// The backup expires unless it is renewed within this time.
     pub lease_ms: i64,
-    /// The moment, wall clock.
+    /// The time of the snapshot.
     pub moment_unix_ms: i64,
-    /// How long everything stood still for it.
+    /// How long writes were paused for the snapshot.
     pub pause_ms: f64,
-    /// The cluster's id.
     pub cluster_id: String,
     /// The release that wrote the files.
     pub release: String,
-    /// Where they are.
     pub data_dir: String,
-    /// What that directory has in common with no other.
+    /// A value that is unique to the data directory.
     pub identity: String,
-    /// How much of the front of `meta.db-wal` belongs to the moment.
+    /// The length of `meta.db-wal` at the snapshot.
     pub meta_log_bytes: u64,
     /// Partitions that have files.
     pub partitions: Vec<PartitionFiles>,
 }
 
-/// A partition's files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionFiles {
     /// The directory's name.
     pub dir: String,
     /// The topic's id, as Kafka's tools print it.
     pub topic_id: String,
-    /// First offset of the oldest segment.
+    /// The base offset of the oldest segment.
     pub first: i64,
-    /// First offset of the segment that is written to.
+    /// The base offset of the active segment.
     pub active: i64,
-    /// How much of the front of that one belongs to the moment.
+    /// The length of the active segment at the snapshot.
     pub bytes: u64,
-    /// The log's end; `null` of a partition that has not been used since the start.
+    /// The log end offset, or `null` if the partition has not been used since startup.
     pub end: Option<i64>,
 }
 
-/// What is known of a backup that is still held.
+/// The state of a backup whose lease is valid.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct BackupLease {
-    /// Segments whose end was cut off since the moment; a crash had torn it.
+    /// The segments that were truncated since the snapshot, because a crash had left a torn write.
     pub cut: Vec<CutSegment>,
 }
 
-/// A segment that is to be cut in the copy too.
+/// A segment that must be truncated in the copy too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CutSegment {
     /// The partition's directory.
     pub dir: String,
-    /// Its topic.
     pub topic_id: String,
-    /// First offset of the segment.
+    /// The base offset of the segment.
     pub base: i64,
-    /// Where it ends.
+    /// The length after truncation.
     pub bytes: u64,
 }
 
 impl BackupStep {
-    /// Reads the last piece of an address, and its query.
-    ///
-    /// # Errors
-    /// What is not understood.
+    /// Parses the last path segment and the query string.
     pub(super) fn of(name: &str, query: &str) -> Result<Self, String> {
         let (mut backup, mut meta_copied) = (None, false);
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
@@ -119,7 +105,7 @@ impl BackupStep {
         }
     }
 
-    /// The address at which it is asked for.
+    /// Returns the path and query string of this request.
     #[must_use]
     pub fn path(&self) -> String {
         match self {

@@ -11,8 +11,8 @@ use super::v1::{Holder, Requester, Transaction};
 use crate::engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
 use crate::runtime::broker::Broker;
 
-const OPERATOR_HEADER: &str = "x-oncelog-operator";
-/// Characters of an operator's name that are kept.
+pub(super) const OPERATOR_HEADER: &str = "x-oncelog-operator";
+/// The maximum length of an operator's name. Longer names are truncated.
 const OPERATOR_CHARS: usize = 128;
 
 /// An admitted sender, with its rights at the time of the request.
@@ -26,7 +26,7 @@ pub struct Caller {
 /// Why a request was admitted.
 #[derive(Clone)]
 pub(super) enum Identity {
-    /// The port asks nobody for a credential.
+    /// The port requires no credential.
     Unchecked,
     Loopback,
     Token,
@@ -49,7 +49,7 @@ impl Caller {
         self.principal().cloned().unwrap_or_else(Principal::operator)
     }
 
-    /// The same caller with the rights that it has now, unless its session has ended.
+    /// Returns the caller with its current rights. Fails if its session has ended.
     pub(crate) fn renewed(&self, broker: &Broker) -> Result<Self, ApiError> {
         if let Identity::SignedIn(_, session) = &self.identity {
             let is_valid = session.upgrade().is_some_and(|session| session.is_valid(broker));
@@ -60,7 +60,7 @@ impl Caller {
     }
 
     /// The name for the audit log. The header is only a claim, so a known principal replaces it.
-    pub(super) fn who(&self, headers: &HeaderMap) -> Result<Requester, String> {
+    pub(super) fn requester(&self, headers: &HeaderMap) -> Result<Requester, String> {
         let claimed = claimed_operator(headers)?;
         let operator = match &self.identity {
             Identity::Unchecked => claimed,
@@ -100,7 +100,7 @@ impl Caller {
         self.may(Operation::Describe, ResourceType::TransactionalId, id)
     }
 
-    /// The refusal is the same whether or not the resource exists.
+    /// Requires a right. The error is the same whether or not the resource exists.
     pub(crate) fn needs(&self, operation: Operation, kind: ResourceType, name: &str) -> Result<(), ApiError> {
         if self.may(operation, kind, name) {
             return Ok(());
@@ -115,18 +115,22 @@ impl Caller {
 
     /// The operations on a resource that the caller lacks, so that a page need not offer them.
     pub(crate) fn denied(&self, kind: ResourceType, name: &str) -> Vec<&'static str> {
-        kind.operations().iter().filter(|own| !self.may(**own, kind, name)).map(|own| own.name()).collect()
+        kind.operations()
+            .iter()
+            .filter(|operation| !self.may(**operation, kind, name))
+            .map(|operation| operation.name())
+            .collect()
     }
 
     /// Removes the partitions and groups that the caller may not describe (T-917).
     pub(crate) fn redact(&self, transaction: &mut Transaction) {
-        transaction.partitions.retain(|own| self.sees_topic(&own.topic));
+        transaction.partitions.retain(|partition| self.sees_topic(&partition.topic));
         transaction.groups.retain(|group| self.sees_group(group));
     }
 }
 
 impl Holder {
-    /// What DescribeTransactions (T-917) or else DescribeProducers (T-916) would tell of a holder in this topic.
+    /// Keeps only the fields that DescribeTransactions (T-917), or else DescribeProducers (T-916), would reveal.
     pub(crate) fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
         let reads = permissions.allows(Operation::Read, ResourceType::Topic, topic);
         let describes = |id| permissions.allows(Operation::Describe, ResourceType::TransactionalId, id);
@@ -149,7 +153,7 @@ impl Holder {
     }
 }
 
-/// A resource type as it stands in a sentence.
+/// Returns the name of a resource type for use in a sentence.
 pub(crate) fn resource_words(kind: ResourceType) -> &'static str {
     match kind {
         ResourceType::Topic => "topic",
@@ -161,11 +165,11 @@ pub(crate) fn resource_words(kind: ResourceType) -> &'static str {
     }
 }
 
-/// The operator that a request names, or the sentence that asks for one.
+/// Returns the operator named in the request's header, which is required.
 pub(super) fn claimed_operator(headers: &HeaderMap) -> Result<String, String> {
     let named = headers.get(OPERATOR_HEADER).map(|name| String::from_utf8_lossy(name.as_bytes())).unwrap_or_default();
     match named.trim() {
-        "" => Err(format!("say who asks, in the header {OPERATOR_HEADER}: it goes into the log")),
+        "" => Err(format!("name the operator in the header {OPERATOR_HEADER}, for the audit log")),
         name => Ok(name.chars().take(OPERATOR_CHARS).collect()),
     }
 }

@@ -21,23 +21,23 @@ use tokio::time::{sleep, timeout};
 use crate::auth::tls::Acceptor;
 use crate::engine::access::Principal;
 
-/// Bytes a request's head may have.
 pub(super) const MAX_HEAD_BYTES: usize = 16_384;
-/// How long a head may take to come, which is also how long a kept connection may be idle.
+/// The timeout for reading a request head, which is also the idle timeout of a keep-alive connection.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a whole connection may live, so that a reader that does not read cannot keep its place.
+/// The maximum lifetime of a connection, so that a client that does not read cannot keep its slot.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long open requests are given at the end.
-const FAREWELL: Duration = Duration::from_secs(2);
-/// Pause after a failed accept: out of descriptors, most likely, which passes.
+/// How long running requests may take to finish at shutdown.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);
+/// The pause after a failed accept. The usual cause is a temporary lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) struct Listening {
     pub(super) listener: TcpListener,
     pub(super) name: &'static str,
     pub(super) tls: Option<Arc<Acceptor>>,
-    /// One address then gets three quarters of the connections, so that it cannot keep out probes and operators.
+    /// If set, one address gets at most three quarters of the connections, so that it cannot lock out probes and
+    /// operators.
     pub(super) is_secured: bool,
 }
 
@@ -46,11 +46,11 @@ pub(super) struct Listening {
 struct Addresses(Vec<Weak<IpAddr>>);
 
 impl Addresses {
-    /// Counts a connection until the result is dropped. `None` if the address has `most` already.
-    fn count(&mut self, address: IpAddr, most: usize) -> Option<Arc<IpAddr>> {
-        self.0.retain(|own| own.strong_count() > 0);
-        let open = self.0.iter().filter_map(Weak::upgrade).filter(|own| **own == address).count();
-        (open < most).then(|| Arc::new(address)).inspect(|counted| self.0.push(Arc::downgrade(counted)))
+    /// Counts a connection until the result is dropped. Returns `None` if the address already has `max` connections.
+    fn count(&mut self, address: IpAddr, max: usize) -> Option<Arc<IpAddr>> {
+        self.0.retain(|entry| entry.strong_count() > 0);
+        let open = self.0.iter().filter_map(Weak::upgrade).filter(|entry| **entry == address).count();
+        (open < max).then(|| Arc::new(address)).inspect(|counted| self.0.push(Arc::downgrade(counted)))
     }
 }
 
@@ -66,42 +66,42 @@ trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
 
-/// Serves until `stop` says true, then gives open requests a moment to end.
+/// Serves until `stop` becomes true, then waits briefly for running requests.
 pub(super) async fn serve<F, B>(
     Listening { listener, name, tls, is_secured }: Listening,
-    most_connections: usize,
+    max_connections: usize,
     route: impl Fn(Request<Incoming>, Remote) -> F + Clone + Send + 'static,
     mut stop: watch::Receiver<bool>,
 ) where
     F: Future<Output = Response<B>> + Send + 'static,
     B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
 {
-    let places = Arc::new(Semaphore::new(most_connections));
-    let most_per_address = if is_secured { most_connections * 3 / 4 } else { usize::MAX };
+    let permits = Arc::new(Semaphore::new(max_connections));
+    let max_per_address = if is_secured { max_connections * 3 / 4 } else { usize::MAX };
     let mut addresses = Addresses::default();
     let mut connections = JoinSet::new();
-    // One line, however long it lasts.
+    // A series of accept errors is logged only once.
     let mut fails = false;
     loop {
         let next = async {
-            let place = Arc::clone(&places).acquire_owned().await;
-            (place, listener.accept().await)
+            let permit = Arc::clone(&permits).acquire_owned().await;
+            (permit, listener.accept().await)
         };
         tokio::select! {
-            (place, accepted) = next => match accepted {
+            (permit, accepted) = next => match accepted {
                 Ok((socket, peer)) => {
                     fails = false;
-                    let Some(counted) = addresses.count(peer.ip(), most_per_address) else {
+                    let Some(counted) = addresses.count(peer.ip(), max_per_address) else {
                         tracing::debug!(%peer, "an address has too many connections to the {name} port");
                         continue;
                     };
                     let (route, stop, tls) = (route.clone(), stop.clone(), tls.clone());
                     connections.spawn(async move {
                         match handshake(socket, peer, tls).await {
-                            Ok((socket, remote)) => connection(socket, move |own| route(own, remote.clone()), stop).await,
+                            Ok((socket, remote)) => connection(socket, move |request| route(request, remote.clone()), stop).await,
                             Err(error) => tracing::debug!(%error, %peer, "a TLS handshake failed on the {name} port"),
                         }
-                        drop((counted, place));
+                        drop((counted, permit));
                     });
                 }
                 Err(error) => {
@@ -115,16 +115,16 @@ pub(super) async fn serve<F, B>(
             () = stopped(&mut stop) => break,
         }
     }
-    let all_over = async { while connections.join_next().await.is_some() {} };
-    if timeout(FAREWELL, all_over).await.is_err() {
+    let all_closed = async { while connections.join_next().await.is_some() {} };
+    if timeout(SHUTDOWN_GRACE, all_closed).await.is_err() {
         connections.shutdown().await;
     }
 }
 
-/// Comes back once `stop` says true, or nobody is left who could say it.
+/// Returns when `stop` becomes true or its sender is dropped.
 async fn stopped(stop: &mut watch::Receiver<bool>) {
     if stop.wait_for(|over| *over).await.is_err() {
-        tracing::debug!("an HTTP port ends because its owner is gone");
+        tracing::debug!("an HTTP port is closing because the server was dropped");
     }
 }
 
@@ -148,8 +148,8 @@ async fn connection<F, B>(
     B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
 {
     let service = service_fn(move |request| {
-        let answer = route(request);
-        async move { Ok::<_, Infallible>(answer.await) }
+        let response = route(request);
+        async move { Ok::<_, Infallible>(response.await) }
     });
     let serving = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -167,7 +167,7 @@ async fn connection<F, B>(
     };
     match timeout(CONNECTION_TIMEOUT, whole).await {
         Ok(Ok(())) => {}
-        // A scraper that hangs up in the middle is not worth more.
+        // A scraper that disconnects early does not deserve a warning.
         Ok(Err(error)) => tracing::debug!(%error, "a connection to an HTTP port ended early"),
         Err(_) => tracing::debug!("a connection to an HTTP port was open too long"),
     }

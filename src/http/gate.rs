@@ -1,4 +1,4 @@
-//! Decides who is served on the admin port.
+//! Authenticates requests on the admin port.
 
 use std::sync::Arc;
 
@@ -22,28 +22,29 @@ use crate::runtime::broker::Broker;
 pub struct Gate {
     pub(super) settings: config::Admin,
     pub(super) tls: Option<Arc<Acceptor>>,
-    asks: Asks,
+    requires: Requirement,
     broker: Option<Arc<Broker>>,
     attempts: Attempts,
 }
 
 #[derive(PartialEq, Eq)]
-enum Asks {
+enum Requirement {
     Nothing,
     AnyCredential,
-    /// Anybody can create a user on an open listener without ACLs. A password must then not open what a token or a
-    /// certificate guards.
+    /// Any client can create a user on an open listener without ACLs. A password must then not give access to a port
+    /// that a token or a certificate protects.
     TokenOrCertificate,
 }
 
-impl Asks {
+impl Requirement {
     fn of(config: &Config) -> Self {
         let client_auth = |tls: &Option<Tls>| tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth);
-        let is_open = |own: &Listener| own.mechanisms.is_empty() && client_auth(&own.tls) != ClientAuth::Required;
+        let is_open =
+            |listener: &Listener| listener.mechanisms.is_empty() && client_auth(&listener.tls) != ClientAuth::Required;
         let is_guarded = config.admin.token.is_some() || client_auth(&config.admin.tls) != ClientAuth::None;
         if !config.is_secured() || config.admin.auth == AdminAuth::Off {
             Self::Nothing
-        } else if is_guarded && !config.acl.enabled && config.listeners.iter().any(|(_, own)| is_open(own)) {
+        } else if is_guarded && !config.acl.enabled && config.listeners.iter().any(|(_, listener)| is_open(listener)) {
             Self::TokenOrCertificate
         } else {
             Self::AnyCredential
@@ -55,15 +56,16 @@ impl Gate {
     /// Without a broker there are neither users nor ACLs, and only the token is accepted.
     #[must_use]
     pub fn new(config: &Config, tls: Option<Arc<Acceptor>>, broker: Option<Arc<Broker>>) -> Self {
-        let asks = Asks::of(config);
-        Self { settings: config.admin.clone(), tls, asks, broker, attempts: Attempts::new("admin", config) }
+        let requires = Requirement::of(config);
+        Self { settings: config.admin.clone(), tls, requires, broker, attempts: Attempts::new("admin", config) }
     }
 
     pub(super) fn is_secured(&self) -> bool {
-        self.asks != Asks::Nothing
+        self.requires != Requirement::Nothing
     }
 
-    /// Refuses web pages of another origin. Programs may send any `Host`, since scrapers and probes use all kinds of names.
+    /// Refuses web pages of another origin. Programs may send any `Host`, since scrapers and probes use all kinds of
+    /// names.
     pub(super) fn refuse_other_pages<B>(&self, request: &Request<B>, remote: &Remote) -> Result<(), ApiError> {
         let (headers, hosts) = (request.headers(), &self.settings.hosts);
         if is_from_other_page(headers, request.method() == Method::GET) {
@@ -77,13 +79,13 @@ impl Gate {
         Ok(())
     }
 
-    /// An `Authorization` header decides even on loopback, so that a user's rights can be tried there.
+    /// An `Authorization` header takes precedence even on loopback, so that a user's rights can be tested there.
     pub(super) async fn identify(&self, headers: &HeaderMap, remote: &Remote) -> Result<Caller, ApiError> {
         let (address, settings) = (remote.address, &self.settings);
-        let identity = if self.asks == Asks::Nothing {
+        let identity = if self.requires == Requirement::Nothing {
             Identity::Unchecked
         } else if let Some(authorization) = header(headers, "authorization") {
-            let checked = self.attempts.make(address, self.check(authorization, remote)).await?;
+            let checked = self.attempts.throttle(address, self.check(authorization, remote)).await?;
             checked.ok_or_else(|| ApiError::unauthorized("the token, or the user name or password, is wrong"))?
         } else if settings.auth != AdminAuth::Always && is_loopback(headers, address, Some(&settings.bind.host)) {
             Identity::Loopback
@@ -95,7 +97,9 @@ impl Gate {
         match (&self.broker, caller.principal()) {
             (_, None) => Ok(caller),
             (Some(broker), Some(_)) => caller.renewed(broker),
-            (None, Some(_)) => Err(ApiError::unavailable("rights cannot be checked while the data directory is away")),
+            (None, Some(_)) => {
+                Err(ApiError::unavailable("rights cannot be checked while the data directory is unavailable"))
+            }
         }
     }
 
@@ -105,8 +109,8 @@ impl Gate {
             let token = self.settings.token.as_ref()?.expose();
             return same_secret(token.as_bytes(), credential.trim().as_bytes()).then_some(Identity::Token);
         }
-        let encoded =
-            (scheme.eq_ignore_ascii_case("basic") && self.asks == Asks::AnyCredential).then_some(credential.trim())?;
+        let encoded = (scheme.eq_ignore_ascii_case("basic") && self.requires == Requirement::AnyCredential)
+            .then_some(credential.trim())?;
         let pair = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
         let ((user, password), access) = (pair.split_once(':')?, self.broker.as_ref()?.access());
         let is_right = Passwords::new().check(&access, remote.address.ip(), user, password).await;

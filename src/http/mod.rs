@@ -1,7 +1,7 @@
-//! The admin port: metrics, health, and what operators ask, over HTTP/1.1. The console has a port of its own.
+//! The admin port, which serves metrics, health checks and `/v1` over HTTP/1.1. The console has its own port.
 //!
-//! Nothing here can hold the broker up: requests have no body worth reading, heads are small and must come in time, and
-//! there are only so many connections.
+//! HTTP clients cannot stall the broker: request bodies are not read, heads are limited in size and time, and the
+//! number of connections is bounded.
 
 pub mod admin_client;
 mod attempts;
@@ -36,65 +36,57 @@ use backup::{BackupResponse, BackupStep};
 use faults::{FaultRequest, FaultResponse, FaultView};
 use v1::{Action, ActionReport, BlockedPartition, Filter, ListenerView, OpsError, Page, Requester, Transaction};
 
-/// An answer that may take a moment.
 pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// What the admin port needs from the broker. Called often and from any thread; must not block.
+/// The broker's interface to the admin port. The methods are called often, from any thread, and must not block.
 pub trait Admin: Send + Sync {
-    /// Whether clients can be served, and if not, why; also what an operator should look after though they are.
     fn readiness(&self) -> Readiness;
 
-    /// Sets the gauges that are read off the broker's state, just before they are shown.
+    /// Updates the gauges that are computed from the broker's state.
     fn before_scrape(&self) -> Pending<'_, ()>;
 
-    /// The broker's metrics.
     fn metrics(&self) -> &Metrics;
 
-    /// Transactional ids and their transactions, the one open for longest first; else why they are not known.
+    /// Lists transactional ids, with the oldest open transaction first.
     fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, OpsError>>;
 
-    /// One of them.
     fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, OpsError>>;
 
-    /// Partitions whose read_committed readers are held back, and by whom; the one held back for longest first;
-    /// else why that is not known.
+    /// Lists the partitions whose `read_committed` consumers are blocked, with the longest blocked first.
     fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<BlockedPartition>, OpsError>>;
 
-    /// The doors, and what clients are told behind them.
     fn listeners(&self) -> Vec<ListenerView>;
 
-    /// Does what an operator asks for, if the caller has the right to it.
+    /// Aborts a transaction or fences its producer, if the caller has the right to.
     fn act(
         &self,
         action: Action,
         id: String,
-        who: Requester,
+        requester: Requester,
         caller: Caller,
     ) -> Pending<'_, Result<ActionReport, OpsError>>;
 
-    /// Takes a step of a backup.
-    fn backup(&self, step: BackupStep, who: Requester) -> Pending<'_, Result<BackupResponse, OpsError>>;
+    fn backup(&self, step: BackupStep, requester: Requester) -> Pending<'_, Result<BackupResponse, OpsError>>;
 
-    /// The faults that wait or last; `None` where they are not switched on.
+    /// Returns the active faults, or `None` if fault injection is disabled.
     fn faults(&self) -> Option<Page<FaultView>>;
 
-    /// Does to the broker what somebody tests an application with.
-    fn fault(&self, wanted: FaultRequest, who: Requester) -> Pending<'_, Result<FaultResponse, OpsError>>;
+    /// Injects or lifts a fault.
+    fn fault(&self, request: FaultRequest, requester: Requester) -> Pending<'_, Result<FaultResponse, OpsError>>;
 }
 
 /// Whether clients can be served.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Readiness {
-    /// All is well.
     pub ready: bool,
-    /// What is missing or out of order, one reason a line. May be given while ready, as a warning.
+    /// One line for each problem. While the broker is ready, these are warnings.
     pub reasons: Vec<String>,
 }
 
-/// Connections at one time; the next one waits in the system's queue.
+/// Further connections wait in the listen backlog.
 const MAX_CONNECTIONS: usize = 64;
 
-/// Serves until `stop` says true, then gives open requests a moment to end.
+/// Serves until `stop` becomes true, then waits briefly for running requests.
 pub async fn serve(listener: TcpListener, admin: Arc<dyn Admin>, gate: Gate, stop: watch::Receiver<bool>) {
     let listening =
         connections::Listening { listener, name: "admin", tls: gate.tls.clone(), is_secured: gate.is_secured() };
@@ -107,10 +99,10 @@ pub async fn serve(listener: TcpListener, admin: Arc<dyn Admin>, gate: Gate, sto
 }
 
 fn text(status: StatusCode, body: &str) -> Response<Full<Bytes>> {
-    answer(status, "text/plain; charset=utf-8", body.to_owned())
+    build_response(status, "text/plain; charset=utf-8", body.to_owned())
 }
 
-fn answer(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
+fn build_response(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(body.into()));
     *response.status_mut() = status;
     let headers = response.headers_mut();

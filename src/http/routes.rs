@@ -1,4 +1,4 @@
-//! Which address answers what.
+//! Routes and authorizes the requests of the admin port.
 
 use std::sync::Arc;
 
@@ -11,14 +11,13 @@ use super::backup::BackupStep;
 use super::connections::Remote;
 use super::console::ApiError;
 use super::faults::{self, FaultRequest, FaultResponse};
-use super::v1::{Action, Filter, Requester, SHUTTING_DOWN, acted, decoded, json, not_acted, problem};
-use super::{Admin, Caller, Gate, answer, health, text};
+use super::v1::{Action, Filter, Requester, SHUTTING_DOWN, acted, decoded, error_response, json, problem};
+use super::{Admin, Caller, Gate, build_response, health, text};
 use crate::engine::access::{Operation, ResourceType};
 use crate::metrics;
 
-/// The pages there are.
 #[derive(Debug, PartialEq, Eq)]
-enum Page<'a> {
+enum Route<'a> {
     Metrics,
     Live,
     Ready,
@@ -32,7 +31,7 @@ enum Page<'a> {
     Backup(&'a str),
 }
 
-impl<'a> Page<'a> {
+impl<'a> Route<'a> {
     fn at(path: &'a str) -> Option<Self> {
         Some(match path {
             "/metrics" => Self::Metrics,
@@ -60,8 +59,8 @@ impl<'a> Page<'a> {
         }
     }
 
-    /// Metrics name topics and groups, as DescribeLogDirs and ListGroups do for Describe on the cluster. Faults and backups
-    /// have no Kafka request, and need the right that could grant all others.
+    /// Metrics need Describe on the cluster, like DescribeLogDirs and ListGroups, because they name topics and groups.
+    /// Faults and backups have no Kafka request, so they need Alter on the cluster, which can grant all other rights.
     fn authorize(&self, caller: &Caller) -> Result<(), ApiError> {
         match self {
             // The broker filters the lists, and checks an action where it writes the audit log.
@@ -82,7 +81,7 @@ impl<'a> Page<'a> {
     }
 }
 
-/// Answers one request. Bodies are not read.
+/// Handles one request. The body is not read.
 pub(super) async fn route<B>(
     shared: &Arc<dyn Admin>,
     gate: &Gate,
@@ -92,17 +91,17 @@ pub(super) async fn route<B>(
 where
     B: Sync,
 {
-    let Some(page) = Page::at(request.uri().path()) else {
+    let Some(route) = Route::at(request.uri().path()) else {
         return text(StatusCode::NOT_FOUND, NOT_FOUND);
     };
-    let method = page.method();
+    let method = route.method();
     if request.method() != method {
         let mut refused = text(StatusCode::METHOD_NOT_ALLOWED, &format!("only {method} is answered here\n"));
         let allowed = if method == Method::POST { "POST" } else { "GET" };
         refused.headers_mut().insert(ALLOW, HeaderValue::from_static(allowed));
         return refused;
     }
-    admit(shared, gate, page, request, remote).await.unwrap_or_else(|ApiError { status, sentence }| {
+    admit(shared, gate, route, request, remote).await.unwrap_or_else(|ApiError { status, sentence }| {
         let mut refused = problem(status, sentence);
         if status == StatusCode::UNAUTHORIZED {
             for challenge in ["Basic realm=\"oncelog\", charset=\"UTF-8\"", "Bearer realm=\"oncelog\""] {
@@ -116,58 +115,58 @@ where
 async fn admit<B: Sync>(
     admin: &Arc<dyn Admin>,
     gate: &Gate,
-    page: Page<'_>,
+    route: Route<'_>,
     request: &Request<B>,
     remote: &Remote,
 ) -> Result<Response<Full<Bytes>>, ApiError> {
     gate.refuse_other_pages(request, remote)?;
-    if page == Page::Live {
+    if route == Route::Live {
         return Ok(health::live());
-    } else if page == Page::Metrics && gate.settings.open_metrics {
+    } else if route == Route::Metrics && gate.settings.open_metrics {
         return Ok(scrape(&**admin).await);
     }
     let caller = match gate.identify(request.headers(), remote).await {
-        Err(_) if page == Page::Ready => return Ok(health::ready(&admin.readiness().shown_to(None))),
+        Err(_) if route == Route::Ready => return Ok(health::ready(&admin.readiness().redacted_for(None))),
         identified => identified?,
     };
-    let is_change = page.method() == Method::POST;
+    let is_change = route.method() == Method::POST;
     if is_change && gate.settings.read_only {
         return Err(ApiError::forbidden("the admin port only reads: admin.read_only is set"));
     }
-    page.authorize(&caller).inspect_err(|ApiError { sentence: why, .. }| {
-        if let (true, Ok(Requester { operator, address })) = (is_change, who(request, &caller)) {
+    route.authorize(&caller).inspect_err(|ApiError { sentence: why, .. }| {
+        if let (true, Ok(Requester { operator, address })) = (is_change, requester(request, &caller)) {
             let action = format!("{:.128}", request.uri().path());
             tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "refused to an operator");
         }
     })?;
-    Ok(serve(admin, page, request, caller).await)
+    Ok(serve(admin, route, request, caller).await)
 }
 
 async fn serve<B: Sync>(
     shared: &Arc<dyn Admin>,
-    page: Page<'_>,
+    route: Route<'_>,
     request: &Request<B>,
     caller: Caller,
 ) -> Response<Full<Bytes>> {
     let admin = &**shared;
-    match page {
-        Page::Metrics => scrape(admin).await,
-        Page::Live => health::live(),
-        Page::Ready => health::ready(&admin.readiness().shown_to(Some(&caller))),
-        Page::Transactions => transactions(admin, request.uri().query().unwrap_or_default(), caller).await,
-        Page::Transaction(id) => transaction(admin, id, &caller).await,
-        Page::Blocked => match admin.blocked(caller).await {
+    match route {
+        Route::Metrics => scrape(admin).await,
+        Route::Live => health::live(),
+        Route::Ready => health::ready(&admin.readiness().redacted_for(Some(&caller))),
+        Route::Transactions => transactions(admin, request.uri().query().unwrap_or_default(), caller).await,
+        Route::Transaction(id) => transaction(admin, id, &caller).await,
+        Route::Blocked => match admin.blocked(caller).await {
             Ok(page) => json(StatusCode::OK, &page),
-            Err(why) => not_acted(why),
+            Err(why) => error_response(why),
         },
-        Page::Listeners => json(StatusCode::OK, &admin.listeners()),
-        Page::Act(id, action) => act(shared, id, action, request, caller).await,
-        Page::Faults => match admin.faults() {
+        Route::Listeners => json(StatusCode::OK, &admin.listeners()),
+        Route::Act(id, action) => act(shared, id, action, request, caller).await,
+        Route::Faults => match admin.faults() {
             Some(page) => json(StatusCode::OK, &page),
-            None => problem(StatusCode::FORBIDDEN, faults::OFF),
+            None => problem(StatusCode::FORBIDDEN, faults::DISABLED),
         },
-        Page::Fault(name) => fault(shared, name, request, caller).await,
-        Page::Backup(name) => backup(shared, name, request, caller).await,
+        Route::Fault(name) => fault(shared, name, request, caller).await,
+        Route::Backup(name) => backup(shared, name, request, caller).await,
     }
 }
 
@@ -177,8 +176,8 @@ const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions,
 async fn scrape(admin: &dyn Admin) -> Response<Full<Bytes>> {
     admin.before_scrape().await;
     match admin.metrics().render() {
-        Ok(body) => answer(StatusCode::OK, metrics::CONTENT_TYPE, body),
-        Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &format!("metrics cannot be shown: {error}\n")),
+        Ok(body) => build_response(StatusCode::OK, metrics::CONTENT_TYPE, body),
+        Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &format!("metrics cannot be rendered: {error}\n")),
     }
 }
 
@@ -189,7 +188,7 @@ async fn transactions(admin: &dyn Admin, query: &str, caller: Caller) -> Respons
     };
     match admin.transactions(filter, caller).await {
         Ok(page) => json(StatusCode::OK, &page),
-        Err(why) => not_acted(why),
+        Err(why) => error_response(why),
     }
 }
 
@@ -203,25 +202,22 @@ async fn transaction(admin: &dyn Admin, id: &str, caller: &Caller) -> Response<F
             caller.redact(&mut transaction);
             json(StatusCode::OK, &transaction)
         }
-        Err(why) => not_acted(why),
+        Err(why) => error_response(why),
     }
 }
 
-/// Who asks for something to be done.
-///
-/// # Errors
-/// Why nothing is done for them.
-fn who<B>(request: &Request<B>, caller: &Caller) -> Result<Requester, String> {
-    // Pages in a browser send it with every POST, whatever name they were reached by: nothing here is for them.
+/// Identifies the sender of a change for the audit log. Browsers and requests without an operator name are refused.
+fn requester<B>(request: &Request<B>, caller: &Caller) -> Result<Requester, String> {
+    // Browsers send `Origin` with every POST, whatever host name they use.
     if request.headers().contains_key(ORIGIN) {
         return Err("pages in a browser are not served".to_owned());
     }
-    caller.who(request.headers())
+    caller.requester(request.headers())
 }
 
-/// Runs to its end by itself: whoever asked may hang up, and what the coordinator has been asked for is counted and told all the
-/// same. `None` when the broker ends under it.
-pub(super) async fn outliving<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Option<T> {
+/// Runs `work` in its own task, so that a change is still counted and logged if the client disconnects. Returns `None`
+/// if the broker shuts down first.
+pub(super) async fn run_detached<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Option<T> {
     #[expect(clippy::disallowed_methods, reason = "it outlives its connection")]
     let working = tokio::spawn(work);
     working.await.ok()
@@ -234,8 +230,8 @@ async fn act<B: Sync>(
     request: &Request<B>,
     caller: Caller,
 ) -> Response<Full<Bytes>> {
-    let who = match who(request, &caller) {
-        Ok(who) => who,
+    let requester = match requester(request, &caller) {
+        Ok(requester) => requester,
         Err(why) => return problem(StatusCode::FORBIDDEN, why),
     };
     let id = match decoded(id) {
@@ -243,7 +239,7 @@ async fn act<B: Sync>(
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
     let admin = Arc::clone(admin);
-    match outliving(async move { admin.act(action, id, who, caller).await }).await {
+    match run_detached(async move { admin.act(action, id, requester, caller).await }).await {
         Some(result) => acted(result),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
     }
@@ -256,25 +252,25 @@ async fn fault<B: Sync>(
     caller: Caller,
 ) -> Response<Full<Bytes>> {
     if admin.faults().is_none() {
-        return problem(StatusCode::FORBIDDEN, faults::OFF);
+        return problem(StatusCode::FORBIDDEN, faults::DISABLED);
     }
-    let who = match who(request, &caller) {
-        Ok(who) => who,
+    let requester = match requester(request, &caller) {
+        Ok(requester) => requester,
         Err(why) => return problem(StatusCode::FORBIDDEN, why),
     };
-    let wanted = match FaultRequest::of(name, request.uri().query().unwrap_or_default()) {
-        Ok(wanted) => wanted,
+    let spec = match FaultRequest::of(name, request.uri().query().unwrap_or_default()) {
+        Ok(spec) => spec,
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
     let admin = Arc::clone(admin);
-    match outliving(async move { admin.fault(wanted, who).await }).await {
+    match run_detached(async move { admin.fault(spec, requester).await }).await {
         Some(Ok(mut done)) => {
             if let FaultResponse::Acted(acted) = &mut done {
                 caller.redact(&mut acted.transaction);
             }
             json(StatusCode::OK, &done)
         }
-        Some(Err(why)) => not_acted(why),
+        Some(Err(why)) => error_response(why),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
     }
 }
@@ -285,8 +281,8 @@ async fn backup<B: Sync>(
     request: &Request<B>,
     caller: Caller,
 ) -> Response<Full<Bytes>> {
-    let who = match who(request, &caller) {
-        Ok(who) => who,
+    let requester = match requester(request, &caller) {
+        Ok(requester) => requester,
         Err(why) => return problem(StatusCode::FORBIDDEN, why),
     };
     let step = match BackupStep::of(name, request.uri().query().unwrap_or_default()) {
@@ -294,9 +290,9 @@ async fn backup<B: Sync>(
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
     let admin = Arc::clone(admin);
-    match outliving(async move { admin.backup(step, who).await }).await {
-        Some(Ok(told)) => json(StatusCode::OK, &told),
-        Some(Err(why)) => not_acted(why),
+    match run_detached(async move { admin.backup(step, requester).await }).await {
+        Some(Ok(response)) => json(StatusCode::OK, &response),
+        Some(Err(why)) => error_response(why),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
     }
 }
@@ -309,23 +305,23 @@ mod tests {
     #[test]
     fn addresses() {
         let cases = [
-            ("/metrics", Some(Page::Metrics)),
-            ("/v1/transactions", Some(Page::Transactions)),
-            ("/v1/backup/begin", Some(Page::Backup("begin"))),
+            ("/metrics", Some(Route::Metrics)),
+            ("/v1/transactions", Some(Route::Transactions)),
+            ("/v1/backup/begin", Some(Route::Backup("begin"))),
             ("/v1/transactions/", None),
-            ("/v1/transactions/a%2Fb", Some(Page::Transaction("a%2Fb"))),
-            ("/v1/transactions/a/abort", Some(Page::Act("a", Action::Abort))),
-            ("/v1/transactions/a/fence", Some(Page::Act("a", Action::Fence))),
+            ("/v1/transactions/a%2Fb", Some(Route::Transaction("a%2Fb"))),
+            ("/v1/transactions/a/abort", Some(Route::Act("a", Action::Abort))),
+            ("/v1/transactions/a/fence", Some(Route::Act("a", Action::Fence))),
             ("/v1/transactions/a/commit", None),
             ("/v1/transactions/a/abort/", None),
-            ("/v1/partitions/blocked", Some(Page::Blocked)),
-            ("/v1/listeners", Some(Page::Listeners)),
-            ("/v1/faults", Some(Page::Faults)),
-            ("/v1/faults/reset", Some(Page::Fault("reset"))),
+            ("/v1/partitions/blocked", Some(Route::Blocked)),
+            ("/v1/listeners", Some(Route::Listeners)),
+            ("/v1/faults", Some(Route::Faults)),
+            ("/v1/faults/reset", Some(Route::Fault("reset"))),
             ("/", None),
         ];
-        for (path, page) in cases {
-            assert_eq!(Page::at(path), page, "{path}");
+        for (path, route) in cases {
+            assert_eq!(Route::at(path), route, "{path}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! The sessions of the console. They are kept in memory, so a restart signs everybody out.
+//! The console's sessions. They are kept in memory, so a restart signs all users out.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::runtime::broker::Broker;
 const LIFETIME_MS: i64 = 12 * 3_600_000;
 const IDLE_MS: i64 = 3_600_000;
 const MAX_SESSIONS: usize = 1_024;
-/// One user cannot push out the sessions of the others.
+/// This limit keeps one user from evicting the sessions of the others.
 const MAX_PER_USER: usize = 16;
 
 pub(super) struct Session {
@@ -31,7 +31,7 @@ impl Session {
         let now_ms = broker.clock().now().mono_ms;
         now_ms - self.began_ms < LIFETIME_MS
             && now_ms - self.used_ms.load(Ordering::Relaxed) < IDLE_MS
-            && broker.access().credentials(&self.user).map(|(_, own)| own).eq(&self.credentials)
+            && broker.access().credentials(&self.user).map(|(_, credential)| credential).eq(&self.credentials)
     }
 }
 
@@ -45,20 +45,24 @@ impl Sessions {
         let mut all = self.0.lock();
         all.retain(|_, session| session.is_valid(broker));
         let user_is_full = all.values().filter(|session| session.user == user).count() >= MAX_PER_USER;
-        let candidates =
-            all.iter().filter(|(_, own)| if user_is_full { own.user == user } else { all.len() >= MAX_SESSIONS });
-        if let Some(key) = candidates.min_by_key(|(_, own)| own.used_ms.load(Ordering::Relaxed)).map(|(key, _)| *key) {
+        let candidates = all
+            .iter()
+            .filter(|(_, session)| if user_is_full { session.user == user } else { all.len() >= MAX_SESSIONS });
+        if let Some(key) =
+            candidates.min_by_key(|(_, session)| session.used_ms.load(Ordering::Relaxed)).map(|(key, _)| *key)
+        {
             all.remove(&key);
         }
         let (secret, began_ms) = (BASE64_URL_SAFE_NO_PAD.encode(random::<32>()), broker.clock().now().mono_ms);
-        let credentials = checked.credentials(user).map(|(_, own)| own.clone()).collect();
+        let credentials = checked.credentials(user).map(|(_, credential)| credential.clone()).collect();
         let session = Session { user: user.to_owned(), credentials, began_ms, used_ms: began_ms.into() };
         all.insert(sha256(secret.as_bytes()), Arc::new(session));
         secret
     }
 
     pub(super) fn resume(&self, broker: &Broker, secret: &str) -> Option<Arc<Session>> {
-        let session = self.0.lock().get(&sha256(secret.as_bytes())).filter(|own| own.is_valid(broker)).cloned()?;
+        let session =
+            self.0.lock().get(&sha256(secret.as_bytes())).filter(|session| session.is_valid(broker)).cloned()?;
         session.used_ms.store(broker.clock().now().mono_ms, Ordering::Relaxed);
         Some(session)
     }

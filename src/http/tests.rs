@@ -51,8 +51,8 @@ impl Admin for Broker {
         vec![ListenerView { name: "external".to_owned(), bind: "x:1".to_owned(), advertised: "y:2".to_owned() }]
     }
 
-    fn backup(&self, step: BackupStep, who: Requester) -> Pending<'_, Result<BackupResponse, OpsError>> {
-        self.acted.lock().push(format!("{} {}", step.path(), who.operator));
+    fn backup(&self, step: BackupStep, requester: Requester) -> Pending<'_, Result<BackupResponse, OpsError>> {
+        self.acted.lock().push(format!("{} {}", step.path(), requester.operator));
         Box::pin(async { Err(OpsError::Conflict("another one is made".to_owned())) })
     }
 
@@ -60,7 +60,7 @@ impl Admin for Broker {
         None
     }
 
-    fn fault(&self, _wanted: FaultRequest, _who: Requester) -> Pending<'_, Result<FaultResponse, OpsError>> {
+    fn fault(&self, _request: FaultRequest, _requester: Requester) -> Pending<'_, Result<FaultResponse, OpsError>> {
         Box::pin(async { Err(OpsError::Unknown) })
     }
 
@@ -68,10 +68,10 @@ impl Admin for Broker {
         &self,
         action: Action,
         id: String,
-        who: Requester,
+        requester: Requester,
         _: Caller,
     ) -> Pending<'_, Result<ActionReport, OpsError>> {
-        self.acted.lock().push(format!("{} {id} {}", action.name(), who.operator));
+        self.acted.lock().push(format!("{} {id} {}", action.name(), requester.operator));
         Box::pin(async move {
             match id.as_str() {
                 "unknown" => Err(OpsError::Unknown),
@@ -132,17 +132,17 @@ async fn start() -> Running {
 }
 
 impl Running {
-    /// Everything that comes back for these bytes until the other side closes.
+    /// Sends these bytes, and reads until the server closes the connection.
     async fn raw(&self, bytes: &[u8]) -> String {
         let mut socket = TcpStream::connect(("127.0.0.1", self.port)).await.unwrap();
         // The other side may close before it has read all of a bad request.
-        let (sent, mut answer) = (socket.write_all(bytes).await, Vec::new());
-        let read = socket.read_to_end(&mut answer).await;
-        assert!(sent.is_ok() && read.is_ok() || !answer.is_empty(), "{sent:?} {read:?}");
-        String::from_utf8(answer).unwrap()
+        let (sent, mut response) = (socket.write_all(bytes).await, Vec::new());
+        let read = socket.read_to_end(&mut response).await;
+        assert!(sent.is_ok() && read.is_ok() || !response.is_empty(), "{sent:?} {read:?}");
+        String::from_utf8(response).unwrap()
     }
 
-    async fn ask(&self, method: &str, path: &str) -> String {
+    async fn request(&self, method: &str, path: &str) -> String {
         self.raw(format!("{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").as_bytes()).await
     }
 
@@ -155,7 +155,7 @@ impl Running {
 }
 
 #[tokio::test]
-async fn each_path_answers_what_it_should() {
+async fn each_route_returns_its_response() {
     let running = start().await;
     let table = [
         ("GET", "/livez", "HTTP/1.1 200 OK", "alive\n"),
@@ -180,13 +180,13 @@ async fn each_path_answers_what_it_should() {
         ("POST", "/v1/transactions/a/abort", "HTTP/1.1 403 Forbidden", "x-oncelog-operator"),
     ];
     for (method, path, head, body) in table {
-        let answer = running.ask(method, path).await;
-        assert!(answer.contains(head) && answer.contains(body), "{method} {path}: {answer}");
+        let response = running.request(method, path).await;
+        assert!(response.contains(head) && response.contains(body), "{method} {path}: {response}");
     }
 }
 
 #[tokio::test]
-async fn what_an_operator_asks_for_is_done_in_his_name() {
+async fn actions_carry_the_operators_name() {
     let running = start().await;
     let head = "Host: x\r\nConnection: close\r\nX-Oncelog-Operator:  ada \r\nContent-Length: 0\r\n\r\n";
     for (path, status, body) in [
@@ -196,8 +196,8 @@ async fn what_an_operator_asks_for_is_done_in_his_name() {
         ("idle/abort", "409 Conflict", "nothing is open"),
         ("slow/abort", "202 Accepted", "\"done\": false"),
     ] {
-        let answer = running.raw(format!("POST /v1/transactions/{path} HTTP/1.1\r\n{head}").as_bytes()).await;
-        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")) && answer.contains(body), "{path}: {answer}");
+        let response = running.raw(format!("POST /v1/transactions/{path} HTTP/1.1\r\n{head}").as_bytes()).await;
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")) && response.contains(body), "{path}: {response}");
     }
     let page = format!("POST /v1/transactions/a/abort HTTP/1.1\r\nOrigin: http://evil\r\n{head}");
     assert!(running.raw(page.as_bytes()).await.starts_with("HTTP/1.1 403"), "no page in a browser may");
@@ -209,30 +209,33 @@ async fn what_an_operator_asks_for_is_done_in_his_name() {
 async fn not_ready_is_503_with_the_reasons_and_the_probe_repeats_them() {
     let running = start().await;
     assert_eq!(running.probe().await, Ok("ready\n".to_owned()));
-    let reasons = vec!["the disk is full".to_owned(), "2 markers are owed".to_owned()];
+    let reasons = vec!["the disk is full".to_owned(), "2 markers are pending".to_owned()];
     *running.broker.readiness.lock() = Readiness { ready: false, reasons };
-    let answer = running.ask("GET", "/readyz").await;
-    assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
-    assert!(answer.ends_with("\r\n\r\nnot ready\n- the disk is full\n- 2 markers are owed\n"), "{answer}");
-    assert!(running.ask("GET", "/livez").await.starts_with("HTTP/1.1 200 "));
-    assert_eq!(running.probe().await, Err("not ready; the disk is full; 2 markers are owed".to_owned()));
-    *running.broker.readiness.lock() = Readiness { ready: true, reasons: vec!["little room".to_owned()] };
-    let answer = running.ask("GET", "/readyz").await;
-    assert!(answer.starts_with("HTTP/1.1 200 ") && answer.ends_with("\r\n\r\nready\n- little room\n"), "{answer}");
-    assert_eq!(running.probe().await, Ok("ready\n- little room\n".to_owned()));
+    let response = running.request("GET", "/readyz").await;
+    assert!(response.starts_with("HTTP/1.1 503 "), "{response}");
+    assert!(response.ends_with("\r\n\r\nnot ready\n- the disk is full\n- 2 markers are pending\n"), "{response}");
+    assert!(running.request("GET", "/livez").await.starts_with("HTTP/1.1 200 "));
+    assert_eq!(running.probe().await, Err("not ready; the disk is full; 2 markers are pending".to_owned()));
+    *running.broker.readiness.lock() = Readiness { ready: true, reasons: vec!["low disk space".to_owned()] };
+    let response = running.request("GET", "/readyz").await;
+    assert!(
+        response.starts_with("HTTP/1.1 200 ") && response.ends_with("\r\n\r\nready\n- low disk space\n"),
+        "{response}"
+    );
+    assert_eq!(running.probe().await, Ok("ready\n- low disk space\n".to_owned()));
 }
 
 #[tokio::test]
-async fn what_is_no_request_is_turned_away() {
+async fn malformed_requests_are_refused() {
     let running = start().await;
     assert!(running.raw(b"\x00\x00\x00\x12\x00\x12 nonsense\r\n\r\n").await.starts_with("HTTP/1.1 400 "));
     let long = format!("GET /livez HTTP/1.1\r\nHost: x\r\nX: {}\r\n\r\n", "y".repeat(4 * MAX_HEAD_BYTES));
     assert!(running.raw(long.as_bytes()).await.starts_with("HTTP/1.1 431 "));
-    assert!(running.ask("GET", "/livez").await.starts_with("HTTP/1.1 200 "));
+    assert!(running.request("GET", "/livez").await.starts_with("HTTP/1.1 200 "));
 }
 
 #[tokio::test]
-async fn it_ends_when_told_though_a_connection_is_kept_open() {
+async fn shutdown_does_not_wait_for_an_idle_connection() {
     let running = start().await;
     let mut kept = TcpStream::connect(("127.0.0.1", running.port)).await.unwrap();
     kept.write_all(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();

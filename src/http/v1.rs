@@ -1,4 +1,4 @@
-//! `/v1/…`: what operators and their tools ask, as JSON.
+//! The JSON types of `/v1`, the API for operators and their tools.
 
 use http_body_util::Full;
 use hyper::body::Bytes;
@@ -6,213 +6,180 @@ use hyper::{Response, StatusCode};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
-use super::answer;
+use super::build_response;
 use crate::engine::coordinator::describe::KafkaTxnState;
 
-/// Items on a page, unless it is said.
 pub(super) const DEFAULT_LIMIT: usize = 1_000;
-/// Most items on a page.
 pub(crate) const MAX_LIMIT: usize = 10_000;
 
-/// Some of what there is, and how much that is.
+/// The first items of a list, and the length of the whole list.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Page<T> {
-    /// How many there are.
     pub total: usize,
-    /// The first of them.
     pub items: Vec<T>,
 }
 
 /// A transactional id, and its transaction.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Transaction {
-    /// The id.
     pub transactional_id: String,
     /// Kafka's name of the state (T-811).
     pub state: String,
-    /// Its owner's producer id.
     pub producer_id: i64,
-    /// Its owner's epoch.
     pub producer_epoch: i16,
-    /// Who last spoke for it; `null` if that is not known.
+    /// The client that last used the id, or `null` if it is unknown.
     pub client: Option<Client>,
     /// The last time that another client took the id; `null` if none has.
     #[serde(default)]
     pub taken_over: Option<TakenOver>,
-    /// Start of the transaction, wall clock; `null` if none was begun.
+    /// The start of the transaction, or `null` if none was started.
     pub started_unix_ms: Option<i64>,
-    /// How long it has been open; `null` if it is not.
+    /// How long the transaction has been open, or `null` if it is not open.
     pub age_ms: Option<i64>,
     /// The producer's `transaction.timeout.ms`.
     pub timeout_ms: i32,
-    /// Until it is aborted by the broker; `null` if it is not open. Counted again after a restart.
+    /// The time until the broker aborts the transaction, or `null` if it is not open. A restart resets the timeout.
     pub time_left_ms: Option<i64>,
-    /// Its partitions: all while it is open; those that lack their marker afterwards.
+    /// All partitions while the transaction is open, and afterwards those whose marker is pending.
     pub partitions: Vec<TopicPartition>,
-    /// Groups whose offsets it carries.
+    /// The groups with offsets in the transaction.
     pub groups: Vec<String>,
 }
 
-/// A partition by its name.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct TopicPartition {
-    /// Its topic.
     pub topic: String,
-    /// Its index.
     pub partition: i32,
 }
 
-/// A client as it was last met.
+/// The client that last used a transactional id.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Client {
-    /// Its name for itself.
     pub client_id: Option<String>,
-    /// Its address.
     pub address: String,
-    /// When it last took the id, or put a partition or a group into its transaction.
+    /// When the client last initialized the id, or added a partition or a group to its transaction.
     pub last_joined_unix_ms: i64,
 }
 
-/// An id that another client took.
+/// The takeover of a transactional id. The `from_` fields describe the previous client.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct TakenOver {
-    /// The name for itself of the client that had it before.
     pub from_client_id: Option<String>,
-    /// Its address.
     pub from_address: String,
-    /// When.
     pub at_unix_ms: i64,
 }
 
-/// A partition whose read_committed readers are held back.
+/// A partition whose `read_committed` consumers are blocked by an open transaction.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct BlockedPartition {
-    /// Which.
     #[serde(flatten)]
     pub location: TopicPartition,
-    /// What readers have reached, at most.
     pub last_stable_offset: i64,
-    /// What they could have.
+    /// The high watermark.
     pub watermark: i64,
-    /// The same, under the name that the console's routes use.
+    /// The same value, under the name that the console's routes use.
     #[serde(default)]
     pub high_watermark: i64,
-    /// Offsets between the two.
+    /// The number of offsets from the last stable offset to the high watermark.
     pub held_records: i64,
-    /// Since when, in milliseconds.
+    /// The age of the blocking transaction.
     pub held_ms: i64,
-    /// Who holds them back; `null` if it has just ended.
+    /// `null` if the blocking transaction has just ended.
     pub holder: Option<Holder>,
 }
 
-/// Who holds readers back.
+/// The transaction that blocks a partition's consumers.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Holder {
-    /// The caller may not describe its transactional id, which is left out with all that the coordinator knows. Without
-    /// Read on the topic, the producer id and epoch are -1.
+    /// Set if the caller may not describe the transactional id. All fields from the coordinator are then omitted.
+    /// Without Read on the topic, the producer id and epoch are -1.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hidden: bool,
-    /// `null` if the coordinator knows of none: the transaction hangs (KIP-664).
+    /// `null` for a hanging transaction, which the coordinator does not know (KIP-664).
     pub transactional_id: Option<String>,
-    /// Its state there.
     pub state: Option<String>,
-    /// Its producer id.
     pub producer_id: i64,
-    /// Its epoch.
     pub producer_epoch: i16,
-    /// Who last spoke for it.
     pub client: Option<Client>,
-    /// Start of the transaction, wall clock; of one that hangs, its first batch here, or the start that found it.
+    /// The start of the transaction. For a hanging one, this is the time of its first batch in the partition, or of the
+    /// startup that found it.
     pub started_unix_ms: i64,
-    /// How long ago that is.
     pub age_ms: i64,
-    /// Its timeout.
     pub timeout_ms: Option<i32>,
-    /// What is left of it.
     pub time_left_ms: Option<i64>,
 }
 
-/// A door, and what is said behind it.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ListenerView {
-    /// Its name.
     pub name: String,
-    /// Where it listens.
     pub bind: String,
-    /// What clients are told to connect to.
     pub advertised: String,
 }
 
-/// Which transactions are wanted.
+/// A filter for the list of transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Filter {
-    /// Those in these states; all if it is empty.
+    /// An empty list matches all states.
     pub states: Vec<KafkaTxnState>,
-    /// Those whose id begins with it.
+    /// The prefix of the transactional id.
     pub prefix: String,
-    /// Those open for longer.
     pub open_longer_than_ms: Option<i64>,
-    /// So many.
     pub limit: usize,
 }
 
-/// What an operator wants done.
+/// An operator's action on a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// End the open transaction, and fence its producer.
+    /// Aborts the open transaction and fences its producer.
     Abort,
-    /// Fence the owner, whether something is open or not.
+    /// Fences the producer, whether or not a transaction is open.
     Fence,
 }
 
-/// Who wants it.
+/// The sender of a change, for the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Requester {
     /// The authenticated principal, or else the name that the request gives.
     pub operator: String,
-    /// Where it came from.
     pub address: String,
 }
 
-/// It is done.
+/// The result of an action on a transactional id.
 #[derive(Debug, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "two facts that a script asks for")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON response")]
 pub struct ActionReport {
-    /// What.
     pub action: String,
-    /// Whether the producer that held the id is fenced: not by an abort that was its own.
+    /// Whether the id's producer was fenced. It is false if the producer itself aborted the transaction.
     pub fenced: bool,
-    /// Whether all of it is; if not it is decided, and its markers are still to be written.
+    /// False if the outcome is decided but markers are still pending.
     pub done: bool,
-    /// How the id stands now.
+    /// The state after the action.
     pub transaction: Transaction,
 }
 
-/// It is not.
+/// The reason why an operator's request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OpsError {
-    /// There is no such id.
+    /// The transactional id does not exist.
     Unknown,
     /// The caller lacks the right.
     Forbidden(String),
-    /// Not as things stand.
+    /// The current state does not allow the request.
     Conflict(String),
-    /// Not now.
+    /// The request may succeed later.
     Unavailable(String),
 }
 
-/// Why nothing can be said or done any more.
 pub const SHUTTING_DOWN: &str = "the broker is about to stop";
 
-/// An error in words.
+/// The body of an error response.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Problem {
-    /// What is wrong, and what to do.
     pub error: String,
 }
 
 impl Action {
-    /// As it is written in a path.
+    /// Returns the action's path segment.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -223,10 +190,7 @@ impl Action {
 }
 
 impl Filter {
-    /// Reads a query.
-    ///
-    /// # Errors
-    /// What is not understood: a filter that is not applied would show what was not asked for.
+    /// Parses a query string. Unknown parameters are refused, because an ignored filter would give wrong results.
     pub fn of(query: &str) -> Result<Self, String> {
         let mut filter =
             Self { states: Vec::new(), prefix: String::new(), open_longer_than_ms: None, limit: DEFAULT_LIMIT };
@@ -253,10 +217,7 @@ fn state(written: &str) -> Result<KafkaTxnState, String> {
     })
 }
 
-/// What a piece of an address stands for.
-///
-/// # Errors
-/// It is not text.
+/// Percent-decodes a part of a URL, which must be UTF-8.
 pub fn decoded(piece: &str) -> Result<String, String> {
     let text = percent_decode_str(piece).decode_utf8().map_err(|_| format!("{piece} is not UTF-8"))?;
     Ok(text.into_owned())
@@ -266,9 +227,11 @@ pub(super) fn json(status: StatusCode, body: &impl Serialize) -> Response<Full<B
     match serde_json::to_vec_pretty(body) {
         Ok(mut text) => {
             text.push(b'\n');
-            answer(status, "application/json", text)
+            build_response(status, "application/json", text)
         }
-        Err(error) => super::text(StatusCode::INTERNAL_SERVER_ERROR, &format!("cannot be shown: {error}\n")),
+        Err(error) => {
+            super::text(StatusCode::INTERNAL_SERVER_ERROR, &format!("the response cannot be serialized: {error}\n"))
+        }
     }
 }
 
@@ -279,11 +242,11 @@ pub(super) fn problem(status: StatusCode, error: impl Into<String>) -> Response<
 pub(super) fn acted(result: Result<ActionReport, OpsError>) -> Response<Full<Bytes>> {
     match result {
         Ok(acted) => json(if acted.done { StatusCode::OK } else { StatusCode::ACCEPTED }, &acted),
-        Err(why) => not_acted(why),
+        Err(why) => error_response(why),
     }
 }
 
-pub(super) fn not_acted(why: OpsError) -> Response<Full<Bytes>> {
+pub(super) fn error_response(why: OpsError) -> Response<Full<Bytes>> {
     match why {
         OpsError::Unknown => problem(StatusCode::NOT_FOUND, "there is no such transactional id"),
         OpsError::Forbidden(why) => problem(StatusCode::FORBIDDEN, why),

@@ -1,4 +1,4 @@
-//! The client's side: the commands, and the fetching of a JWKS.
+//! Client-side TLS, for the `oncelog` commands and for fetching a JWKS.
 
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -29,18 +29,15 @@ pub type ClientStream<S> = tokio_rustls::client::TlsStream<S>;
 /// Which servers a client accepts.
 #[derive(Debug, Clone, Copy)]
 pub enum Trust<'a> {
-    /// Those signed by the system's CAs, or by those in `SSL_CERT_FILE`.
+    /// Accepts certificates signed by the system's CAs, or by those in `SSL_CERT_FILE`.
     System,
-    /// Those signed by a CA in this file.
+    /// Accepts certificates signed by a CA in this file.
     CaFile(&'a Path),
-    /// The one with the first certificate of this file, under any host name.
+    /// Accepts only the first certificate in this file, under any host name.
     Pinned(&'a Path),
 }
 
-/// A client's configuration. `identity` is the files of its own certificate and key.
-///
-/// # Errors
-/// A sentence that names the file that cannot be used.
+/// Builds a client configuration. `identity` holds the paths of the client's certificate and key.
 pub fn client_config(trust: Trust<'_>, identity: Option<(&Path, &Path)>) -> Result<Arc<ClientConfig>, String> {
     let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| error.to_string())?;
@@ -68,10 +65,7 @@ fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)
 }
 
-/// Carries out the handshake with `host`.
-///
-/// # Errors
-/// The socket's, or why either side refuses.
+/// Performs the handshake with `host`.
 pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
     config: Arc<ClientConfig>,
     host: &str,
@@ -81,9 +75,6 @@ pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// [`connect`] for a blocking socket.
-///
-/// # Errors
-/// The socket's, or why either side refuses.
 pub fn connect_blocking<S: Read + Write>(
     config: Arc<ClientConfig>,
     host: &str,
@@ -105,13 +96,13 @@ struct Pinned {
 impl ServerCertVerifier for Pinned {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         _intermediates: &[CertificateDer<'_>],
         _name: &ServerName<'_>,
         _ocsp: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.chain.first() == Some(shown) {
+        if self.chain.first() == Some(presented) {
             Ok(ServerCertVerified::assertion())
         } else {
             Err(CertificateError::UnknownIssuer.into())

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// Java has the same limit for one handshake message.
 const HANDSHAKE_BYTES: usize = 32 << 10;
 
-/// A socket from which only so much is read until its handshake is over.
+/// A socket that limits the bytes read from it until the handshake is complete.
 #[derive(Debug)]
 pub struct Metered<S> {
     socket: S,

@@ -18,12 +18,14 @@ pub use server::{Acceptor, ServerFiles, ServerStream};
 
 #[expect(deprecated, reason = "ring has no post-quantum key exchange; clients that offer one fall back to X25519")]
 fn provider() -> Arc<CryptoProvider> {
-    // The client chooses the key exchange, and with P-384 a stranger's first packet would cost milliseconds of processor time.
+    // The client chooses the key exchange. With P-384, the first packet of an unauthenticated client would cost
+    // milliseconds of CPU time.
     let kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
     Arc::new(CryptoProvider { kx_groups, ..ring::default_provider() })
 }
 
-/// At least one certificate. The parser's own errors are not shown here or for keys, because they quote the file.
+/// Reads at least one certificate. The parser's errors are not passed on, here or for keys, because they quote the
+/// file.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&super::read(path)?).collect();
     let missing = || format!("{} does not hold complete certificates in PEM format", path.display());
@@ -50,12 +52,12 @@ fn unusable_pair(cert_file: &Path, key_file: &Path, error: &rustls::Error) -> St
     )
 }
 
-/// A sentence for the mistakes that people commonly make.
+/// Explains the errors that common configuration mistakes cause.
 fn explain(error: &rustls::Error) -> String {
     use rustls::AlertDescription::{BadCertificate, CertificateUnknown, UnknownCA};
     use rustls::{CertificateError, Error, InvalidMessage};
-    let own = error.to_string();
-    #[expect(clippy::wildcard_enum_match_arm, reason = "all others keep the words of rustls")]
+    let message = error.to_string();
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other errors keep the message of rustls")]
     let sentence = match error {
         Error::InconsistentKeys(_) => "the key does not belong to the first certificate",
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => "the client does not use TLS",
@@ -66,10 +68,10 @@ fn explain(error: &rustls::Error) -> String {
         Error::AlertReceived(BadCertificate | CertificateUnknown | UnknownCA) => {
             "the client does not accept the broker's certificate: it must trust its CA and use a host name that it lists"
         }
-        _ if own.contains("UnsupportedCertVersion") => {
+        _ if message.contains("UnsupportedCertVersion") => {
             "the certificate is not X.509 version 3: issue it with an extension"
         }
-        _ => return own,
+        _ => return message,
     };
     sentence.to_owned()
 }

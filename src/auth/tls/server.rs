@@ -1,4 +1,4 @@
-//! The server's side. Changed files apply to new connections; open ones are not touched.
+//! Server-side TLS. Changed files apply to new connections and do not affect open ones.
 
 use std::io;
 use std::net::IpAddr;
@@ -52,10 +52,8 @@ impl std::fmt::Debug for Acceptor {
 }
 
 impl Acceptor {
-    /// Reads the files, and follows them until it is dropped. `name` stands for the port in the log and in metrics.
-    ///
-    /// # Errors
-    /// A sentence that names the file or the rule that cannot be used.
+    /// Loads the files, and reloads them on change until the acceptor is dropped. `name` identifies the port in logs
+    /// and metrics.
     pub fn open(name: &str, files: ServerFiles) -> Result<Arc<Self>, String> {
         let failed = |why| format!("TLS cannot be set up for {name}: {why}");
         let rules =
@@ -64,9 +62,9 @@ impl Acceptor {
         let (config, not_after_s) = load(&files).map_err(failed)?;
         let current = Mutex::new(Loaded { config, not_after_s, gauge: CertificateExpiry::default() });
         let acceptor = Arc::new(Self { name: name.to_owned(), files, rules, current });
-        let followed = Arc::downgrade(&acceptor);
+        let weak = Arc::downgrade(&acceptor);
         let thread = std::thread::Builder::new().name("tls-reload".to_owned());
-        thread.spawn(move || follow(&followed, seen)).map_err(|error| failed(error.to_string()))?;
+        thread.spawn(move || reload_loop(&weak, seen)).map_err(|error| failed(error.to_string()))?;
         Ok(acceptor)
     }
 
@@ -77,22 +75,19 @@ impl Acceptor {
         current.gauge.set(current.not_after_s);
     }
 
-    /// [`Self::handshake`], then [`Self::principal`].
-    ///
-    /// # Errors
-    /// Those of either.
+    /// Calls [`Self::handshake`], then [`Self::principal`].
     pub async fn accept<S>(&self, socket: S, from: IpAddr) -> io::Result<(ServerStream<S>, Option<Principal>)>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let accepted = self.handshake(socket).await.and_then(|stream| self.principal(&stream).map(|who| (stream, who)));
+        let accepted = self
+            .handshake(socket)
+            .await
+            .and_then(|stream| self.principal(&stream).map(|principal| (stream, principal)));
         accepted.inspect_err(|error| tracing::debug!(listener = self.name, %from, "the TLS handshake failed: {error}"))
     }
 
-    /// Carries out the handshake. The caller limits its time.
-    ///
-    /// # Errors
-    /// `InvalidData` with a sentence if either side refuses; otherwise the socket's.
+    /// Performs the handshake. The caller sets the timeout. Fails with `InvalidData` if either side refuses.
     pub async fn handshake<S>(&self, socket: S) -> io::Result<ServerStream<S>>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -104,13 +99,11 @@ impl Acceptor {
         Ok(stream)
     }
 
-    /// The user that the client's certificate names; `None` without a certificate.
-    ///
-    /// # Errors
-    /// `InvalidData` if no rule gives it a name.
+    /// Returns the user that the client's certificate names, or `None` without a certificate. Fails with `InvalidData`
+    /// if no mapping rule matches.
     pub fn principal<S>(&self, stream: &ServerStream<S>) -> io::Result<Option<Principal>> {
-        let Some([own, ..]) = stream.get_ref().1.peer_certificates() else { return Ok(None) };
-        let subject = certificate::parse(own).map_err(|failure| refusal(failure.to_string()))?.subject;
+        let Some([leaf, ..]) = stream.get_ref().1.peer_certificates() else { return Ok(None) };
+        let subject = certificate::parse(leaf).map_err(|failure| refusal(failure.to_string()))?.subject;
         let unnamed = || refusal(format!("tls.principal_rules give no user name for the subject {subject:?}"));
         Ok(Some(Principal::user(&self.rules.apply(&subject).ok_or_else(unnamed)?)))
     }
@@ -125,13 +118,13 @@ fn fingerprint(files: &ServerFiles) -> Fingerprint {
     [Some(&files.cert_file), Some(&files.key_file), files.client_ca_file.as_ref()].map(digest)
 }
 
-fn follow(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
+fn reload_loop(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
     let (mut previous, mut refused) = (in_use, None);
     loop {
         std::thread::sleep(POLL);
         let Some(acceptor) = acceptor.upgrade() else { return };
         let seen = fingerprint(&acceptor.files);
-        // Files must rest for one period: a chain that is half written can look valid.
+        // The files must be unchanged for one period, because a half-written chain can look valid.
         if std::mem::replace(&mut previous, seen) != seen || seen == in_use {
             continue;
         }
@@ -156,8 +149,8 @@ fn follow(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
 /// The configuration, and when its certificate expires.
 fn load(files: &ServerFiles) -> Result<(Arc<ServerConfig>, i64), String> {
     let chain = certificates(&files.cert_file)?;
-    let own = chain.first().and_then(|own| certificate::parse(own).ok());
-    let own = own.ok_or_else(|| format!("the certificate in {} is malformed", files.cert_file.display()))?;
+    let leaf = chain.first().and_then(|leaf| certificate::parse(leaf).ok());
+    let leaf = leaf.ok_or_else(|| format!("the certificate in {} is malformed", files.cert_file.display()))?;
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?
@@ -167,7 +160,7 @@ fn load(files: &ServerFiles) -> Result<(Arc<ServerConfig>, i64), String> {
     // A resumed session would skip the check of the client's certificate, which may have expired since.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    Ok((Arc::new(config), own.not_after_s))
+    Ok((Arc::new(config), leaf.not_after_s))
 }
 
 fn verifier(files: &ServerFiles) -> Result<Arc<dyn ClientCertVerifier>, String> {

@@ -7,7 +7,7 @@ use crate::engine::Producer;
 use crate::engine::batch::marker::Marker;
 use crate::engine::batch::patch;
 
-/// One piece of a log at the next free offset.
+/// A batch that is appended at the next free offset.
 enum Piece {
     /// Values of a producer, within a transaction if it has an id.
     Data(i64, &'static [&'static str]),
@@ -39,23 +39,23 @@ fn log(pieces: &[Piece]) -> Bytes {
     Bytes::from(log)
 }
 
-fn shown(pieces: &[Piece], aborted: &[(i64, i64)], isolation: Isolation, from: i64) -> (i64, u64, Vec<String>) {
+fn visible(pieces: &[Piece], aborted: &[(i64, i64)], isolation: Isolation, from: i64) -> (i64, u64, Vec<String>) {
     let transaction = |(id, first): &(i64, i64)| {
         AbortedTransaction::default().with_producer_id(ProducerId(*id)).with_first_offset(*first)
     };
-    let own = PartitionData::default()
+    let partition = PartitionData::default()
         .with_records(Some(log(pieces)))
         .with_aborted_transactions(Some(aborted.iter().map(transaction).collect()));
     let mut read =
         PartitionRead { part: PartitionName::new("t", 0), next: from, end: 0, visible: 0, values: Vec::new() };
-    show(&own, isolation, &mut read).unwrap();
+    collect_visible(&partition, isolation, &mut read).unwrap();
     (read.next, read.visible, read.values.into_iter().map(|(_, value)| value).collect())
 }
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
 
-/// KIP-98: from its first offset to its marker, nothing of an aborted transaction is shown; all else is.
+/// An aborted transaction is hidden from its first offset to its marker, and all other records are visible (KIP-98).
 #[test]
 fn aborted_records_and_markers_are_left_out() {
     let log = [
@@ -78,6 +78,6 @@ fn aborted_records_and_markers_are_left_out() {
     ];
     for (isolation, aborted, from, count, want) in lines {
         let want = (8, *count, want.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>());
-        assert_eq!(shown(&log, aborted, *isolation, *from), want, "{isolation:?} {aborted:?} {from}");
+        assert_eq!(visible(&log, aborted, *isolation, *from), want, "{isolation:?} {aborted:?} {from}");
     }
 }

@@ -19,9 +19,9 @@ fn batch(producer: (i64, i16, i32), transactional: bool, values: &[&str]) -> Bat
     Batch { producer, transactional, wall_ms: RULES.now_wall_ms, records }
 }
 
-/// The broker's own check takes what is written here, and sees in it what was meant.
+/// The broker's validation accepts the client's batches and decodes the same fields.
 #[test]
-fn a_batch_is_one_that_brokers_take() {
+fn encoded_batches_pass_the_brokers_validation() {
     let long = "x".repeat(70_000);
     for (producer, transactional, values) in [
         ((-1, -1, -1), false, &["a"] as &[&str]),
@@ -39,7 +39,7 @@ fn a_batch_is_one_that_brokers_take() {
     }
 }
 
-/// What any producer writes: keys, headers, timestamps, nothing at all.
+/// Other producers also write keys, headers, timestamp deltas and null values.
 #[test]
 fn other_producers_records_are_read() {
     let entries = [
@@ -54,7 +54,7 @@ fn other_producers_records_are_read() {
 }
 
 #[test]
-fn bytes_that_are_no_batches() {
+fn malformed_batches_are_refused() {
     let good = batch((-1, -1, -1), false, &["a", "b"]).encode().unwrap();
     let changed = |at: usize, to: u8| {
         let mut bytes = good.to_vec();

@@ -1,10 +1,10 @@
-//! `oncelog demo --verify`: transactions whose commits were answered must be readable, whole and once, whatever happens to
-//! the broker meanwhile or between two runs.
+//! `oncelog demo --verify` checks that every acknowledged transaction is readable, complete and not duplicated,
+//! whatever happens to the broker during a run or between runs.
 
-mod account;
-mod desk;
-mod judge;
+mod acks;
+mod checker;
 mod reader;
+mod shared;
 mod writer;
 
 use std::convert::Infallible;
@@ -17,97 +17,97 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::stage::every;
-use super::{DemoError, LINE};
+use super::workload::every;
+use super::{DemoError, REPORT_INTERVAL};
 use crate::cli::Demo;
 use crate::client::Bootstrap;
-use account::Keeper;
-use desk::Desk;
-use judge::Findings;
+use acks::StateFile;
+use checker::Findings;
+use shared::SharedState;
 
 const WRITERS: usize = 4;
-/// What was answered in the last moment before a kill of this program may not be remembered.
-const KEEPING: Duration = Duration::from_secs(1);
-/// How long writers may take to finish, and then the broker to let all be read once more.
-const FAREWELL: Duration = Duration::from_secs(60);
+/// If this process is killed, the acknowledgments of the last interval may not be saved.
+const SAVE_INTERVAL: Duration = Duration::from_secs(1);
+/// The time allowed for the writers to finish, and again for retrying the final check.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Writes and checks until the time is over or a signal comes, and then checks all of it once more.
+/// Writes and checks until the duration has passed or a signal arrives, and then runs a final check.
 pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
     let mut signals = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let path = match &flags.state {
         Some(path) => path.clone(),
-        None => account::default_path(flags.bootstrap.first()).map_err(DemoError::Unverified)?,
+        None => acks::default_path(flags.bootstrap.first()).map_err(DemoError::Unverified)?,
     };
-    let (mut keeper, account) = Keeper::open(&path).map_err(DemoError::Unverified)?;
-    let before = account.answered();
+    let (mut state_file, acks) = StateFile::open(&path).map_err(DemoError::Unverified)?;
+    let before = acks.answered();
     match before {
         0 => writeln!(out, "answered transactions are remembered in {}", path.display())?,
         _ => {
             writeln!(out, "{before} transactions of earlier runs are checked too, which {} remembers", path.display())?
         }
     }
-    let desk = Arc::new(Desk::new(bootstrap, account));
+    let shared = Arc::new(SharedState::new(bootstrap, acks));
     let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
-        writers.spawn(writer::write(Arc::clone(&desk), writer));
+        writers.spawn(writer::write(Arc::clone(&shared), writer));
     }
-    let mut watch = Watch { desk: &desk, began: Instant::now(), out, spoiled: None };
-    let was_told = tokio::select! {
-        ended = keep(&desk, &mut keeper) => match ended? {},
-        ended = watch.go() => match ended? {},
-        () = told(&mut signals) => true,
-        () = over(flags.length) => false,
+    let mut monitor = Monitor { shared: &shared, began: Instant::now(), out, first_failure: None };
+    let was_interrupted = tokio::select! {
+        ended = save_periodically(&shared, &mut state_file) => match ended? {},
+        ended = monitor.run() => match ended? {},
+        () = interrupted(&mut signals) => true,
+        () = expired(flags.length) => false,
     };
-    desk.close();
-    if desk.account().cluster_id.is_none() {
-        // No broker was ever reached, in this run or in an earlier one: there is nothing to check, and nobody to wait for.
-        return if was_told { Ok(()) } else { Err(DemoError::Idle(desk.last_failure().unwrap_or_default())) };
+    shared.close();
+    if shared.acks().cluster_id.is_none() {
+        // No broker was reached in this run or an earlier one, so there is nothing to check.
+        return if was_interrupted { Ok(()) } else { Err(DemoError::Idle(shared.last_failure().unwrap_or_default())) };
     }
     let last = tokio::select! {
-        last = finish(&desk, &mut writers) => last,
-        () = told(&mut signals) => Err("asked to stop a second time".to_owned()),
+        last = finish(&shared, &mut writers) => last,
+        () = interrupted(&mut signals) => Err("asked to stop a second time".to_owned()),
     };
-    keeper.keep(&desk.account())?;
-    let findings = last.map_err(|why| unchecked(&desk, &path, &why))?;
-    watch.conclude(&findings)?;
-    let idle = findings.answered == before && !was_told;
-    if idle { Err(DemoError::Idle(desk.last_failure().unwrap_or_default())) } else { Ok(()) }
+    state_file.save(&shared.acks())?;
+    let findings = last.map_err(|why| unchecked(&shared, &path, &why))?;
+    monitor.conclude(&findings)?;
+    let idle = findings.answered == before && !was_interrupted;
+    if idle { Err(DemoError::Idle(shared.last_failure().unwrap_or_default())) } else { Ok(()) }
 }
 
-async fn told((terminate, interrupt): &mut (Signal, Signal)) {
+async fn interrupted((terminate, interrupt): &mut (Signal, Signal)) {
     tokio::select! {
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
     }
 }
 
-async fn over(length: Option<Duration>) {
+async fn expired(length: Option<Duration>) {
     match length {
         Some(length) => sleep(length).await,
         None => std::future::pending().await,
     }
 }
 
-/// Remembers what is answered, and ends when it is not the same cluster any more that answers.
-async fn keep(desk: &Desk, keeper: &mut Keeper) -> Result<Infallible, DemoError> {
-    let mut ticks = every(KEEPING);
+/// Saves the state periodically. Fails when the cluster id changes.
+async fn save_periodically(shared: &SharedState, state_file: &mut StateFile) -> Result<Infallible, DemoError> {
+    let mut ticks = every(SAVE_INTERVAL);
     loop {
         ticks.tick().await;
-        keeper.keep(&desk.account())?;
-        if desk.stranger().is_some() {
-            return Err(unchecked(desk, keeper.path(), ""));
+        state_file.save(&shared.acks())?;
+        if shared.other_cluster().is_some() {
+            return Err(unchecked(shared, state_file.path(), ""));
         }
     }
 }
 
-/// Why what was answered cannot be compared with what is there.
-fn unchecked(desk: &Desk, path: &Path, why: &str) -> DemoError {
-    let (account, path) = (desk.account(), path.display());
-    let (answered, known) = (account.answered(), account.cluster_id.unwrap_or_default());
-    DemoError::Unverified(match desk.stranger() {
-        Some(stranger) => format!(
-            "another cluster ({stranger}) answers now: its data directory is another one, or the address leads elsewhere. \
-             {answered} transactions were answered by cluster {known} and are not checked; remove {path} to begin anew"
+/// Builds the error for a check that could not run.
+fn unchecked(shared: &SharedState, path: &Path, why: &str) -> DemoError {
+    let (acks, path) = (shared.acks(), path.display());
+    let (answered, known) = (acks.answered(), acks.cluster_id.unwrap_or_default());
+    DemoError::Unverified(match shared.other_cluster() {
+        Some(other_cluster) => format!(
+            "another cluster ({other_cluster}) answers now: its data directory is another one, or the address leads elsewhere. \
+             {answered} transactions were answered by cluster {known} and are not checked; remove {path} to start over"
         ),
         None => format!(
             "{answered} transactions were answered and could not be checked at the end: {why}. {path} has them for the next run"
@@ -115,60 +115,64 @@ fn unchecked(desk: &Desk, path: &Path, why: &str) -> DemoError {
     })
 }
 
-/// Waits until writers have finished, and reads all once more. The broker may be away just then.
-async fn finish(desk: &Desk, writers: &mut JoinSet<()>) -> Result<Findings, String> {
+/// Waits for the writers, and runs the final check. It retries, because the broker may be down.
+async fn finish(shared: &SharedState, writers: &mut JoinSet<()>) -> Result<Findings, String> {
     let all = async { while writers.join_next().await.is_some() {} };
-    if timeout(FAREWELL, all).await.is_err() {
+    if timeout(FINISH_TIMEOUT, all).await.is_err() {
         writers.shutdown().await;
     }
     let began = Instant::now();
     loop {
-        match reader::check(desk).await {
+        match reader::check(shared).await {
             Ok(findings) => return Ok(findings),
-            Err(failure) if desk.stranger().is_some() || began.elapsed() > FAREWELL => return Err(failure.to_string()),
-            Err(_) => sleep(KEEPING).await,
+            Err(failure) if shared.other_cluster().is_some() || began.elapsed() > FINISH_TIMEOUT => {
+                return Err(failure.to_string());
+            }
+            Err(_) => sleep(SAVE_INTERVAL).await,
         }
     }
 }
 
-/// Checks again and again, and says what it finds.
-struct Watch<'a> {
-    desk: &'a Desk,
+/// Runs checks repeatedly and prints their results.
+struct Monitor<'a> {
+    shared: &'a SharedState,
     began: Instant,
     out: &'a mut (dyn Write + Send),
     /// The first check that found something wrong.
-    spoiled: Option<String>,
+    first_failure: Option<String>,
 }
 
-impl Watch<'_> {
-    async fn go(&mut self) -> Result<Infallible, DemoError> {
+impl Monitor<'_> {
+    async fn run(&mut self) -> Result<Infallible, DemoError> {
         loop {
             let began = Instant::now();
-            let checked = reader::check(self.desk).await;
+            let checked = reader::check(self.shared).await;
             let at = self.began.elapsed().as_secs();
             match checked {
-                Ok(findings) => self.tell(&format!("{at:>5} s"), &findings)?,
+                Ok(findings) => self.print(&format!("{at:>5} s"), &findings)?,
                 Err(failure) => writeln!(self.out, "{at:>5} s: waiting for the broker: {failure}")?,
             }
-            // What is kept may take long to read, and the broker has other work.
-            sleep(LINE.max(began.elapsed().saturating_mul(5))).await;
+            // Reading the whole topic can take long, so the pause grows with it to limit the load on the broker.
+            sleep(REPORT_INTERVAL.max(began.elapsed().saturating_mul(5))).await;
         }
     }
 
-    fn tell(&mut self, when: &str, findings: &Findings) -> Result<(), DemoError> {
-        if !findings.are_good() && self.spoiled.is_none() {
-            self.spoiled = Some(format!("{}: {findings}", when.trim_start()));
+    fn print(&mut self, when: &str, findings: &Findings) -> Result<(), DemoError> {
+        if !findings.are_good() && self.first_failure.is_none() {
+            self.first_failure = Some(format!("{}: {findings}", when.trim_start()));
         }
-        findings.told.iter().try_for_each(|what| writeln!(self.out, "         {what}"))?;
+        findings.problems.iter().try_for_each(|what| writeln!(self.out, "         {what}"))?;
         Ok(writeln!(self.out, "{when}: {findings}")?)
     }
 
     fn conclude(&mut self, findings: &Findings) -> Result<(), DemoError> {
-        self.tell("ended", findings)?;
-        match &self.spoiled {
+        self.print("ended", findings)?;
+        match &self.first_failure {
             None => Ok(()),
             Some(_) if !findings.are_good() => Err(DemoError::Unverified(findings.to_string())),
-            Some(before) => Err(DemoError::Unverified(format!("all is there now, but was not after {before}"))),
+            Some(before) => {
+                Err(DemoError::Unverified(format!("the final check passed, but an earlier one failed at {before}")))
+            }
         }
     }
 }

@@ -1,59 +1,58 @@
-//! Reads the whole topic as a `read_committed` consumer does, and has it judged.
+//! Reads the whole topic as a `read_committed` consumer and checks its records.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::desk::Desk;
-use super::judge::{Findings, Judge, Note, PARTS};
+use super::checker::{Checker, Findings, PARTS, TxnTag};
+use super::shared::SharedState;
 use crate::client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
 
-/// How long it is waited for records.
-const WAIT: Duration = Duration::from_millis(500);
-/// Longest time without a step ahead. Open transactions of writers that are gone are over long before.
-const HELD: Duration = Duration::from_secs(90);
+const FETCH_WAIT: Duration = Duration::from_millis(500);
+/// The maximum time without progress. The transactions of dead writers time out well before that.
+const STALL_TIMEOUT: Duration = Duration::from_secs(90);
 const OFFSET_OUT_OF_RANGE: i16 = 1;
 
-/// Compares what has been answered by now with what can be read.
-pub(super) async fn check(desk: &Desk) -> Result<Findings, ClientError> {
-    let mut cluster = desk.connect("demo-verify-reader").await?;
-    let gone = desk.account().gone;
-    // What is answered now lies before the ends that are asked for then.
-    let mut judge = Judge::new(desk.series());
-    let ends = places(&mut cluster, OffsetSpec::End).await?;
-    let mut starts = places(&mut cluster, OffsetSpec::Start).await?;
-    for (index, part) in Desk::parts().iter().enumerate() {
+/// Compares the commits acknowledged so far with the readable records.
+pub(super) async fn check(shared: &SharedState) -> Result<Findings, ClientError> {
+    let mut cluster = shared.connect("demo-verify-reader").await?;
+    let gone = shared.acks().gone;
+    // The snapshot comes first, so that all its records are below the end offsets.
+    let mut checker = Checker::new(shared.series());
+    let ends = offsets(&mut cluster, OffsetSpec::End).await?;
+    let mut starts = offsets(&mut cluster, OffsetSpec::Start).await?;
+    for (index, part) in SharedState::parts().iter().enumerate() {
         if let (Some(start), Some(end)) = (starts.get_mut(index), ends.get(index)) {
-            *start = read(&mut cluster, index, part, *start..*end, &mut judge).await?;
+            *start = read(&mut cluster, index, part, *start..*end, &mut checker).await?;
         }
     }
-    let mut findings = judge.judge(&starts, &ends);
+    let mut findings = checker.finish(&starts, &ends);
     findings.answered = findings.answered.saturating_add(gone);
-    findings.taken = findings.taken.saturating_add(gone);
+    findings.expired = findings.expired.saturating_add(gone);
     if findings.are_good() {
-        desk.forget(&starts);
+        shared.forget(&starts);
     }
     Ok(findings)
 }
 
-async fn places(cluster: &mut Cluster, at: OffsetSpec) -> Result<[i64; PARTS], ClientError> {
-    let found = cluster.offsets(&Desk::parts(), Isolation::ReadUncommitted, at).await?;
-    Ok(Desk::parts().map(|part| found.get(&part).copied().unwrap_or(0)))
+async fn offsets(cluster: &mut Cluster, at: OffsetSpec) -> Result<[i64; PARTS], ClientError> {
+    let found = cluster.offsets(&SharedState::parts(), Isolation::ReadUncommitted, at).await?;
+    Ok(SharedState::parts().map(|part| found.get(&part).copied().unwrap_or(0)))
 }
 
-/// Reads a partition up to its end, and says where it begins by then.
+/// Reads a partition to its end, and returns the last known log start offset.
 async fn read(
     cluster: &mut Cluster,
     index: usize,
     part: &PartitionName,
     range: std::ops::Range<i64>,
-    judge: &mut Judge,
+    checker: &mut Checker,
 ) -> Result<i64, ClientError> {
     let (mut start, mut at, mut moved) = (range.start, range.start, Instant::now());
     while at < range.end {
         let from = BTreeMap::from([(part.clone(), at)]);
-        let reads = match cluster.read(&from, Isolation::ReadCommitted, WAIT).await {
+        let reads = match cluster.read(&from, Isolation::ReadCommitted, FETCH_WAIT).await {
             Err(failure) if failure.code() == Some(OFFSET_OUT_OF_RANGE) => {
                 start = cluster.offset(part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
                 if start <= at {
@@ -64,18 +63,18 @@ async fn read(
             }
             reads => reads?,
         };
-        for own in reads {
-            for (offset, value) in &own.values {
-                // Others may write here too.
-                if let Ok(note) = serde_json::from_str::<Note>(value) {
-                    judge.see((index, start), *offset, &note);
+        for fetched in reads {
+            for (offset, value) in &fetched.values {
+                // Other applications may write to this topic too.
+                if let Ok(tag) = serde_json::from_str::<TxnTag>(value) {
+                    checker.add(index, start, *offset, &tag);
                 }
             }
-            if own.next > at {
-                (at, moved) = (own.next, Instant::now());
+            if fetched.next > at {
+                (at, moved) = (fetched.next, Instant::now());
             }
         }
-        if moved.elapsed() > HELD {
+        if moved.elapsed() > STALL_TIMEOUT {
             let why = format!(
                 "an open transaction holds read_committed readers back at offset {at} of {}-{index}",
                 part.topic

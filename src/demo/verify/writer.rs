@@ -1,78 +1,81 @@
-//! Writes transactions, each with one record in every partition, and notes which commits were answered.
+//! Writes transactions with one record in every partition, and records which commits were acknowledged.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::desk::Desk;
-use super::judge::{Note, PARTS};
+use super::checker::{PARTS, TxnTag};
+use super::shared::SharedState;
 use crate::client::{ClientError, Producer};
-use crate::demo::stage::every;
+use crate::demo::workload::every;
 
-/// Between two transactions.
+/// The interval between two transactions.
 const PERIOD: Duration = Duration::from_millis(50);
-/// A writer that is gone for good holds readers back for so long.
+/// The transaction timeout, which is how long a dead writer blocks readers.
 const TIMEOUT_MS: i32 = 30_000;
-/// One transaction in so many is aborted first.
-const ABORTED: u64 = 8;
-/// Before something is tried again.
-const PAUSE: Duration = Duration::from_millis(250);
+/// One in this many transactions is aborted first and then repeated.
+const ABORT_EVERY: u64 = 8;
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
-/// Writes until the desk closes, with a new producer after each failure.
-pub(super) async fn write(desk: Arc<Desk>, writer: usize) {
-    while !desk.is_closing() {
-        if let Err(failure) = produce(&desk, writer).await {
-            desk.failed(&failure);
-            sleep(PAUSE).await;
+/// Writes until shutdown, with a new producer after each failure.
+pub(super) async fn write(shared: Arc<SharedState>, writer: usize) {
+    while !shared.is_closing() {
+        if let Err(failure) = produce(&shared, writer).await {
+            shared.failed(&failure);
+            sleep(RETRY_BACKOFF).await;
         }
     }
 }
 
-async fn produce(desk: &Desk, writer: usize) -> Result<(), ClientError> {
-    let id = desk.transactional_id(writer);
-    let mut producer = Producer::transactional(desk.connect(&id).await?, &id, TIMEOUT_MS).await?;
-    let series = desk.begin(writer);
+async fn produce(shared: &SharedState, writer: usize) -> Result<(), ClientError> {
+    let id = shared.transactional_id(writer);
+    let mut producer = Producer::transactional(shared.connect(&id).await?, &id, TIMEOUT_MS).await?;
+    let series = shared.begin(writer);
     let mut before = [-1; PARTS];
     let mut ticks = every(PERIOD);
     for n in 1_u64.. {
         ticks.tick().await;
-        if desk.is_closing() {
+        if shared.is_closing() {
             break;
         }
-        let mut note = Note { series: series.clone(), n, before: -1, aborted: true };
-        if n.is_multiple_of(ABORTED) {
-            fill(&mut producer, &note, before).await?;
+        let mut tag = TxnTag { series: series.clone(), n, before: -1, aborted: true };
+        if n.is_multiple_of(ABORT_EVERY) {
+            write_records(&mut producer, &tag, before).await?;
             producer.end(false).await?;
         }
-        note.aborted = false;
-        let at = fill(&mut producer, &note, before).await?;
-        desk.asks(&series, writer);
+        tag.aborted = false;
+        let at = write_records(&mut producer, &tag, before).await?;
+        shared.before_commit(&series, writer);
         commit(&mut producer).await?;
-        desk.answered(&series, at);
+        shared.record_ack(&series, at);
         before = at;
     }
     Ok(())
 }
 
-/// Writes the transaction's records, and says where they are.
-async fn fill(producer: &mut Producer, note: &Note, before: [i64; PARTS]) -> Result<[i64; PARTS], ClientError> {
+/// Writes the transaction's records and returns their offsets.
+async fn write_records(
+    producer: &mut Producer,
+    tag: &TxnTag,
+    before: [i64; PARTS],
+) -> Result<[i64; PARTS], ClientError> {
     let mut at = [-1; PARTS];
-    for ((part, before), at) in Desk::parts().iter().zip(before).zip(&mut at) {
-        let note = Note { before, ..note.clone() };
-        let text = serde_json::to_string(&note)
+    for ((part, before), at) in SharedState::parts().iter().zip(before).zip(&mut at) {
+        let tag = TxnTag { before, ..tag.clone() };
+        let text = serde_json::to_string(&tag)
             .map_err(|error| ClientError::Protocol { what: "Produce", why: error.to_string() })?;
         *at = producer.send(part, vec![text]).await?;
     }
     Ok(at)
 }
 
-/// Asks for the commit until there is an outcome, however long the broker is away.
+/// Retries the commit until its outcome is known, however long the broker is down.
 async fn commit(producer: &mut Producer) -> Result<(), ClientError> {
     loop {
         match producer.end(true).await {
-            // The coordinator is away, loads or has moved, or the commit is still being carried out.
-            Err(failure) if matches!(failure.code(), None | Some(14..=16 | 51)) => sleep(PAUSE).await,
+            // The coordinator is down, is loading or has moved, or the commit is still in progress.
+            Err(failure) if matches!(failure.code(), None | Some(14..=16 | 51)) => sleep(RETRY_BACKOFF).await,
             ended => return ended,
         }
     }

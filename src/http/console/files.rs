@@ -1,4 +1,4 @@
-//! The console's pages, as `build.rs` packed them.
+//! Serves the console's static files, which `build.rs` embeds.
 
 use std::io::Read;
 
@@ -10,7 +10,7 @@ use hyper::http::request::Parts;
 use hyper::{Response, StatusCode};
 
 use super::{ApiError, Backend, accepts_gzip};
-use crate::http::answer;
+use crate::http::build_response;
 
 struct File {
     path: &'static str,
@@ -29,9 +29,9 @@ pub(super) fn serve(request: &Parts, backend: &dyn Backend) -> Result<Response<F
     let file = FILES.iter().find(|file| Some(file.path) == wanted);
     let file = file.ok_or_else(|| ApiError::unknown("There is nothing here. The console is at /."))?;
     if let Some(source) = backend.source_file(file.path) {
-        return Ok(answer(StatusCode::OK, file.content_type, source));
+        return Ok(build_response(StatusCode::OK, file.content_type, source));
     }
-    let mut response = answer(StatusCode::OK, file.content_type, file.gzip);
+    let mut response = build_response(StatusCode::OK, file.content_type, file.gzip);
     if accepts_gzip(&request.headers) {
         response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     } else {
@@ -48,7 +48,7 @@ fn index(request: &Parts) -> Result<Response<Full<Bytes>>, ApiError> {
     let tag: HeaderValue = format!("\"{HASH}\"").parse().map_err(ApiError::internal)?;
     let is_cached = request.headers.get(IF_NONE_MATCH) == Some(&tag);
     let (status, body) = if is_cached { (StatusCode::NOT_MODIFIED, "") } else { (StatusCode::OK, INDEX) };
-    let mut response = answer(status, "text/html; charset=utf-8", body);
+    let mut response = build_response(status, "text/html; charset=utf-8", body);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     response.headers_mut().insert(ETAG, tag);
     Ok(response)

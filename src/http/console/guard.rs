@@ -12,7 +12,7 @@ use crate::http::origin::{has_own_host, header, is_from_other_page};
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Adds the headers that every answer has.
+/// Adds the security headers of every response.
 pub(super) fn protect(headers: &mut HeaderMap) {
     for (name, value) in [
         ("content-security-policy", POLICY),
@@ -25,14 +25,14 @@ pub(super) fn protect(headers: &mut HeaderMap) {
     }
 }
 
-/// What every request has to pass.
+/// Checks the host and origin of every request.
 pub(super) fn admit(request: &Parts, settings: &Console) -> Result<(), ApiError> {
     let host = header(&request.headers, "host").unwrap_or_default();
     if !has_own_host(&request.headers, &settings.hosts) {
         let sentence = format!("The console does not answer to {host:?}. Add the name to console.hosts.");
         return Err(ApiError::new(StatusCode::MISDIRECTED_REQUEST, sentence));
     }
-    // A link in a chat or a ticket may open the first page, which holds no data. No address changes anything.
+    // A link from another site may open the index page, which contains no data. Opening a URL never changes anything.
     if is_from_other_page(&request.headers, request.method == Method::GET && request.uri.path() == "/") {
         return Err(ApiError::forbidden(
             "The request came from another web page. Open the console by its own address.",
@@ -41,7 +41,7 @@ pub(super) fn admit(request: &Parts, settings: &Console) -> Result<(), ApiError>
     Ok(())
 }
 
-/// What a change has to pass in addition. Another page cannot send these headers without a preflight, and none is granted.
+/// Checks the extra headers of a change. Another page cannot send them without a CORS preflight, which never succeeds.
 pub(super) fn admit_change(request: &Parts) -> Result<(), ApiError> {
     let kind = header(&request.headers, "content-type").and_then(|kind| kind.split(';').next()).unwrap_or_default();
     if header(&request.headers, "origin").is_none() || !kind.trim().eq_ignore_ascii_case("application/json") {

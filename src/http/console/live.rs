@@ -1,4 +1,4 @@
-//! Server-sent events as the body of an answer.
+//! A response body of server-sent events.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -9,22 +9,22 @@ use hyper::header::HeaderValue;
 use hyper::{Response, StatusCode};
 use tokio::sync::mpsc::Receiver;
 
-use crate::http::answer;
+use crate::http::build_response;
 
 pub(crate) struct Event {
     pub(crate) name: &'static str,
-    /// What a client sends as `Last-Event-ID` to continue after this event.
+    /// The value that a client sends as `Last-Event-ID` to resume after this event.
     pub(crate) id: String,
     /// JSON on one line.
     pub(crate) data: Vec<u8>,
 }
 
-/// Ends when the sender is dropped. The sender learns that the client has gone when this is dropped.
+/// The body ends when the sender is dropped. Dropping the body signals to the sender that the client has disconnected.
 pub(super) struct Stream(Receiver<Event>);
 
 pub(super) fn response(events: Receiver<Event>) -> Response<Stream> {
-    let mut response = answer(StatusCode::OK, "text/event-stream", "").map(|_| Stream(events));
-    // nginx holds events back without it.
+    let mut response = build_response(StatusCode::OK, "text/event-stream", "").map(|_| Stream(events));
+    // Without this header, nginx buffers the events.
     response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
     response
 }

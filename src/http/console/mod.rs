@@ -1,7 +1,7 @@
 //! The console's port: its pages, and the JSON API behind them.
 //!
-//! It is not the admin port, because that one is often open to a whole network for its metrics, and because health probes
-//! must not wait behind browsers.
+//! It is not the admin port, because that one is often open to a whole network for its metrics, and because health
+//! probes must not wait behind browsers.
 
 mod files;
 mod guard;
@@ -29,9 +29,9 @@ pub(crate) use live::Event;
 pub(crate) use sign_in::SignIn;
 
 use super::connections::{self, Listening, Remote};
-use super::routes::outliving;
+use super::routes::run_detached;
 use super::v1::{OpsError, Requester, SHUTTING_DOWN, problem};
-use super::{Caller, Pending, answer};
+use super::{Caller, Pending, build_response};
 use crate::auth::tls::Acceptor;
 use crate::config;
 use crate::runtime::reading::Reads;
@@ -40,33 +40,33 @@ use requests::{Change, Query};
 /// A browser keeps up to six connections open.
 const MAX_CONNECTIONS: usize = 128;
 const QUERIES_AT_ONCE: usize = 8;
-/// Changes have places of their own, so that an abort does not wait behind searches.
+/// Changes have their own permits, so that an abort does not wait behind searches.
 const CHANGES_AT_ONCE: usize = 4;
 const MAX_BODY_BYTES: usize = 1 << 20;
-/// Anybody may send this much on each connection.
+/// An unauthenticated client may send this much on each connection.
 const MAX_SIGN_IN_BYTES: usize = 16 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a request waits for its turn, and an answer for memory.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a request waits for a permit, and a response for memory.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 const COMPRESSED_FROM_BYTES: usize = 4_096;
 
-/// What the console's port needs from the broker.
+/// The broker's interface to the console's port.
 pub(crate) trait Backend: Send + Sync {
-    fn query(self: Arc<Self>, query: Query, caller: Caller) -> Pending<'static, Result<Reply, ApiError>>;
+    fn query(self: Arc<Self>, query: Query, caller: Caller) -> Pending<'static, Result<ApiReply, ApiError>>;
 
-    /// Carries out a change that has passed the guard, and logs who asked for it.
+    /// Executes a change that has passed the guard, and writes the audit log.
     fn change(
         self: Arc<Self>,
         change: Change,
-        who: Requester,
+        requester: Requester,
         caller: Caller,
-    ) -> Pending<'static, Result<Reply, ApiError>>;
+    ) -> Pending<'static, Result<ApiReply, ApiError>>;
 
-    /// In a debug build, one of the packed files as the source tree has it now, so that a reload shows an edit.
+    /// In a debug build, reads an embedded file from the source tree, so that a reload shows an edit.
     fn source_file(&self, path: &'static str) -> Option<Vec<u8>>;
 }
 
-pub(crate) enum Reply {
+pub(crate) enum ApiReply {
     Json(StatusCode, Vec<u8>),
     Download { file_name: String, bytes: Vec<u8> },
     Events(mpsc::Receiver<Event>),
@@ -109,7 +109,7 @@ impl ApiError {
     }
 
     pub(crate) fn internal(error: impl std::fmt::Display) -> Self {
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("The answer could not be made: {error}."))
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("The response could not be built: {error}."))
     }
 }
 
@@ -134,11 +134,11 @@ struct Port {
     /// Searches wait for one another, and other reads must not wait behind them.
     searches: Semaphore,
     changes: Semaphore,
-    /// Memory of answers that browsers have not taken yet. Consumers have their own, and never wait for it.
+    /// The memory budget for unsent responses. Consumers have a separate budget and never wait for this one.
     unsent: Reads,
 }
 
-/// Serves until `stop` says true.
+/// Serves until `stop` becomes true.
 pub(crate) async fn serve(
     listener: TcpListener,
     backend: Arc<dyn Backend>,
@@ -159,8 +159,8 @@ pub(crate) async fn serve(
     let route = move |request, Remote { address: peer, .. }| {
         let port = Arc::clone(&port);
         async move {
-            // A browser that hangs up neither cuts a change short, nor frees a place whose work goes on.
-            let routed = outliving(async move { port.route(request, peer).await }).await;
+            // A disconnect must neither cancel a change nor release a permit whose work is still running.
+            let routed = run_detached(async move { port.route(request, peer).await }).await;
             let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));
             let mut response = routed.unwrap_or_else(|error| problem(error.status, error.sentence).map(Either::Left));
             guard::protect(response.headers_mut());
@@ -179,60 +179,61 @@ impl Port {
         if head.uri.path() == "/v1/session" && matches!(head.method, Method::POST | Method::DELETE) {
             guard::admit_change(&head)?;
             let body = read(body, MAX_SIGN_IN_BYTES, "The user name or the password is too long.").await?;
-            let answer = match head.method {
+            let response = match head.method {
                 Method::POST => self.sign_in.begin(&head.headers, &body, peer).await,
                 _ => self.sign_in.end(&head.headers, peer),
             };
-            Ok(answer?.map(Either::Left))
+            Ok(response?.map(Either::Left))
         } else if head.method != Method::GET && head.method != Method::HEAD {
             let caller = self.sign_in.identify(&head.headers, peer)?;
             if self.settings.read_only {
                 return Err(ApiError::forbidden("This console only reads: console.read_only is set."));
             }
             guard::admit_change(&head)?;
-            let who = caller.who(&head.headers).map_err(ApiError::forbidden)?;
-            let _turn = turn(&self.changes).await?;
+            let requester = caller.requester(&head.headers).map_err(ApiError::forbidden)?;
+            let _permit = acquire(&self.changes).await?;
             let too_large = "The request is larger than 1 MiB. Send large records with a Kafka client.";
             let change = routes::change(&head, &read(body, MAX_BODY_BYTES, too_large).await?)?;
-            self.respond(backend.change(change, who, caller).await?, &head.headers).await
+            self.respond(backend.change(change, requester, caller).await?, &head.headers).await
         } else if head.uri.path().starts_with("/v1/") {
             let caller = self.sign_in.identify(&head.headers, peer)?;
             let query = routes::query(&head)?;
             let is_search = matches!(&query, Query::Records { rows, .. } if !rows.search.is_empty());
-            let _turn = turn(if is_search { &self.searches } else { &self.queries }).await?;
+            let _permit = acquire(if is_search { &self.searches } else { &self.queries }).await?;
             self.respond(backend.query(query, caller).await?, &head.headers).await
         } else {
             Ok(files::serve(&head, &*backend)?.map(Either::Left))
         }
     }
 
-    async fn respond(&self, reply: Reply, asked: &HeaderMap) -> Result<Response<Body>, ApiError> {
+    async fn respond(&self, reply: ApiReply, request_headers: &HeaderMap) -> Result<Response<Body>, ApiError> {
         let (status, kind, bytes, header) = match reply {
-            Reply::Events(events) => return Ok(live::response(events).map(Either::Right)),
-            Reply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(asked) => {
-                let packed = tokio::task::spawn_blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
+            ApiReply::Events(events) => return Ok(live::response(events).map(Either::Right)),
+            ApiReply::Json(status, text) if text.len() >= COMPRESSED_FROM_BYTES && accepts_gzip(request_headers) => {
+                let compressed = tokio::task::spawn_blocking(move || gzip(&text)).await.map_err(ApiError::internal)?;
                 let encoding = (CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-                (status, "application/json", packed.map_err(ApiError::internal)?, Some(encoding))
+                (status, "application/json", compressed.map_err(ApiError::internal)?, Some(encoding))
             }
-            Reply::Json(status, text) => (status, "application/json", text, None),
-            Reply::Download { file_name, bytes } => {
+            ApiReply::Json(status, text) => (status, "application/json", text, None),
+            ApiReply::Download { file_name, bytes } => {
                 let name = format!("attachment; filename=\"{file_name}\"").parse().map_err(ApiError::internal)?;
                 (StatusCode::OK, "application/octet-stream", bytes, Some((CONTENT_DISPOSITION, name)))
             }
         };
         let mut bytes = Bytes::from(bytes);
-        // Small answers are bounded by the number of connections, and get through whatever other browsers do.
+        // Small responses bypass the budget, so other browsers cannot block them. The connection limit bounds them.
         if bytes.len() >= COMPRESSED_FROM_BYTES {
-            bytes = timeout(PATIENCE, self.unsent.reserve_exact(bytes.len())).await.map_err(|_| busy())?.bind(bytes);
+            bytes =
+                timeout(QUEUE_TIMEOUT, self.unsent.reserve_exact(bytes.len())).await.map_err(|_| busy())?.bind(bytes);
         }
-        let mut response = answer(status, kind, bytes);
+        let mut response = build_response(status, kind, bytes);
         response.headers_mut().extend(header);
         Ok(response.map(Either::Left))
     }
 }
 
-async fn turn(places: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {
-    timeout(PATIENCE, places.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
+async fn acquire(permits: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {
+    timeout(QUEUE_TIMEOUT, permits.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
 }
 
 fn busy() -> ApiError {
@@ -256,7 +257,7 @@ fn accepts_gzip(headers: &HeaderMap) -> bool {
 }
 
 fn gzip(bytes: &[u8]) -> io::Result<Vec<u8>> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    packed.write_all(bytes)?;
-    packed.finish()
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
+    compressed.write_all(bytes)?;
+    compressed.finish()
 }

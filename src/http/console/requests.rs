@@ -1,4 +1,4 @@
-//! What can be asked of the console's API. `docs/console-api.md` describes each request.
+//! The requests of the console's API, which `docs/console-api.md` describes.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer};
 use crate::engine::Offset;
 use crate::http::v1::{Action, Filter};
 
-/// Partitions that one request reads.
+/// The maximum number of partitions that one request reads.
 pub(crate) const MAX_PARTITIONS: usize = 64;
 pub(crate) const MAX_ROWS: usize = 500;
 
@@ -73,7 +73,7 @@ impl Change {
         (action, subject.clone())
     }
 
-    /// What is asked for beside the action and its subject, for the audit log. A record's contents stay out of it.
+    /// Returns the parameters for the audit log. The contents of records are never included.
     pub(crate) fn details(&self) -> Option<String> {
         let target = |item: &ResetItem| match item.offset {
             Some(offset) => format!("{}-{} to {offset}", item.topic, item.partition),
@@ -108,12 +108,12 @@ pub(crate) struct Listing {
     pub(crate) limit: usize,
 }
 
-/// Which rows a page of records has, and how much of each.
+/// The filter and limits for a page of records.
 pub(crate) struct Rows {
     pub(crate) limit: usize,
     pub(crate) search: String,
     pub(crate) only_committed: bool,
-    /// Bytes that are kept of a key, of a value, and of all headers together.
+    /// The maximum bytes returned for a key, for a value, and for all headers together.
     pub(crate) cut: usize,
 }
 
@@ -129,7 +129,7 @@ pub(crate) enum Field {
     Value,
 }
 
-/// Where a page of records starts. The last two are the cursors that an answer gives as `next`.
+/// The start of a page of records. `Before` and `After` are the cursors that a response returns as `next`.
 pub(crate) enum Start {
     Newest,
     Oldest,
@@ -242,7 +242,7 @@ pub(crate) struct NewHeader {
     pub(crate) value: Option<Payload>,
 }
 
-/// What becomes of the transaction that a record is sent in.
+/// How to end the transaction in which a record is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Ending {
@@ -251,7 +251,7 @@ pub(crate) enum Ending {
     Open,
 }
 
-/// Bytes in the form that answers have, so that a record can be sent again as it was read.
+/// Bytes in the format of responses, so that a record can be sent again as it was read.
 #[derive(Deserialize)]
 #[serde(try_from = "WrittenPayload")]
 pub(crate) struct Payload(pub(crate) Vec<u8>);
@@ -294,7 +294,8 @@ pub(crate) struct ResetItem {
     pub(crate) partition: i32,
     pub(crate) offset: Option<Offset>,
     pub(crate) time_unix_ms: Option<i64>,
-    /// Absent: any offset is replaced. `null`: the group must have none.
+    /// The offset that the group must currently have. If absent, any offset is replaced. If `null`, the group must have
+    /// none.
     #[serde(default, deserialize_with = "present")]
     pub(crate) expected: Option<Option<Offset>>,
 }

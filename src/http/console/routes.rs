@@ -1,4 +1,4 @@
-//! Which request an address means. What is not understood is refused: a filter that is ignored would show the wrong thing.
+//! Parses the console's requests. Unknown parameters are refused, because an ignored filter would give wrong results.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -16,15 +16,15 @@ const MAX_CUT_BYTES: usize = 1_024;
 const MAX_SEARCH_BYTES: usize = 1_024;
 const NUMBER: &str = "a whole number";
 
-/// The body of a change that takes nothing. A `dry_run` or `partition` that was ignored would cost records.
+/// The body of a change without parameters. Ignoring a `dry_run` or `partition` field would delete records.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct NoFields {}
 
 pub(super) fn query(request: &Parts) -> Result<Query, ApiError> {
-    let (steps, written) = (steps(request)?, request.uri.query().unwrap_or_default());
+    let (segments, written) = (segments(request)?, request.uri.query().unwrap_or_default());
     let mut given = Parameters::of(written)?;
-    let query = match *steps.iter().map(String::as_str).collect::<Vec<_>>() {
+    let query = match *segments.iter().map(String::as_str).collect::<Vec<_>>() {
         ["broker"] => Query::Broker,
         ["listeners"] => Query::Listeners,
         ["access"] => Query::Access(given.listing()?),
@@ -68,8 +68,8 @@ pub(super) fn query(request: &Parts) -> Result<Query, ApiError> {
 
 pub(super) fn change(request: &Parts, body: &[u8]) -> Result<Change, ApiError> {
     Parameters::of(request.uri.query().unwrap_or_default())?.finish()?;
-    let steps = steps(request)?;
-    Ok(match (request.method.as_str(), &*steps.iter().map(String::as_str).collect::<Vec<_>>()) {
+    let segments = segments(request)?;
+    Ok(match (request.method.as_str(), &*segments.iter().map(String::as_str).collect::<Vec<_>>()) {
         ("POST", &["topics"]) => Change::CreateTopic(json(body)?),
         ("DELETE", &["topics", topic]) => json(body).map(|NoFields {}| Change::DeleteTopic(topic.into()))?,
         ("PATCH", &["topics", topic, "settings"]) => Change::Configure(topic.into(), json(body)?),
@@ -96,9 +96,9 @@ pub(super) fn change(request: &Parts, body: &[u8]) -> Result<Change, ApiError> {
     })
 }
 
-fn steps(request: &Parts) -> Result<Vec<String>, ApiError> {
+fn segments(request: &Parts) -> Result<Vec<String>, ApiError> {
     let path = request.uri.path().strip_prefix("/v1/").ok_or_else(|| no_route(request))?;
-    path.split('/').map(|step| decoded(step).map_err(ApiError::invalid)).collect()
+    path.split('/').map(|segment| decoded(segment).map_err(ApiError::invalid)).collect()
 }
 
 fn no_route(request: &Parts) -> ApiError {
@@ -110,8 +110,8 @@ fn json<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(body).map_err(|why| ApiError::invalid(format!("The body is not understood: {why}.")))
 }
 
-fn parse<T: FromStr>(name: &str, value: &str, wanted: &str) -> Result<T, ApiError> {
-    value.parse().map_err(|_| ApiError::invalid(format!("{name} is {value:?}: write {wanted}.")))
+fn parse<T: FromStr>(name: &str, value: &str, expected: &str) -> Result<T, ApiError> {
+    value.parse().map_err(|_| ApiError::invalid(format!("{name} is {value:?}: write {expected}.")))
 }
 
 /// The parameters of a query string that have not been taken yet. An empty one counts as absent.
@@ -130,13 +130,13 @@ impl<'a> Parameters<'a> {
         self.0.remove(name).unwrap_or_default()
     }
 
-    fn take<T: FromStr>(&mut self, name: &str, wanted: &str) -> Result<Option<T>, ApiError> {
+    fn take<T: FromStr>(&mut self, name: &str, expected: &str) -> Result<Option<T>, ApiError> {
         let value = self.text(name);
-        (!value.is_empty()).then(|| parse(name, &value, wanted)).transpose()
+        (!value.is_empty()).then(|| parse(name, &value, expected)).transpose()
     }
 
-    fn bounded(&mut self, name: &str, default: usize, most: usize) -> Result<usize, ApiError> {
-        Ok(self.take(name, "a whole number, 0 or more")?.unwrap_or(default).min(most))
+    fn bounded(&mut self, name: &str, default: usize, max: usize) -> Result<usize, ApiError> {
+        Ok(self.take(name, "a whole number, 0 or more")?.unwrap_or(default).min(max))
     }
 
     fn partition(&mut self) -> Result<Option<i32>, ApiError> {

@@ -22,7 +22,7 @@ use crate::http::sessions::Sessions;
 use crate::http::v1::json;
 use crate::runtime::broker::Broker;
 
-type Answer = Result<Response<Full<Bytes>>, ApiError>;
+type SignInResult = Result<Response<Full<Bytes>>, ApiError>;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -31,7 +31,7 @@ struct Credentials {
     password: String,
 }
 
-/// Decides who is served on the console's port.
+/// Authenticates requests on the console's port.
 pub(crate) struct SignIn {
     pub(super) config: Arc<Config>,
     broker: Arc<Broker>,
@@ -51,7 +51,9 @@ impl SignIn {
     pub(super) fn identify(&self, headers: &HeaderMap, address: SocketAddr) -> Result<Caller, ApiError> {
         let identity = if !self.config.is_secured() {
             Identity::Unchecked
-        } else if let Some(session) = self.secrets(headers).find_map(|own| self.sessions.resume(&self.broker, own)) {
+        } else if let Some(session) =
+            self.secrets(headers).find_map(|secret| self.sessions.resume(&self.broker, secret))
+        {
             Identity::SignedIn(Principal::user(&session.user), Arc::downgrade(&session))
         } else if self.config.admin.auth != AdminAuth::Always && is_loopback(headers, address, None) {
             Identity::Loopback
@@ -61,7 +63,7 @@ impl SignIn {
         Caller { identity, address, permissions: Permissions::unrestricted() }.renewed(&self.broker)
     }
 
-    pub(super) async fn begin(&self, headers: &HeaderMap, body: &[u8], address: SocketAddr) -> Answer {
+    pub(super) async fn begin(&self, headers: &HeaderMap, body: &[u8], address: SocketAddr) -> SignInResult {
         if !self.config.is_secured() {
             return Err(ApiError::conflict("This broker asks for no password."));
         }
@@ -72,7 +74,7 @@ impl SignIn {
             let access = self.broker.access();
             Passwords::new().check(&access, address.ip(), &user, &password).await.then_some(access)
         };
-        let checked = self.attempts.make(address, check).await?;
+        let checked = self.attempts.throttle(address, check).await?;
         let checked = checked.ok_or_else(|| ApiError::unauthorized("The user name or the password is wrong."))?;
         self.end_sessions(headers, address);
         let secret = self.sessions.begin(&self.broker, &user, &checked);
@@ -80,7 +82,7 @@ impl SignIn {
         self.set_cookie(&secret, headers)
     }
 
-    pub(super) fn end(&self, headers: &HeaderMap, address: SocketAddr) -> Answer {
+    pub(super) fn end(&self, headers: &HeaderMap, address: SocketAddr) -> SignInResult {
         self.end_sessions(headers, address);
         self.set_cookie("; Max-Age=0", headers)
     }
@@ -94,13 +96,14 @@ impl SignIn {
     /// Cookies of other programs on the same host may hold any bytes.
     fn secrets<'a>(&self, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
         let cookies = headers.get_all(COOKIE).into_iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-        cookies
-            .filter_map(|own| std::str::from_utf8(own).ok()?.trim().strip_prefix(&self.cookie_name)?.strip_prefix('='))
+        cookies.filter_map(|cookie| {
+            std::str::from_utf8(cookie).ok()?.trim().strip_prefix(&self.cookie_name)?.strip_prefix('=')
+        })
     }
 
     /// Without a `Path` the cookie belongs to `/v1` under whichever prefix a proxy serves the console.
-    fn set_cookie(&self, value: &str, asked: &HeaderMap) -> Answer {
-        let proxy_has_tls = header(asked, "origin").is_some_and(|origin| origin.starts_with("https://"));
+    fn set_cookie(&self, value: &str, request_headers: &HeaderMap) -> SignInResult {
+        let proxy_has_tls = header(request_headers, "origin").is_some_and(|origin| origin.starts_with("https://"));
         let secure = if self.config.console.tls.is_some() || proxy_has_tls { "; Secure" } else { "" };
         let cookie = format!("{}={value}; HttpOnly; SameSite=Strict{secure}", self.cookie_name);
         let mut response = json(StatusCode::OK, &serde_json::json!({ "done": true }));

@@ -1,4 +1,4 @@
-//! Backups, for the command that makes them.
+//! Handles the requests of `oncelog backup`.
 
 use std::path::Path;
 
@@ -11,36 +11,40 @@ use crate::store::disk::Disk;
 use crate::store::os_disk::OsDisk;
 
 impl Ops {
-    /// Does it, and says who asked for it.
-    pub(super) async fn carry_out_backup(&self, step: BackupStep, who: Requester) -> Result<BackupResponse, OpsError> {
-        let Requester { operator, address } = who;
+    /// Executes one step. The beginning and the end are logged with the operator's name.
+    pub(super) async fn execute_backup_step(
+        &self,
+        step: BackupStep,
+        requester: Requester,
+    ) -> Result<BackupResponse, OpsError> {
+        let Requester { operator, address } = requester;
         match step {
             BackupStep::Begin => {
-                let moment = self.broker.begin_backup().await.map_err(not_held)?;
-                let (backup, pause_ms) = (moment.number, moment.pause.as_secs_f64() * 1_000.0);
+                let snapshot = self.broker.begin_backup().await.map_err(backup_error)?;
+                let (backup, pause_ms) = (snapshot.number, snapshot.pause.as_secs_f64() * 1_000.0);
                 tracing::info!(backup, ?operator, address, pause_ms, "a backup begins");
-                match self.begun(moment) {
-                    Ok(begun) => Ok(BackupResponse::Begun(Box::new(begun))),
+                match self.describe_snapshot(snapshot) {
+                    Ok(start) => Ok(BackupResponse::Begun(Box::new(start))),
                     Err(why) => {
-                        self.broker.end_backup(backup).map_err(not_held)?;
+                        self.broker.end_backup(backup).map_err(backup_error)?;
                         Err(OpsError::Unavailable(why))
                     }
                 }
             }
             BackupStep::Renew { backup, meta_copied } => {
-                self.broker.renew_backup(backup, meta_copied).map_err(not_held)?;
+                self.broker.renew_backup(backup, meta_copied).map_err(backup_error)?;
                 Ok(BackupResponse::Held(BackupLease::default()))
             }
             BackupStep::End { backup } => {
-                let cut = self.broker.end_backup(backup).map_err(not_held)?;
+                let cut = self.broker.end_backup(backup).map_err(backup_error)?;
                 tracing::info!(backup, ?operator, "a backup ends");
-                Ok(BackupResponse::Held(BackupLease { cut: cut.into_iter().map(shown_cut).collect() }))
+                Ok(BackupResponse::Held(BackupLease { cut: cut.into_iter().map(cut_segment).collect() }))
             }
         }
     }
 
-    fn begun(&self, moment: BackupPoint) -> Result<BackupStart, String> {
-        let BackupPoint { number, wall_ms, pause, log_bytes, parts } = moment;
+    fn describe_snapshot(&self, snapshot: BackupPoint) -> Result<BackupStart, String> {
+        let BackupPoint { number, wall_ms, pause, log_bytes, parts } = snapshot;
         let root = &self.config.data_dir;
         let failed = |error: std::io::Error| format!("{}: {error}", root.display());
         let identity = OsDisk::existing(root).and_then(|disk| disk.identity()).map_err(failed)?;
@@ -54,12 +58,12 @@ impl Ops {
             data_dir: std::path::absolute(root).map_err(failed)?.display().to_string(),
             identity,
             meta_log_bytes: log_bytes,
-            partitions: parts.into_iter().map(shown).collect(),
+            partitions: parts.into_iter().map(partition_files).collect(),
         })
     }
 }
 
-fn shown(BackupFiles { dir, topic, span }: BackupFiles) -> PartitionFiles {
+fn partition_files(BackupFiles { dir, topic, span }: BackupFiles) -> PartitionFiles {
     PartitionFiles {
         dir: text(&dir),
         topic_id: topic_id_text(topic),
@@ -70,7 +74,7 @@ fn shown(BackupFiles { dir, topic, span }: BackupFiles) -> PartitionFiles {
     }
 }
 
-fn shown_cut(TailCut { dir, topic, base, position }: TailCut) -> CutSegment {
+fn cut_segment(TailCut { dir, topic, base, position }: TailCut) -> CutSegment {
     CutSegment { dir: text(&dir), topic_id: topic_id_text(topic), base, bytes: position }
 }
 
@@ -78,16 +82,16 @@ fn text(dir: &Path) -> String {
     dir.display().to_string()
 }
 
-fn not_held(why: BackupRefusal) -> OpsError {
+fn backup_error(why: BackupRefusal) -> OpsError {
     match why {
         BackupRefusal::Busy => OpsError::Conflict(
             "another backup is being made; one whose command was killed ends by itself within 30 s".to_owned(),
         ),
         BackupRefusal::NotIdle => OpsError::Unavailable(
-            "partitions did not come to rest, as when large ones are opened after a crash: try again later".to_owned(),
+            "partitions could not be paused, as when large ones are opened after a crash: try again later".to_owned(),
         ),
         BackupRefusal::Expired => OpsError::Conflict(
-            "this backup is over: the broker has restarted, had no room for what it kept, or did not hear of it for 30 s"
+            "this backup is over: the broker has restarted, ran out of disk space, or received no renewal for 30 s"
                 .to_owned(),
         ),
         BackupRefusal::Unreadable(why) => OpsError::Unavailable(format!("{why}; a backup would lack this partition")),

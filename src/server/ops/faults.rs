@@ -1,4 +1,4 @@
-//! Faults on demand, carried out for whoever tests an application.
+//! Injects and lifts the faults that `/v1/faults` requests.
 
 use super::Ops;
 use crate::engine::TransactionalId;
@@ -9,27 +9,27 @@ use crate::runtime::faults::{FaultSpec, MAX_FAULTS};
 use crate::server::declared::planned;
 
 impl Ops {
-    pub(super) fn faults_shown(&self) -> Option<Page<FaultView>> {
+    pub(super) fn active_faults(&self) -> Option<Page<FaultView>> {
         let now = self.broker.clock().now();
         let active = self.broker.faults()?.active(now);
         Some(Page { total: active.len(), items: active.into_iter().map(|active| FaultView::of(active, now)).collect() })
     }
 
-    /// Does it, and says who asked for it, and what came of it.
-    pub(super) async fn carry_out_fault(
+    /// Executes the request, and writes it and its result to the audit log.
+    pub(super) async fn execute_fault(
         &self,
-        wanted: FaultRequest,
-        who: Requester,
+        request: FaultRequest,
+        requester: Requester,
     ) -> Result<FaultResponse, OpsError> {
-        let Requester { operator, address } = who;
-        let fault = wanted.name();
-        tracing::warn!(target: "oncelog::audit", fault, ?operator, address, "a fault is asked for");
-        let result = self.cause(wanted, operator.clone()).await;
+        let Requester { operator, address } = requester;
+        let fault = request.name();
+        tracing::warn!(target: "oncelog::audit", fault, ?operator, address, "fault requested");
+        let result = self.apply_fault(request, operator.clone()).await;
         match &result {
             Ok(FaultResponse::Added(FaultView { number, api, error, transactional_id, client_id, .. })) => {
                 tracing::warn!(
                     target: "oncelog::audit", number, fault, api, error, ?transactional_id, ?client_id, ?operator,
-                    "the fault waits or lasts"
+                    "fault active"
                 )
             }
             Ok(FaultResponse::Acted(acted)) => tracing::warn!(
@@ -44,33 +44,33 @@ impl Ops {
         result
     }
 
-    async fn cause(&self, wanted: FaultRequest, operator: String) -> Result<FaultResponse, OpsError> {
+    async fn apply_fault(&self, request: FaultRequest, operator: String) -> Result<FaultResponse, OpsError> {
         let metrics = self.broker.metrics();
-        match wanted {
+        match request {
             FaultRequest::TimeOut(id) => {
                 let timing_out = self.broker.time_out_txn(TransactionalId::from(id.as_str()));
-                let acted = self.done_to(&id, "timeout", timing_out).await?;
+                let acted = self.run_action(&id, "timeout", timing_out).await?;
                 metrics.fault(FaultKind::Timeout);
                 Ok(FaultResponse::Acted(Box::new(acted)))
             }
             FaultRequest::Fence(id) => {
                 let fencing = self.broker.fence_producer(TransactionalId::from(id.as_str()), self.max_timeout_ms());
-                let acted = self.done_to(&id, "fence", fencing).await?;
+                let acted = self.run_action(&id, "fence", fencing).await?;
                 metrics.fault(FaultKind::Fence);
                 Ok(FaultResponse::Acted(Box::new(acted)))
             }
-            FaultRequest::Reset => self.empty().await.map(FaultResponse::Emptied),
+            FaultRequest::Reset => self.reset_broker().await.map(FaultResponse::Emptied),
             FaultRequest::Inject { fault, count, lasts_ms } => {
-                let (now, wish) =
+                let (now, spec) =
                     (self.broker.clock().now(), FaultSpec { fault, count, duration_ms: lasts_ms, operator });
-                let added = self.broker.faults().and_then(|faults| faults.add(wish, now));
-                let full = || OpsError::Conflict(format!("{MAX_FAULTS} faults wait or last already: lift some"));
+                let added = self.broker.faults().and_then(|faults| faults.add(spec, now));
+                let full = || OpsError::Conflict(format!("{MAX_FAULTS} faults are active already: lift some"));
                 added.map(|added| FaultResponse::Added(FaultView::of(added, now))).ok_or_else(full)
             }
             FaultRequest::Lift(number) => {
                 let lifted = self.broker.remove_faults(number).await.map_err(super::transactions::unavailable)?;
                 if let Some(number) = number.filter(|_| lifted.is_empty()) {
-                    return Err(OpsError::Conflict(format!("no fault {number} waits or lasts: it may have ended")));
+                    return Err(OpsError::Conflict(format!("no fault {number} is active: it may have ended")));
                 }
                 let now = self.broker.clock().now();
                 let items = lifted.into_iter().map(|lifted| FaultView::of(lifted, now)).collect::<Vec<_>>();
@@ -79,7 +79,7 @@ impl Ops {
         }
     }
 
-    async fn empty(&self) -> Result<ResetReport, OpsError> {
+    async fn reset_broker(&self) -> Result<ResetReport, OpsError> {
         let clock = self.broker.clock();
         let began = clock.exact();
         let declared = planned(&self.broker, &self.config.create_topics);

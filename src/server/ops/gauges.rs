@@ -1,4 +1,4 @@
-//! The gauges that are read off the broker's state when somebody looks.
+//! The gauges that are computed from the broker's state at each scrape.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,84 +6,85 @@ use std::time::Duration;
 use super::Ops;
 use crate::engine::{Offset, PartitionId, TopicName};
 use crate::metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
-use crate::runtime::figures::CoordinatorGauges;
+use crate::runtime::messages::CoordinatorGauges;
 use crate::runtime::partition::published::{Availability, Published};
 
-/// What Kafka grants a transaction beyond the longest timeout before it calls it late (KIP-664), in milliseconds.
+/// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
 const LATE_GRACE_MS: i64 = 300_000;
 
-/// One look at all partitions.
+/// The totals from one pass over all partitions.
 #[derive(Default)]
-struct Looked {
+struct PartitionTotals {
     lags: BTreeMap<TopicName, StableLag>,
     held: HeldBack,
     sizes: LogSizes,
 }
 
 impl Ops {
-    /// Sets all gauges that partitions and the catalog show.
-    pub(super) fn show_partitions(&self) {
+    /// Sets the gauges that come from the partitions and the catalog.
+    pub(super) fn set_partition_gauges(&self) {
         let (broker, metrics) = (&self.broker, self.broker.metrics());
         let catalog = broker.catalog();
-        metrics.set_catalog(whole(catalog.len()), whole(catalog.partition_count()));
+        metrics.set_catalog(to_u64(catalog.len()), to_u64(catalog.partition_count()));
         metrics.keep_topics(|name| catalog.topic(name.as_str()).is_some());
         for topic in catalog.iter() {
-            // Made here, so that a rate sees a topic's first batch.
+            // This creates the series at 0, so that a rate includes the topic's first batch.
             drop(metrics.topic(&topic.name));
         }
-        let looked = self.look();
-        metrics.set_held_back(&looked.held);
-        metrics.set_log_sizes(&looked.sizes);
-        if let Err(error) = metrics.set_stable_lag(looked.lags.into_iter().collect()) {
-            tracing::warn!(%error, "lag of last stable offsets not shown");
+        let totals = self.scan_partitions();
+        metrics.set_held_back(&totals.held);
+        metrics.set_log_sizes(&totals.sizes);
+        if let Err(error) = metrics.set_stable_lag(totals.lags.into_iter().collect()) {
+            tracing::warn!(%error, "cannot export the lag of last stable offsets");
         }
         let damaged = broker.router().partitions.damaged();
         metrics.set_partitions_offline(i64::try_from(damaged).unwrap_or(i64::MAX));
         let (sessions, evicted) = broker.fetch_session_counts();
-        metrics.set_fetch_sessions(whole(sessions), evicted);
+        metrics.set_fetch_sessions(to_u64(sessions), evicted);
     }
 
-    fn look(&self) -> Looked {
-        // Held from before the first view is taken: of two looks at once the later one compares later.
-        let mut before = self.ends.lock();
+    fn scan_partitions(&self) -> PartitionTotals {
+        // The lock is taken before the first view, so that concurrent scrapes compare their views in order.
+        let mut before = self.last_high_watermarks.lock();
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
-        let (mut looked, mut views) = (Looked::default(), BTreeMap::new());
+        let (mut totals, mut views) = (PartitionTotals::default(), BTreeMap::new());
         for topic in catalog.iter() {
-            looked.lags.insert(topic.name.clone(), StableLag::default());
+            totals.lags.insert(topic.name.clone(), StableLag::default());
         }
-        looked.sizes.unverified_bytes = self.broker.router().partitions.unverified_bytes();
+        totals.sizes.unverified_bytes = self.broker.router().partitions.unverified_bytes();
         for (part, slot) in self.broker.router().partitions.all() {
             let Some((topic, _)) = catalog.part(part) else { continue };
             let view = slot.shared.published();
             if view.availability != Availability::Open && !holds_back(&view) {
                 continue;
             }
-            widen(looked.lags.entry(topic.name.clone()).or_default(), &view, now.wall_ms);
-            looked.held.partitions = looked.held.partitions.saturating_add(u64::from(holds_back(&view)));
-            looked.held.late = looked.held.late.saturating_add(u64::from(self.is_late(&view, now.wall_ms)));
+            widen(totals.lags.entry(topic.name.clone()).or_default(), &view, now.wall_ms);
+            totals.held.partitions = totals.held.partitions.saturating_add(u64::from(holds_back(&view)));
+            totals.held.late = totals.held.late.saturating_add(u64::from(self.is_late(&view, now.wall_ms)));
             if view.availability != Availability::Open {
                 continue;
             }
-            looked.held.producers = looked.held.producers.saturating_add(whole(slot.shared.producers()));
+            totals.held.producers = totals.held.producers.saturating_add(to_u64(slot.shared.producers()));
             if let Some(reader) = slot.shared.reader() {
-                looked.sizes.bytes = looked.sizes.bytes.saturating_add(reader.bytes());
-                looked.sizes.segments = looked.sizes.segments.saturating_add(whole(reader.segment_count()));
+                totals.sizes.bytes = totals.sizes.bytes.saturating_add(reader.bytes());
+                totals.sizes.segments = totals.sizes.segments.saturating_add(to_u64(reader.segment_count()));
             }
             views.insert(part, view);
         }
-        self.compare(&mut before, &views);
-        looked
+        self.check_invariants(&mut before, &views);
+        totals
     }
 
-    /// Whether a transaction is open here that the broker should have aborted.
+    /// Returns whether the partition has an open transaction that the broker should have aborted.
     pub(super) fn is_late(&self, view: &Published, wall_ms: i64) -> bool {
         let max_timeout_ms = self.config.transactions.max_timeout_ms;
         view.oldest_open
             .is_some_and(|open| is_overdue(open.started_wall_ms, self.started_wall_ms, max_timeout_ms, wall_ms))
     }
 
-    /// What no view may show, compared with the look before.
-    fn compare(&self, before: &mut BTreeMap<PartitionId, Offset>, ends: &BTreeMap<PartitionId, Published>) {
+    /// Checks that no last stable offset exceeds its high watermark, and that no high watermark fell since the last
+    /// scrape.
+    fn check_invariants(&self, before: &mut BTreeMap<PartitionId, Offset>, ends: &BTreeMap<PartitionId, Published>) {
         for (part, view) in ends {
             if view.last_stable > view.high_watermark {
                 self.violated(Invariant::StableAboveWatermark, *part, view);
@@ -105,8 +106,8 @@ impl Ops {
         );
     }
 
-    /// Sets all gauges that the coordinator shows.
-    pub(super) fn show_coordinator(&self, gauges: &CoordinatorGauges) {
+    /// Sets the gauges that come from the coordinator.
+    pub(super) fn set_coordinator_gauges(&self, gauges: &CoordinatorGauges) {
         let metrics = self.broker.metrics();
         let states = [
             TransactionState::Empty,
@@ -136,8 +137,8 @@ impl Ops {
     }
 }
 
-/// Whether a transaction keeps records from read_committed readers. A partition that a start had no room to serve counts as
-/// well: its readers wait for the same transaction.
+/// Returns whether a transaction blocks `read_committed` consumers. This includes a partition that startup could not
+/// serve because the disk was full, since its consumers wait for the same transaction.
 pub(super) fn holds_back(view: &Published) -> bool {
     match view.availability {
         Availability::Open => view.last_stable < view.high_watermark,
@@ -146,13 +147,13 @@ pub(super) fn holds_back(view: &Published) -> bool {
     }
 }
 
-/// Whether a transaction has outlived the longest timeout and its grace. Timeouts count again from each start of the broker.
+/// Returns whether a transaction has exceeded the maximum timeout and the grace period. A restart resets timeouts.
 fn is_overdue(began_wall_ms: i64, broker_started_wall_ms: i64, max_timeout_ms: i64, wall_ms: i64) -> bool {
     let timed_ms = wall_ms.saturating_sub(began_wall_ms.max(broker_started_wall_ms));
     timed_ms > max_timeout_ms.saturating_add(LATE_GRACE_MS)
 }
 
-/// Age of the oldest record that is held back, in milliseconds.
+/// Returns the age of the oldest open transaction, or 0.
 pub(super) fn held_ms(view: &Published, wall_ms: i64) -> i64 {
     view.oldest_open.map_or(0, |open| wall_ms.saturating_sub(open.started_wall_ms).max(0))
 }
@@ -166,7 +167,7 @@ fn widen(lag: &mut StableLag, view: &Published, wall_ms: i64) {
     }
 }
 
-fn whole(count: usize) -> u64 {
+fn to_u64(count: usize) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 

@@ -1,14 +1,13 @@
-//! What the admin port shows and does, and what the edge's counters tell.
+//! The backends of the admin port and the console, and the connection metrics.
 
 mod backup;
 mod console;
 mod faults;
 mod gauges;
-mod held;
 mod lags;
-mod late;
+mod observer;
 mod transactions;
-mod watcher;
+mod watchdog;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,10 +16,10 @@ use parking_lot::Mutex;
 
 pub(super) use console::{Console, history};
 pub(super) use lags::open_queued_partitions;
-pub(super) use late::watch_open_transactions;
-pub(super) use watcher::ConnectionObserver;
+pub(super) use observer::ConnectionObserver;
+pub(super) use watchdog::watch_open_transactions;
 
-use lags::Ends;
+use lags::EndsCache;
 
 use crate::config::{Config, ListenerName};
 use crate::engine::{Offset, PartitionId};
@@ -35,27 +34,29 @@ use crate::runtime::broker::Broker;
 use crate::runtime::history::History;
 use crate::telemetry::Traces;
 
-/// The broker as the admin port sees it.
+/// Implements [`Admin`] for a running broker.
+///
+/// The methods are grouped by job. A scrape calls `gauges` and then `lags`. Each `/v1` route calls one of
+/// `transactions`, `faults` and `backup`. `watchdog` runs on a timer.
 pub(super) struct Ops {
     pub(super) broker: Arc<Broker>,
     pub(super) config: Arc<Config>,
-    /// The port each listener got.
+    /// The port that each listener is bound to.
     bound: Vec<(ListenerName, u16)>,
     traces: Option<Arc<Traces>>,
-    /// When the broker started, wall clock.
     started_wall_ms: i64,
-    /// Watermarks at the last look.
-    ends: Mutex<BTreeMap<PartitionId, Offset>>,
-    ends_known: Ends,
+    /// The high watermarks at the last scrape.
+    last_high_watermarks: Mutex<BTreeMap<PartitionId, Offset>>,
+    ends_cache: EndsCache,
     history: Option<Arc<History>>,
 }
 
 impl Ops {
-    /// `bound`: the port each listener got.
     pub(super) fn new(
         broker: Arc<Broker>,
         config: Arc<Config>,
-        (bound, traces): (Vec<(ListenerName, u16)>, Option<Arc<Traces>>),
+        bound: Vec<(ListenerName, u16)>,
+        traces: Option<Arc<Traces>>,
     ) -> Self {
         let started_wall_ms = broker.clock().now().wall_ms;
         Self {
@@ -64,13 +65,13 @@ impl Ops {
             bound,
             traces,
             started_wall_ms,
-            ends: Mutex::default(),
-            ends_known: Ends::default(),
+            last_high_watermarks: Mutex::default(),
+            ends_cache: EndsCache::default(),
             history: None,
         }
     }
 
-    /// The same, with what is remembered for the console.
+    /// Attaches the transaction history that the console displays.
     pub(super) fn with_history(self, history: Option<Arc<History>>) -> Self {
         Self { history, ..self }
     }
@@ -82,13 +83,13 @@ impl Admin for Ops {
         let mut reasons = router.partitions.damages();
         reasons.extend(router.failure().map(str::to_owned));
         reasons.extend(
-            router.disk_full_reason().map(|why| format!("the ledger cannot store: {why}; make room on the disk")),
+            router.disk_full_reason().map(|why| format!("the coordinator cannot store: {why}; free some disk space")),
         );
-        // Too little room for records is no reason to take a broker away that serves all else: it is told as a warning.
+        // Low disk space is only a warning, because the broker still serves everything except new records.
         let ready = reasons.is_empty();
         reasons.extend(router.partitions.space().alarms());
         if self.broker.simulates_full_disk() {
-            reasons.push("a full disk is pretended: a fault was asked for (/v1/faults)".to_owned());
+            reasons.push("a full disk is simulated by an injected fault (/v1/faults)".to_owned());
         }
         Readiness { ready, reasons }
     }
@@ -99,10 +100,10 @@ impl Admin for Ops {
             if let Some(traces) = &self.traces {
                 self.broker.metrics().trace_spans_dropped(traces.take_dropped());
             }
-            self.show_partitions();
+            self.set_partition_gauges();
             let Ok(gauges) = self.broker.gauges().await else { return };
-            self.show_coordinator(&gauges);
-            if self.show_lags().await {
+            self.set_coordinator_gauges(&gauges);
+            if self.set_lag_gauges().await {
                 self.broker.metrics().show_state();
             }
         })
@@ -113,19 +114,23 @@ impl Admin for Ops {
     }
 
     fn transactions(&self, filter: Filter, caller: Caller) -> Pending<'_, Result<Page<Transaction>, OpsError>> {
-        Box::pin(async move { self.list(filter, &caller).await.ok_or_else(|| self.silent(&caller)) })
+        Box::pin(
+            async move { self.list_transactions(filter, &caller).await.ok_or_else(|| self.no_reply_error(&caller)) },
+        )
     }
 
     fn transaction(&self, id: String) -> Pending<'_, Result<Transaction, OpsError>> {
-        Box::pin(self.show(id))
+        Box::pin(self.describe_transaction(id))
     }
 
     fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<BlockedPartition>, OpsError>> {
-        Box::pin(async move { self.held_back(&caller.permissions).await.ok_or_else(|| self.silent(&caller)) })
+        Box::pin(async move {
+            self.blocked_partitions(&caller.permissions).await.ok_or_else(|| self.no_reply_error(&caller))
+        })
     }
 
     fn listeners(&self) -> Vec<ListenerView> {
-        let shown = |(name, port): &(ListenerName, u16)| {
+        let view = |(name, port): &(ListenerName, u16)| {
             let listener = self.config.listener(name)?;
             Some(ListenerView {
                 name: name.as_str().to_owned(),
@@ -133,28 +138,28 @@ impl Admin for Ops {
                 advertised: listener.advertised.at(*port).to_string(),
             })
         };
-        self.bound.iter().filter_map(shown).collect()
+        self.bound.iter().filter_map(view).collect()
     }
 
     fn act(
         &self,
         action: Action,
         id: String,
-        who: Requester,
+        requester: Requester,
         caller: Caller,
     ) -> Pending<'_, Result<ActionReport, OpsError>> {
-        Box::pin(async move { self.carry_out(action, id, who, &caller).await })
+        Box::pin(async move { self.execute_action(action, id, requester, &caller).await })
     }
 
-    fn backup(&self, step: BackupStep, who: Requester) -> Pending<'_, Result<BackupResponse, OpsError>> {
-        Box::pin(self.carry_out_backup(step, who))
+    fn backup(&self, step: BackupStep, requester: Requester) -> Pending<'_, Result<BackupResponse, OpsError>> {
+        Box::pin(self.execute_backup_step(step, requester))
     }
 
     fn faults(&self) -> Option<Page<FaultView>> {
-        self.faults_shown()
+        self.active_faults()
     }
 
-    fn fault(&self, wanted: FaultRequest, who: Requester) -> Pending<'_, Result<FaultResponse, OpsError>> {
-        Box::pin(self.carry_out_fault(wanted, who))
+    fn fault(&self, request: FaultRequest, requester: Requester) -> Pending<'_, Result<FaultResponse, OpsError>> {
+        Box::pin(self.execute_fault(request, requester))
     }
 }

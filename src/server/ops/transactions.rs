@@ -1,4 +1,4 @@
-//! Transactions as operators see them, and what operators may do to them.
+//! Lists, aborts and fences transactions for operators.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,11 +20,11 @@ use crate::metrics::{FencingReason, OperatorAction};
 use crate::runtime::history::PastFencing;
 use crate::runtime::partition::published::{OldestOpen, Published};
 
-/// Blocked partitions that are shown; the others are counted.
-const BLOCKED_SHOWN: usize = 1_000;
+/// The maximum number of blocked partitions that are listed. The others are only counted.
+const MAX_BLOCKED_LISTED: usize = 1_000;
 
 impl Ops {
-    pub(super) async fn list(&self, filter: Filter, caller: &Caller) -> Option<Page<Transaction>> {
+    pub(super) async fn list_transactions(&self, filter: Filter, caller: &Caller) -> Option<Page<Transaction>> {
         let Filter { states, prefix, open_longer_than_ms, limit } = filter;
         let find =
             TxnFilter { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
@@ -35,13 +35,14 @@ impl Ops {
         Some(Page { total, items })
     }
 
-    /// Why the coordinator gives no answer. A storage failure names files, so it needs the same right as the reasons of readiness.
-    pub(super) fn silent(&self, caller: &Caller) -> OpsError {
+    /// Explains why the coordinator does not reply. A storage error names files, so it needs the same right as the
+    /// reasons in `/readyz`.
+    pub(super) fn no_reply_error(&self, caller: &Caller) -> OpsError {
         let why = self.broker.router().failure().filter(|_| caller.may_on_cluster(Operation::Describe));
         OpsError::Unavailable(why.unwrap_or(SHUTTING_DOWN).to_owned())
     }
 
-    pub(super) async fn show(&self, id: String) -> Result<Transaction, OpsError> {
+    pub(super) async fn describe_transaction(&self, id: String) -> Result<Transaction, OpsError> {
         let ids = vec![TransactionalId::from(id.as_str())];
         let described = self.broker.describe_txns(ids).await.map_err(unavailable)?.into_iter().next();
         let described = described.and_then(Result::ok).ok_or(OpsError::Unknown)?;
@@ -67,9 +68,9 @@ impl Ops {
         }
     }
 
-    /// Every partition whose readers are held back, and by whom: the producer of its earliest open transaction, by the view
-    /// that readers go by. `None` while it cannot be said whose producers those are.
-    pub(super) async fn held_back(&self, permissions: &Permissions) -> Option<Page<BlockedPartition>> {
+    /// Lists the blocked partitions, each with the oldest open transaction in its published view. Returns `None` if the
+    /// coordinator does not reply.
+    pub(super) async fn blocked_partitions(&self, permissions: &Permissions) -> Option<Page<BlockedPartition>> {
         let catalog = self.broker.catalog();
         let mut held: Vec<(PartitionId, Published)> = (self.broker.router().partitions.all().into_iter())
             .map(|(part, slot)| (part, slot.shared.published()))
@@ -78,7 +79,7 @@ impl Ops {
         let since = |view: &Published| view.oldest_open.map_or(i64::MAX, |open| open.started_wall_ms);
         held.sort_by_key(|(part, view)| (since(view), *part));
         let total = held.len();
-        held.truncate(BLOCKED_SHOWN);
+        held.truncate(MAX_BLOCKED_LISTED);
         let producers: BTreeSet<i64> =
             held.iter().filter_map(|(_, view)| view.oldest_open.map(|open| open.producer.id)).collect();
         let owners = self.broker.describe_owners(producers.into_iter().collect()).await.ok()?;
@@ -86,14 +87,14 @@ impl Ops {
             owners.into_iter().map(|described| (described.producer.id, described)).collect();
         let (catalog, now) = (self.broker.catalog(), self.broker.clock().now());
         let items = held.into_iter().filter_map(|(part, view)| {
-            let place = named(&catalog, part)?;
+            let location = named(&catalog, part)?;
             let holder = view.oldest_open.map(|open| {
-                // Another transaction of the id, or none, says nothing about this one: it hangs.
+                // If the id's current transaction does not include this partition, the one in the log is hanging.
                 let described = owners.get(&open.producer.id).filter(|described| described.parts.contains(&part));
-                Self::holder(open, described, now).redacted(permissions, &place.topic)
+                Self::holder(open, described, now).redacted(permissions, &location.topic)
             });
             Some(BlockedPartition {
-                location: place,
+                location,
                 last_stable_offset: view.last_stable,
                 watermark: view.high_watermark,
                 high_watermark: view.high_watermark,
@@ -123,18 +124,19 @@ impl Ops {
         }
     }
 
-    /// Does it, and says who asked for it, and what came of it. To be run to its end though who asked has gone.
-    pub(super) async fn carry_out(
+    /// Executes the action, and writes it and its result to the audit log. The future must run to completion even if
+    /// the client disconnects.
+    pub(super) async fn execute_action(
         &self,
         action: Action,
         id: String,
-        who: Requester,
+        requester: Requester,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
-        let (name, Requester { operator, address }) = (action.name(), who);
+        let (name, Requester { operator, address }) = (action.name(), requester);
         tracing::warn!(
             target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address,
-            "asked for by an operator"
+            "requested by an operator"
         );
         let result = self.act_on(action, &id, &operator, caller).await;
         match &result {
@@ -161,16 +163,16 @@ impl Ops {
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
         rights::to_act(caller, action, id).map_err(|why| OpsError::Forbidden(why.sentence))?;
-        let before = self.show(id.to_owned()).await?;
+        let before = self.describe_transaction(id.to_owned()).await?;
         rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
         let (mut acted, counted) = match action {
             Action::Abort => {
-                (self.done_to(id, action.name(), self.broker.abort_txn(key)).await?, OperatorAction::Abort)
+                (self.run_action(id, action.name(), self.broker.abort_txn(key)).await?, OperatorAction::Abort)
             }
             Action::Fence => {
                 let fencing = self.broker.fence_producer(key, self.max_timeout_ms());
-                (self.done_to(id, action.name(), fencing).await?, OperatorAction::Fence)
+                (self.run_action(id, action.name(), fencing).await?, OperatorAction::Fence)
             }
         };
         self.broker.metrics().operator_acted(counted);
@@ -189,26 +191,27 @@ impl Ops {
         i32::try_from(self.config.transactions.max_timeout_ms).unwrap_or(i32::MAX)
     }
 
-    /// Does something to an id's transaction, and looks at it before and after.
-    pub(super) async fn done_to(
+    /// Runs an action on a transactional id, and compares the producer before and after it.
+    pub(super) async fn run_action(
         &self,
         id: &str,
         action: &'static str,
-        doing: impl Future<Output = Result<(), Refusal>>,
+        work: impl Future<Output = Result<(), Refusal>>,
     ) -> Result<ActionReport, OpsError> {
-        let before = self.show(id.to_owned()).await?;
-        let result = doing.await;
-        let after = self.show(id.to_owned()).await?;
+        let before = self.describe_transaction(id.to_owned()).await?;
+        let result = work.await;
+        let after = self.describe_transaction(id.to_owned()).await?;
         let fenced = (after.producer_id, after.producer_epoch) != (before.producer_id, before.producer_epoch);
         match result {
             Ok(()) => {}
-            // What is decided is done, sooner or later, though its markers take longer than anybody waits.
+            // The decision is stored, so its markers will be written eventually even though the request stopped
+            // waiting.
             Err(Refusal::ConcurrentTransactions | Refusal::KafkaStorageError) if fenced => {}
             Err(Refusal::NotCoordinator) if self.broker.is_disk_full() => {
-                let why = format!("the disk is full: there is no room to store the {action}");
+                let why = format!("the disk is full: the {action} cannot be stored");
                 return Err(OpsError::Unavailable(why));
             }
-            Err(refusal) => return Err(not_acted(action, refusal)),
+            Err(refusal) => return Err(action_error(action, refusal)),
         }
         Ok(ActionReport { action: action.to_owned(), fenced, done: result.is_ok(), transaction: after })
     }
@@ -227,18 +230,18 @@ fn taken_over(last: &LastClient) -> Option<TakenOver> {
 }
 
 pub(super) fn unavailable(refusal: Refusal) -> OpsError {
-    OpsError::Unavailable(format!("the ledger does not answer: {refusal}"))
+    OpsError::Unavailable(format!("the coordinator does not answer: {refusal}"))
 }
 
-fn not_acted(action: &str, refusal: Refusal) -> OpsError {
+fn action_error(action: &str, refusal: Refusal) -> OpsError {
     if refusal == Refusal::TransactionalIdNotFound {
         OpsError::Unknown
     } else if refusal == Refusal::InvalidTxnState {
         OpsError::Conflict(format!("no transaction is open: there is nothing to {action}"))
     } else if refusal == Refusal::ConcurrentTransactions {
-        OpsError::Conflict("it is being ended already, and takes long".to_owned())
+        OpsError::Conflict("the transaction is already being ended, and has not completed yet".to_owned())
     } else {
-        OpsError::Unavailable(format!("the ledger refused: {refusal}"))
+        OpsError::Unavailable(format!("the coordinator refused: {refusal}"))
     }
 }
 

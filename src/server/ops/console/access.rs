@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{Answer, ApiError, Console};
+use super::{ApiError, ApiResult, Console};
 use crate::auth::scram::{DEFAULT_ITERATIONS, credential};
 use crate::config::DeclaredAcl;
 use crate::engine::Refusal;
@@ -19,22 +19,23 @@ use crate::http::console::requests::{Listing, Rule};
 const MAX_PASSWORD_BYTES: usize = 1_024;
 
 impl Console {
-    /// `prefix` selects users and principals by their name. It blocks, since there may be very many ACLs.
-    pub(super) fn show_access(&self, Listing { prefix, limit }: &Listing) -> Answer {
+    /// Lists the users and rules whose user name starts with `prefix`. There may be very many ACLs, so call it on a
+    /// blocking thread.
+    pub(super) fn get_access(&self, Listing { prefix, limit }: &Listing) -> ApiResult {
         let (config, access) = (&self.ops.config, self.broker.access());
         if !config.is_secured() {
             return self.reply(json!({ "users": null, "rules": null }));
         }
         let (mut rules, mut counts) = (BTreeMap::<_, Vec<&str>>::new(), BTreeMap::<&str, usize>::new());
         for acl in
-            access.acls().filter(|acl| acl.principal.split_once(':').is_some_and(|own| own.1.starts_with(prefix)))
+            access.acls().filter(|acl| acl.principal.split_once(':').is_some_and(|split| split.1.starts_with(prefix)))
         {
             let key = (&acl.principal, acl.resource_type, &acl.name, acl.pattern, acl.permission, &acl.host);
             let operations = rules.entry(key).or_default();
             *counts.entry(&acl.principal).or_default() += usize::from(operations.is_empty());
             operations.push(acl.operation.name());
         }
-        let shown = rules.iter().take(*limit).map(|((principal, kind, name, pattern, permission, host), operations)| {
+        let views = rules.iter().take(*limit).map(|((principal, kind, name, pattern, permission, host), operations)| {
             json!({
                 "principal": principal, "allow": *permission == Permission::Allow, "operations": operations,
                 "resource": resource_words(*kind), "pattern": pattern.name().to_lowercase(), "name": name, "host": host,
@@ -52,14 +53,14 @@ impl Console {
         self.reply(json!({
             "users": users.collect::<Value>(),
             "total_users": names.len(),
-            "rules": config.acl.enabled.then(|| shown.collect::<Value>()),
+            "rules": config.acl.enabled.then(|| views.collect::<Value>()),
             "total_rules": rules.len(),
             "super_users": config.acl.super_users,
             "allow_everyone_if_no_acl_found": config.acl.allow_everyone_if_no_acl_found,
         }))
     }
 
-    pub(super) async fn set_password(self: &Arc<Self>, user: &str, password: String, caller: &Caller) -> Answer {
+    pub(super) async fn set_password(self: &Arc<Self>, user: &str, password: String, caller: &Caller) -> ApiResult {
         if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
             return Err(ApiError::invalid("A password has between 1 and 1,024 bytes."));
         }
@@ -72,7 +73,7 @@ impl Console {
         self.alter_user(self.blocking(|_| changes.collect()).await?, caller).await
     }
 
-    pub(super) async fn remove_user(&self, user: &str, caller: &Caller) -> Answer {
+    pub(super) async fn remove_user(&self, user: &str, caller: &Caller) -> ApiResult {
         let removal = |(mechanism, _)| CredentialChange { user: user.to_owned(), mechanism, credential: None };
         let access = self.broker.access();
         let changes: Vec<_> = access.credentials(user).map(removal).collect();
@@ -82,7 +83,7 @@ impl Console {
         self.alter_user(changes, caller).await
     }
 
-    async fn alter_user(&self, changes: Vec<CredentialChange>, caller: &Caller) -> Answer {
+    async fn alter_user(&self, changes: Vec<CredentialChange>, caller: &Caller) -> ApiResult {
         if !self.ops.config.is_secured() {
             return Err(ApiError::conflict("This broker asks for no password, so users cannot be changed here."));
         }
@@ -94,7 +95,7 @@ impl Console {
         self.done()
     }
 
-    pub(super) async fn add_rule(&self, rule: &Rule, caller: &Caller) -> Answer {
+    pub(super) async fn add_rule(&self, rule: &Rule, caller: &Caller) -> ApiResult {
         let acls = self.acls_of(rule)?;
         let checked = acls.iter().try_for_each(|acl| DeclaredAcl(acl.clone()).check());
         checked.map_err(|why| ApiError::invalid(format!("The rule is not added: {}.", why.trim_end_matches('.'))))?;
@@ -106,7 +107,7 @@ impl Console {
         self.done()
     }
 
-    pub(super) async fn remove_rule(&self, rule: &Rule, caller: &Caller) -> Answer {
+    pub(super) async fn remove_rule(&self, rule: &Rule, caller: &Caller) -> ApiResult {
         let filters = self.acls_of(rule)?.iter().map(AclFilter::exactly).collect();
         if self.broker.delete_acls(&caller.acting_as(), filters).await?.iter().all(Vec::is_empty) {
             return Err(ApiError::unknown("There is no such rule."));

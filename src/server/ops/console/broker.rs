@@ -1,8 +1,8 @@
-//! The broker itself: listeners, storage, durability and versions.
+//! Describes the broker: listeners, storage, durability and versions.
 
 use serde_json::{Value, json};
 
-use super::{Answer, ApiError, Console};
+use super::{ApiError, ApiResult, Console};
 use crate::engine::access::{CLUSTER, Operation, ResourceType};
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
 use crate::http::{Admin, Caller};
@@ -11,9 +11,9 @@ use crate::server::ops::transactions::is_visible;
 use crate::wire::Api;
 
 impl Console {
-    pub(super) async fn show_broker(&self, caller: &Caller) -> Answer {
+    pub(super) async fn get_broker(&self, caller: &Caller) -> ApiResult {
         let (config, identity) = (&self.ops.config, self.broker.identity());
-        let readiness = self.ops.readiness().shown_to(Some(caller));
+        let readiness = self.ops.readiness().redacted_for(Some(caller));
         let sees_settings = caller.may_on_cluster(Operation::DescribeConfigs);
         let storage = if caller.may_on_cluster(Operation::Describe) { Some(self.storage().await?) } else { None };
         let counts = if caller.is_unrestricted() { self.totals().await? } else { self.visible_totals(caller).await? };
@@ -22,10 +22,10 @@ impl Console {
             (true, false) => "authentication",
             (true, true) => "acls",
         };
-        let listeners = self.ops.listeners().into_iter().zip(&self.ops.bound).map(|(own, (name, _))| {
+        let listeners = self.ops.listeners().into_iter().zip(&self.ops.bound).map(|(listener, (name, _))| {
             let (connections, misdirected) = self.broker.metrics().connections_of(name);
             json!({
-                "name": own.name, "bind": own.bind, "advertised": own.advertised,
+                "name": listener.name, "bind": listener.bind, "advertised": listener.advertised,
                 "connections": connections, "wrong_door_connections": misdirected,
             })
         });

@@ -1,4 +1,4 @@
-//! What the console changes, each with a line in the audit log.
+//! Executes the console's changes and writes them to the audit log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hyper::StatusCode;
 use serde_json::json;
 
-use super::{Answer, ApiError, Console, Reply, rights};
+use super::{ApiError, ApiReply, ApiResult, Console, rights};
 use crate::api::join::join_all;
 use crate::cli::values::duration_ms;
 use crate::engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
@@ -17,27 +17,31 @@ use crate::http::console::requests::{Change, NewTopic, SeenEpoch};
 use crate::http::v1::Requester;
 use crate::runtime::messages::TopicKey;
 
-/// Partitions that are purged side by side.
 const PURGED_AT_ONCE: usize = 64;
-/// Characters of each field of an audit line.
+/// The maximum length of each field of an audit line.
 const AUDITED_CHARS: usize = 1_024;
 
 impl Console {
-    pub(super) async fn carry_out(self: &Arc<Self>, change: Change, who: Requester, caller: &Caller) -> Answer {
+    pub(super) async fn execute_change(
+        self: &Arc<Self>,
+        change: Change,
+        requester: Requester,
+        caller: &Caller,
+    ) -> ApiResult {
         let short = |text: &str| text.chars().take(AUDITED_CHARS).collect::<String>();
         let details = change.details().as_deref().map(short);
         let ((action, subject), allowed) = (change.title(), rights::to_change(caller, &change));
         let result = match allowed.map(|()| change) {
             Err(denied) => Err(denied),
-            // Aborts and fencings write their own lines, and a dry run changes nothing.
+            // `execute_action` audits aborts and fencings itself. A dry run changes nothing and is not audited.
             Ok(Change::Act(id, _, SeenEpoch { producer_epoch: Some(epoch) }))
-                if epoch != self.ops.show(id.clone()).await?.producer_epoch =>
+                if epoch != self.ops.describe_transaction(id.clone()).await?.producer_epoch =>
             {
                 Err(ApiError::conflict("That producer has been fenced already."))
             }
             Ok(Change::Act(id, action, _)) => {
-                let acted = self.ops.carry_out(action, id, who, caller).await?;
-                return Ok(Reply::Json(
+                let acted = self.ops.execute_action(action, id, requester, caller).await?;
+                return Ok(ApiReply::Json(
                     if acted.done { StatusCode::OK } else { StatusCode::ACCEPTED },
                     self.json(acted)?,
                 ));
@@ -50,7 +54,7 @@ impl Console {
             Ok(Change::AddPartitions(name, wanted)) => self.grow(&name, wanted.count).await,
             Ok(Change::Purge(name)) => self.purge(&name).await,
             Ok(Change::Send(name, record)) => self.send(&name, record, caller).await,
-            Ok(Change::Commit(id, own)) => self.commit(&id, own, caller).await,
+            Ok(Change::Commit(id, epoch)) => self.commit(&id, epoch, caller).await,
             Ok(Change::EndHanging { topic, partition, hanging }) => {
                 self.end_hanging(&topic, partition, hanging.producer_id, caller).await
             }
@@ -59,7 +63,7 @@ impl Console {
             Ok(Change::AddRule(rule)) => self.add_rule(&rule, caller).await,
             Ok(Change::RemoveRule(rule)) => self.remove_rule(&rule, caller).await,
         };
-        let (Requester { operator, address }, subject) = (who, short(&subject));
+        let (Requester { operator, address }, subject) = (requester, short(&subject));
         let (why, what) = match &result {
             Ok(_) => (None, "carried out for an operator"),
             Err(error) => (Some(short(&error.sentence)), "refused to an operator"),
@@ -68,11 +72,11 @@ impl Console {
         result
     }
 
-    pub(super) fn done(&self) -> Answer {
+    pub(super) fn done(&self) -> ApiResult {
         self.reply(json!({ "done": true }))
     }
 
-    async fn create_topic(&self, new: &NewTopic) -> Answer {
+    async fn create_topic(&self, new: &NewTopic) -> ApiResult {
         let retention = setting_value("retention.ms", new.retention.as_deref().unwrap_or_default())?;
         let configs = retention.map(|ms| ("retention.ms".to_owned(), Some(ms))).into_iter().collect();
         let spec = CreateTopic { partitions: new.partitions, configs, ..CreateTopic::by_defaults(&new.name) };
@@ -82,7 +86,7 @@ impl Console {
         self.done()
     }
 
-    async fn delete_topic(&self, name: &str) -> Answer {
+    async fn delete_topic(&self, name: &str) -> ApiResult {
         if !self.ops.config.topics.allow_delete {
             return Err(ApiError::conflict("Topics cannot be deleted: topics.allow_delete is false."));
         }
@@ -90,7 +94,7 @@ impl Console {
         self.done()
     }
 
-    async fn configure(&self, name: &str, settings: BTreeMap<String, String>) -> Answer {
+    async fn configure(&self, name: &str, settings: BTreeMap<String, String>) -> ApiResult {
         let mut keys = Vec::new();
         for (key, written) in settings {
             let value = setting_value(&key, &written)?;
@@ -102,13 +106,13 @@ impl Console {
         self.done()
     }
 
-    async fn grow(&self, name: &str, count: i32) -> Answer {
+    async fn grow(&self, name: &str, count: i32) -> ApiResult {
         let spec = GrowTopic { name: name.into(), count, assignments: None };
         self.broker.grow_topics(vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
         self.done()
     }
 
-    async fn purge(&self, name: &str) -> Answer {
+    async fn purge(&self, name: &str) -> ApiResult {
         let topic = self.topic(name)?;
         let compacted =
             |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
@@ -120,11 +124,11 @@ impl Console {
         self.done()
     }
 
-    async fn end_hanging(&self, topic: &str, index: i32, producer_id: i64, caller: &Caller) -> Answer {
+    async fn end_hanging(&self, topic: &str, index: i32, producer_id: i64, caller: &Caller) -> ApiResult {
         let part = self.part(topic, index)?;
         let open = async || {
             let mut producers = self.broker.describe_producers(part).await?.into_iter();
-            Ok::<_, Refusal>(producers.find(|own| own.id == producer_id && own.current_txn_start.is_some()))
+            Ok::<_, Refusal>(producers.find(|state| state.id == producer_id && state.current_txn_start.is_some()))
         };
         let (before, owner) = (open().await?, self.broker.describe_owners(vec![producer_id]).await?.pop());
         if let Some(owner) = owner.filter(|owner| owner.parts.contains(&part)) {
@@ -133,7 +137,8 @@ impl Console {
                 if caller.sees_transaction(owner.id.as_str()) { owner.id.as_str() } else { "it by its id" }
             )));
         }
-        // One that ended while the coordinator was asked does not hang, and a marker would hit its successor.
+        // A transaction that ended during the coordinator lookup is not hanging, and a marker would abort its
+        // successor.
         let Some(hanging) = open().await?.filter(|now| Some(now) == before.as_ref()) else {
             return Err(ApiError::conflict(format!(
                 "Producer {producer_id} has no hanging transaction in {topic}-{index}."
@@ -141,8 +146,9 @@ impl Console {
         };
         let (producer, coordinator_epoch) =
             (Producer { id: producer_id, epoch: hanging.epoch }, self.broker.identity().incarnation);
-        let mark = AdminMarker { producer, outcome: Outcome::Abort, coordinator_epoch, protocol: TxnProtocol::Classic };
-        self.broker.write_markers(mark, &[part]).await.pop().transpose()?;
+        let request =
+            AdminMarker { producer, outcome: Outcome::Abort, coordinator_epoch, protocol: TxnProtocol::Classic };
+        self.broker.write_markers(request, &[part]).await.pop().transpose()?;
         self.done()
     }
 }
@@ -154,12 +160,13 @@ impl From<CatalogError> for ApiError {
             (Refusal::TopicAlreadyExists, StatusCode::CONFLICT),
             (Refusal::KafkaStorageError, StatusCode::SERVICE_UNAVAILABLE),
         ];
-        let status = statuses.into_iter().find(|(own, _)| *own == refusal);
+        let status = statuses.into_iter().find(|(known, _)| *known == refusal);
         Self::new(status.map_or(StatusCode::BAD_REQUEST, |(_, status)| status), message)
     }
 }
 
-/// A value as Kafka writes it, from one as people do: `7d`, `forever`, `512MiB`, `any`. `None` for the broker's default.
+/// Converts a value such as `7d`, `forever`, `512MiB` or `any` to Kafka's form. Returns `None` for the broker's
+/// default.
 fn setting_value(key: &str, written: &str) -> Result<Option<String>, ApiError> {
     let written = written.trim();
     let wrong = |such_as| ApiError::invalid(format!("{key} is {written:?}: write a number, or such as {such_as}."));

@@ -1,4 +1,4 @@
-//! How many records partitions hold. They are counted from batch headers while somebody looks, and each header once.
+//! Counts the records in partitions on demand, from batch headers. Counts are cached, so each header is read once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::engine::{PartitionId, Refusal};
 use crate::runtime::broker::Readable;
 
 const HEADS: usize = 1_024;
-/// How long a request counts before it answers, and how long the background counts between two pauses.
+/// How long a request counts before it responds, and how long the background task counts between two pauses.
 pub(super) const SLICE: Duration = Duration::from_millis(30);
 const PAUSE: Duration = Duration::from_millis(270);
-/// Slices that the background counts for one request: about as long as a page waits before it asks again.
+/// The number of background slices for one request. Together they last about as long as a page's refresh interval.
 const SLICES: usize = 8;
 
 pub(super) struct Counts {
@@ -33,16 +33,16 @@ impl Default for Counts {
 }
 
 impl Console {
-    /// Counts on until `deadline`, unless more than `most` offsets are left. `None` if the count has not reached the high
-    /// high watermark. It blocks.
-    pub(super) fn count(&self, log: &Readable, most: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
+    /// Continues the count until `deadline`, unless more than `max` offsets remain. Returns `None` if the count has not
+    /// reached the high watermark. This function blocks.
+    pub(super) fn count(&self, log: &Readable, max: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
         let (view, mut parts) = (log.published, self.counts.parts.lock());
         let count = parts.entry(log.part()).or_default();
         if count.range.start < view.log_start {
             *count = RecordCount::starting_at(view.log_start);
         }
         while count.range.end < view.high_watermark {
-            if view.high_watermark - count.range.end > most || Instant::now() >= deadline {
+            if view.high_watermark - count.range.end > max || Instant::now() >= deadline {
                 return Ok(None);
             }
             let heads = self.broker.batch_heads(log, &(count.range.end..view.high_watermark), HEADS)?;
@@ -54,30 +54,30 @@ impl Console {
         Ok(Some(count.clone()))
     }
 
-    /// It blocks.
+    /// This function blocks while a count holds the lock.
     pub(super) fn forget_counts_of_deleted(&self) {
         let catalog = self.broker.catalog();
         self.counts.parts.lock().retain(|part, _| catalog.part(*part).is_some());
     }
 
-    /// Goes on counting a large topic for a while, unless one is being counted.
+    /// Continues counting a large topic for a bounded time. Only one topic is counted at once.
     pub(super) fn count_in_background(self: &Arc<Self>, topic: Arc<Topic>) {
-        let Ok(place) = Arc::clone(&self.counts.background).try_acquire_owned() else { return };
+        let Ok(permit) = Arc::clone(&self.counts.background).try_acquire_owned() else { return };
         let console = Arc::clone(self);
         #[expect(clippy::disallowed_methods, reason = "it outlives its request by a bounded time")]
         tokio::spawn(async move {
             for _ in 0..SLICES {
                 sleep(PAUSE).await;
                 let topic = Arc::clone(&topic);
-                if console.blocking(move |own| own.count_slice(&topic)).await != Ok(true) {
+                if console.blocking(move |console| console.count_slice(&topic)).await != Ok(true) {
                     break;
                 }
             }
-            drop(place);
+            drop(permit);
         });
     }
 
-    /// Gives whether there is more to count. A partition that cannot be read stays without a count.
+    /// Returns whether there is more to count. Unreadable partitions are skipped.
     fn count_slice(&self, topic: &Topic) -> bool {
         let deadline = Instant::now() + SLICE;
         let mut logs = topic.parts.iter().filter_map(|part| self.broker.readable_now(*part)).flatten();

@@ -1,4 +1,4 @@
-//! Consumer groups: their lag, and the reason for it.
+//! Describes consumer groups, diagnoses their lag, and resets their offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,16 +8,17 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::{Answer, ApiError, Console};
+use super::{ApiError, ApiResult, Console};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::groups::AssignmentMode;
-use crate::engine::coordinator::progress::GroupProgress;
-use crate::engine::{GroupId, Offset, PartitionId};
-use crate::http::console::requests::Listing;
+use crate::engine::coordinator::offsets::{GroupProgress, OffsetReset};
+use crate::engine::{GroupId, Offset, PartitionId, Refusal};
+use crate::http::console::requests::{Listing, Reset, ResetItem};
 use crate::http::v1::{Holder, Page};
 use crate::http::{Admin, Caller};
 use crate::runtime::log_ends::LogEnds;
+use crate::runtime::readable::whole_bounds;
 use crate::server::ops::lags::behind;
 use crate::server::ops::transactions::is_visible;
 
@@ -26,8 +27,8 @@ const GROUPS_AT_ONCE: usize = 64;
 /// Within this many offsets of the last stable offset, lag is counted in records.
 const COUNTED_LAG: u16 = 1_000;
 /// How long a request reads batch headers. After that, lag is given in offsets only.
-const READING: Duration = Duration::from_millis(500);
-/// A group is slow if the next record that it could read is older.
+const READ_BUDGET: Duration = Duration::from_millis(500);
+/// A group is slow if its next readable record is older than this.
 const SLOW_MS: i64 = 60_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -41,7 +42,7 @@ enum Diagnosis {
     Well,
 }
 
-/// A figure that is not known is `None`.
+/// Unknown values are `None`.
 #[derive(Clone, Copy, Default, Serialize)]
 struct Lag {
     lag_stable: Option<u64>,
@@ -61,7 +62,7 @@ impl Lag {
 type Lags = BTreeMap<PartitionId, (Option<LogEnds>, Lag)>;
 
 #[derive(Serialize)]
-struct GroupShown<Members> {
+struct GroupJson<Members> {
     group_id: String,
     state: &'static str,
     protocol: String,
@@ -77,14 +78,14 @@ struct GroupShown<Members> {
 #[derive(Serialize)]
 struct GroupDetail<'a> {
     #[serde(flatten)]
-    group: GroupShown<Vec<Value>>,
-    offsets: Vec<OffsetShown<'a>>,
+    group: GroupJson<Vec<Value>>,
+    offsets: Vec<OffsetJson<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     denied: Vec<&'static str>,
 }
 
 #[derive(Serialize)]
-struct OffsetShown<'a> {
+struct OffsetJson<'a> {
     topic: &'a str,
     partition: i32,
     committed_offset: Option<Offset>,
@@ -100,29 +101,33 @@ struct OffsetShown<'a> {
 }
 
 impl Console {
-    pub(super) async fn list_groups(self: &Arc<Self>, Listing { prefix, limit }: &Listing, caller: &Caller) -> Answer {
+    pub(super) async fn list_groups(
+        self: &Arc<Self>,
+        Listing { prefix, limit }: &Listing,
+        caller: &Caller,
+    ) -> ApiResult {
         let mut ids: Vec<GroupId> = self.broker.list_groups().await?.into_iter().map(|(id, _)| id).collect();
         ids.retain(|id| id.as_str().starts_with(prefix) && caller.sees_group(id.as_str()));
         ids.sort_unstable();
         let (total, mut items) = (ids.len(), Vec::new());
         ids.truncate(*limit);
-        let deadline = Instant::now() + READING;
-        for some in ids.chunks(GROUPS_AT_ONCE) {
-            let (mut groups, catalog) = (self.broker.group_progress(some.to_vec()).await?, self.broker.catalog());
+        let deadline = Instant::now() + READ_BUDGET;
+        for chunk in ids.chunks(GROUPS_AT_ONCE) {
+            let (mut groups, catalog) = (self.broker.group_progress(chunk.to_vec()).await?, self.broker.catalog());
             groups.iter_mut().for_each(|group| redact(group, caller, &catalog));
             let (ends, caller) = (self.ends_for(&groups, &catalog).await, caller.clone());
-            let shown = self.blocking(move |own| {
-                let shown = |group: &GroupProgress| {
+            let summaries = self.blocking(move |console| {
+                let summarize = |group: &GroupProgress| {
                     summary(
                         group,
-                        &own.lags(group, &ends, deadline, &caller),
+                        &console.lags(group, &ends, deadline, &caller),
                         &catalog,
                         group.description.members.len(),
                     )
                 };
-                groups.iter().map(shown).collect::<Vec<_>>()
+                groups.iter().map(summarize).collect::<Vec<_>>()
             });
-            items.extend(shown.await?);
+            items.extend(summaries.await?);
         }
         self.reply(Page { total, items })
     }
@@ -132,15 +137,16 @@ impl Console {
         found.ok_or_else(|| ApiError::unknown(format!("There is no group {id}.")))
     }
 
-    pub(super) async fn show_group(self: &Arc<Self>, id: &str, caller: &Caller) -> Answer {
+    pub(super) async fn get_group(self: &Arc<Self>, id: &str, caller: &Caller) -> ApiResult {
         let (mut group, catalog) = (self.group(id).await?, self.broker.catalog());
         redact(&mut group, caller, &catalog);
         let ends = self.ends_for(std::slice::from_ref(&group), &catalog).await;
         let (blocked, reader) = (self.ops.blocked(caller.clone()).await?.items, caller.clone());
-        let (lags, group) =
-            self.blocking(move |own| (own.lags(&group, &ends, Instant::now() + READING, &reader), group)).await?;
+        let (lags, group) = self
+            .blocking(move |console| (console.lags(&group, &ends, Instant::now() + READ_BUDGET, &reader), group))
+            .await?;
         let holders: BTreeMap<_, _> =
-            blocked.iter().map(|own| ((&*own.location.topic, own.location.partition), &own.holder)).collect();
+            blocked.iter().map(|entry| ((&*entry.location.topic, entry.location.partition), &entry.holder)).collect();
         let (mut members, mut owners) = (Vec::new(), BTreeMap::new());
         for member in &group.description.members {
             let mut assigned =
@@ -160,14 +166,14 @@ impl Console {
         }
         let offsets = lags.iter().filter_map(|(part, (ends, lag))| {
             let ((topic, partition), committed) = (catalog.part(*part)?, group.offsets.get(part));
-            Some(OffsetShown {
+            Some(OffsetJson {
                 topic: topic.name.as_str(),
                 partition,
-                committed_offset: committed.map(|own| own.offset),
-                committed_unix_ms: committed.map(|own| own.at_wall_ms),
-                log_start: ends.map(|own| own.log_start),
-                last_stable_offset: ends.map(|own| own.last_stable),
-                high_watermark: ends.map(|own| own.high_watermark),
+                committed_offset: committed.map(|commit| commit.offset),
+                committed_unix_ms: committed.map(|commit| commit.at_wall_ms),
+                log_start: ends.map(|ends| ends.log_start),
+                last_stable_offset: ends.map(|ends| ends.last_stable),
+                high_watermark: ends.map(|ends| ends.high_watermark),
                 lag: *lag,
                 owner: owners.get(part).copied(),
                 pending_txn: group.pending.get(part).map(|id| id.as_str()),
@@ -175,7 +181,7 @@ impl Console {
             })
         });
         let mut offsets: Vec<_> = offsets.collect();
-        offsets.sort_unstable_by_key(|own| (own.topic, own.partition));
+        offsets.sort_unstable_by_key(|row| (row.topic, row.partition));
         self.reply(GroupDetail {
             group: summary(&group, &lags, &catalog, members),
             offsets,
@@ -188,7 +194,7 @@ impl Console {
         self.ops.ends_of(parts.into_iter().collect()).await
     }
 
-    /// It blocks.
+    /// This function blocks on disk reads.
     fn lags(
         &self,
         group: &GroupProgress,
@@ -200,11 +206,11 @@ impl Console {
         let reads = |part| {
             catalog
                 .part(part)
-                .is_some_and(|(own, _)| caller.may(Operation::Read, ResourceType::Topic, own.name.as_str()))
+                .is_some_and(|(topic, _)| caller.may(Operation::Read, ResourceType::Topic, topic.name.as_str()))
         };
         let lag = |part: PartitionId| {
             let Some(ends) = ends.get(&part) else { return (None, Lag::default()) };
-            let from = group.offsets.get(&part).map_or(0, |own| own.offset).max(ends.log_start);
+            let from = group.offsets.get(&part).map_or(0, |commit| commit.offset).max(ends.log_start);
             let offsets = behind(ends, from);
             let lag = Lag {
                 lag_stable: Some(offsets.to_stable),
@@ -221,14 +227,15 @@ impl Console {
         parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect()
     }
 
-    /// Adds what the headers of the unread batches say. `None` while the partition cannot be read.
+    /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
+    /// unreadable.
     fn with_records(&self, lag: Lag, part: PartitionId, unread: std::ops::Range<Offset>) -> Option<Lag> {
         let Some(log) = self.broker.readable_now(part) else {
             self.ops.open_soon([part]);
             return None;
         };
         let (log, is_near) = (log.ok()?, unread.end - unread.start <= COUNTED_LAG.into());
-        // Further back only the age of the next record is wanted, which may lie behind a few markers.
+        // For a large lag only the age of the next record is needed, and a few markers may precede that record.
         let mut heads = self.broker.batch_heads(&log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
         let last = heads.last()?.header;
         let aborted = self.broker.aborted_in(&log, &(unread.start..last.next_offset())).ok()?;
@@ -240,9 +247,40 @@ impl Console {
             ..lag
         })
     }
+
+    pub(super) async fn reset(&self, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
+        let group = self.group(id).await?;
+        if group.reads.has_members {
+            return Err(Refusal::NonEmptyGroup.into());
+        }
+        let (mut resets, mut moved) = (BTreeMap::new(), Vec::new());
+        for ResetItem { topic, partition, offset, time_unix_ms, expected } in items {
+            let part = self.part(&topic, partition)?;
+            let before = group.offsets.get(&part).map(|commit| commit.offset);
+            if expected.is_some_and(|expected| expected != before) {
+                return Err(Refusal::UnstableOffsetCommit.into());
+            }
+            let log = self.broker.readable(part).await?;
+            let bounds = whole_bounds(&log.published)?;
+            let offset = match (offset, time_unix_ms) {
+                (Some(offset), None) => offset.min(bounds.high_watermark).max(bounds.log_start),
+                (None, Some(unix_ms)) => self.offset_at(&log, unix_ms).await?,
+                _ => return Err(ApiError::invalid("Each item needs either offset or time_unix_ms.")),
+            };
+            if resets.insert(part, OffsetReset { part, before, offset }).is_some() {
+                return Err(ApiError::invalid(format!("{topic}-{partition} is named twice.")));
+            }
+            moved.push(json!({ "topic": topic, "partition": partition, "offset": offset, "before": before }));
+        }
+        if !dry_run {
+            // The coordinator checks members and offsets once more, in the step that stores the new ones.
+            self.broker.reset_offsets(group.id, resets.into_values().collect()).await?;
+        }
+        self.reply(json!({ "dry_run": dry_run, "moved": moved }))
+    }
 }
 
-/// Removes what the caller may not describe (T-914), before any sum or diagnosis is made of it.
+/// Removes the entries that the caller may not describe (T-914). This must precede any sum or diagnosis.
 fn redact(group: &mut GroupProgress, caller: &Caller, catalog: &Catalog) {
     let sees = |part: &PartitionId| is_visible(&caller.permissions, catalog, *part);
     group.offsets.retain(|part, _| sees(part));
@@ -250,20 +288,21 @@ fn redact(group: &mut GroupProgress, caller: &Caller, catalog: &Catalog) {
     group.reads.topics.retain(|topic| caller.sees_topic(topic.as_str()));
 }
 
-/// As in the metrics: members that share a topic read all its partitions, and other consumers those they commit for.
+/// As in the metrics, subscribers read all partitions of a topic, and other consumers those that they commit offsets
+/// for.
 fn parts_read(group: &GroupProgress, catalog: &Catalog) -> BTreeSet<PartitionId> {
     let mut parts: BTreeSet<PartitionId> = group.offsets.keys().chain(group.pending.keys()).copied().collect();
     if group.reads.assigned == AssignmentMode::ByGroup {
         let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
         let topics: BTreeSet<_> = committed.chain(&group.reads.topics).collect();
-        parts.extend(topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|own| &own.parts));
+        parts.extend(topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts));
     }
     parts
 }
 
-fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, members: Members) -> GroupShown<Members> {
+fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, members: Members) -> GroupJson<Members> {
     let sum = |of: fn(&Lag) -> Option<u64>| lags.values().map(|(_, lag)| of(lag)).sum();
-    GroupShown {
+    GroupJson {
         group_id: group.id.to_string(),
         state: group.description.state,
         protocol: group.description.protocol_type.clone(),
@@ -285,7 +324,7 @@ fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
     let any = |applies: fn(&Lag) -> bool| lags.values().any(|(_, lag)| applies(lag));
     // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
     let waits = |(part, (ends, lag)): (&PartitionId, &(Option<LogEnds>, Lag))| {
-        let is_beyond = group.offsets.get(part).map(|own| own.offset) > ends.map(|ends| ends.last_stable);
+        let is_beyond = group.offsets.get(part).map(|commit| commit.offset) > ends.map(|ends| ends.last_stable);
         !is_beyond && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
     };
     if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {

@@ -1,4 +1,4 @@
-//! One transactional id with its moments and earlier transactions, and the newest fencings.
+//! Describes a transactional id with its timeline and earlier transactions, and lists recent fencings.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::items::outcome_name;
-use super::{Answer, Console, rights, send};
+use super::{ApiResult, Console, rights, send};
 use crate::engine::catalog::Catalog;
 use crate::engine::txn::end::EndCause;
 use crate::engine::{Offset, Producer};
@@ -16,29 +16,29 @@ use crate::runtime::history::{PastFencing, Timeline};
 use crate::runtime::messages::MarkerStatus;
 use crate::server::ops::transactions::{is_visible, named};
 
-/// Earlier transactions, and fencings, that the page of one id shows.
+/// The maximum number of earlier transactions, and of fencings, on the page of one id.
 const EARLIER: usize = 20;
 
 #[derive(Serialize)]
 struct Detail {
     #[serde(flatten)]
     transaction: Transaction,
-    moments: Vec<Moment>,
+    moments: Vec<TimelineEntry>,
     holds: Vec<BlockedPartition>,
     history: Vec<Value>,
     history_since_unix_ms: i64,
     fencings: Vec<Value>,
-    /// What the caller may do to it.
+    /// The actions that the caller is allowed to take.
     actions: Vec<&'static str>,
 }
 
 #[derive(Serialize)]
-struct Moment {
+struct TimelineEntry {
     at_ms: i64,
     #[serde(flatten)]
     kind: Kind,
     #[serde(flatten)]
-    place: Option<TopicPartition>,
+    location: Option<TopicPartition>,
 }
 
 #[derive(Serialize)]
@@ -57,39 +57,39 @@ enum Kind {
 }
 
 impl Console {
-    pub(super) fn timelines(&self, most: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
-        self.ops.history.as_ref().map(|history| history.timelines(most, wanted)).unwrap_or_default()
+    pub(super) fn timelines(&self, max: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
+        self.ops.history.as_ref().map(|history| history.timelines(max, wanted)).unwrap_or_default()
     }
 
     fn fencings(&self, id: Option<&str>) -> Vec<PastFencing> {
         self.ops.history.as_ref().map(|history| history.fencings(id)).unwrap_or_default()
     }
 
-    pub(super) fn list_fencings(&self, limit: usize, caller: &Caller) -> Answer {
+    pub(super) fn list_fencings(&self, limit: usize, caller: &Caller) -> ApiResult {
         let mut all = self.fencings(None);
-        all.retain(|own| caller.sees_transaction(own.id.as_str()));
+        all.retain(|past| caller.sees_transaction(past.id.as_str()));
         let items: Value = all.iter().take(limit).map(fencing).collect();
         self.reply(json!({ "total": all.len(), "items": items, "since_unix_ms": self.ops.started_wall_ms }))
     }
 
-    pub(super) async fn show_transaction(&self, id: String, caller: &Caller) -> Answer {
+    pub(super) async fn get_transaction(&self, id: String, caller: &Caller) -> ApiResult {
         let (mut transaction, catalog) = (self.ops.transaction(id.clone()).await?, self.broker.catalog());
         caller.redact(&mut transaction);
         let (started, is_open) = (transaction.started_unix_ms, transaction.age_ms.is_some());
-        // The coordinator answers with what is on disk. The history may be ahead of that, and is cut back to it.
-        let mut timelines = self.timelines(EARLIER + 1, |own| {
-            own.id.as_str() == id
-                && started.is_none_or(|started| own.began_wall_ms <= started)
-                && (is_open || own.decided.is_some())
+        // The coordinator reports the durable state. The history may be ahead of it, so newer entries are dropped.
+        let mut timelines = self.timelines(EARLIER + 1, |entry| {
+            entry.id.as_str() == id
+                && started.is_none_or(|started| entry.began_wall_ms <= started)
+                && (is_open || entry.decided.is_some())
         });
         timelines.iter_mut().for_each(|timeline| redact(timeline, caller, &catalog));
         let is_kept = timelines.first().is_some_and(|newest| Some(newest.began_wall_ms) == started);
         let mut moments = if is_kept { moments(&timelines.remove(0), &catalog, caller) } else { Vec::new() };
-        if let Some(decision) = moments.iter().position(|own| is_open && matches!(own.kind, Kind::Decided { .. })) {
+        if let Some(decision) = moments.iter().position(|entry| is_open && matches!(entry.kind, Kind::Decided { .. })) {
             moments.truncate(decision);
         }
         let mut holds = self.ops.blocked(caller.clone()).await?.items;
-        holds.retain(|own| own.holder.as_ref().is_some_and(|holder| holder.transactional_id.as_ref() == Some(&id)));
+        holds.retain(|entry| entry.holder.as_ref().is_some_and(|holder| holder.transactional_id.as_ref() == Some(&id)));
         let forgotten = self.ops.history.as_ref().and_then(|history| history.forgotten_wall_ms());
         self.reply(Detail {
             actions: actions(&transaction, caller),
@@ -120,34 +120,37 @@ fn redact(timeline: &mut Timeline, caller: &Caller, catalog: &Catalog) {
     if caller.is_unrestricted() {
         return;
     }
-    timeline.parts.retain(|own| is_visible(&caller.permissions, catalog, own.part));
-    timeline.groups.retain(|own| caller.sees_group(own.group.as_str()));
+    timeline.parts.retain(|entry| is_visible(&caller.permissions, catalog, entry.part));
+    timeline.groups.retain(|entry| caller.sees_group(entry.group.as_str()));
     timeline.partitions = timeline.parts.len();
-    timeline.records = timeline.records.map(|_| timeline.parts.iter().map(|own| own.records).sum());
+    timeline.records = timeline.records.map(|_| timeline.parts.iter().map(|entry| entry.records).sum());
 }
 
-fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Moment> {
+fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<TimelineEntry> {
     let mut all = vec![(0, Kind::Begun, None)];
-    for own in &timeline.parts {
-        all.push((own.added_us, Kind::Partition, Some(own.part)));
-        let records =
-            Kind::Records { records: own.records, first_offset: own.offsets.start, last_offset: own.offsets.end - 1 };
-        all.extend((own.records > 0).then_some((own.wrote_us, records, Some(own.part))));
+    for entry in &timeline.parts {
+        all.push((entry.added_us, Kind::Partition, Some(entry.part)));
+        let records = Kind::Records {
+            records: entry.records,
+            first_offset: entry.offsets.start,
+            last_offset: entry.offsets.end - 1,
+        };
+        all.extend((entry.records > 0).then_some((entry.wrote_us, records, Some(entry.part))));
     }
-    for own in &timeline.groups {
+    for entry in &timeline.groups {
         // The history does not keep which topics these offsets belong to.
-        let offsets = caller.is_unrestricted().then_some(own.offsets);
-        all.push((own.at_us, Kind::Group { group_id: own.group.to_string(), offsets }, None));
+        let offsets = caller.is_unrestricted().then_some(entry.offsets);
+        all.push((entry.at_us, Kind::Group { group_id: entry.group.to_string(), offsets }, None));
     }
     if let Some(end) = timeline.requested {
         all.push((end.at_us, Kind::Asked { outcome: outcome_name(end.outcome), cause: cause_name(end.cause) }, None));
     }
-    all.extend(timeline.parts.iter().filter_map(|own| Some((own.sealed_us?, Kind::Sealed, Some(own.part)))));
+    all.extend(timeline.parts.iter().filter_map(|entry| Some((entry.sealed_us?, Kind::Sealed, Some(entry.part)))));
     let partitions = timeline.partitions;
     if let Some(end) = timeline.decided {
         all.push((end.at_us, Kind::Decided { outcome: outcome_name(end.outcome), partitions }, None));
     }
-    let mut markers: Vec<_> = timeline.parts.iter().filter_map(|own| Some((own.marker?, own.part))).collect();
+    let mut markers: Vec<_> = timeline.parts.iter().filter_map(|entry| Some((entry.marker?, entry.part))).collect();
     markers.sort_by_key(|((at_us, _), _)| *at_us);
     let mut done = 0;
     for ((at_us, result), part) in markers {
@@ -164,14 +167,17 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Momen
     all.extend(timeline.finished_us.map(|at_us| (at_us, Kind::Over, None)));
     all.retain(|(_, _, part)| part.is_none_or(|part| catalog.part(part).is_some()));
     all.sort_by_key(|(at_us, _, _)| *at_us);
-    let place = |part: Option<_>| named(catalog, part?);
-    all.into_iter().map(|(at_us, kind, part)| Moment { at_ms: at_us / 1_000, kind, place: place(part) }).collect()
+    let location = |part: Option<_>| named(catalog, part?);
+    all.into_iter()
+        .map(|(at_us, kind, part)| TimelineEntry { at_ms: at_us / 1_000, kind, location: location(part) })
+        .collect()
 }
 
 fn earlier(timeline: &Timeline) -> Option<Value> {
     let (decided, over) = (timeline.decided?, timeline.finished_us?);
-    let asked = timeline.requested.unwrap_or(decided).at_us;
-    let (sealed, flushed) = (timeline.sealed_us.unwrap_or(asked).max(asked), timeline.flushed_us.unwrap_or(over));
+    let requested = timeline.requested.unwrap_or(decided).at_us;
+    let (sealed, flushed) =
+        (timeline.sealed_us.unwrap_or(requested).max(requested), timeline.flushed_us.unwrap_or(over));
     let ms = |us: i64| Duration::from_micros(us.max(0).unsigned_abs()).div_duration_f64(Duration::from_millis(1));
     Some(json!({
         "began_unix_ms": timeline.began_wall_ms,
@@ -181,21 +187,21 @@ fn earlier(timeline: &Timeline) -> Option<Value> {
         "records": timeline.records,
         "partitions": timeline.partitions,
         "phases_ms": {
-            "work": ms(asked), "seal": ms(sealed - asked), "decide": ms(flushed - sealed), "markers": ms(over - flushed),
+            "work": ms(requested), "seal": ms(sealed - requested), "decide": ms(flushed - sealed), "markers": ms(over - flushed),
         },
     }))
 }
 
-fn fencing(own: &PastFencing) -> Value {
+fn fencing(past: &PastFencing) -> Value {
     let producer = |Producer { id, epoch }| json!({ "id": id, "epoch": epoch });
     json!({
-        "at_unix_ms": own.wall_ms,
-        "transactional_id": own.id.as_str(),
-        "reason": format!("{:?}", own.reason),
-        "old_producer": producer(own.old),
-        "new_producer": producer(own.new),
-        "operator": own.operator,
-        "client": own.client.as_ref().map(|client| json!({ "client_id": client.client_id, "address": client.address })),
+        "at_unix_ms": past.wall_ms,
+        "transactional_id": past.id.as_str(),
+        "reason": format!("{:?}", past.reason),
+        "old_producer": producer(past.old),
+        "new_producer": producer(past.new),
+        "operator": past.operator,
+        "client": past.client.as_ref().map(|client| json!({ "client_id": client.client_id, "address": client.address })),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Records and markers as the API shows them, and the search through them.
+//! The JSON form of records and markers, and the text search in records.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -9,9 +9,9 @@ use crate::engine::batch::contents::StoredRecord;
 use crate::engine::batch::{Header, add_sequence};
 use crate::engine::{Offset, Outcome};
 
-/// What a header counts for beside its name and value, so that a million empty ones are cut off as well.
+/// The size charged for a header in addition to its name and value, so that many empty headers are truncated too.
 const HEADER_COST_BYTES: usize = 16;
-/// Bytes that are shown before a match which lies beyond the beginning.
+/// The number of bytes that an excerpt includes before a search match.
 const CONTEXT_BYTES: usize = 40;
 /// Bytes that are lowercased and searched at a time.
 const PIECE_BYTES: usize = 16 << 10;
@@ -63,7 +63,7 @@ struct Sequenced {
     sequence: i32,
 }
 
-/// Bytes, or a part of them.
+/// A key or value, possibly truncated.
 #[derive(Serialize)]
 struct Excerpt {
     size: usize,
@@ -107,13 +107,13 @@ impl Item {
         cut: usize,
         search: &mut Search,
     ) -> Self {
-        let (mut headers, mut headers_cut, mut room) = (Vec::new(), false, cut);
+        let (mut headers, mut headers_cut, mut budget) = (Vec::new(), false, cut);
         for (name, value) in record.headers() {
-            let Some(left) = room.checked_sub(name.len() + HEADER_COST_BYTES) else {
+            let Some(left) = budget.checked_sub(name.len() + HEADER_COST_BYTES) else {
                 headers_cut = true;
                 break;
             };
-            room = left.saturating_sub(value.map_or(0, <[u8]>::len));
+            budget = left.saturating_sub(value.map_or(0, <[u8]>::len));
             let value = value.map(|value| Excerpt::of(value, left, search));
             headers.push(RecordHeader { name: String::from_utf8_lossy(name).into_owned(), value });
         }
@@ -127,9 +127,9 @@ impl Item {
             headers_cut,
             size_bytes: record.size,
             compression: codec.map_or("unknown", |(_, name)| name),
-            producer: batch.producer().map(|own| Sequenced {
-                producer_id: own.id,
-                producer_epoch: own.epoch,
+            producer: batch.producer().map(|producer| Sequenced {
+                producer_id: producer.id,
+                producer_epoch: producer.epoch,
                 sequence: add_sequence(batch.base_sequence, delta),
             }),
         }));
@@ -137,20 +137,20 @@ impl Item {
         Self { partition, offset: record.offset, timestamp_unix_ms: record.timestamp, txn: None, txn_producer, kind }
     }
 
-    /// About how much memory the item of this record takes.
+    /// Estimates the memory that the item for this record needs.
     pub(super) fn bytes_of(record: &StoredRecord<'_>, cut: usize) -> usize {
         size_of::<Self>() + size_of::<Record>() + record.size.min(3 * cut)
     }
 }
 
 impl Excerpt {
-    /// At most `most` bytes: the first ones, or those around the match if that lies further in.
-    fn of(bytes: &[u8], most: usize, search: &mut Search) -> Self {
-        let (size, cut) = (bytes.len(), bytes.len() > most);
+    /// Takes the first `max` bytes, or the bytes around the search match if it comes later.
+    fn of(bytes: &[u8], max: usize, search: &mut Search) -> Self {
+        let (size, cut) = (bytes.len(), bytes.len() > max);
         let found = if cut { search.find(bytes) } else { None };
-        let beyond = found.filter(|at| at + search.len() > most);
-        let from = beyond.map_or(0, |at| at.saturating_sub(CONTEXT_BYTES.min(most.saturating_sub(search.len()))));
-        let to = size.min(from + most);
+        let beyond = found.filter(|at| at + search.len() > max);
+        let from = beyond.map_or(0, |at| at.saturating_sub(CONTEXT_BYTES.min(max.saturating_sub(search.len()))));
+        let to = size.min(from + max);
         let Ok(text) = std::str::from_utf8(bytes) else {
             let content = Content::Base64(BASE64_STANDARD.encode(bytes.get(from..to).unwrap_or_default()));
             return Self { size, content, cut, skipped: from };

@@ -1,4 +1,4 @@
-//! Follows the end of a topic. Each offset is either sent once, or counted in a gap.
+//! Streams new records of a topic. Each offset is either sent once or counted in a gap.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::records::Bounds;
 use super::scan::{Cursor, Direction};
-use super::{Answer, ApiError, Console, Reply};
+use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::api::join::first;
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
@@ -21,14 +21,14 @@ use crate::http::console::requests::{MAX_ROWS, Positions, Rows};
 use crate::runtime::broker::Readable;
 
 pub(super) const MAX_STREAMS: usize = 16;
-/// A stream earns one row in this time, which is 200 a second, and can save up one page.
+/// The rate limit allows one row in this time (200 a second), with bursts of up to one page.
 const ROW_MS: u128 = 5;
 /// The shortest time between two pages.
 const PAUSE: Duration = Duration::from_millis(250);
 /// A quiet stream looks for new partitions this often, and repeats `ends` so that proxies keep it open.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
-struct Follower {
+struct LiveStream {
     console: Arc<Console>,
     caller: Caller,
     topic: Arc<Topic>,
@@ -42,24 +42,25 @@ struct Follower {
 impl Console {
     pub(super) async fn follow(
         self: Arc<Self>,
-        (topic, partition): (&str, Option<i32>),
+        topic: &str,
+        partition: Option<i32>,
         cut: usize,
         resume: Option<Positions>,
         caller: &Caller,
-    ) -> Answer {
+    ) -> ApiResult {
         let (topic, parts) = (self.topic(topic)?, self.parts(topic, partition)?);
-        let place = Arc::clone(&self.streams).try_acquire_owned();
-        let place = place.map_err(|_| ApiError::unavailable("16 pages follow topics already. Close one of them."))?;
+        let permit = Arc::clone(&self.streams).try_acquire_owned();
+        let permit = permit.map_err(|_| ApiError::unavailable("16 pages follow topics already. Close one of them."))?;
         let (logs, _) = self.open_logs(&parts).await?;
         let start = |(index, log): &(i32, Readable)| {
             let end = log.published.high_watermark;
-            // A partition that the client does not know is new, and so is one that ends before the client's position.
+            // A partition is new, and is read from 0, if the client has no position in it or one beyond its end.
             let resumed =
                 |known: &Positions| known.0.get(index).copied().filter(|at| (0..=end).contains(at)).unwrap_or(0);
             (*index, resume.as_ref().map_or(end, resumed))
         };
         let (positions, (events, stream)) = (Positions(logs.iter().map(start).collect()), mpsc::channel(1));
-        let follower = Follower {
+        let live = LiveStream {
             console: Arc::clone(&self),
             caller: caller.clone(),
             topic,
@@ -71,25 +72,26 @@ impl Console {
         #[expect(clippy::disallowed_methods, reason = "it ends with its connection, or with the broker")]
         tokio::spawn(async move {
             tokio::select! {
-                // The browser connects again, and is then told what is wrong.
-                Err(why) = follower.run() => tracing::debug!(why.sentence, "a stream of the console ended"),
+                // The browser reconnects and then receives the error.
+                Err(why) = live.run() => tracing::debug!(why.sentence, "a stream of the console ended"),
                 () = events.closed() => {}
                 () = self.broker.stopping() => {}
             }
-            drop(place);
+            drop(permit);
         });
-        Ok(Reply::Events(stream))
+        Ok(ApiReply::Events(stream))
     }
 }
 
-impl Follower {
+impl LiveStream {
     async fn run(mut self) -> Result<(), ApiError> {
         let (mut allowed, mut since) = (MAX_ROWS, Instant::now());
         loop {
             let parts = self.console.parts(self.topic.name.as_str(), self.partition)?;
             self.console.broker.catalog().topic_by_id(self.topic.id).ok_or(Refusal::UnknownTopicOrPartition)?;
             let (logs, _) = self.console.open_logs(&parts).await?;
-            // After the views were taken: nothing is sent that was written after a right or the session had ended.
+            // Rights are checked after the views were taken, so no record written after a revocation or sign-out is
+            // sent.
             self.caller = self.caller.renewed(&self.console.broker)?;
             self.caller.needs(Operation::Read, ResourceType::Topic, self.topic.name.as_str())?;
             let left_out = parts.len() - logs.len();
@@ -108,7 +110,7 @@ impl Follower {
         }
     }
 
-    /// Sends the newest `limit` of the rows that have come, and gives their number.
+    /// Sends the newest `limit` of the new rows, and returns how many were sent.
     async fn catch_up(&mut self, logs: Vec<(i32, Readable)>, limit: usize) -> Result<usize, ApiError> {
         let (mut reached, mut cursors, mut deleted) = (self.positions.clone(), Vec::new(), 0);
         for (index, log) in logs {

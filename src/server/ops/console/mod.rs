@@ -1,4 +1,4 @@
-//! What the console shows and does. Everything here runs because somebody asks: there is no timer and no thread.
+//! The backend of the console's API. All work here is started by a request, so an unused console costs nothing.
 
 mod access;
 mod broker;
@@ -10,7 +10,6 @@ mod items;
 mod live;
 mod outcomes;
 mod records;
-mod reset;
 pub(super) mod rights;
 mod scan;
 mod send;
@@ -28,7 +27,7 @@ use crate::config::Config;
 use crate::engine::catalog::Topic;
 use crate::engine::{PartitionId, Refusal};
 use crate::http::console::requests::{Change, Query};
-use crate::http::console::{ApiError, Backend, Reply};
+use crate::http::console::{ApiError, ApiReply, Backend};
 use crate::http::v1::Requester;
 use crate::http::{Admin, Caller, Pending};
 use crate::net::Network;
@@ -37,18 +36,23 @@ use crate::runtime::history::History;
 
 const HISTORY_BYTES: usize = 5 << 20;
 
-type Answer = Result<Reply, ApiError>;
+type ApiResult = Result<ApiReply, ApiError>;
 
-/// The broker as the console sees it.
+/// Implements the console's [`Backend`].
+///
+/// A query enters at `execute_query` and a change at `execute_change`. Both check `rights` first, and then call the
+/// module of the resource: `broker`, `topics` (with `counts`), `groups`, `history`, `access`, `send`, `records` or
+/// `live`. The last two read rows with `scan`, and then find each row's transaction with `outcomes`.
 pub(in crate::server) struct Console {
     ops: Arc<Ops>,
     broker: Arc<Broker>,
-    edge: Arc<Network>,
+    network: Arc<Network>,
     scans: records::Scans,
     streams: Arc<Semaphore>,
     counts: counts::Counts,
     sizes: Mutex<Option<topics::Sizes>>,
-    /// Held from the choice of a transactional id until its transaction is open, so that no two requests take the same.
+    /// Locked from choosing a transactional id until its transaction is open, so that no two requests choose the same
+    /// id.
     sending: Mutex<()>,
 }
 
@@ -62,7 +66,7 @@ fn memory_bytes(config: &Config) -> usize {
 }
 
 impl Console {
-    pub(in crate::server) fn new(ops: Arc<Ops>, edge: Arc<Network>) -> Self {
+    pub(in crate::server) fn new(ops: Arc<Ops>, network: Arc<Network>) -> Self {
         Self {
             broker: Arc::clone(&ops.broker),
             scans: records::Scans::within(memory_bytes(&ops.config)),
@@ -71,43 +75,42 @@ impl Console {
             sizes: Mutex::default(),
             sending: Mutex::default(),
             ops,
-            edge,
+            network,
         }
     }
 
-    async fn answer(self: Arc<Self>, query: Query, caller: &Caller) -> Answer {
+    async fn execute_query(self: Arc<Self>, query: Query, caller: &Caller) -> ApiResult {
         rights::to_query(caller, &query)?;
         match query {
-            Query::Broker => self.show_broker(caller).await,
-            Query::Listeners => {
-                Ok(Reply::Json(StatusCode::OK, serde_json::to_vec(&self.ops.listeners()).map_err(ApiError::internal)?))
-            }
-            Query::Access(listing) => self.blocking(move |own| own.show_access(&listing)).await?,
+            Query::Broker => self.get_broker(caller).await,
+            Query::Listeners => Ok(ApiReply::Json(
+                StatusCode::OK,
+                serde_json::to_vec(&self.ops.listeners()).map_err(ApiError::internal)?,
+            )),
+            Query::Access(listing) => self.blocking(move |console| console.get_access(&listing)).await?,
             Query::Topics(listing) => self.list_topics(&listing, caller).await,
-            Query::Topic(name) => self.show_topic(&name, caller).await,
+            Query::Topic(name) => self.get_topic(&name, caller).await,
             Query::Records { topic, partition, from, rows } => {
-                self.list_records((&topic, partition), from, rows, caller).await
+                self.list_records(&topic, partition, from, rows, caller).await
             }
-            Query::Record(at) => self.show_record(&at, caller).await,
+            Query::Record(at) => self.get_record(&at, caller).await,
             Query::Download(at, field) => self.download(at, field).await,
-            Query::Live { topic, partition, cut, resume } => {
-                self.follow((&topic, partition), cut, resume, caller).await
-            }
+            Query::Live { topic, partition, cut, resume } => self.follow(&topic, partition, cut, resume, caller).await,
             Query::Readers { topic, partition } => self.list_readers(&topic, partition, caller).await,
             Query::Groups(listing) => self.list_groups(&listing, caller).await,
-            Query::Group(id) => self.show_group(&id, caller).await,
+            Query::Group(id) => self.get_group(&id, caller).await,
             Query::Transactions(filter) => self.reply(self.ops.transactions(filter, caller.clone()).await?),
-            Query::Transaction(id) => self.show_transaction(id, caller).await,
+            Query::Transaction(id) => self.get_transaction(id, caller).await,
             Query::Blocked => self.reply(self.ops.blocked(caller.clone()).await?),
             Query::Fencings { limit } => self.list_fencings(limit, caller),
         }
     }
 
-    fn reply(&self, body: impl Serialize) -> Answer {
-        Ok(Reply::Json(StatusCode::OK, self.json(body)?))
+    fn reply(&self, body: impl Serialize) -> ApiResult {
+        Ok(ApiReply::Json(StatusCode::OK, self.json(body)?))
     }
 
-    /// Pages compute ages with the broker's clock, so every answer has its time.
+    /// Adds the broker's time to every response, because pages compute ages from it.
     fn json(&self, body: impl Serialize) -> Result<Vec<u8>, ApiError> {
         #[derive(Serialize)]
         struct Stamped<T> {
@@ -142,7 +145,7 @@ impl Console {
         }
     }
 
-    /// Runs what reads files or takes long on a thread that serves no Kafka client.
+    /// Runs file reads and slow work on a thread that serves no Kafka client.
     async fn blocking<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> T + Send + 'static,
@@ -153,29 +156,26 @@ impl Console {
 }
 
 impl Backend for Console {
-    fn query(self: Arc<Self>, query: Query, caller: Caller) -> Pending<'static, Answer> {
-        Box::pin(async move { self.answer(query, &caller).await })
+    fn query(self: Arc<Self>, query: Query, caller: Caller) -> Pending<'static, ApiResult> {
+        Box::pin(async move { self.execute_query(query, &caller).await })
     }
 
-    fn change(self: Arc<Self>, change: Change, who: Requester, caller: Caller) -> Pending<'static, Answer> {
-        // A body that is sent slowly must not keep rights alive that were taken away meanwhile.
-        Box::pin(async move { self.carry_out(change, who, &caller.renewed(&self.broker)?).await })
+    fn change(self: Arc<Self>, change: Change, requester: Requester, caller: Caller) -> Pending<'static, ApiResult> {
+        // Rights are checked again, because they may have been revoked while a slow client sent the body.
+        Box::pin(async move { self.execute_change(change, requester, &caller.renewed(&self.broker)?).await })
     }
 
     fn source_file(&self, path: &'static str) -> Option<Vec<u8>> {
         if !cfg!(debug_assertions) {
             return None;
         }
-        // Where the source tree is not there, the packed file is served.
+        // Without the source tree, the embedded file is served.
         std::fs::read_to_string(format!("{}/console/{path}", env!("CARGO_MANIFEST_DIR"))).map(String::into_bytes).ok()
     }
 }
 
 impl From<Refusal> for ApiError {
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "the console meets few of Kafka's errors; the others go by name"
-    )]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "errors that the console does not expect are reported by name")]
     fn from(refusal: Refusal) -> Self {
         match refusal {
             Refusal::UnknownTopicOrPartition => Self::unknown("The topic has just been deleted."),

@@ -1,7 +1,7 @@
-//! Which transaction each row of a page belongs to, and what became of it.
+//! Finds the transaction of each row on a page, and its outcome.
 //!
 //! The state is always exact: it comes from the marker, the index of aborted transactions and the partition's open
-//! transactions. Where a transaction begins and ends is looked for in a bounded number of batch headers around the page.
+//! transactions. The search for a transaction's first and last offset reads a bounded number of batch headers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -20,14 +20,14 @@ use crate::runtime::broker::{Broker, Readable};
 use crate::runtime::history::{InPartition, Timeline};
 use crate::runtime::partition::published::Availability;
 
-/// Batch headers beyond the page that one look takes, in all partitions together.
+/// The maximum number of batch headers read outside the page, across all partitions.
 const MAX_HEADS: usize = 8_192;
-/// Offsets by which the look is widened, one after the other.
+/// The successive steps, in offsets, by which the searched range grows.
 const WIDENINGS: [i64; 6] = [1 << 5, 1 << 8, 1 << 11, 1 << 14, 1 << 18, 1 << 24];
-/// Open transactions without a row on the page that an answer names.
+/// The maximum number of open transactions that a response lists although they have no row on the page.
 const MAX_OPEN: usize = 100;
 
-/// What one transaction did in one partition.
+/// The part of a transaction that is in one partition.
 #[derive(Serialize)]
 pub(super) struct Txn {
     #[serde(rename = "ref")]
@@ -57,12 +57,12 @@ enum State {
     Aborted,
 }
 
-/// A partition's open transactions by first offset; `None` of a damaged partition, which cannot be asked.
-pub(super) type Open = Option<BTreeMap<Offset, Producer>>;
+/// A partition's open transactions by first offset. It is `None` for a damaged partition, which cannot be queried.
+pub(super) type OpenTxns = Option<BTreeMap<Offset, Producer>>;
 
-/// To be asked after the view was taken and before the index of aborted transactions is read: a transaction that is not
-/// open any more is then in that index, unless it was committed.
-pub(super) async fn open_in(broker: &Broker, log: &Readable) -> Result<Open, Refusal> {
+/// Must be called after the view is taken and before the index of aborted transactions is read. A transaction that is
+/// no longer open is then either in that index or committed.
+pub(super) async fn open_in(broker: &Broker, log: &Readable) -> Result<OpenTxns, Refusal> {
     let view = log.published;
     if view.last_stable >= view.high_watermark {
         return Ok(Some(BTreeMap::new()));
@@ -70,51 +70,53 @@ pub(super) async fn open_in(broker: &Broker, log: &Readable) -> Result<Open, Ref
         return Ok(None);
     }
     let producers = broker.describe_producers(log.part()).await?.into_iter();
-    let open = producers.filter_map(|own| Some((own.current_txn_start?, Producer { id: own.id, epoch: own.epoch })));
+    let open =
+        producers.filter_map(|state| Some((state.current_txn_start?, Producer { id: state.id, epoch: state.epoch })));
     Ok(Some(open.filter(|(first, _)| *first < view.high_watermark).collect()))
 }
 
-/// The transactions of these items, and the open ones of these partitions. It blocks.
+/// Returns the transactions of these items, and the open ones of these partitions. This function blocks.
 pub(super) fn find(
     broker: &Broker,
     cursors: &[Cursor],
-    open: &[Open],
+    open: &[OpenTxns],
     items: &[Item],
     deadline: Instant,
 ) -> Result<Vec<Txn>, Refusal> {
-    let (mut all, mut room) = (Vec::new(), MAX_OPEN);
+    let (mut all, mut limit) = (Vec::new(), MAX_OPEN);
     for (cursor, open) in cursors.iter().zip(open) {
-        let look = Look { broker, cursor, open, most: MAX_HEADS / cursors.len(), deadline };
-        let own = items.iter().filter(|item| item.partition == cursor.index);
-        let shown = look.of_rows(&own.filter_map(|item| Some((item.offset, item.txn_producer?))).collect())?;
-        let others = look.open_beside(&shown, room)?;
-        room -= others.len();
-        all.extend(shown.into_iter().chain(others));
+        let finder = TxnFinder { broker, cursor, open, max: MAX_HEADS / cursors.len(), deadline };
+        let rows = items.iter().filter(|item| item.partition == cursor.index);
+        let on_page = finder.of_rows(&rows.filter_map(|item| Some((item.offset, item.txn_producer?))).collect())?;
+        let others = finder.open_beside(&on_page, limit)?;
+        limit -= others.len();
+        all.extend(on_page.into_iter().chain(others));
     }
     Ok(all)
 }
 
-struct Look<'a> {
+struct TxnFinder<'a> {
     broker: &'a Broker,
     cursor: &'a Cursor,
-    open: &'a Open,
-    most: usize,
+    open: &'a OpenTxns,
+    max: usize,
     deadline: Instant,
 }
 
-impl Look<'_> {
+impl TxnFinder<'_> {
     /// `rows` has the producer id at each offset.
     fn of_rows(&self, rows: &BTreeMap<Offset, i64>) -> Result<Vec<Txn>, Refusal> {
         let (Some(first), Some(last)) = (rows.keys().next(), rows.keys().next_back()) else { return Ok(Vec::new()) };
         let (log, view, mut range) = (&self.cursor.log, self.cursor.log.published, *first..last + 1);
         let aborted = self.broker.aborted_in(log, &range)?;
-        let has_row =
-            |own: &TxnExtent| rows.range(own.first_offset..=own.last_offset).any(|(_, id)| *id == own.producer.id);
-        let judged = |heads: &[_], range: &Range<Offset>| -> Vec<Txn> {
-            extents(heads).into_iter().filter(has_row).map(|own| self.judge(own, range.end, &aborted)).collect()
+        let has_row = |extent: &TxnExtent| {
+            rows.range(extent.first_offset..=extent.last_offset).any(|(_, id)| *id == extent.producer.id)
+        };
+        let resolve_all = |heads: &[_], range: &Range<Offset>| -> Vec<Txn> {
+            extents(heads).into_iter().filter(has_row).map(|extent| self.resolve(extent, range.end, &aborted)).collect()
         };
         let heads = self.broker.batch_heads(log, &range, usize::MAX)?;
-        let (mut found, most) = (judged(&heads, &range), heads.len() + self.most);
+        let (mut found, max) = (resolve_all(&heads, &range), heads.len() + self.max);
         for by in WIDENINGS {
             let back = if found.iter().all(|txn| txn.extent.has_start) { 0 } else { by };
             let ahead = if found.iter().all(|txn| txn.extent.marker.is_some()) { 0 } else { by };
@@ -122,26 +124,28 @@ impl Look<'_> {
             if wider == range || Instant::now() >= self.deadline {
                 break;
             }
-            let heads = self.broker.batch_heads(log, &wider, most)?;
-            if heads.len() >= most {
+            let heads = self.broker.batch_heads(log, &wider, max)?;
+            if heads.len() >= max {
                 break;
             }
-            (found, range) = (judged(&heads, &wider), wider);
+            (found, range) = (resolve_all(&heads, &wider), wider);
         }
         Ok(found)
     }
 
-    /// The oldest `room` open transactions that are not among `shown`.
-    fn open_beside(&self, shown: &[Txn], room: usize) -> Result<Vec<Txn>, Refusal> {
-        let open = self.open.iter().flatten().filter(|(first, _)| shown.iter().all(|txn| txn.first_offset != **first));
-        let open: Vec<_> = open.take(room).collect();
+    /// Returns the oldest `limit` open transactions that are not in `on_page`.
+    fn open_beside(&self, on_page: &[Txn], limit: usize) -> Result<Vec<Txn>, Refusal> {
+        let open =
+            self.open.iter().flatten().filter(|(first, _)| on_page.iter().all(|txn| txn.first_offset != **first));
+        let open: Vec<_> = open.take(limit).collect();
         let Some((oldest, _)) = open.first() else { return Ok(Vec::new()) };
         let view = self.cursor.log.published;
         let range = view.log_start.max(**oldest)..view.high_watermark;
-        let heads = self.broker.batch_heads(&self.cursor.log, &range, self.most)?;
+        let heads = self.broker.batch_heads(&self.cursor.log, &range, self.max)?;
         let (seen, end) = (extents(&heads), heads.last().map_or(range.start, |last| last.header.next_offset()));
         let txn = |(&first_offset, &producer): (&Offset, &Producer)| {
-            let own = seen.iter().find(|own| own.producer.id == producer.id && own.first_offset >= first_offset);
+            let extent =
+                seen.iter().find(|extent| extent.producer.id == producer.id && extent.first_offset >= first_offset);
             let first_timestamp = view.oldest_open.map_or(0, |oldest| oldest.started_wall_ms);
             let unseen = TxnExtent {
                 producer,
@@ -152,18 +156,18 @@ impl Look<'_> {
                 has_start: false,
                 marker: None,
             };
-            let txn = self.judge(own.copied().unwrap_or(unseen), end, &[]);
-            Txn { records_exact: txn.records_exact && own.is_some(), ..txn }
+            let txn = self.resolve(extent.copied().unwrap_or(unseen), end, &[]);
+            Txn { records_exact: txn.records_exact && extent.is_some(), ..txn }
         };
         Ok(open.into_iter().map(txn).collect())
     }
 
-    /// `end` is the offset up to which headers were read.
-    fn judge(&self, mut extent: TxnExtent, end: Offset, aborted: &[Aborted]) -> Txn {
+    /// Determines a transaction's state. `end` is the offset up to which headers were read.
+    fn resolve(&self, mut extent: TxnExtent, end: Offset, aborted: &[Aborted]) -> Txn {
         let (view, producer) = (self.cursor.log.published, extent.producer);
         let aborted = aborted.iter().find(|txn| txn.holds(producer.id, extent.first_offset));
         let mut open = self.open.iter().flat_map(|open| open.range(..=extent.first_offset));
-        let open = open.find(|(_, own)| own.id == producer.id).map(|(first, _)| *first);
+        let open = open.find(|(_, other)| other.id == producer.id).map(|(first, _)| *first);
         let may_be_open = self.open.is_none() && extent.first_offset >= view.last_stable;
         let state = match extent.marker {
             Some((Outcome::Commit, _)) => State::Committed,
@@ -199,8 +203,9 @@ impl Look<'_> {
 }
 
 impl Txn {
-    /// The broker's own measurement is better than the producer's timestamps, and its count reaches further.
-    fn recall(&mut self, timeline: &Timeline, here: &InPartition) {
+    /// Prefers the history, whose times are more reliable than producer timestamps and whose count is not limited by a
+    /// scan.
+    fn apply_history(&mut self, timeline: &Timeline, here: &InPartition) {
         self.transactional_id = Some(timeline.id.to_string());
         self.began_unix_ms = timeline.began_wall_ms;
         if let Some(decided) = timeline.decided.filter(|_| self.state != State::Open) {
@@ -213,7 +218,7 @@ impl Txn {
 }
 
 impl Console {
-    /// Adds what the coordinator and the history know, and gives each item the `ref` of its transaction.
+    /// Adds details from the coordinator and the history, and gives each item the `ref` of its transaction.
     pub(super) async fn name_transactions(
         &self,
         txns: &mut [Txn],
@@ -232,11 +237,12 @@ impl Console {
             let key = |offset| (timeline.producer.id, here.part, offset);
             starts.range(key(here.offsets.start)..key(here.offsets.end)).next().map(|(_, at)| *at)
         };
-        let timelines = self.timelines(txns.len(), |own| own.parts.iter().any(|here| position(own, here).is_some()));
-        for timeline in timelines.into_iter().filter(|own| caller.sees_transaction(own.id.as_str())) {
+        let timelines =
+            self.timelines(txns.len(), |timeline| timeline.parts.iter().any(|here| position(timeline, here).is_some()));
+        for timeline in timelines.into_iter().filter(|timeline| caller.sees_transaction(timeline.id.as_str())) {
             for here in &timeline.parts {
                 if let Some(txn) = position(&timeline, here).and_then(|at| txns.get_mut(at)) {
-                    txn.recall(&timeline, here);
+                    txn.apply_history(&timeline, here);
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Pages of records, single records and their bytes, and how many of those may be read at a time.
+//! Serves pages of records, single records and downloads, and limits how many are read concurrently.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::items::Item;
 use super::outcomes::{self, Txn};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
-use super::{Answer, ApiError, Console, Reply};
+use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::api::join::join_all;
 use crate::engine::batch::RecordsError;
 use crate::engine::batch::contents::Contents;
@@ -21,36 +21,36 @@ use crate::http::console::requests::{Field, MAX_PARTITIONS, Positions, RecordAt,
 use crate::runtime::broker::Readable;
 use crate::runtime::partition::published::{Availability, Published};
 
-/// How long a scan may take, and how long a request waits for its turn.
+/// How long a scan may take, and how long a request waits for a permit.
 const SCAN_TIME: Duration = Duration::from_secs(2);
 /// After a search, the next one waits this many times as long as it took. Searches back to back then take a fortieth of
 /// one core from producers, and a person who searches once does not wait at all.
 const SEARCH_PAUSE_FACTOR: u32 = 40;
 const MAX_SEARCH_PAUSE: Duration = Duration::from_millis(1_500);
-/// Bytes of the key, the value and the headers of a single record that its JSON has.
+/// The size at which the key, the value and the headers of a single record are truncated in JSON.
 const RECORD_CUT_BYTES: usize = 1 << 20;
 
-/// What all scans share.
+/// The limits that all scans share.
 pub(super) struct Scans {
-    places: Semaphore,
-    max_unpacked_bytes: usize,
+    permits: Semaphore,
+    max_decompressed_bytes: usize,
     next_search: Mutex<Instant>,
 }
 
 impl Scans {
     pub(super) fn within(memory_bytes: usize) -> Self {
         Self {
-            places: Semaphore::new((memory_bytes / (256 << 20)).clamp(1, 4)),
-            max_unpacked_bytes: (memory_bytes / 32).clamp(2 << 20, 64 << 20),
+            permits: Semaphore::new((memory_bytes / (256 << 20)).clamp(1, 4)),
+            max_decompressed_bytes: (memory_bytes / 32).clamp(2 << 20, 64 << 20),
             next_search: Mutex::new(Instant::now()),
         }
     }
 
-    async fn place(&self) -> Result<SemaphorePermit<'_>, ApiError> {
-        timeout(SCAN_TIME, self.places.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
+    async fn permit(&self) -> Result<SemaphorePermit<'_>, ApiError> {
+        timeout(SCAN_TIME, self.permits.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
     }
 
-    async fn search_turn(&self) -> Result<MutexGuard<'_, Instant>, ApiError> {
+    async fn throttle_search(&self) -> Result<MutexGuard<'_, Instant>, ApiError> {
         let next = timeout(SCAN_TIME, self.next_search.lock()).await.map_err(|_| busy())?;
         sleep_until(*next).await;
         Ok(next)
@@ -99,16 +99,17 @@ pub(super) struct RecordPage {
 impl Console {
     pub(super) async fn list_records(
         self: &Arc<Self>,
-        (topic, partition): (&str, Option<i32>),
+        topic: &str,
+        partition: Option<i32>,
         from: Start,
         rows: Rows,
         caller: &Caller,
-    ) -> Answer {
+    ) -> ApiResult {
         let parts = self.parts(topic, partition)?;
         if rows.limit == 0 {
             return self.reply(self.ends_only(&parts).await);
         }
-        let turn = if rows.search.is_empty() { None } else { Some(self.scans.search_turn().await?) };
+        let throttle = if rows.search.is_empty() { None } else { Some(self.scans.throttle_search().await?) };
         let direction =
             if matches!(from, Start::Newest | Start::Before(_)) { Direction::Backward } else { Direction::Forward };
         let (logs, unreadable) = self.open_logs(&parts).await?;
@@ -121,7 +122,7 @@ impl Console {
             cursors.push(Cursor::new(index, log, left));
         }
         let (mut page, took) = self.read_page(cursors, direction, rows, caller).await?;
-        if let Some(mut next) = turn {
+        if let Some(mut next) = throttle {
             *next = Instant::now() + (took * SEARCH_PAUSE_FACTOR).min(MAX_SEARCH_PAUSE);
         }
         page.scan.partitions_left_out = parts.len().saturating_sub(MAX_PARTITIONS);
@@ -133,7 +134,10 @@ impl Console {
         let ends = self.ops.ends_of(parts.iter().map(|(_, part)| *part).collect()).await;
         let mut page = RecordPage::default();
         for (index, part) in parts {
-            match ends.get(part).map(|own| Published::open(own.log_start, own.high_watermark, own.last_stable, None)) {
+            match ends
+                .get(part)
+                .map(|ends| Published::open(ends.log_start, ends.high_watermark, ends.last_stable, None))
+            {
                 Some(view) => page.partitions.push(Bounds::of(*index, &view)),
                 None => page.scan.unreadable.push(*index),
             }
@@ -141,8 +145,8 @@ impl Console {
         page
     }
 
-    /// The partitions that one request reads, and the indexes of those that cannot be read to their end. It fails only if
-    /// none can be read at all.
+    /// Opens the logs for one request. Also returns the indexes of partitions that cannot be read to their end. Fails
+    /// only if no partition is readable.
     pub(super) async fn open_logs(
         &self,
         parts: &[(i32, PartitionId)],
@@ -183,7 +187,7 @@ impl Console {
             .map_or(high_watermark, |found| found.offset))
     }
 
-    /// Gives the page, and how long it took to read.
+    /// Returns the page and the time that reading it took.
     pub(super) async fn read_page(
         self: &Arc<Self>,
         mut cursors: Vec<Cursor>,
@@ -191,18 +195,18 @@ impl Console {
         rows: Rows,
         caller: &Caller,
     ) -> Result<(RecordPage, Duration), ApiError> {
-        let open = join_all(cursors.iter().map(|own| outcomes::open_in(&self.broker, &own.log)).collect()).await;
+        let open = join_all(cursors.iter().map(|cursor| outcomes::open_in(&self.broker, &cursor.log)).collect()).await;
         let open = open.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let _place = self.scans.place().await?;
+        let _permit = self.scans.permit().await?;
         let reading = self.blocking(move |Self { broker, scans, .. }| {
             let began = Instant::now();
             let (items, scan) =
-                Scan::new(broker, direction, &rows, scans.max_unpacked_bytes).run(&mut cursors, began + SCAN_TIME);
+                Scan::new(broker, direction, &rows, scans.max_decompressed_bytes).run(&mut cursors, began + SCAN_TIME);
             let page = RecordPage {
-                partitions: cursors.iter().map(|own| Bounds::of(own.index, &own.log.published)).collect(),
+                partitions: cursors.iter().map(|cursor| Bounds::of(cursor.index, &cursor.log.published)).collect(),
                 transactions: outcomes::find(broker, &cursors, &open, &items, began + SCAN_TIME)?,
                 next: (scan.ended_by != EndedBy::End).then(|| next(&cursors, direction)),
-                unread: cursors.iter().map(|own| own.left.end.saturating_sub(own.left.start).max(0)).sum(),
+                unread: cursors.iter().map(|cursor| cursor.left.end.saturating_sub(cursor.left.start).max(0)).sum(),
                 items,
                 scan,
             };
@@ -213,7 +217,7 @@ impl Console {
         Ok((page, took))
     }
 
-    pub(super) async fn show_record(self: &Arc<Self>, at: &RecordAt, caller: &Caller) -> Answer {
+    pub(super) async fn get_record(self: &Arc<Self>, at: &RecordAt, caller: &Caller) -> ApiResult {
         #[derive(Serialize)]
         struct Single<'a> {
             #[serde(flatten)]
@@ -234,26 +238,26 @@ impl Console {
         self.reply(Single { item, transaction, bounds: page.partitions.first() })
     }
 
-    pub(super) async fn download(self: &Arc<Self>, at: RecordAt, field: Field) -> Answer {
+    pub(super) async fn download(self: &Arc<Self>, at: RecordAt, field: Field) -> ApiResult {
         let log = self.log_holding(&at).await?;
-        let _place = self.scans.place().await?;
+        let _permit = self.scans.permit().await?;
         let reading = self.blocking(move |Self { broker, scans, .. }| {
             let RecordAt { topic, partition, offset } = at;
             let head = broker.batch_heads(&log, &(offset..offset + 1), 1)?.pop();
             let header = head.filter(|head| !head.header.is_control()).ok_or_else(no_record)?.header;
-            header.size().filter(|size| *size <= scans.max_unpacked_bytes).ok_or_else(too_large)?;
+            header.size().filter(|size| *size <= scans.max_decompressed_bytes).ok_or_else(too_large)?;
             let batch = broker.read_batch(&log, &header)?;
             let unread =
                 |why| if why == RecordsError::OverBudget { too_large() } else { Refusal::KafkaStorageError.into() };
-            let contents = Contents::of(&batch, scans.max_unpacked_bytes).map_err(unread)?;
-            let record = contents.records().find(|record| record.map_or(true, |own| own.offset == offset));
+            let contents = Contents::of(&batch, scans.max_decompressed_bytes).map_err(unread)?;
+            let record = contents.records().find(|record| record.map_or(true, |record| record.offset == offset));
             let record = record.ok_or_else(no_record)?.map_err(unread)?;
             let (name, bytes) = match field {
                 Field::Key => ("key", record.key),
                 Field::Value => ("value", record.value),
             };
             let bytes = bytes.ok_or_else(|| ApiError::unknown(format!("The record has no {name}.")))?.to_vec();
-            Ok(Reply::Download { file_name: format!("{topic}-{partition}-{offset}.{name}"), bytes })
+            Ok(ApiReply::Download { file_name: format!("{topic}-{partition}-{offset}.{name}"), bytes })
         });
         reading.await?
     }
@@ -276,9 +280,10 @@ fn no_record() -> ApiError {
 }
 
 fn next(cursors: &[Cursor], direction: Direction) -> String {
-    let positions = |at: fn(&Cursor) -> Offset| Positions(cursors.iter().map(|own| (own.index, at(own))).collect());
+    let positions =
+        |at: fn(&Cursor) -> Offset| Positions(cursors.iter().map(|cursor| (cursor.index, at(cursor))).collect());
     match direction {
-        Direction::Forward => format!("after:{}", positions(|own| own.left.start)),
-        Direction::Backward => format!("before:{}", positions(|own| own.left.end)),
+        Direction::Forward => format!("after:{}", positions(|cursor| cursor.left.start)),
+        Direction::Backward => format!("before:{}", positions(|cursor| cursor.left.end)),
     }
 }

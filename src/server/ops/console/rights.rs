@@ -1,5 +1,5 @@
-//! The right that each route needs, which is that of the corresponding Kafka request. It is checked before anything is looked
-//! up, so a refusal does not tell whether a name exists.
+//! The right that each route needs, which is that of the corresponding Kafka request. It is checked before anything is
+//! looked up, so a refusal does not tell whether a name exists.
 
 use super::ApiError;
 use super::send::{is_consoles, is_id_of};
@@ -11,7 +11,7 @@ use crate::http::v1::{Action, Transaction};
 
 pub(super) fn to_query(caller: &Caller, query: &Query) -> Result<(), ApiError> {
     match query {
-        // These leave out what the caller may not describe.
+        // These queries filter their results by the caller's rights.
         Query::Broker
         | Query::Topics(_)
         | Query::Groups(_)
@@ -52,13 +52,13 @@ pub(super) fn to_change(caller: &Caller, change: &Change) -> Result<(), ApiError
     }
 }
 
-/// Both actions can be had with InitProducerId (T-901), and an abort also with WriteTxnMarkers (T-909).
+/// A Kafka client can perform both actions with InitProducerId (T-901), and an abort also with WriteTxnMarkers (T-909).
 pub(in crate::server::ops) fn to_act(caller: &Caller, action: Action, id: &str) -> Result<(), ApiError> {
     let by_markers = action == Action::Abort && caller.may_write_markers();
     caller.needs(if by_markers { Describe } else { Write }, TransactionalId, id)
 }
 
-/// Users often share one rule for the console's ids. It does not let them end each other's transactions here.
+/// Keeps console users from ending each other's transactions, even if one shared ACL covers all their ids.
 pub(in crate::server::ops) fn to_end(caller: &Caller, txn: &Transaction) -> Result<(), ApiError> {
     if is_consoles(txn) && !is_id_of(caller, &txn.transactional_id) && !caller.may_write_markers() {
         return Err(ApiError::forbidden("This transaction belongs to another user of the console."));

@@ -1,7 +1,7 @@
-//! Reads one page of records from several partitions, merged by time, within the limits of a request. It blocks.
+//! Reads one page of records from several partitions, merged by time, within the limits of a request. A scan blocks.
 //!
-//! Partitions are merged by their batch headers, and a batch is read only when its turn has come. Every step passes at least
-//! one offset, and each partition is passed without gaps, so the next page continues exactly where this one ended.
+//! Partitions are merged by their batch headers, and a batch is read only when it is next in order. Each partition is
+//! scanned without gaps, and every scan makes progress, so the next page continues exactly where this one ended.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -20,7 +20,7 @@ use crate::runtime::broker::{Broker, Readable};
 
 const MAX_OFFSETS: i64 = 5_000;
 const MAX_BATCH_BYTES: usize = 8 << 20;
-/// Memory of the rows that have been unpacked, in all partitions together.
+/// The memory limit for decoded rows, across all partitions.
 const MAX_ROW_BYTES: usize = 4 << 20;
 /// Batch headers that are read at a time.
 const HEADS: u8 = 128;
@@ -61,17 +61,17 @@ fn overlap(one: &Range<Offset>, other: &Range<Offset>) -> Range<Offset> {
     one.start.max(other.start)..one.end.min(other.end)
 }
 
-/// Where a scan stands in one partition.
+/// The position of a scan in one partition.
 pub(super) struct Cursor {
     pub(super) index: i32,
     pub(super) log: Readable,
-    /// The offsets that have not been passed.
+    /// The offsets that remain to be scanned.
     pub(super) left: Range<Offset>,
     /// The next batches, and the aborted transactions that touch them.
     heads: VecDeque<BatchHead>,
     aborted: Vec<Aborted>,
-    /// The offsets of the first of those batches that have been unpacked, and the rows that were found there.
-    unpacked: Range<Offset>,
+    /// The decoded offsets of the first of those batches, and the matching rows in them.
+    decoded: Range<Offset>,
     rows: VecDeque<Item>,
     has_failed: bool,
 }
@@ -84,14 +84,14 @@ impl Cursor {
             left,
             heads: VecDeque::new(),
             aborted: Vec::new(),
-            unpacked: 0..0,
+            decoded: 0..0,
             rows: VecDeque::new(),
             has_failed: false,
         }
     }
 
-    /// The cursor with the lowest turn goes next. One that does not know its next batch yet has `None`, which is lowest.
-    fn turn(&self, direction: Direction) -> Option<i64> {
+    /// The cursor with the lowest key is next. The key is `None`, which sorts first, until the next header is read.
+    fn sort_key(&self, direction: Direction) -> Option<i64> {
         let (batch, row) = (self.heads.front()?.header, self.rows.front().map(|row| row.timestamp_unix_ms));
         Some(match direction {
             Direction::Forward => row.unwrap_or(batch.record_timestamp(0)),
@@ -100,7 +100,7 @@ impl Cursor {
     }
 }
 
-/// What a scan has passed, whether it is shown or not.
+/// The totals of a scan, including the records that were filtered out.
 #[derive(Default, Serialize)]
 pub(super) struct Scanned {
     offsets: i64,
@@ -129,10 +129,10 @@ pub(super) enum EndedBy {
 pub(super) struct Scan<'a> {
     broker: &'a Broker,
     direction: Direction,
-    wanted: &'a Rows,
+    options: &'a Rows,
     search: Search,
-    max_unpacked_bytes: usize,
-    unpacked_bytes: usize,
+    max_decompressed_bytes: usize,
+    decompressed_bytes: usize,
     row_bytes: usize,
     items: Vec<Item>,
     scanned: Scanned,
@@ -144,23 +144,38 @@ enum Stop {
 }
 
 impl From<Refusal> for Stop {
-    /// The runtime has reported what is wrong with the partition; the page names it, and shows the others.
+    /// The runtime has already reported the error. The page lists the partition as unreadable and shows the others.
     fn from(_: Refusal) -> Self {
         Self::Unreadable
     }
 }
 
 impl<'a> Scan<'a> {
-    pub(super) fn new(broker: &'a Broker, direction: Direction, wanted: &'a Rows, max_unpacked_bytes: usize) -> Self {
-        let (search, items, scanned) = (Search::new(&wanted.search), Vec::new(), Scanned::default());
-        Self { broker, direction, wanted, search, max_unpacked_bytes, unpacked_bytes: 0, row_bytes: 0, items, scanned }
+    pub(super) fn new(
+        broker: &'a Broker,
+        direction: Direction,
+        options: &'a Rows,
+        max_decompressed_bytes: usize,
+    ) -> Self {
+        let (search, items, scanned) = (Search::new(&options.search), Vec::new(), Scanned::default());
+        Self {
+            broker,
+            direction,
+            options,
+            search,
+            max_decompressed_bytes,
+            decompressed_bytes: 0,
+            row_bytes: 0,
+            items,
+            scanned,
+        }
     }
 
     pub(super) fn run(mut self, cursors: &mut [Cursor], deadline: Instant) -> (Vec<Item>, Scanned) {
         self.scanned.ended_by = loop {
             let going = cursors.iter_mut().filter(|cursor| !cursor.left.is_empty() && !cursor.has_failed);
-            let Some(cursor) = going.min_by_key(|cursor| cursor.turn(self.direction)) else { break EndedBy::End };
-            if self.items.len() >= self.wanted.limit {
+            let Some(cursor) = going.min_by_key(|cursor| cursor.sort_key(self.direction)) else { break EndedBy::End };
+            if self.items.len() >= self.options.limit {
                 break EndedBy::Limit;
             } else if self.scanned.offsets >= MAX_OFFSETS {
                 break EndedBy::Offsets;
@@ -179,21 +194,21 @@ impl<'a> Scan<'a> {
         (self.items, self.scanned)
     }
 
-    /// Takes the cursor's next row, or passes the offsets before it.
+    /// Takes the cursor's next row, or skips the offsets before it.
     fn step(&mut self, cursor: &mut Cursor) -> Result<(), Stop> {
         let Some(head) = cursor.heads.front().copied() else { return self.read_heads(cursor) };
         let batch = head.header.base_offset..head.header.next_offset();
         let mut passed = self.direction.first(&overlap(&batch, &cursor.left), MAX_OFFSETS - self.scanned.offsets);
         let is_aborted = head.is_among(&cursor.aborted);
         if head.header.is_control() {
-            let shown = head.marker.filter(|_| !self.wanted.only_committed && self.wanted.search.is_empty());
-            self.items.extend(shown.map(|outcome| Item::marker(cursor.index, &head.header, outcome)));
+            let visible = head.marker.filter(|_| !self.options.only_committed && self.options.search.is_empty());
+            self.items.extend(visible.map(|outcome| Item::marker(cursor.index, &head.header, outcome)));
             self.scanned.markers += 1;
-        } else if !(is_aborted && self.wanted.only_committed) {
-            if overlap(&passed, &cursor.unpacked).is_empty() {
-                self.unpack(cursor, &head, &passed)?;
+        } else if !(is_aborted && self.options.only_committed) {
+            if overlap(&passed, &cursor.decoded).is_empty() {
+                self.decode(cursor, &head, &passed)?;
             }
-            passed = overlap(&passed, &cursor.unpacked);
+            passed = overlap(&passed, &cursor.decoded);
             match cursor.rows.front().map(|row| self.direction.before(&passed, row.offset)) {
                 Some(before) if before.is_empty() => {
                     passed = self.direction.first(&passed, 1);
@@ -228,45 +243,45 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Finds as many rows in `range` as the page still has room for. The first batch of a scan is exempt from the limits
-    /// on bytes read, or a large one could never be passed.
-    fn unpack(&mut self, cursor: &mut Cursor, head: &BatchHead, range: &Range<Offset>) -> Result<(), Stop> {
-        let (size, is_first) = (head.header.size().unwrap_or(0), self.unpacked_bytes == 0);
+    /// Decodes as many rows in `range` as fit on the page. The first batch of a scan is exempt from the limits on bytes
+    /// read, because a scan could otherwise never get past a large batch.
+    fn decode(&mut self, cursor: &mut Cursor, head: &BatchHead, range: &Range<Offset>) -> Result<(), Stop> {
+        let (size, is_first) = (head.header.size().unwrap_or(0), self.decompressed_bytes == 0);
         if !is_first && (self.scanned.bytes + size > MAX_BATCH_BYTES || self.row_bytes > MAX_ROW_BYTES) {
             return Err(Stop::OutOfBytes);
         }
-        let room = self.max_unpacked_bytes.saturating_sub(self.unpacked_bytes);
-        let batch = (size <= room).then(|| self.broker.read_batch(&cursor.log, &head.header)).transpose()?;
-        cursor.unpacked = range.clone();
-        let contents = match batch.as_ref().map_or(Err(RecordsError::OverBudget), |batch| Contents::of(batch, room)) {
+        let budget = self.max_decompressed_bytes.saturating_sub(self.decompressed_bytes);
+        let batch = (size <= budget).then(|| self.broker.read_batch(&cursor.log, &head.header)).transpose()?;
+        cursor.decoded = range.clone();
+        let contents = match batch.as_ref().map_or(Err(RecordsError::OverBudget), |batch| Contents::of(batch, budget)) {
             Ok(contents) => contents,
             Err(RecordsError::OverBudget) if is_first => {
                 self.scanned.too_large += head.records_in(range);
-                self.unpacked_bytes = self.max_unpacked_bytes;
+                self.decompressed_bytes = self.max_decompressed_bytes;
                 return Ok(());
             }
             Err(RecordsError::OverBudget) => return Err(Stop::OutOfBytes),
             Err(_) => return Err(Stop::Unreadable),
         };
         self.scanned.bytes += size;
-        self.unpacked_bytes += contents.size();
-        let records = contents.records().filter(|record| record.map_or(true, |own| range.contains(&own.offset)));
+        self.decompressed_bytes += contents.size();
+        let records = contents.records().filter(|record| record.map_or(true, |record| range.contains(&record.offset)));
         let mut records: Vec<_> = records.collect::<Result<_, _>>().map_err(|_| Stop::Unreadable)?;
         if self.direction == Direction::Backward {
             records.reverse();
         }
         for record in &records {
-            if self.items.len() + cursor.rows.len() >= self.wanted.limit {
-                cursor.unpacked = self.direction.before(range, record.offset);
+            if self.items.len() + cursor.rows.len() >= self.options.limit {
+                cursor.decoded = self.direction.before(range, record.offset);
                 break;
             }
             if self.search.matches(record) {
-                self.row_bytes += Item::bytes_of(record, self.wanted.cut);
+                self.row_bytes += Item::bytes_of(record, self.options.cut);
                 cursor.rows.push_back(Item::record(
                     cursor.index,
                     &head.header,
                     record,
-                    self.wanted.cut,
+                    self.options.cut,
                     &mut self.search,
                 ));
             }

@@ -1,14 +1,15 @@
-//! Sends a record with Kafka's own requests, so that the form gets the same results as any client, refusals included. The
-//! connection is within the process and has the caller's principal, whatever TLS or SASL the listeners need.
+//! Sends a record with Kafka's own requests, so that the form gets the same results as any client, refusals included.
+//! The connection is within the process and has the caller's principal, whatever TLS or SASL the listeners need.
 //!
-//! Nothing is kept between requests. The coordinator knows which of the console's transactions are open, also after a restart.
+//! Nothing is kept between requests. The coordinator knows which of the console's transactions are open, also after a
+//! restart.
 
 use std::time::Duration;
 
 use serde_json::json;
 use tokio::io::DuplexStream;
 
-use super::{Answer, ApiError, Console, rights};
+use super::{ApiError, ApiResult, Console, rights};
 use crate::client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
@@ -21,24 +22,25 @@ const CLIENT_ID: &str = "oncelog-console";
 const TRANSACTIONAL_IDS: u8 = 16;
 const TIMEOUT_MS: i32 = 60_000;
 const PIPE_BYTES: usize = 64 << 10;
-const PATIENCE: Duration = Duration::from_secs(4);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
 impl Console {
-    pub(super) async fn send(&self, topic: &str, new: NewRecord, caller: &Caller) -> Answer {
+    pub(super) async fn send(&self, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
         let (listener, _) = self.ops.bound.first().ok_or_else(|| ApiError::conflict("The broker has no listener."))?;
         let (client, server) = tokio::io::duplex(PIPE_BYTES);
-        let serving = self.edge.serve_local(server, caller.address, listener.clone(), caller.acting_as());
+        let serving = self.network.serve_local(server, caller.address, listener.clone(), caller.acting_as());
         tokio::join!(Box::pin(self.produce(client, topic, new, caller)), Box::pin(serving)).0
     }
 
-    async fn produce(&self, stream: DuplexStream, topic: &str, new: NewRecord, caller: &Caller) -> Answer {
+    async fn produce(&self, stream: DuplexStream, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
         let bytes = |payload: Option<Payload>| payload.map(|payload| payload.0);
         let headers = new.headers.into_iter().map(|header| (header.name, bytes(header.value))).collect();
         let record = Record { key: bytes(new.key), value: bytes(new.value), headers };
         let (partitions, any) = (self.topic(topic)?.partition_count(), self.now_ms().to_be_bytes());
         let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
         self.part(topic, index)?;
-        let (part, cluster) = (PartitionName::new(topic, index), Cluster::over(stream, CLIENT_ID, PATIENCE).await?);
+        let (part, cluster) =
+            (PartitionName::new(topic, index), Cluster::over(stream, CLIENT_ID, REQUEST_TIMEOUT).await?);
         let Some(ending) = new.transaction else {
             let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
             return self.reply(json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }));
@@ -62,10 +64,10 @@ impl Console {
 
     /// Commits a transaction that the form left open. An application's transaction may be incomplete, so only the
     /// application can commit it.
-    pub(super) async fn commit(&self, id: &str, SeenEpoch { producer_epoch }: SeenEpoch, caller: &Caller) -> Answer {
-        let mut own = self.broker.describe_txns(ids_of(caller)).await?.into_iter().flatten();
-        let Some(txn) = own.find(|txn| txn.id.as_str() == id && is_own(txn)) else {
-            if let Ok(other) = self.ops.show(id.to_owned()).await {
+    pub(super) async fn commit(&self, id: &str, SeenEpoch { producer_epoch }: SeenEpoch, caller: &Caller) -> ApiResult {
+        let mut txns = self.broker.describe_txns(ids_of(caller)).await?.into_iter().flatten();
+        let Some(txn) = txns.find(|txn| txn.id.as_str() == id && was_used_by_console(txn)) else {
+            if let Ok(other) = self.ops.describe_transaction(id.to_owned()).await {
                 rights::to_end(caller, &other)?;
             }
             return Err(ApiError::conflict("Only a transaction that the console left open can be committed here."));
@@ -74,12 +76,14 @@ impl Console {
             return Err(ApiError::conflict("The transaction is not open any more: it was ended, or it timed out."));
         }
         let ending = self.broker.end_txn(txn.id, txn.producer, Outcome::Commit, None).await;
-        // The decision stands although its markers take longer than a request waits.
+        // The decision is final even if the request times out while markers are pending.
         let is_decided = |state: &str| {
             [KafkaTxnState::PrepareCommit, KafkaTxnState::CompleteCommit].map(KafkaTxnState::name).contains(&state)
         };
         match ending {
-            Err(refusal) if !is_decided(&self.ops.show(id.to_owned()).await?.state) => Err(refusal.into()),
+            Err(refusal) if !is_decided(&self.ops.describe_transaction(id.to_owned()).await?.state) => {
+                Err(refusal.into())
+            }
             ended => self.reply(json!({ "done": ended.is_ok() })),
         }
     }
@@ -96,7 +100,7 @@ impl Console {
             matches!(txn.state, KafkaTxnState::Empty | KafkaTxnState::CompleteCommit | KafkaTxnState::CompleteAbort)
         };
         let free = self.broker.describe_txns(ids).await?.into_iter().find_map(|described| match described {
-            Ok(txn) => (is_own(&txn) && is_idle(&txn)).then_some(txn.id),
+            Ok(txn) => (was_used_by_console(&txn) && is_idle(&txn)).then_some(txn.id),
             Err((unused, _)) => Some(unused),
         });
         free.ok_or_else(|| ApiError::conflict(all_open))
@@ -113,15 +117,15 @@ fn ids_of(caller: &Caller) -> Vec<TransactionalId> {
 }
 
 pub(super) fn is_id_of(caller: &Caller, id: &str) -> bool {
-    ids_of(caller).iter().any(|own| own.as_str() == id)
+    ids_of(caller).iter().any(|candidate| candidate.as_str() == id)
 }
 
 pub(super) fn is_consoles(txn: &Transaction) -> bool {
     txn.client.as_ref().is_some_and(|client| client.client_id.as_deref() == Some(CLIENT_ID))
 }
 
-/// An application may have chosen the same id, and must be neither fenced nor committed for.
-fn is_own(txn: &TxnDescription) -> bool {
+/// An application may use the same id. The console must neither fence it nor commit its transaction.
+fn was_used_by_console(txn: &TxnDescription) -> bool {
     txn.client.as_ref().is_some_and(|last| last.client.client_id.as_deref() == Some(CLIENT_ID))
 }
 

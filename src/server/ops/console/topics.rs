@@ -1,4 +1,4 @@
-//! Topics: what they hold, who reads them, and whether readers are held back.
+//! Describes topics: their contents, their consumer groups, and whether consumers are blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::counts::SLICE;
-use super::{Answer, ApiError, Console};
+use super::{ApiError, ApiResult, Console};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigSource, ConfigValue, Topic};
 use crate::engine::log::epochs::topic_id_text;
@@ -23,7 +23,7 @@ use crate::runtime::log_ends::LogEnds;
 use crate::runtime::partition::published::Availability;
 use crate::server::ops::gauges::{held_ms, holds_back};
 
-/// The settings that every topic shows, before those others that it was given.
+/// The settings that are listed for every topic, ahead of its other overrides.
 const SETTINGS: [&str; 8] = [
     "retention.ms",
     "retention.bytes",
@@ -34,13 +34,13 @@ const SETTINGS: [&str; 8] = [
     "min.insync.replicas",
     "compression.type",
 ];
-const SIZES_KEPT: Duration = Duration::from_secs(5);
-/// The list counts a partition only if no more offsets than this are left to count. Larger ones wait until somebody opens
-/// their topic.
+const SIZES_TTL: Duration = Duration::from_secs(5);
+/// The topic list counts a partition only if at most this many offsets remain. Larger ones are counted when a user
+/// opens the topic.
 const COUNTED_FOR_LIST: i64 = 100_000;
-/// Unused partitions are opened for their figures only if a request is about no more partitions than this.
+/// Unloaded partitions are opened for counting only if a request covers at most this many partitions.
 const MAX_OPENED: usize = 256;
-/// How far from the end the newest record is looked for, behind markers.
+/// How many offsets from the end are searched for the newest record, which markers may follow.
 const NEWEST_WITHIN: u8 = 8;
 
 #[derive(Clone)]
@@ -52,7 +52,7 @@ pub(super) struct Sizes {
 }
 
 #[derive(Serialize)]
-struct TopicShown {
+struct TopicJson {
     name: String,
     id: String,
     partitions: usize,
@@ -63,15 +63,16 @@ struct TopicShown {
     size_bytes: Option<u64>,
     newest_unix_ms: Option<i64>,
     groups: usize,
-    held: Option<Held>,
+    held: Option<BlockedTotals>,
     damaged: usize,
     settings: Vec<Setting>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     denied: Vec<&'static str>,
 }
 
-impl TopicShown {
-    /// Describe shows offsets. Counts need Fetch's right, the size that or DescribeLogDirs', and settings DescribeConfigs'.
+impl TopicJson {
+    /// Offsets need Describe, counts need Read, and settings need DescribeConfigs. The size needs Read, or Describe on
+    /// the cluster as for DescribeLogDirs.
     fn redacted(mut self, caller: &Caller) -> Self {
         if !caller.may(Operation::Read, ResourceType::Topic, &self.name) {
             (self.records, self.aborted_records, self.markers) = (None, None, None);
@@ -85,7 +86,7 @@ impl TopicShown {
 }
 
 #[derive(Default, Serialize)]
-struct Held {
+struct BlockedTotals {
     partitions: usize,
     records: i64,
     held_ms: i64,
@@ -98,39 +99,44 @@ struct Setting {
     source: &'static str,
 }
 
-/// What is gathered once for all topics of a request.
-struct Survey {
+/// Data that is collected once for all topics of a request.
+struct TopicStats {
     ends: BTreeMap<PartitionId, LogEnds>,
     sizes: Sizes,
     groups: BTreeMap<TopicName, usize>,
-    most_counted: i64,
-    /// What is left of the time for counting.
+    max_counted: i64,
+    /// The remaining time for counting.
     counting: Duration,
 }
 
 impl Console {
-    pub(super) async fn list_topics(self: &Arc<Self>, Listing { prefix, limit }: &Listing, caller: &Caller) -> Answer {
+    pub(super) async fn list_topics(
+        self: &Arc<Self>,
+        Listing { prefix, limit }: &Listing,
+        caller: &Caller,
+    ) -> ApiResult {
         let catalog = self.broker.catalog();
-        let mut topics: Vec<_> = catalog.iter().filter(|own| own.name.as_str().starts_with(prefix)).cloned().collect();
+        let mut topics: Vec<_> =
+            catalog.iter().filter(|topic| topic.name.as_str().starts_with(prefix)).cloned().collect();
         topics.retain(|topic| caller.sees_topic(topic.name.as_str()));
         let total = topics.len();
         topics.truncate(*limit);
         let items = self.describe_topics(topics, COUNTED_FOR_LIST, caller).await?;
-        self.blocking(move |own| own.reply(Page { total, items })).await?
+        self.blocking(move |console| console.reply(Page { total, items })).await?
     }
 
-    pub(super) async fn show_topic(self: &Arc<Self>, name: &str, caller: &Caller) -> Answer {
+    pub(super) async fn get_topic(self: &Arc<Self>, name: &str, caller: &Caller) -> ApiResult {
         let topic = self.topic(name)?;
-        let shown = self.describe_topics(vec![Arc::clone(&topic)], i64::MAX, caller).await?.pop();
-        if shown.as_ref().is_some_and(|shown| shown.records.is_none())
+        let view = self.describe_topics(vec![Arc::clone(&topic)], i64::MAX, caller).await?.pop();
+        if view.as_ref().is_some_and(|view| view.records.is_none())
             && caller.may(Operation::Read, ResourceType::Topic, name)
         {
             self.count_in_background(topic);
         }
-        self.reply(shown)
+        self.reply(view)
     }
 
-    pub(super) async fn list_readers(&self, topic: &str, partition: Option<i32>, caller: &Caller) -> Answer {
+    pub(super) async fn list_readers(&self, topic: &str, partition: Option<i32>, caller: &Caller) -> ApiResult {
         let indexes: BTreeMap<PartitionId, i32> =
             self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect();
         let mut offsets = self.broker.visible_offsets().await?;
@@ -143,22 +149,22 @@ impl Console {
     }
 
     pub(super) async fn sizes(&self) -> Result<Sizes, ApiError> {
-        let mut kept = self.sizes.lock().await;
-        if let Some(sizes) = kept.as_ref().filter(|sizes| sizes.taken.elapsed() < SIZES_KEPT) {
+        let mut cached = self.sizes.lock().await;
+        if let Some(sizes) = cached.as_ref().filter(|sizes| sizes.taken.elapsed() < SIZES_TTL) {
             return Ok(sizes.clone());
         }
         let all = self.broker.router().partitions.all().into_iter().map(|(part, _)| part).collect();
         let used = self.broker.disk_use(all).await?;
         let parts = Arc::new(used.parts.into_iter().collect());
-        Ok(kept.insert(Sizes { taken: Instant::now(), disk: used.disk, parts }).clone())
+        Ok(cached.insert(Sizes { taken: Instant::now(), disk: used.disk, parts }).clone())
     }
 
     async fn describe_topics(
         self: &Arc<Self>,
         topics: Vec<Arc<Topic>>,
-        most_counted: i64,
+        max_counted: i64,
         caller: &Caller,
-    ) -> Result<Vec<TopicShown>, ApiError> {
+    ) -> Result<Vec<TopicJson>, ApiError> {
         let parts = topics.iter().flat_map(|topic| &topic.parts).copied().collect();
         let ends = self.ops.ends_of(parts).await;
         if ends.len() <= MAX_OPENED {
@@ -166,11 +172,11 @@ impl Console {
             self.ops.open_soon(filled.filter(|part| self.broker.readable_now(*part).is_none()));
         }
         let (sizes, groups) = (self.sizes().await?, self.groups_by_topic(caller).await?);
-        let mut survey = Survey { ends, sizes, groups, most_counted, counting: SLICE };
+        let mut stats = TopicStats { ends, sizes, groups, max_counted, counting: SLICE };
         let caller = caller.clone();
-        self.blocking(move |own| {
-            own.forget_counts_of_deleted();
-            topics.iter().map(|topic| own.describe_topic(topic, &mut survey).redacted(&caller)).collect()
+        self.blocking(move |console| {
+            console.forget_counts_of_deleted();
+            topics.iter().map(|topic| console.describe_topic(topic, &mut stats).redacted(&caller)).collect()
         })
         .await
     }
@@ -179,7 +185,7 @@ impl Console {
         let (offsets, reads) = (self.broker.visible_offsets().await?, self.broker.group_topics().await?);
         let catalog = self.broker.catalog();
         let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
-        let subscribed = reads.iter().flat_map(|(group, own)| own.topics.iter().map(move |topic| (topic, group)));
+        let subscribed = reads.iter().flat_map(|(group, reads)| reads.topics.iter().map(move |topic| (topic, group)));
         let mut groups = BTreeMap::new();
         let readers: BTreeSet<_> = committed.chain(subscribed).collect();
         for (topic, _) in readers.into_iter().filter(|(_, group)| caller.sees_group(group.as_str())) {
@@ -188,13 +194,13 @@ impl Console {
         Ok(groups)
     }
 
-    fn describe_topic(&self, topic: &Topic, survey: &mut Survey) -> TopicShown {
-        let (mut size_bytes, mut damaged, mut held, mut newest_unix_ms) = (0, 0, None::<Held>, None);
+    fn describe_topic(&self, topic: &Topic, stats: &mut TopicStats) -> TopicJson {
+        let (mut size_bytes, mut damaged, mut held, mut newest_unix_ms) = (0, 0, None::<BlockedTotals>, None);
         let mut counts = Vec::new();
         for part in &topic.parts {
             let Some(slot) = self.broker.router().partitions.slot(*part) else { continue };
             let view = slot.shared.published();
-            let cached = survey.sizes.parts.get(part).copied().unwrap_or(0);
+            let cached = stats.sizes.parts.get(part).copied().unwrap_or(0);
             size_bytes += slot.shared.reader().map_or(cached, |reader| reader.bytes());
             damaged += usize::from(view.availability == Availability::Damaged);
             if holds_back(&view) {
@@ -203,38 +209,39 @@ impl Console {
                 held.records += view.high_watermark - view.last_stable;
                 held.held_ms = held.held_ms.max(held_ms(&view, self.now_ms()));
             }
-            // The figures of a partition that is not open or cannot be read are not known; readiness names damage.
+            // The counts of an unloaded or unreadable partition are unknown unless it is empty. Readiness reports
+            // damage.
             counts.push(match self.broker.readable_now(*part) {
                 Some(Ok(log)) if view.availability == Availability::Open => {
                     newest_unix_ms = newest_unix_ms.max(self.newest(&log));
-                    let deadline = Instant::now() + survey.counting;
-                    let count = self.count(&log, survey.most_counted, deadline).unwrap_or_default();
-                    survey.counting = deadline.saturating_duration_since(Instant::now());
+                    let deadline = Instant::now() + stats.counting;
+                    let count = self.count(&log, stats.max_counted, deadline).unwrap_or_default();
+                    stats.counting = deadline.saturating_duration_since(Instant::now());
                     count
                 }
-                _ => survey
+                _ => stats
                     .ends
                     .get(part)
-                    .filter(|own| own.log_start >= own.high_watermark)
+                    .filter(|ends| ends.log_start >= ends.high_watermark)
                     .map(|_| RecordCount::default()),
             });
         }
         let sum = |of: fn(&RecordCount) -> i64| counts.iter().map(|count| count.as_ref().map(of)).sum();
-        TopicShown {
+        TopicJson {
             name: topic.name.to_string(),
             id: topic_id_text(topic.id),
             partitions: topic.parts.len(),
             offsets: topic
                 .parts
                 .iter()
-                .map(|part| survey.ends.get(part).map(|own| own.high_watermark - own.log_start))
+                .map(|part| stats.ends.get(part).map(|ends| ends.high_watermark - ends.log_start))
                 .sum(),
             records: sum(|count| count.records),
             aborted_records: sum(|count| count.aborted),
             markers: sum(|count| count.markers),
             size_bytes: Some(size_bytes),
             newest_unix_ms,
-            groups: survey.groups.get(&topic.name).copied().unwrap_or(0),
+            groups: stats.groups.get(&topic.name).copied().unwrap_or(0),
             held,
             damaged,
             settings: self.settings(topic),

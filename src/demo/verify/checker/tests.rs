@@ -3,47 +3,47 @@ use super::*;
 /// A log of one series: each partition's records as (number, offset), in order.
 struct Logs {
     answered: u64,
-    settled: bool,
+    finished: bool,
     starts: [i64; PARTS],
     records: [Vec<(u64, i64)>; PARTS],
 }
 
-/// Four answered transactions at offsets 0, 10, 20 and 30 of each partition.
-fn sound() -> Logs {
+/// Four acknowledged transactions at offsets 0, 10, 20 and 30 of each partition.
+fn intact() -> Logs {
     let records = || (1..=4).map(|n| (n, offset(n))).collect::<Vec<_>>();
-    Logs { answered: 4, settled: true, starts: [0; PARTS], records: [records(), records(), records()] }
+    Logs { answered: 4, finished: true, starts: [0; PARTS], records: [records(), records(), records()] }
 }
 
 fn offset(n: u64) -> i64 {
     i64::try_from(n).unwrap() * 10 - 10
 }
 
-fn judged(logs: &Logs) -> Findings {
+fn check(logs: &Logs) -> Findings {
     let series =
-        Series { writer: 0, answered: logs.answered, at: [offset(logs.answered); PARTS], settled: logs.settled };
-    let mut judge = Judge::new(BTreeMap::from([("s".to_owned(), series)]));
+        Series { writer: 0, answered: logs.answered, at: [offset(logs.answered); PARTS], finished: logs.finished };
+    let mut checker = Checker::new(BTreeMap::from([("s".to_owned(), series)]));
     for (part, records) in logs.records.iter().enumerate() {
         let start = logs.starts[part];
         for (n, at) in records.iter().filter(|(_, at)| *at >= start) {
             let before = if *n == 1 { -1 } else { offset(*n - 1) };
-            judge.see((part, start), *at, &Note { series: "s".to_owned(), n: *n, before, aborted: false });
+            checker.add(part, start, *at, &TxnTag { series: "s".to_owned(), n: *n, before, aborted: false });
         }
     }
-    judge.judge(&logs.starts, &[1_000; PARTS])
+    checker.finish(&logs.starts, &[1_000; PARTS])
 }
 
-/// What is done to sound logs, and what is then found: taken, lost, torn, twice.
+/// A change to intact logs, and the expected counts: expired, lost, torn, twice.
 type Row = (&'static str, fn(&mut Logs), [u64; 4]);
 
 const ROWS: &[Row] = &[
     ("nothing", |_| {}, [0, 0, 0, 0]),
-    ("the last one is lost", |logs| logs.records.iter_mut().for_each(|own| own.truncate(3)), [0, 1, 0, 0]),
+    ("the last one is lost", |logs| logs.records.iter_mut().for_each(|log| log.truncate(3)), [0, 1, 0, 0]),
     (
         "the first one is lost",
-        |logs| logs.records.iter_mut().for_each(|own| own.retain(|(n, _)| *n != 1)),
+        |logs| logs.records.iter_mut().for_each(|log| log.retain(|(n, _)| *n != 1)),
         [0, 1, 0, 0],
     ),
-    ("two in the middle", |logs| logs.records.iter_mut().for_each(|own| drop(own.drain(1..3))), [0, 2, 0, 0]),
+    ("two in the middle", |logs| logs.records.iter_mut().for_each(|log| drop(log.drain(1..3))), [0, 2, 0, 0]),
     ("all of them", |logs| logs.records.iter_mut().for_each(Vec::clear), [0, 4, 0, 0]),
     ("one partition has lost one", |logs| logs.records[1].retain(|(n, _)| *n != 3), [0, 0, 1, 0]),
     ("one partition has lost all", |logs| logs.records[1].clear(), [0, 0, 4, 0]),
@@ -55,7 +55,7 @@ const ROWS: &[Row] = &[
         "retention took one, and another is lost",
         |logs| {
             logs.starts = [5; PARTS];
-            logs.records.iter_mut().for_each(|own| own.retain(|(n, _)| *n != 3));
+            logs.records.iter_mut().for_each(|log| log.retain(|(n, _)| *n != 3));
         },
         [1, 1, 0, 0],
     ),
@@ -63,7 +63,7 @@ const ROWS: &[Row] = &[
         "retention took one, and the next is lost",
         |logs| {
             logs.starts = [5; PARTS];
-            logs.records.iter_mut().for_each(|own| own.retain(|(n, _)| *n != 2));
+            logs.records.iter_mut().for_each(|log| log.retain(|(n, _)| *n != 2));
         },
         [1, 1, 0, 0],
     ),
@@ -87,7 +87,7 @@ const ROWS: &[Row] = &[
     (
         "the same while the series goes on",
         |logs| {
-            (logs.answered, logs.settled) = (3, false);
+            (logs.answered, logs.finished) = (3, false);
             logs.records[1].pop();
         },
         [0, 0, 0, 0],
@@ -95,32 +95,32 @@ const ROWS: &[Row] = &[
 ];
 
 #[test]
-fn what_is_wrong_is_found_and_nothing_else() {
+fn findings_match_the_damage() {
     for (what, change, expected) in ROWS {
-        let mut logs = sound();
+        let mut logs = intact();
         change(&mut logs);
-        let found = judged(&logs);
-        assert_eq!([found.taken, found.lost, found.torn, found.twice], *expected, "{what}: {:?}", found.told);
+        let found = check(&logs);
+        assert_eq!([found.expired, found.lost, found.torn, found.twice], *expected, "{what}: {:?}", found.problems);
         assert_eq!(found.are_good(), expected[1..] == [0, 0, 0], "{what}");
-        assert_eq!(found.told.is_empty(), found.are_good(), "{what}: {:?}", found.told);
+        assert_eq!(found.problems.is_empty(), found.are_good(), "{what}: {:?}", found.problems);
     }
 }
 
 #[test]
-fn an_aborted_record_is_never_shown() {
-    let mut judge = Judge::new(BTreeMap::from([("s".to_owned(), Series::new(0))]));
-    judge.see((0, 0), 5, &Note { series: "s".to_owned(), n: 1, before: -1, aborted: true });
-    judge.see((0, 0), 6, &Note { series: "of somebody else".to_owned(), n: 1, before: -1, aborted: true });
-    let found = judge.judge(&[0; PARTS], &[10; PARTS]);
+fn a_visible_aborted_record_is_reported() {
+    let mut checker = Checker::new(BTreeMap::from([("s".to_owned(), Series::new(0))]));
+    checker.add(0, 0, 5, &TxnTag { series: "s".to_owned(), n: 1, before: -1, aborted: true });
+    checker.add(0, 0, 6, &TxnTag { series: "unknown".to_owned(), n: 1, before: -1, aborted: true });
+    let found = checker.finish(&[0; PARTS], &[10; PARTS]);
     assert_eq!((found.aborted, found.are_good()), (1, false));
     assert!(found.to_string().ends_with("1 shown although aborted"), "{found}");
 }
 
 #[test]
-fn a_log_that_is_too_short_is_said() {
+fn a_truncated_log_is_reported() {
     let mut series = Series::new(0);
     (series.answered, series.at) = (2, [0, 50, 0]);
-    let found = Judge::new(BTreeMap::from([("s".to_owned(), series)])).judge(&[0; PARTS], &[40; PARTS]);
-    assert!(found.told[0].contains("the data directory is an older copy"), "{:?}", found.told);
+    let found = Checker::new(BTreeMap::from([("s".to_owned(), series)])).finish(&[0; PARTS], &[40; PARTS]);
+    assert!(found.problems[0].contains("the data directory is an older copy"), "{:?}", found.problems);
     assert_eq!(found.to_string(), "2 transactions answered, 2 lost, none twice, none torn");
 }

@@ -1,4 +1,4 @@
-//! Counts what happens at the edge.
+//! Records metrics for the network layer's connection and request events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,6 @@ use crate::runtime::broker::Broker;
 use crate::server::wrong_listener::WrongListener;
 use crate::wire::Api;
 
-/// Told by the edge.
 pub(in crate::server) struct ConnectionObserver {
     broker: Arc<Broker>,
     wrong_listener: WrongListener,

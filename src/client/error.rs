@@ -1,4 +1,4 @@
-//! Why something that was asked of a broker did not come about.
+//! The client's error type.
 
 use std::io;
 use std::time::Duration;
@@ -6,58 +6,29 @@ use std::time::Duration;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
-/// Why something that was asked of a broker did not come about. Displays as one sentence.
+/// The reason why a request failed, displayed as one sentence. `what` names the request, and `code` is a Kafka error
+/// code.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// Nobody can be connected to.
     #[error("{0}")]
     Unreachable(String),
-    /// TLS failed, or the broker wants it.
+    /// TLS failed, or the broker requires it.
     #[error("TLS: {0}")]
     Tls(String),
-    /// Authentication failed, or the broker wants it.
+    /// Authentication failed, or the broker requires it.
     #[error("SASL: {0}")]
     Sasl(String),
-    /// The connection broke.
     #[error("{what}: the connection broke: {error}")]
-    Disconnected {
-        /// What was asked.
-        what: &'static str,
-        /// What the system said.
-        error: io::Error,
-    },
-    /// No answer came in time.
+    Disconnected { what: &'static str, error: io::Error },
     #[error("{what}: no answer within {after:?}")]
-    TimedOut {
-        /// What was asked.
-        what: &'static str,
-        /// How long it was waited.
-        after: Duration,
-    },
-    /// The answer is none that this client understands, or does not say what was asked for.
+    TimedOut { what: &'static str, after: Duration },
+    /// The request cannot be encoded, or the response is malformed or incomplete.
     #[error("{what}: {why}")]
-    Protocol {
-        /// What was asked.
-        what: &'static str,
-        /// What is wrong with the answer.
-        why: String,
-    },
-    /// The broker said no.
+    Protocol { what: &'static str, why: String },
     #[error("{what}: refused with {}", name(*code))]
-    Refused {
-        /// What was asked.
-        what: &'static str,
-        /// Kafka's number for the reason.
-        code: i16,
-    },
-    /// The broker said no, and why in its own words.
+    Refused { what: &'static str, code: i16 },
     #[error("{why}: {}", name(*code))]
-    RefusedWithMessage {
-        /// Kafka's number for the reason.
-        code: i16,
-        /// What it said.
-        why: String,
-    },
+    RefusedWithMessage { code: i16, why: String },
 }
 
 impl ClientError {
@@ -65,7 +36,7 @@ impl ClientError {
         Self::Protocol { what, why: why.into() }
     }
 
-    /// Refused, unless the code is 0. Some answers say why in words.
+    /// Turns a nonzero error code, with the response's optional error message, into an error.
     pub(super) fn check_code(what: &'static str, code: i16, why: Option<&StrBytes>) -> Result<(), Self> {
         let why = why.map(|why| why.trim_end_matches('.')).filter(|why| !why.is_empty());
         match (code, why) {
@@ -75,13 +46,13 @@ impl ClientError {
         }
     }
 
-    /// Kafka's name for the reason, and its number, if the broker gave one.
+    /// Returns the name and number of the Kafka error, if the broker sent one.
     #[must_use]
     pub fn name(&self) -> Option<String> {
         self.code().map(name)
     }
 
-    /// Kafka's number for the reason, if the broker gave one.
+    /// Returns the Kafka error code, if the broker sent one.
     #[must_use]
     pub fn code(&self) -> Option<i16> {
         match self {
@@ -96,7 +67,7 @@ impl ClientError {
     }
 }
 
-/// Kafka's name for an error code, as its documentation writes it, and the code.
+/// Formats an error code with the name from Kafka's documentation, such as `PRODUCER_FENCED (90)`.
 fn name(code: i16) -> String {
     let Some(error) = ResponseError::try_from_code(code) else {
         return format!("error {code}");

@@ -1,61 +1,59 @@
-//! A member of a group that follows a topic.
+//! A consumer that reads a topic as a member of a group.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::stage::Stage;
+use super::workload::Workload;
 use crate::client::{
     ClientError, Cluster, Isolation, Membership, OffsetSpec, PartitionName, PartitionRead, ReadSessions, must_rejoin,
 };
 
-/// How often a member says that it is there.
-const BEAT: Duration = Duration::from_secs(3);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 const OFFSET_OUT_OF_RANGE: i16 = 1;
 
-/// A member of a group that follows a topic.
-pub(super) struct Follower {
+pub(super) struct GroupConsumer {
     cluster: Cluster,
     group: &'static str,
     parts: Vec<PartitionName>,
     isolation: Isolation,
     member: Option<Membership>,
-    /// Where to read on in each partition that is this member's.
+    /// The next offset to fetch in each assigned partition.
     positions: BTreeMap<PartitionName, i64>,
     session: ReadSessions,
-    beaten: Instant,
+    last_heartbeat: Instant,
 }
 
-impl Follower {
-    /// One that will join at its first poll.
+impl GroupConsumer {
+    /// Creates a consumer, which joins its group at the first poll.
     pub(super) async fn new(
-        stage: &Stage,
+        workload: &Workload,
         group: &'static str,
         parts: &[PartitionName],
         isolation: Isolation,
     ) -> Result<Self, ClientError> {
         Ok(Self {
-            cluster: stage.connect(group).await?,
+            cluster: workload.connect(group).await?,
             group,
             parts: parts.to_vec(),
             isolation,
             member: None,
             positions: BTreeMap::new(),
             session: ReadSessions::default(),
-            beaten: Instant::now(),
+            last_heartbeat: Instant::now(),
         })
     }
 
-    /// Says that it is there; joins, again if need be.
-    pub(super) async fn keep(&mut self) -> Result<(), ClientError> {
+    /// Sends a heartbeat if one is due, and joins the group if necessary.
+    pub(super) async fn keep_alive(&mut self) -> Result<(), ClientError> {
         if let Some(member) = &self.member {
-            if self.beaten.elapsed() < BEAT {
+            if self.last_heartbeat.elapsed() < HEARTBEAT_INTERVAL {
                 return Ok(());
             }
             match self.cluster.heartbeat(member).await {
                 Ok(()) => {
-                    self.beaten = Instant::now();
+                    self.last_heartbeat = Instant::now();
                     return Ok(());
                 }
                 Err(failure) if must_rejoin(&failure) => {}
@@ -65,7 +63,7 @@ impl Follower {
         self.join().await
     }
 
-    /// Joins, for the first time or because the place is lost.
+    /// Joins the group and loads the committed offsets of the assigned partitions.
     pub(super) async fn join(&mut self) -> Result<(), ClientError> {
         let member = match self.cluster.join(self.group, &self.parts, self.member.as_ref()).await {
             Err(failure) if must_rejoin(&failure) && self.member.is_some() => {
@@ -74,7 +72,7 @@ impl Follower {
             }
             joined => joined?,
         };
-        self.beaten = Instant::now();
+        self.last_heartbeat = Instant::now();
         self.positions.clear();
         self.session.renew();
         for part in &member.assigned {
@@ -88,31 +86,31 @@ impl Follower {
         Ok(())
     }
 
-    /// What is new, waited for as long as this. Does not go on by itself: see [`Self::advance`].
+    /// Waits up to `wait` for new records. The positions do not move until [`Self::advance`] is called.
     pub(super) async fn poll(&mut self, wait: Duration) -> Result<Vec<PartitionRead>, ClientError> {
-        self.keep().await?;
+        self.keep_alive().await?;
         if self.positions.is_empty() {
             sleep(wait).await;
             return Ok(Vec::new());
         }
         match self.cluster.read_in_session(&mut self.session, &self.positions, self.isolation, wait).await {
             Err(failure) if failure.code() == Some(OFFSET_OUT_OF_RANGE) => {
-                self.begin_again().await?;
+                self.seek_to_start().await?;
                 Ok(Vec::new())
             }
             read => read,
         }
     }
 
-    /// Old records are gone, or the topic is another one.
-    async fn begin_again(&mut self) -> Result<(), ClientError> {
+    /// Seeks to the log start, because retention has deleted records or the topic was recreated.
+    async fn seek_to_start(&mut self) -> Result<(), ClientError> {
         for (part, at) in &mut self.positions {
             *at = self.cluster.offset(part, self.isolation, OffsetSpec::Start).await?;
         }
         Ok(())
     }
 
-    /// Goes on to behind what was read; says whether that is anywhere else.
+    /// Moves the positions past `reads`, and returns whether any position changed.
     pub(super) fn advance(&mut self, reads: &[PartitionRead]) -> bool {
         let mut moved = false;
         for read in reads {
@@ -124,7 +122,7 @@ impl Follower {
         moved
     }
 
-    /// Stores how far it has come. Whose place is taken learns it at the next poll.
+    /// Commits the positions. If the membership was lost, the consumer rejoins instead.
     pub(super) async fn commit(&mut self) -> Result<(), ClientError> {
         let Some(member) = self.member.as_ref().filter(|_| !self.positions.is_empty()) else {
             return Ok(());
@@ -135,7 +133,7 @@ impl Follower {
         }
     }
 
-    /// Gives its place up; the next poll takes one again.
+    /// Leaves the group. The next poll joins it again.
     pub(super) async fn leave(&mut self) -> Result<(), ClientError> {
         match self.member.take() {
             Some(member) => self.cluster.leave(&member).await,

@@ -1,72 +1,70 @@
-//! What all actors share: where the broker is, and the topics.
+//! The bootstrap addresses, topics and counters that the demo's tasks share.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-use super::tally::Tally;
+use super::counters::Counters;
 use crate::client::{Bootstrap, ClientError, Cluster, PartitionName};
 
-/// How long one answer may take; a member that joins waits for the others.
-const PATIENCE: Duration = Duration::from_secs(15);
+/// This is long enough for JoinGroup, which waits for the other members.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The demo is to run for weeks: old segments go when a partition has more than 16 MiB.
+/// The demo may run for weeks, so each partition is limited to 16 MiB.
 const SETTINGS: &[(&str, &str)] = &[("segment.bytes", "1048576"), ("retention.bytes", "16777216")];
 
 const ORDERS: (&str, i32) = ("demo-orders", 3);
 const PAYMENTS: (&str, i32) = ("demo-payments", 3);
 const AUDIT: (&str, i32) = ("demo-audit", 1);
 
-/// What all actors share.
-pub(super) struct Stage {
+pub(super) struct Workload {
     bootstrap: Bootstrap,
-    /// Whether the topics are there, as far as is known.
-    made: AtomicBool,
-    pub(super) tally: Tally,
+    topics_exist: AtomicBool,
+    pub(super) counters: Counters,
     pub(super) orders: Vec<PartitionName>,
     pub(super) payments: Vec<PartitionName>,
     pub(super) audit: Vec<PartitionName>,
 }
 
-impl Stage {
+impl Workload {
     pub(super) fn new(bootstrap: Bootstrap) -> Self {
         let parts = |(name, count): (&str, i32)| (0..count).map(|index| PartitionName::new(name, index)).collect();
         Self {
             bootstrap,
-            made: AtomicBool::new(false),
-            tally: Tally::default(),
+            topics_exist: AtomicBool::new(false),
+            counters: Counters::default(),
             orders: parts(ORDERS),
             payments: parts(PAYMENTS),
             audit: parts(AUDIT),
         }
     }
 
-    /// A connection to a broker that has the topics.
+    /// Connects, and creates the topics if they may be missing.
     pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, ClientError> {
-        let mut cluster = Cluster::connect(&self.bootstrap, client_id, PATIENCE).await?;
-        if !self.made.load(Ordering::Relaxed) {
+        let mut cluster = Cluster::connect(&self.bootstrap, client_id, REQUEST_TIMEOUT).await?;
+        if !self.topics_exist.load(Ordering::Relaxed) {
             for (name, count) in [ORDERS, PAYMENTS, AUDIT] {
                 cluster.ensure_topic(name, count, SETTINGS).await?;
             }
-            self.made.store(true, Ordering::Relaxed);
+            self.topics_exist.store(true, Ordering::Relaxed);
         }
         Ok(cluster)
     }
 
-    /// An actor met something that was not meant, and begins again. Perhaps the topics are gone.
+    /// Records an unexpected error. The topics may have been deleted, so the next connection creates them again.
     pub(super) fn failed(&self, failure: &ClientError) {
-        self.made.store(false, Ordering::Relaxed);
-        self.tally.failed(failure);
+        self.topics_exist.store(false, Ordering::Relaxed);
+        self.counters.failed(failure);
     }
 }
 
-/// One of these after the other.
+/// Selects partitions round-robin.
 pub(super) fn pick(parts: &[PartitionName], n: usize) -> PartitionName {
     parts.get(n.checked_rem(parts.len()).unwrap_or(0)).cloned().unwrap_or_else(|| PartitionName::new("", 0))
 }
 
-/// Ticks that are not made up for when some were missed.
+/// Returns an interval that does not catch up on missed ticks.
 pub(super) fn every(period: Duration) -> Interval {
     let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

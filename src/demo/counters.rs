@@ -1,4 +1,4 @@
-//! What has come about so far.
+//! The totals for the demo's progress lines.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,7 +7,6 @@ use parking_lot::Mutex;
 
 use crate::client::{ClientError, Isolation};
 
-/// One thing that is counted.
 #[derive(Debug, Default)]
 pub(super) struct Count(AtomicU64);
 
@@ -21,15 +20,14 @@ impl Count {
     }
 }
 
-/// What has come about so far, in all.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct Counters {
     pub(super) committed: Count,
     pub(super) aborted: Count,
     pub(super) timed_out: Count,
-    /// Requests of a producer whose id has another owner.
+    /// Requests that were refused because their producer was fenced.
     pub(super) fenced: Count,
-    /// Batches that belong to no transaction.
+    /// Transactional batches that were sent outside a transaction.
     pub(super) stray: Count,
     pub(super) sent_twice: Count,
     pub(super) out_of_order: Count,
@@ -39,7 +37,7 @@ pub(super) struct Tally {
     last: Mutex<String>,
 }
 
-impl Tally {
+impl Counters {
     pub(super) fn ended(&self, commit: bool) {
         if commit { &self.committed } else { &self.aborted }.add(1);
     }
@@ -51,7 +49,7 @@ impl Tally {
         }
     }
 
-    /// Something came about that was not meant.
+    /// Records an unexpected error.
     pub(super) fn failed(&self, failure: &ClientError) {
         self.failures.add(1);
         *self.last.lock() = failure.to_string();
@@ -67,7 +65,7 @@ impl Tally {
     }
 }
 
-impl fmt::Display for Tally {
+impl fmt::Display for Counters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let n = Count::get;
         write!(
@@ -86,7 +84,7 @@ impl fmt::Display for Tally {
         )?;
         match n(&self.failures) {
             0 => Ok(()),
-            failures => write!(f, "; began again {failures} times, last for: {}", self.last.lock()),
+            failures => write!(f, "; restarted {failures} times, last error: {}", self.last.lock()),
         }
     }
 }
