@@ -20,7 +20,7 @@ export class Problem extends Error {
 export const passing = (problem) => problem !== null && (!problem.status || problem.status >= 500);
 
 let skew_ms = 0;
-/** The broker's clock: ages are told by it, for the browser's may be wrong. */
+/** Ages are computed from the broker's clock, because the browser's may be wrong. */
 export const now = () => Date.now() + skew_ms;
 
 /** @param {string} path @param {T.Query} query a list repeats its name */
@@ -56,14 +56,14 @@ export async function change(method, path, body = {}) {
 
 /** @typedef {{ answer: any, problem: T.Problem | null, since_ms: number | null }} State */
 
-/** Questions that parts of the page have open: each is asked once, however many show the answer, so their figures agree. @type {Map<string, Question>} */
+/** The active queries. Components share one request for each, so that their numbers agree. @type {Map<string, Question>} */
 const open = new Map();
 
 /** Has one request on its way at most, so answers neither overtake each other nor pile up on a slow broker. */
 class Question {
   /** @type {State} */
   state = { answer: null, problem: null, since_ms: null };
-  /** Who shows the answer, and how often each wants a new one. @type {Map<(state: State) => void, number>} */
+  /** The subscribers, each with its polling interval. @type {Map<(state: State) => void, number>} */
   heard = new Map();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   timer;
@@ -91,7 +91,7 @@ class Question {
     if (this.outdated) this.again(); else this.pace();
   }
 
-  /** As often as the most eager part of the page wants, and only while somebody can see it. */
+  /** Polls at the shortest interval of any subscriber, and only while the page is visible. */
   pace() {
     clearTimeout(this.timer);
     if (this.asking || this.heard.size === 0) return;

@@ -33,7 +33,7 @@ function page({ steps: [first = 'topics', second, third], query }) {
   return html`<${Missing} />`;
 }
 
-/** Each look, and the one that the button turns to. @type {Record<string, string>} */
+/** Each theme, and the one that the button switches to. @type {Record<string, string>} */
 const THEMES = { auto: 'light', light: 'dark', dark: 'auto' };
 const theme = () => localStorage.getItem('oncelog.theme') ?? 'auto';
 /** @param {string} chosen */

@@ -9,7 +9,7 @@ export const MOST_ROWS = 1000;
 const same = (a, b) => a.ref === b.ref || (a.partition === b.partition && a.marker_offset !== null && a.marker_offset === b.marker_offset);
 
 /**
- * The page that is nearest to the end of the log says where it ends and what is open, for the rows there have to agree with that.
+ * The page that is nearest to the end of the log says where it ends and what is open, because the rows there have to agree with that.
  * @param {T.Stretch} before @param {T.Log} page what `before.next` led to @param {boolean} newest whether they are read backwards
  * @returns {T.Stretch}
  */

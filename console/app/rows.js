@@ -1,4 +1,4 @@
-// From a page of records to what stands in the list: rows, folded runs, lines, and the lanes of transactions beside them. Pure.
+// Lays out a page of records: rows, folded runs, lines, and the tracks of transactions beside them. Pure.
 
 /** @import * as T from './types.js' */
 
@@ -9,7 +9,7 @@ export function standing(item, txn, bounds) {
   return item.offset >= bounds.last_stable_offset ? 'waits' : 'seen';
 }
 
-const MOST_LANES = 6;
+const MAX_TRACKS = 6;
 /** Open transactions that have a row of their own at the end of the log. */
 const MOST_OPEN = 5;
 
@@ -18,7 +18,7 @@ const MOST_OPEN = 5;
  * @param {{ view?: string, opened?: Set<string>, newest?: boolean, single?: boolean, found?: boolean, atEnd?: boolean }} [how]
  *   `single`: the rows are all that one partition has there, without gaps; `found`: each was searched for, so none is folded;
  *   `atEnd`: no record that the view shows is newer than these
- * @returns {{ rows: T.Row[], lanes: number }}
+ * @returns {{ rows: T.Row[], tracks: number }}
  */
 export function arrange({ partitions, items, transactions }, { view = 'all', opened = new Set(), newest = true, single = true, found = false, atEnd = true } = {}) {
   const txns = new Map(transactions.map((txn) => [txn.ref, txn]));
@@ -43,9 +43,9 @@ export function arrange({ partitions, items, transactions }, { view = 'all', ope
     }
   }
   for (const row of rows) row.beyond = lowest(row) >= boundsOf(row).last_stable_offset;
-  if (!single) return { rows, lanes: view === 'committed' ? 0 : dots(rows) };
+  if (!single) return { rows, tracks: view === 'committed' ? 0 : dots(rows) };
   const lined = withLines(rows, partitions[0], { newest, view, atEnd, open: transactions.filter((txn) => txn.state === 'open') });
-  return { rows: lined, lanes: view === 'committed' ? 0 : drawLanes(lined, newest) };
+  return { rows: lined, tracks: view === 'committed' ? 0 : drawTracks(lined, newest) };
 }
 
 /** What the log has in this row. @param {T.Row} row @returns {T.Item[]} */
@@ -70,21 +70,21 @@ function withLines(rows, bounds, { newest, view, atEnd, open }) {
   return newest ? lined : lined.reverse();
 }
 
-/** Over several partitions lanes would cross without end: there is one dot for what is not committed. @param {T.Row[]} rows */
+/** Over several partitions tracks would cross without end: there is one dot for what is not committed. @param {T.Row[]} rows */
 function dots(rows) {
   for (const row of rows) {
-    if (row.txn && row.kind !== 'marker' && row.txn.state !== 'committed') row.lanes = [{ lane: 0, state: row.txn.state, ref: row.txn.ref, mark: row.kind }];
+    if (row.txn && row.kind !== 'marker' && row.txn.state !== 'committed') row.tracks = [{ track: 0, state: row.txn.state, ref: row.txn.ref, mark: row.kind }];
   }
   return 1;
 }
 
-/** Gives each transaction a lane from its first row to its marker; one that goes on beyond the page runs to its edge. @param {T.Row[]} rows @param {boolean} newest */
-function drawLanes(rows, newest) {
-  /** @type {Map<string, { txn: T.Txn, from: number, to: number, lane: number, above?: boolean, below?: boolean }>} */
+/** Gives each transaction a track from its first row to its marker; one that goes on beyond the page runs to its edge. @param {T.Row[]} rows @param {boolean} newest */
+function drawTracks(rows, newest) {
+  /** @type {Map<string, { txn: T.Txn, from: number, to: number, track: number, above?: boolean, below?: boolean }>} */
   const spans = new Map();
   rows.forEach((row, at) => {
     if (!row.txn) return;
-    const span = spans.get(row.txn.ref) ?? { txn: row.txn, from: at, to: at, lane: 0 };
+    const span = spans.get(row.txn.ref) ?? { txn: row.txn, from: at, to: at, track: 0 };
     span.to = at;
     spans.set(row.txn.ref, span);
   });
@@ -96,18 +96,18 @@ function drawLanes(rows, newest) {
     if (!top) { span.from = 0; span.above = true; }
     if (!bottom) { span.to = rows.length - 1; span.below = true; }
   }
-  /** The last row of each lane. @type {number[]} */
+  /** The last row of each track. @type {number[]} */
   const free = [];
   for (const span of [...spans.values()].sort((a, b) => a.from - b.from || a.to - b.to)) {
-    let lane = free.findIndex((until) => until < span.from);
-    if (lane < 0) lane = Math.min(free.length, MOST_LANES - 1);
-    free[lane] = Math.max(free[lane] ?? -1, span.to);
-    span.lane = lane;
+    let track = free.findIndex((until) => until < span.from);
+    if (track < 0) track = Math.min(free.length, MAX_TRACKS - 1);
+    free[track] = Math.max(free[track] ?? -1, span.to);
+    span.track = track;
   }
   const all = [...spans.values()];
   rows.forEach((row, at) => {
-    row.lanes = all.filter((span) => span.from <= at && at <= span.to).map((span) => ({
-      lane: span.lane, state: span.txn.state, ref: span.txn.ref,
+    row.tracks = all.filter((span) => span.from <= at && at <= span.to).map((span) => ({
+      track: span.track, state: span.txn.state, ref: span.txn.ref,
       up: at > span.from || span.above, down: at < span.to || span.below, mark: row.txn !== span.txn ? null : row.kind === 'fold' && row.items.some((item) => item.kind === 'marker') ? 'marker' : row.kind,
     }));
   });

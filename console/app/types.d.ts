@@ -121,14 +121,14 @@ export type Column<Each> = {
 };
 
 /** A row of the log as it is drawn, see rows.js. */
-export type Row = { partition: number, txn: Txn | null, standing?: Standing, beyond?: boolean, lanes?: Lane[] } & (
+export type Row = { partition: number, txn: Txn | null, standing?: Standing, beyond?: boolean, tracks?: Track[] } & (
   | { kind: 'record', item: Entry }
   | { kind: 'marker', item: Marker, ends: (Txn | null)[] }
   | { kind: 'fold', items: Item[] }
   | { kind: 'open', txn: Txn }
   | { kind: 'line', line: 'stable' | 'watermark' | 'both', bounds: Bounds, holder?: Txn });
 export type Standing = 'seen' | 'waits' | 'open' | 'never' | 'marker';
-export type Lane = { lane: number, state: Txn['state'], ref: string, up?: boolean, down?: boolean, mark: string | null };
+export type Track = { track: number, state: Txn['state'], ref: string, up?: boolean, down?: boolean, mark: string | null };
 
 /** An event of a field. */
 export type Typed = Event & { target: HTMLInputElement };

@@ -1,4 +1,4 @@
-// The broker: where clients connect, what it promises, how much room there is, and how transactions stand.
+// The broker: where clients connect, durability, disk space and transaction counts.
 import { now, useAsk, useTick } from '../api.js';
 import { html } from '../html.js';
 import { Link } from '../router.js';

@@ -1,4 +1,4 @@
-// One group: first why it stands where it stands, then offsets, members, and the way to reset them.
+// One group: first the reason for its lag, then offsets, members, and the way to reset them.
 import { now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { needs } from '../rights.js';
@@ -13,7 +13,7 @@ import { Reset } from './reset.js';
 
 /** @import * as T from '../types.js' */
 
-/** Offsets that the group may not read yet. One that is beyond the last stable offset reads uncommitted records, and waits for nobody. @param {T.Committed} each */
+/** Offsets that the group may not read yet. One that is beyond the last stable offset reads uncommitted records, and waits for no transaction. @param {T.Committed} each */
 const heldBack = ({ committed_offset: next, last_stable_offset: stable, high_watermark: end }) => (stable === null || end === null || (next ?? 0) > stable ? 0 : end - stable);
 
 /** Why is my consumer stuck? @param {{ group: T.GroupDetail }} props */

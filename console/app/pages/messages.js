@@ -1,4 +1,4 @@
-// The records of a topic: rows in log order, transactions as lanes beside them, their ends as dividers.
+// The records of a topic: rows in log order, transactions as tracks beside them, their ends as dividers.
 import { now, useAsk, useTick } from '../api.js';
 import { html, useEffect, useMemo, useRef, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
@@ -63,7 +63,7 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
     ${missed && missed.records > 0 && html`<button type="button" class="missed main" onClick=${() => scrollTo(0, 0)}>${!missed.exact && 'Up to '}${counted(missed.records, 'new record')}</button>`}
     <div class="with-drawer"><div class="log-side">
     ${shown && (shown.rows.length > 0
-      ? html`<${Log} rows=${shown.rows} lanes=${shown.lanes} ...${{ topic, single, turn, opened, record, search, at_ms }} /><${Scan} ...${{ answer, view, search, more, again }} />`
+      ? html`<${Log} rows=${shown.rows} tracks=${shown.tracks} ...${{ topic, single, turn, opened, record, search, at_ms }} /><${Scan} ...${{ answer, view, search, more, again }} />`
       : html`<${Nothing} ...${{ topic, answer, view, search, from, more }} />`)}
     </div>
     ${/^\d+\.\d+$/.test(record) && html`<${Record} wanted=${record} newer=${beside(1)} older=${beside(-1)} ...${{ topic, onSent, onEdit }} />`}</div>`;
@@ -89,10 +89,10 @@ function Bar({ topic, query, live, again }) {
 }
 
 /**
- * @param {{ rows: T.Row[], lanes: number, topic: T.Topic, single: boolean, turn: (ref: string) => void, opened: Set<string>, record: string, search: string, at_ms: number }} props
+ * @param {{ rows: T.Row[], tracks: number, topic: T.Topic, single: boolean, turn: (ref: string) => void, opened: Set<string>, record: string, search: string, at_ms: number }} props
  *   `at_ms`: the time up to which open transactions are known to have lasted
  */
-function Log({ rows, lanes, topic, single, turn, opened, record, search, at_ms }) {
+function Log({ rows, tracks, topic, single, turn, opened, record, search, at_ms }) {
   // The transaction that is pointed at.
   const [lit, light] = useState(/** @type {string | null} */ (null));
   const today = new Date(now()).toDateString();
@@ -100,28 +100,28 @@ function Log({ rows, lanes, topic, single, turn, opened, record, search, at_ms }
   const query = parse(location.hash).query;
   const wide = single ? 6 : 7;
   const widths = useRef(/** @type {HTMLElement | null} */ (null));
-  useEffect(() => { widths.current?.style.setProperty('--lanes', String(lanes)); }, [lanes]);
+  useEffect(() => { widths.current?.style.setProperty('--tracks', String(tracks)); }, [tracks]);
   const hover = (/** @type {T.Row} */ { txn }) => (txn ? { onMouseEnter: () => light(txn.ref), onMouseLeave: () => light(null) } : {});
   const tone = (/** @type {T.Row} */ row) => [row.standing ?? '', row.beyond && !(row.kind === 'marker' && row.ends.length > 1) ? 'beyond' : '', row.txn && lit === row.txn.ref ? 'lit' : ''].join(' ');
   return html`<table class=${dates ? 'log dates' : 'log'} ref=${widths}>
     <caption class="aside">Records of ${topic.name}</caption>
-    <thead><tr><th class="lanes"><span class="aside">Transactions</span></th>${!single && html`<th class="number part" title="Partition">Part.</th>`}<th class="number">Offset</th><th class="time">Time</th><th class="key">Key</th><th>Value</th><th class="number size">Size</th></tr></thead>
+    <thead><tr><th class="tracks"><span class="aside">Transactions</span></th>${!single && html`<th class="number part" title="Partition">Part.</th>`}<th class="number">Offset</th><th class="time">Time</th><th class="key">Key</th><th>Value</th><th class="number size">Size</th></tr></thead>
     <tbody>${rows.map((row) => {
-      if (row.kind === 'line') return html`<tr key=${row.line} class=${`line ${row.line}`}><${Lanes} row=${row} lit=${lit} /><td colspan=${wide - 1}><${Line} row=${row} at_ms=${at_ms} /></td></tr>`;
+      if (row.kind === 'line') return html`<tr key=${row.line} class=${`line ${row.line}`}><${Tracks} row=${row} lit=${lit} /><td colspan=${wide - 1}><${Line} row=${row} at_ms=${at_ms} /></td></tr>`;
       if (row.kind === 'open') {
-        return html`<tr key=${`open${row.txn.ref}`} class=${`marker beyond ${tone(row)}`} ...${hover(row)}><${Lanes} row=${row} lit=${lit} /><td class="number offset"></td><td colspan="4"><${StillOpen} txn=${row.txn} at_ms=${at_ms} /></td></tr>`;
+        return html`<tr key=${`open${row.txn.ref}`} class=${`marker beyond ${tone(row)}`} ...${hover(row)}><${Tracks} row=${row} lit=${lit} /><td class="number offset"></td><td colspan="4"><${StillOpen} txn=${row.txn} at_ms=${at_ms} /></td></tr>`;
       }
       const first = row.kind === 'fold' ? row.items[0] : row.item;
       const key = `${row.kind}${first.partition}.${first.offset}`;
       const part = !single && html`<td class="number part">${first.partition}</td>`;
       if (row.kind === 'marker') {
         const several = row.ends.length > 1; // of several partitions: none of their places would be right
-        return html`<tr key=${key} class=${`marker ${row.item.outcome} ${tone(row)}`} ...${hover(row)}><${Lanes} row=${row} lit=${lit} />${several ? !single && html`<td class="part"></td>` : part}<td class="number offset">${several ? '' : first.offset}</td><td colspan="4"><${Ended} txn=${row.txn} outcome=${row.item.outcome} ends=${row.ends} turn=${row.txn && opened.has(row.txn.ref) ? turn : null} /></td></tr>`;
+        return html`<tr key=${key} class=${`marker ${row.item.outcome} ${tone(row)}`} ...${hover(row)}><${Tracks} row=${row} lit=${lit} />${several ? !single && html`<td class="part"></td>` : part}<td class="number offset">${several ? '' : first.offset}</td><td colspan="4"><${Ended} txn=${row.txn} outcome=${row.item.outcome} ends=${row.ends} turn=${row.txn && opened.has(row.txn.ref) ? turn : null} /></td></tr>`;
       }
       if (row.kind === 'fold') {
         const records = row.items.filter((item) => item.kind === 'record').length;
         const marker = row.items.find((item) => item.kind === 'marker');
-        return html`<tr key=${key} class=${`fold ${tone(row)}`} ...${hover(row)}><${Lanes} row=${row} lit=${lit} />${part}
+        return html`<tr key=${key} class=${`fold ${tone(row)}`} ...${hover(row)}><${Tracks} row=${row} lit=${lit} />${part}
           <td class="number offset">${(marker ?? first).offset}</td><td colspan="4"><span class="ended">
           ${marker ? html`<${Ended} txn=${row.txn} outcome=${marker.outcome} />` : html`<s>${counted(records, 'aborted record')}</s>`}
           <button type="button" class="quiet" data-row aria-expanded="false" onClick=${() => row.txn && turn(row.txn.ref)}>Show</button></span></td></tr>`;
@@ -129,7 +129,7 @@ function Log({ rows, lanes, topic, single, turn, opened, record, search, at_ms }
       const { item } = row;
       const at = `${item.partition}.${item.offset}`;
       return html`<tr key=${key} class=${`record ${tone(row)} ${record === at ? 'chosen' : ''}`} ...${hover(row)} onClick=${(/** @type {T.Typed} */ event) => !event.target.closest('a') && !getSelection()?.toString() && adjust({ record: at })}>
-        <${Lanes} row=${row} lit=${lit} />${part}
+        <${Tracks} row=${row} lit=${lit} />${part}
         <td class="number offset"><${Link} data-row to=${['topics', topic.name]} query=${{ ...query, record: at }} aria-current=${record === at ? 'true' : undefined}>${item.offset}</${Link}></td>
         <td class="time" title=${iso(item.timestamp_unix_ms)}>${clock(item.timestamp_unix_ms, now())}</td>
         <td class="key"><${Short} bytes=${item.key} none="no key" find=${search} /></td><td class="value"><${Short} bytes=${item.value} none="tombstone" find=${search} />${row.standing === 'open' && html`<span class="aside">, not committed yet</span>`}${row.standing === 'never' && html`<span class="aside">, aborted</span>`}</td><td class="number size">${item.value && size(item.value.size)}</td></tr>`;
@@ -137,11 +137,11 @@ function Log({ rows, lanes, topic, single, turn, opened, record, search, at_ms }
 }
 
 /** @param {{ row: T.Row, lit: string | null }} props */
-function Lanes({ row, lit }) {
-  const [top, ...rest] = [...(row.lanes ?? [])].sort((a, b) => (b.mark ? 1 : 0) - (a.mark ? 1 : 0));
-  return html`<td class="lanes">${[top, ...rest].filter(Boolean).map((each) => html`
-    <i key=${each.ref} class=${`lane at-${each.lane} ${each.state} ${each.up ? 'up' : ''} ${each.down ? 'down' : ''} ${lit === each.ref ? 'lit' : ''}`}></i>
-    ${each.mark && html`<b class=${`dot at-${each.lane} ${each.state} ${each.mark === 'open' ? 'unended' : each.mark}`}></b>`}`)}</td>`;
+function Tracks({ row, lit }) {
+  const [top, ...rest] = [...(row.tracks ?? [])].sort((a, b) => (b.mark ? 1 : 0) - (a.mark ? 1 : 0));
+  return html`<td class="tracks">${[top, ...rest].filter(Boolean).map((each) => html`
+    <i key=${each.ref} class=${`track at-${each.track} ${each.state} ${each.up ? 'up' : ''} ${each.down ? 'down' : ''} ${lit === each.ref ? 'lit' : ''}`}></i>
+    ${each.mark && html`<b class=${`dot at-${each.track} ${each.state} ${each.mark === 'open' ? 'unended' : each.mark}`}></b>`}`)}</td>`;
 }
 
 /** OPEN · billing-7 · epoch 4 · 3 records · 41.2 s so far @param {{ txn: T.Txn, at_ms: number }} props */

@@ -24,7 +24,7 @@ export function Record({ topic, wanted, older, newer, onSent, onEdit }) {
   const close = () => { adjust({ record: undefined }); /** @type {HTMLElement | null} */ (document.querySelector('.chosen [data-row]'))?.focus(); };
   useKeys({ Escape: close });
   useEffect(() => { panel.current?.scrollTo(0, 0); }, [wanted]);
-  // Where it lies over the list, the keyboard goes with it.
+  // When the panel covers the list, it takes the keyboard focus.
   useEffect(() => { if (matchMedia('(max-width: 1180px)').matches) panel.current?.focus(); }, []);
   const [partition, offset] = wanted.split('.');
   // Lists cut keys and values off, and the record need not be on the page at all.
@@ -42,7 +42,7 @@ export function Record({ topic, wanted, older, newer, onSent, onEdit }) {
 const Marker = ({ item: { outcome, transaction } }) => html`<p class="verdict"><strong>A transaction ended here.</strong> Its marker took this offset; there is no record.
   ${transaction && html` It is the ${outcome} of <${Owner} of=${transaction} />.`}</p>`;
 
-/** The question people come with. @param {{ topic: T.Topic, item: T.Located }} props */
+/** Explains whether a consumer receives the record. @param {{ topic: T.Topic, item: T.Located }} props */
 function Verdict({ topic, item }) {
   const { transaction: txn, bounds } = item;
   const id = txn && html`<${Owner} of=${txn} />`;

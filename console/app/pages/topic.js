@@ -20,7 +20,7 @@ import { Settings } from './settings.js';
 
 /** Partitions that hold readers back and have a sentence of their own. */
 const MOST_HELD = 3;
-/** Busy producers hold readers back all the time, for moments: to say each would make the page jump. */
+/** Busy producers block readers briefly all the time. Reporting each case would make the page jump. */
 const HELD_NOTICE_MS = 1000;
 const TABS = [['', 'Messages'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['settings', 'Settings']];
 

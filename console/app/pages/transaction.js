@@ -1,4 +1,4 @@
-// One transactional id: what its transaction does now, moment by moment, and how the ones before went.
+// One transactional id: the timeline of its current transaction, and the earlier ones.
 import { change, now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { Link } from '../router.js';

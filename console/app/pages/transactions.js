@@ -28,7 +28,7 @@ const BLOCKED = [
   { head: 'Client', rank: 3, cell: (each) => each.holder?.client && html`<${Raw} text=${each.holder.client.client_id ?? ''} cut=${40} /> <span class="dim figure">${each.holder.client.address}</span>` },
 ];
 
-/** One that no coordinator knows ends by no timeout: only here. @param {{ items: T.Blocked[] }} props */
+/** A hanging transaction is unknown to the coordinator and never times out, so it must be ended here. @param {{ items: T.Blocked[] }} props */
 function Blocked({ items }) {
   const [asked, setAsked] = useState(/** @type {(T.Place & { producer_id: number }) | null} */ (null));
   const broker = useAsk('/v1/broker').answer;

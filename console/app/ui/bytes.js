@@ -6,7 +6,7 @@ import { Copy, Raw } from './text.js';
 
 /** @import * as T from '../types.js' */
 
-/** More than this would make the page slow, and nobody reads it there. */
+/** More than this would make the page slow. */
 const MOST_CHARACTERS = 65_536;
 const MOST_HEX_BYTES = 4096;
 

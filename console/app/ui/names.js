@@ -10,7 +10,7 @@ import { Raw } from './text.js';
 /** @param {{ id: string }} props */
 export const GroupLink = ({ id, ...rest }) => html`<${Link} to=${['groups', id]} ...${rest}><${Raw} text=${id} cut=${120} /></${Link}>`;
 
-/** Whose a transaction is. If its id has expired or may not be seen, only the producer's number is left. @param {{ of: T.Owner }} props */
+/** Names the producer of a transaction. If its id has expired or may not be seen, only the producer's number is left. @param {{ of: T.Owner }} props */
 export const Owner = ({ of: { transactional_id: id, producer_id } }) => (id === null
   ? html`<span>${producer_id === undefined ? 'an unknown producer' : `producer ${producer_id}`}</span>`
   : html`<${Link} to=${['transactions', id]}><${Raw} text=${id} cut=${120} /></${Link}>`);
@@ -23,7 +23,7 @@ export function WaitedFor({ holder }) {
   return html`<${Owner} of=${holder} />, open for ${lasting(now() - holder.started_unix_ms)}. ${holder.time_left_ms === null ? 'It is decided, and its markers are being written.' : `The broker aborts it in ${lasting(holder.time_left_ms)} unless it ends.`}`;
 }
 
-/** @param {{ before: string, after?: string }} props the words around the address that clients are told */
+/** @param {{ before: string, after?: string }} props the words around the advertised address */
 export function Command({ before, after }) {
   const listeners = useAsk('/v1/broker').answer?.listeners ?? [];
   const listener = listeners.find((each) => each.name === 'external') ?? listeners[0];

@@ -1,4 +1,4 @@
-// Text that anybody may have written: nothing in it acts, and what cannot be seen is shown by its name.
+// Renders untrusted text. It is never interpreted, and invisible characters are shown by name.
 import { html, useState } from '../html.js';
 
 /** @type {Record<number, string>} */
@@ -23,10 +23,10 @@ export function Raw({ text, cut = 4000, lines = false }) {
 
 /** @param {{ text: string, label?: string, title?: string }} props */
 export function Copy({ text, label = 'Copy', title }) {
-  const [said, say] = useState(/** @type {string | null} */ (null));
+  const [feedback, setFeedback] = useState(/** @type {string | null} */ (null));
   const copy = async () => {
-    try { await navigator.clipboard.writeText(text); say('Copied'); } catch { say('Not allowed here'); }
-    setTimeout(() => say(null), 1500);
+    try { await navigator.clipboard.writeText(text); setFeedback('Copied'); } catch { setFeedback('Not allowed here'); }
+    setTimeout(() => setFeedback(null), 1500);
   };
-  return html`<button type="button" class="quiet" title=${title} onClick=${copy}><span aria-live="polite">${said ?? label}</span></button>`;
+  return html`<button type="button" class="quiet" title=${title} onClick=${copy}><span aria-live="polite">${feedback ?? label}</span></button>`;
 }
