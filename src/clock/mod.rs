@@ -1,4 +1,4 @@
-//! The only reader of clocks. Everything else is given [`Now`] by argument.
+//! The only module that reads the system clocks. All other code receives [`Now`] as an argument.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,15 +8,16 @@ use parking_lot::Mutex;
 
 use crate::engine::Now;
 
-/// A handle on the two clocks: cheap to clone, the same clock in every clone.
+/// A monotonic clock and a wall clock. Clones are cheap and share the same time.
 #[derive(Clone, Debug)]
 pub struct Clock(ClockSource);
 
 #[derive(Clone, Debug)]
 enum ClockSource {
-    /// The machine's clocks; the monotonic one counts from here.
-    System { start: Instant },
-    /// A clock that moves only when it is told to.
+    /// Monotonic time counts from `start`.
+    System {
+        start: Instant,
+    },
     Manual(Arc<Manual>),
 }
 
@@ -26,21 +27,21 @@ struct Manual {
 }
 
 impl Clock {
-    /// The machine's clocks. Monotonic time starts at 0 here, so make one at the start and clone it.
+    /// Returns the system clocks. Monotonic time starts at 0 with this call, so call it once and clone the result.
     #[must_use]
     #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
     pub fn system() -> Self {
         Self(ClockSource::System { start: Instant::now() })
     }
 
-    /// A clock for tests: monotonic time 0, wall time `start_wall_ms`; it stands still until it is moved.
+    /// Returns a test clock that starts at monotonic time 0 and moves only by `advance` and `set_wall`.
     #[must_use]
     pub fn manual(start_wall_ms: i64) -> Self {
         let now = Mutex::new(Now { mono_ms: 0, wall_ms: start_wall_ms });
         Self(ClockSource::Manual(Arc::new(Manual { now, watchers: Mutex::new(Vec::new()) })))
     }
 
-    /// Reads both clocks. A machine whose wall clock lies before 1970 reads as 0 there.
+    /// Reads both clocks. A wall time before 1970 reads as 0.
     #[must_use]
     #[expect(clippy::disallowed_methods, reason = "this file is where clocks are read")]
     pub fn now(&self) -> Now {
@@ -53,7 +54,7 @@ impl Clock {
         }
     }
 
-    /// The monotonic clock, as exactly as it goes: for measuring how long something took, never for deciding.
+    /// Returns monotonic time at full resolution. Use it for measurements, never for decisions.
     #[must_use]
     pub fn exact(&self) -> Duration {
         match &self.0 {
@@ -62,9 +63,9 @@ impl Clock {
         }
     }
 
-    /// How long a thread that has nothing to do before `deadline_ms` (monotonic) may sleep: zero when it has passed.
+    /// Returns the time left until the monotonic `deadline_ms`, or zero if it has passed.
     ///
-    /// `None` on a manual clock: sleep until woken, and let [`Clock::subscribe`] do the waking.
+    /// A manual clock returns `None`. The caller must then sleep until its [`Clock::subscribe`] callback wakes it.
     #[must_use]
     pub fn sleep_until(&self, deadline_ms: i64) -> Option<Duration> {
         match &self.0 {
@@ -76,16 +77,16 @@ impl Clock {
         }
     }
 
-    /// Calls `told` after every move of a manual clock, on the thread that moved it. The system's clock calls nobody:
-    /// whoever waits on it sleeps for [`Clock::sleep_until`].
-    pub fn subscribe(&self, told: Box<dyn Fn() + Send + Sync>) {
+    /// Calls `watcher` after every change of a manual clock, on the thread that changed it. The system clock never
+    /// calls it; see [`Clock::sleep_until`].
+    pub fn subscribe(&self, watcher: Box<dyn Fn() + Send + Sync>) {
         match &self.0 {
-            ClockSource::System { .. } => drop(told),
-            ClockSource::Manual(manual) => manual.watchers.lock().push(Arc::from(told)),
+            ClockSource::System { .. } => drop(watcher),
+            ClockSource::Manual(manual) => manual.watchers.lock().push(Arc::from(watcher)),
         }
     }
 
-    /// Moves both hands of a manual clock forward by `ms`. Does nothing on the system's clock.
+    /// Advances both times of a manual clock. Does nothing on the system clock.
     pub fn advance(&self, ms: u32) {
         self.moved(|now| Now {
             mono_ms: now.mono_ms.saturating_add(i64::from(ms)),
@@ -93,7 +94,7 @@ impl Clock {
         });
     }
 
-    /// Sets the wall time of a manual clock, also backwards; monotonic time stays. Does nothing on the system's clock.
+    /// Sets only the wall time of a manual clock, possibly backwards. Does nothing on the system clock.
     pub fn set_wall(&self, wall_ms: i64) {
         self.moved(|now| Now { mono_ms: now.mono_ms, wall_ms });
     }
@@ -106,10 +107,10 @@ impl Clock {
                     let mut now = manual.now.lock();
                     *now = next(*now);
                 }
-                // Called without the lock: a watcher may well read the clock, or subscribe another.
+                // Watchers run without the locks, because they may read the clock or subscribe.
                 let watchers = manual.watchers.lock().clone();
-                for told in watchers {
-                    told();
+                for watcher in watchers {
+                    watcher();
                 }
             }
         }

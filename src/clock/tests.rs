@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use super::*;
 
 #[test]
-fn a_manual_clock_moves_only_when_told() {
+fn a_manual_clock_moves_only_on_request() {
     let clock = Clock::manual(1_000);
     let same = clock.clone();
     assert_eq!(clock.now(), Now { mono_ms: 0, wall_ms: 1_000 });
@@ -15,7 +15,7 @@ fn a_manual_clock_moves_only_when_told() {
 }
 
 #[test]
-fn watchers_are_told_of_every_move_and_may_read_the_clock() {
+fn watchers_run_on_every_change_and_may_read_the_clock() {
     let clock = Clock::manual(0);
     let seen = Arc::new(AtomicI64::new(-1));
     let (reader, store) = (clock.clone(), Arc::clone(&seen));

@@ -14,9 +14,7 @@ const MATCH: i8 = 2;
 /// What Kafka calls an ACL binding. Lookups depend on the order of the first four fields.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl {
-    /// The type of the resource.
     pub resource_type: ResourceType,
-    /// How `name` is compared.
     pub pattern: PatternType,
     /// A name or a prefix. The literal name `*` matches all names.
     pub name: String,
@@ -24,17 +22,12 @@ pub struct Acl {
     pub principal: String,
     /// A client address, a CIDR range, or `*` for all.
     pub host: String,
-    /// What is allowed or denied.
     pub operation: Operation,
-    /// Whether it is allowed or denied.
     pub permission: Permission,
 }
 
 impl Acl {
-    /// Checks that the ACL may be created.
-    ///
-    /// # Errors
-    /// `InvalidRequest` (S-871).
+    /// Validates a new ACL. Fails with `InvalidRequest` (S-871).
     pub fn check(&self) -> Result<(), AccessError> {
         let why = if self.name.is_empty() {
             "The resource name is empty.".to_owned()
@@ -52,20 +45,20 @@ impl Acl {
         Err((Refusal::InvalidRequest, why))
     }
 
-    /// The type, pattern and name, by which DescribeAcls groups its answer (S-874).
+    /// The type, pattern and name, by which DescribeAcls groups its response (S-874).
     #[must_use]
     pub fn resource(&self) -> (ResourceType, PatternType, &str) {
         (self.resource_type, self.pattern, &self.name)
     }
 
     /// Only an Allow implies other operations (S-863, S-864).
-    pub(super) fn covers_operation(&self, asked: Operation) -> bool {
+    pub(super) fn covers_operation(&self, requested: Operation) -> bool {
         use Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
         let implied = matches!(
-            (self.operation, asked),
+            (self.operation, requested),
             (Read | Write | Delete | Alter, Describe) | (AlterConfigs, DescribeConfigs)
         );
-        self.operation == All || self.operation == asked || (implied && self.permission == Permission::Allow)
+        self.operation == All || self.operation == requested || (implied && self.permission == Permission::Allow)
     }
 
     fn covers_name(&self, name: &str) -> bool {
@@ -97,7 +90,6 @@ pub enum PatternFilter {
 }
 
 impl PatternFilter {
-    /// Kafka's code.
     #[must_use]
     pub const fn code(self) -> i8 {
         match self {
@@ -107,7 +99,6 @@ impl PatternFilter {
         }
     }
 
-    /// The value with this code.
     #[must_use]
     pub fn from_code(code: i8) -> Option<Self> {
         match code {
@@ -121,19 +112,15 @@ impl PatternFilter {
 /// Selects ACLs. A field that is `None` matches all values, so the default matches every ACL (S-872).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AclFilter {
-    /// The type of the resource.
     pub resource_type: Option<ResourceType>,
-    /// How `name` is compared.
     pub pattern: PatternFilter,
-    /// The name of the resource.
     pub name: Option<String>,
     /// The principal, exactly as the ACL has it.
     pub principal: Option<String>,
     /// The host, exactly as the ACL has it.
     pub host: Option<String>,
-    /// The operation. `All` matches only the ACLs that say `All`.
+    /// `All` matches only the ACLs whose operation is `All`.
     pub operation: Option<Operation>,
-    /// Allow or Deny.
     pub permission: Option<Permission>,
 }
 
@@ -152,7 +139,6 @@ impl AclFilter {
         }
     }
 
-    /// Whether the filter selects this ACL.
     #[must_use]
     pub fn matches(&self, acl: &Acl) -> bool {
         let name = self.name.as_deref();

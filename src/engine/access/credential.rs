@@ -10,12 +10,11 @@ pub const MIN_ITERATIONS: u32 = 4_096;
 /// The most PBKDF2 iterations that a credential may have.
 pub const MAX_ITERATIONS: u32 = 16_384;
 
-/// What is needed to check a password. `==` does not take constant time, so it is not for authentication.
+/// The stored verifier of a password. `==` does not take constant time, so authentication must not use it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramCredential {
     /// The number of PBKDF2 iterations.
     pub iterations: u32,
-    /// The salt.
     pub salt: Vec<u8>,
     /// The hash of the client key.
     pub stored_key: Vec<u8>,
@@ -24,10 +23,7 @@ pub struct ScramCredential {
 }
 
 impl ScramCredential {
-    /// Checks that the credential may be stored.
-    ///
-    /// # Errors
-    /// `UnacceptableCredential`.
+    /// Validates a new credential. Fails with `UnacceptableCredential`.
     pub fn check(&self, mechanism: ScramMechanism) -> Result<(), AccessError> {
         let key_bytes = mechanism.key_bytes();
         let why = if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&self.iterations) {
@@ -54,17 +50,13 @@ impl fmt::Debug for ScramCredential {
 pub struct CredentialChange {
     /// The user's name, without `User:`.
     pub user: String,
-    /// The mechanism.
     pub mechanism: ScramMechanism,
     /// The new credential. `None` deletes the stored one.
     pub credential: Option<ScramCredential>,
 }
 
 impl CredentialChange {
-    /// Checks what can be checked without knowing the stored credentials.
-    ///
-    /// # Errors
-    /// `UnacceptableCredential`.
+    /// Runs the checks that do not need the stored credentials. Fails with `UnacceptableCredential`.
     pub fn check(&self) -> Result<(), AccessError> {
         if !(1..=MAX_FIELD_BYTES).contains(&self.user.len()) {
             let why = format!("A user's name must have between 1 and {MAX_FIELD_BYTES} bytes.");

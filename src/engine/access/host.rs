@@ -18,7 +18,7 @@ pub(super) enum Host {
 }
 
 impl Host {
-    /// Gives `None` for an empty host and for a malformed CIDR range.
+    /// Returns `None` for an empty host or a malformed CIDR range.
     pub(super) fn parse(text: &str) -> Option<Self> {
         if let Some((address, prefix)) = text.split_once('/') {
             let address: IpAddr = address.parse().ok()?;

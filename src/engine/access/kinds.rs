@@ -94,7 +94,6 @@ coded! {
 }
 
 coded! {
-    /// Whether an ACL denies or allows.
     Permission {
         Deny = 2,
         Allow = 3,

@@ -1,7 +1,7 @@
-//! Who may do what: ACLs, the decision that follows from them, and the SCRAM credentials of users.
+//! ACLs, authorization decisions and SCRAM credentials.
 //!
-//! An [`Access`] is a snapshot. The coordinator makes the next one, stores the difference and publishes it after the flush.
-//! Snapshots share what did not change.
+//! An [`Access`] is a snapshot. The coordinator builds the next one, stores the difference and publishes it after the
+//! flush. Snapshots share their unchanged parts.
 
 mod acl;
 mod credential;
@@ -31,13 +31,13 @@ pub const ANY: i8 = 1;
 /// The longest name, principal, host or salt that is stored, in bytes.
 const MAX_FIELD_BYTES: usize = 4_096;
 
-/// A refusal and the sentence that explains it.
+/// An error code and its message.
 pub type AccessError = (Refusal, String);
 
 /// The resources that an ACL is about.
 type Resource<'a> = (ResourceType, PatternType, &'a str);
 
-/// All ACLs and credentials at one moment.
+/// A snapshot of all ACLs and credentials.
 #[derive(Debug, Clone, Default)]
 pub struct Access {
     /// Sorted by resource, then by principal.
@@ -64,7 +64,7 @@ impl Access {
         access
     }
 
-    /// All ACLs. Those of one resource follow each other.
+    /// Returns all ACLs, grouped by resource.
     pub fn acls(&self) -> impl Iterator<Item = &Acl> {
         self.acls.iter().map(|(acl, _)| &**acl)
     }
@@ -74,19 +74,16 @@ impl Access {
         self.candidates(filter).filter(|acl| filter.matches(acl))
     }
 
-    /// Whether exactly this ACL exists.
     #[must_use]
     pub fn contains(&self, acl: &Acl) -> bool {
         self.acls.get(acl).is_some()
     }
 
-    /// The number of ACLs.
     #[must_use]
     pub fn acl_count(&self) -> usize {
         self.acls.len()
     }
 
-    /// A user's credential for one mechanism.
     #[must_use]
     pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
         self.credentials(user).find(|(stored, _)| *stored == mechanism).map(|(_, credential)| credential)

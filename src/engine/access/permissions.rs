@@ -34,7 +34,6 @@ struct Restricted {
 }
 
 impl Permissions {
-    /// Permissions that allow everything.
     #[must_use]
     pub const fn unrestricted() -> Self {
         Self(None)
@@ -128,8 +127,8 @@ impl Access {
         literal.chain(prefixed)
     }
 
-    /// The nearest pattern that sorts before a name need not be a prefix of it, and must not hide one that is (C-102).
-    /// Every such prefix lies within what the two have in common, so the search continues from there.
+    /// The closest pattern that sorts before `name` need not be a prefix of it, and must not hide one that is (C-102).
+    /// Any real prefix is within their common prefix, so the search continues from there.
     fn longest_prefix(&self, resource_type: ResourceType, mut name: &[u8]) -> Option<Resource<'_>> {
         let kind = (resource_type, PatternType::Prefixed);
         loop {

@@ -29,13 +29,12 @@ impl Principal {
         Self(OPERATOR.into())
     }
 
-    /// Reads `Type:name`. No text stands for the operator.
+    /// Parses `Type:name`. It never returns the operator.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         (text.contains(':') && text != OPERATOR).then(|| Self(text.into()))
     }
 
-    /// Whether this is [`Principal::operator`].
     #[must_use]
     pub fn is_operator(&self) -> bool {
         self.as_str() == OPERATOR

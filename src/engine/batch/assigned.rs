@@ -1,12 +1,11 @@
-//! A batch on its way into the log. Only its header is changed there, so only the header is copied: the records are the
-//! very bytes that came.
+//! Prepares a batch for the log. An append changes only the header, so the records are not copied.
 
 use bytes::Bytes;
 
 use super::{HEADER_BYTES, patch, stamp_log_append_time};
 use crate::engine::Offset;
 
-/// A batch with its place in the log.
+/// A batch with its base offset and leader epoch assigned.
 #[derive(Debug, Clone)]
 pub struct AssignedBatch {
     head: Vec<u8>,
@@ -14,7 +13,6 @@ pub struct AssignedBatch {
 }
 
 impl AssignedBatch {
-    /// The batch with this base offset and leader epoch.
     #[must_use]
     pub fn new(batch: &Bytes, base_offset: Offset, leader_epoch: i32) -> Self {
         let at = batch.len().min(HEADER_BYTES);
@@ -23,7 +21,7 @@ impl AssignedBatch {
         Self { head, records: batch.slice(at..) }
     }
 
-    /// The same with the broker's time; see [`stamp_log_append_time`].
+    /// Applies [`stamp_log_append_time`].
     #[must_use]
     pub fn stamped(mut self, wall_ms: i64) -> Self {
         stamp_log_append_time(&mut self.head, &self.records, wall_ms);
@@ -33,7 +31,7 @@ impl AssignedBatch {
 
 /// A batch that is written in one or two pieces, the first of which holds its header.
 pub trait Pieces {
-    /// The pieces; the second may be empty.
+    /// The second piece may be empty.
     fn pieces(&self) -> [&[u8]; 2];
 }
 

@@ -1,17 +1,17 @@
-//! Is this batch acceptable.
+//! Validates a produced batch.
 //!
-//! The order of the checks is Kafka's (T-321 to T-346), for a client sees the first that fails. What the partition
-//! knows of the producer is asked afterwards (T-343).
+//! The checks run in Kafka's order (T-321 to T-346), because the client sees the first failure. The partition checks
+//! the producer's state afterwards (T-343).
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{Field, Record, read_record};
 use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, field, put};
 use crate::engine::Refusal;
 
-/// Least bytes after the length field of any batch or message that ever was (T-323).
+/// The minimum value of the length field in any message format (T-323).
 const MIN_LENGTH: i32 = 14;
 
-/// Bytes up to and with the magic byte.
+/// The number of bytes up to and including the magic byte.
 const THROUGH_MAGIC_BYTES: usize = 17;
 
 const ZSTD: i16 = 4;
@@ -19,13 +19,13 @@ const ZSTD: i16 = 4;
 /// A record without a timestamp (T-339).
 const NO_TIMESTAMP: i64 = -1;
 
-/// Most bad records that a rejection lists; a batch with more is rejected just so, and its answer stays small.
+/// The maximum number of bad records that a rejection lists, which keeps the response small.
 pub const MAX_BAD_RECORDS: usize = 1000;
 
-/// Bad records that a message quotes (T-340a).
+/// The maximum number of bad records that the error message quotes (T-340a).
 const MAX_QUOTED: usize = 3;
 
-/// What the topic and the request ask of a batch.
+/// The limits that the topic and the request place on a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rules {
     /// `max.message.bytes` (T-331).
@@ -34,97 +34,89 @@ pub struct Rules {
     pub segment_bytes: u32,
     /// Whether every record needs a key (T-338).
     pub keys: Keys,
-    /// Whose timestamps the topic keeps.
     pub times: TimestampType,
-    /// `message.timestamp.before.max.ms`: how far a record may lie in the past; `i64::MAX` for no limit (T-339).
+    /// `message.timestamp.before.max.ms`, or `i64::MAX` for no limit (T-339).
     pub before_max_ms: i64,
-    /// `message.timestamp.after.max.ms`: how far a record may lie in the future (T-339).
+    /// `message.timestamp.after.max.ms` (T-339).
     pub after_max_ms: i64,
-    /// The broker's clock, milliseconds since 1970.
     pub now_wall_ms: i64,
     /// Version of the Produce request; zstd needs 7 (T-324).
     pub produce_version: i16,
 }
 
-/// Whether a record may go without a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Keys {
-    /// Any record will do.
     #[default]
     Optional,
     /// The topic is compacted, which needs keys.
     Needed,
 }
 
-/// `message.timestamp.type`.
+/// A topic's `message.timestamp.type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum TimestampType {
-    /// The client's, held to the limits of T-339.
+    /// The producer's timestamps are kept, within the limits of T-339.
     #[default]
     CreateTime,
-    /// The broker's; what the client sent is replaced (T-345).
+    /// The time of the append replaces the producer's timestamps (T-345).
     LogAppendTime,
 }
 
-/// Why a batch is not taken.
+/// Why a batch was rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejection {
-    /// The error of the partition.
     pub refusal: Refusal,
-    /// Text for the client (v8+).
+    /// The error message for the client (Produce v8+).
     pub message: Option<String>,
-    /// Index of each bad record in the batch and what is wrong with it, [`MAX_BAD_RECORDS`] at the most (v8+).
+    /// The index and error of each bad record, up to [`MAX_BAD_RECORDS`] (Produce v8+).
     pub bad_records: Vec<(i32, Option<String>)>,
-    /// Whether the answer carries the real log start, or -1 (T-318).
+    /// Whether the response has the real log start offset instead of -1 (T-318).
     pub show_log_start: bool,
 }
 
 impl Rejection {
-    /// Refused before the append was tried: no log start is shown.
+    /// A rejection that Kafka raises before the append, so the response has no log start offset.
     fn early(refusal: Refusal, message: &str) -> Self {
         Self { refusal, message: Some(message.to_owned()), bad_records: Vec::new(), show_log_start: false }
     }
 
-    /// Not even [`CodecBudget::WHOLE`] is enough for it.
+    /// The batch exceeds even [`CodecBudget::MAX`].
     #[must_use]
     pub fn over_budget() -> Self {
-        Self::invalid("the compressed records unpack to more than 16 GiB, or need more memory for it than there is")
+        Self::invalid("the records decompress to more than 16 GiB, or need too much memory to decompress")
     }
 
-    /// Nothing is wrong with it, but there is no memory for it now.
+    /// The batch is valid, but no memory is free to recompress it. The client retries.
     #[must_use]
     pub fn busy() -> Self {
-        Self::early(Refusal::KafkaStorageError, "too much is being recompressed at this moment: send it again")
+        Self::early(Refusal::KafkaStorageError, "too many batches are being recompressed: send it again")
     }
 
-    /// It has more bytes than `max.message.bytes` allows (T-331, T-341).
+    /// The batch exceeds `max.message.bytes` (T-331, T-341).
     #[must_use]
     pub fn too_large() -> Self {
         Self::early(Refusal::MessageTooLarge, "the batch is larger than max.message.bytes")
     }
 
-    /// Refused at the append, as INVALID_RECORD.
+    /// An INVALID_RECORD that Kafka raises during the append.
     fn invalid(message: &str) -> Self {
         Self { show_log_start: true, ..Self::early(Refusal::InvalidRecord, message) }
     }
 }
 
-/// Judges the record set that a Produce request holds for one partition.
+/// Validates one partition's record set from a Produce request and returns the header of its single batch.
 ///
-/// The header is the single batch's; its `size()` bytes at the front are what to store (T-325). Its largest timestamp
-/// is the records' own on a CreateTime topic, even if the client wrote another: [`fix_max_timestamp`] puts it into the bytes.
+/// Only the first `size()` bytes are to be stored (T-325). On a CreateTime topic, `max_timestamp` is computed from the
+/// records, and [`fix_max_timestamp`] writes it into the batch.
 ///
-/// `None` where `reach` ends before all records are judged: nothing is wrong with the batch up to there. Whatever the
-/// verdict, `reach` is less by what was unpacked.
-///
-/// # Errors
-/// The first check that fails, in Kafka's order.
-pub fn check(records: Option<&[u8]>, rules: &Rules, reach: &mut CodecBudget) -> Result<Option<Header>, Rejection> {
+/// Returns `None` if `budget` runs out before a verdict. In every case, the decompressed bytes are subtracted from
+/// `budget`.
+pub fn check(records: Option<&[u8]>, rules: &Rules, budget: &mut CodecBudget) -> Result<Option<Header>, Rejection> {
     let records = records.unwrap_or_default();
     let (header, batch) = single_batch(records, rules)?;
     check_frame(&header, batch, rules)?;
     check_fields(&header)?;
-    let Some(max_timestamp) = check_records(&header, batch, rules, reach)? else { return Ok(None) };
+    let Some(max_timestamp) = check_records(&header, batch, rules, budget)? else { return Ok(None) };
     if batch.len() > usize::try_from(rules.segment_bytes).unwrap_or(usize::MAX) {
         return Err(Rejection::early(Refusal::RecordListTooLarge, "the batch is larger than a segment"));
     }
@@ -134,8 +126,8 @@ pub fn check(records: Option<&[u8]>, rules: &Rules, reach: &mut CodecBudget) -> 
     }))
 }
 
-/// Puts the largest timestamp that [`check`] found into the bytes, with a new checksum, where the client had written
-/// another one. Time index and retention trust that field.
+/// Writes the maximum timestamp that [`check`] computed, and a new checksum, if the client sent a different value. The
+/// time index and retention rely on that field.
 pub fn fix_max_timestamp(bytes: &mut [u8], header: &Header) {
     if field(bytes, 35).map(i64::from_be_bytes) == Some(header.max_timestamp) {
         return;
@@ -145,9 +137,9 @@ pub fn fix_max_timestamp(bytes: &mut [u8], header: &Header) {
     put(bytes, 17, &crc.to_be_bytes());
 }
 
-/// What lies at the front of a record set.
+/// The first item in a record set.
 enum Front<'a> {
-    /// Nothing whole: too few bytes for what its length says, or for having one.
+    /// There are too few bytes for the length field, or fewer than it declares.
     Incomplete,
     /// Bytes that no batch can begin with.
     Corrupt,
@@ -172,16 +164,16 @@ fn front(bytes: &[u8]) -> Front<'_> {
     bytes.get(..size).map_or(Front::Incomplete, |batch| Front::Whole(magic.cast_signed(), batch))
 }
 
-/// T-321 to T-325: there is one batch, of version 2.
+/// Requires exactly one batch, of format version 2 (T-321 to T-325).
 fn single_batch<'a>(records: &'a [u8], rules: &Rules) -> Result<(Header, &'a [u8]), Rejection> {
     let no = Rejection::early;
     let batch = match front(records) {
         Front::Incomplete => {
-            return Err(no(Refusal::InvalidRecord, "the partition's records hold no whole batch"));
+            return Err(no(Refusal::InvalidRecord, "the partition's records contain no complete batch"));
         }
-        Front::Corrupt => return Err(no(Refusal::CorruptMessage, "the bytes are no record batch")),
+        Front::Corrupt => return Err(no(Refusal::CorruptMessage, "the bytes are not a record batch")),
         Front::Whole(2, batch) => batch,
-        Front::Whole(_, _) => return Err(no(Refusal::InvalidRecord, "only record batches of version 2 are taken")),
+        Front::Whole(_, _) => return Err(no(Refusal::InvalidRecord, "only record batches of version 2 are accepted")),
     };
     let Some(header) = Header::read(batch) else {
         return Err(no(Refusal::CorruptMessage, "the batch is shorter than its header"));
@@ -191,12 +183,12 @@ fn single_batch<'a>(records: &'a [u8], rules: &Rules) -> Result<(Header, &'a [u8
     }
     match front(records.get(batch.len()..).unwrap_or_default()) {
         Front::Incomplete => Ok((header, batch)),
-        Front::Corrupt => Err(no(Refusal::CorruptMessage, "the bytes after the batch are no record batch")),
-        Front::Whole(_, _) => Err(no(Refusal::InvalidRecord, "one batch per partition is taken")),
+        Front::Corrupt => Err(no(Refusal::CorruptMessage, "the bytes after the batch are not a record batch")),
+        Front::Whole(_, _) => Err(no(Refusal::InvalidRecord, "only one batch per partition is accepted")),
     }
 }
 
-/// T-330 to T-332: place, size, checksum.
+/// Checks the base offset, size and checksum (T-330 to T-332).
 fn check_frame(header: &Header, batch: &[u8], rules: &Rules) -> Result<(), Rejection> {
     if header.base_offset != 0 {
         return Err(Rejection::invalid("the base offset of a batch must be 0"));
@@ -210,8 +202,8 @@ fn check_frame(header: &Header, batch: &[u8], rules: &Rules) -> Result<(), Rejec
     Ok(())
 }
 
-/// T-333 to T-335, and the holes of T-346 that a header can show. One stays open: Sarama's plain producer writes base
-/// sequence 0 without a producer id, and nobody reads it then.
+/// Checks the header fields (T-333 to T-335), including cases that Kafka misses (T-346). A base sequence without a
+/// producer id is accepted, because Sarama's non-idempotent producer sends 0 there and the broker ignores it.
 fn check_fields(header: &Header) -> Result<(), Rejection> {
     let wrong = [
         (header.last_offset_delta < 0, "the last offset delta is negative"),
@@ -234,19 +226,19 @@ fn check_fields(header: &Header) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// T-336 to T-340a: every record is parsed. Gives the largest timestamp, or nothing if `reach` ends first.
+/// Parses every record (T-336 to T-340a). Returns the maximum timestamp, or `None` if `budget` runs out.
 fn check_records(
     header: &Header,
     batch: &[u8],
     rules: &Rules,
-    reach: &mut CodecBudget,
+    budget: &mut CodecBudget,
 ) -> Result<Option<i64>, Rejection> {
     let payload = batch.get(HEADER_BYTES..).unwrap_or_default();
     let findings = match header.codec() {
         0 => walk(&mut Plain::new(payload), header, rules),
-        codec => Decompressed::new(codec, payload, *reach).and_then(|mut source| {
+        codec => Decompressed::new(codec, payload, *budget).and_then(|mut source| {
             let findings = walk(&mut source, header, rules);
-            *reach = source.budget_left();
+            *budget = source.budget_left();
             findings
         }),
     };
@@ -256,12 +248,11 @@ fn check_records(
         Err(RecordsError::UnknownCodec) => {
             Err(Rejection::early(Refusal::InvalidRecord, "the compression codec is unknown"))
         }
-        Err(RecordsError::Compression) => Err(Rejection::invalid("the compressed records cannot be unpacked")),
+        Err(RecordsError::Compression) => Err(Rejection::invalid("the records cannot be decompressed")),
         Err(RecordsError::Record) => Err(Rejection::invalid("a record cannot be parsed")),
     }
 }
 
-/// What a walk over the records found.
 struct Findings {
     max_timestamp: i64,
     worst: Option<Refusal>,
@@ -269,9 +260,9 @@ struct Findings {
 }
 
 impl Findings {
-    /// A batch may hold a thousand million bad records: only what is listed gets a message.
+    /// A batch can contain a billion bad records, so messages are built only for those that are listed.
     fn add(&mut self, index: i32, refusal: Refusal, message: impl FnOnce() -> String) {
-        // One wrong timestamp names the whole batch, whatever else is wrong with it (T-340a).
+        // INVALID_TIMESTAMP takes priority over other record errors (T-340a).
         self.worst = match self.worst {
             Some(Refusal::InvalidTimestamp) => Some(Refusal::InvalidTimestamp),
             None | Some(_) => Some(refusal),
@@ -300,7 +291,7 @@ fn walk<S: ByteSource>(source: &mut S, header: &Header, rules: &Rules) -> Result
     let mut findings = Findings { max_timestamp: NO_TIMESTAMP, worst: None, bad: Vec::new() };
     for index in 0..header.count {
         let record = read_record(source, header)?;
-        // Kafka puts wrong deltas of compressed batches right by packing them again; we keep a client's bytes (T-346).
+        // Kafka fixes wrong deltas in compressed batches by recompressing. oncelog never rewrites records (T-346).
         if record.offset_delta != index {
             return Err(RecordsError::Record);
         }
@@ -313,7 +304,7 @@ fn walk<S: ByteSource>(source: &mut S, header: &Header, rules: &Rules) -> Result
     Ok(findings)
 }
 
-/// T-338 and T-339.
+/// Checks the key (T-338) and the timestamp (T-339).
 #[inline]
 fn check_record(record: &Record, index: i32, rules: &Rules, findings: &mut Findings) {
     if rules.keys == Keys::Needed && record.key == Field::Null {

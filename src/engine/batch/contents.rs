@@ -1,4 +1,4 @@
-//! The keys, values and headers of a stored batch, for people to look at.
+//! Decodes the keys, values and headers of a stored batch for display.
 
 use std::borrow::Cow;
 
@@ -16,11 +16,9 @@ pub struct Contents<'a> {
 /// One record, borrowed from its batch.
 #[derive(Debug, Clone, Copy)]
 pub struct StoredRecord<'a> {
-    /// Its offset in the partition.
     pub offset: Offset,
     /// Milliseconds since 1970, as a consumer sees them.
     pub timestamp: i64,
-    /// `None` if it has no key.
     pub key: Option<&'a [u8]>,
     /// `None` for a tombstone.
     pub value: Option<&'a [u8]>,
@@ -30,18 +28,15 @@ pub struct StoredRecord<'a> {
 }
 
 impl<'a> Contents<'a> {
-    /// Decompresses one whole batch, if it is compressed.
-    ///
-    /// # Errors
-    /// `BeyondReach` if that takes more than `most_bytes`; otherwise what is wrong with the batch.
-    pub fn of(batch: &'a [u8], most_bytes: usize) -> Result<Self, RecordsError> {
+    /// Decompresses one complete batch if necessary. Fails with `OverBudget` beyond `max_bytes` of output.
+    pub fn of(batch: &'a [u8], max_bytes: usize) -> Result<Self, RecordsError> {
         let header = Header::read(batch).ok_or(RecordsError::Record)?;
         let payload = header.size().and_then(|size| batch.get(HEADER_BYTES..size)).ok_or(RecordsError::Record)?;
         if header.codec() == 0 {
             return Ok(Self { header, bytes: Cow::Borrowed(payload) });
         }
         let mut source =
-            Decompressed::new(header.codec(), payload, CodecBudget { output_bytes: most_bytes, ..CodecBudget::MAX })?;
+            Decompressed::new(header.codec(), payload, CodecBudget { output_bytes: max_bytes, ..CodecBudget::MAX })?;
         let mut bytes = Vec::new();
         while let Some(piece) = source.piece()? {
             bytes.extend_from_slice(piece);
@@ -55,7 +50,7 @@ impl<'a> Contents<'a> {
         self.bytes.len()
     }
 
-    /// The records in order. What follows an error means nothing.
+    /// Iterates over the records. Items after the first error are meaningless.
     pub fn records(&self) -> impl Iterator<Item = Result<StoredRecord<'_>, RecordsError>> {
         let mut source = Plain::new(&self.bytes);
         (0..self.header.count).map(move |_| StoredRecord::read(&mut source, &self.header))

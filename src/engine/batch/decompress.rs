@@ -1,7 +1,7 @@
-//! The records of a batch as a stream of bytes, compressed or not, taken one after the other.
+//! Reads the records of a batch as a byte stream, decompressing them if necessary.
 //!
-//! Records are never unpacked as a whole: a window of them is kept, so what a batch unpacks to costs time alone. How
-//! much time and memory that may be is said by a [`CodecBudget`] (P8).
+//! Only one window of output is in memory at a time, so a large decompressed size costs time but not memory. A
+//! [`CodecBudget`] bounds both.
 
 use std::io::Read;
 
@@ -11,59 +11,56 @@ use lz4_flex::frame::FrameDecoder;
 /// Why records cannot be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordsError {
-    /// The codec number is none of the five (T-346).
+    /// The codec id is not 0 to 4 (T-346).
     UnknownCodec,
-    /// The compressed bytes are not of the codec they claim (T-346).
+    /// The bytes are not valid for the declared codec (T-346).
     Compression,
-    /// They unpack to more, or need more memory to be unpacked, than the [`CodecBudget`] allows.
+    /// Decompression needs more output or memory than the [`CodecBudget`] allows.
     OverBudget,
-    /// A record has a wrong size or form, or there are too few bytes (T-336).
+    /// A record is malformed or truncated (T-336).
     Record,
 }
 
-/// How far the records of a batch are unpacked.
+/// The limits on decompressing a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CodecBudget {
-    /// Bytes that are unpacked at most.
+    /// The maximum decompressed size.
     pub output_bytes: usize,
-    /// Binary logarithm of what a codec may hold at one time: zstd its window, snappy a block.
+    /// The base-2 logarithm of the largest zstd window or snappy block.
     pub window_log: u32,
 }
 
-/// Most that a batch may unpack to, 16 GiB: seconds of work. One megabyte of zstd holds 32 GiB at the very most, of any
-/// other codec one.
+/// 16 GiB takes seconds to decompress. One megabyte expands to at most 32 GiB with zstd, or 1 GiB with other codecs.
 const MAX_OUTPUT_BYTES: usize = 16 << 30;
 
-/// Window of zstd's level 22, 128 MiB; Kafka's own decoder takes none that is larger.
+/// 128 MiB is the window of zstd level 22, and the largest that Kafka's decoder accepts.
 const MAX_WINDOW_LOG: u32 = 27;
 
 impl CodecBudget {
-    /// What a thread may do that others wait for: some milliseconds. A window is memory only as far as it was filled, so
-    /// any will do.
+    /// A few milliseconds of work, for threads that must not block. Any window is allowed, because only the filled part
+    /// of it uses memory.
     pub const INLINE: Self = Self { output_bytes: 8 << 20, window_log: MAX_WINDOW_LOG };
 
-    /// Much work in little memory: the window of every zstd level up to 19.
+    /// The maximum output in little memory. The window covers zstd levels up to 19.
     pub const SMALL_WINDOW: Self = Self { output_bytes: MAX_OUTPUT_BYTES, window_log: 23 };
 
-    /// All that is taken.
+    /// The largest budget that any batch gets.
     pub const MAX: Self = Self { output_bytes: MAX_OUTPUT_BYTES, window_log: MAX_WINDOW_LOG };
 }
 
 const BUFFER_BYTES: usize = 16 * 1024;
 
-/// What snappy in the framing of Java's clients begins with.
+/// The first bytes of the snappy framing that Java clients use.
 pub(super) const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const XERIAL_HEADER_BYTES: usize = 16;
 
-/// Bytes taken in order.
+/// A sequential reader of record bytes.
 pub(super) trait ByteSource {
-    /// The next byte.
     fn byte(&mut self) -> Result<u8, RecordsError>;
-    /// Passes over `count` bytes.
     fn skip(&mut self, count: usize) -> Result<(), RecordsError>;
-    /// How many bytes were taken so far.
+    /// Returns the number of bytes consumed so far.
     fn taken(&self) -> usize;
-    /// Whether nothing is left.
+    /// Whether the stream is at its end.
     fn is_spent(&mut self) -> Result<bool, RecordsError>;
 }
 
@@ -78,7 +75,6 @@ impl<'a> Plain<'a> {
         Self { rest: bytes, whole: bytes.len() }
     }
 
-    /// The next `count` bytes themselves.
     pub(super) fn take(&mut self, count: usize) -> Result<&'a [u8], RecordsError> {
         let (front, rest) = self.rest.split_at_checked(count).ok_or(RecordsError::Record)?;
         self.rest = rest;
@@ -110,14 +106,14 @@ impl ByteSource for Plain<'_> {
     }
 }
 
-/// Records behind a codec: one window of unpacked bytes at a time.
+/// Compressed records, decompressed one window at a time.
 pub(super) struct Decompressed<'a> {
     codec: Codec<'a>,
     window: Vec<u8>,
     at: usize,
     filled: usize,
     before_window: usize,
-    reach: CodecBudget,
+    budget: CodecBudget,
 }
 
 enum Codec<'a> {
@@ -128,38 +124,39 @@ enum Codec<'a> {
 }
 
 impl<'a> Decompressed<'a> {
-    /// A stream over `bytes`, packed with Kafka's codec 1 to 4. It ends with an error where `reach` does.
-    pub(super) fn new(codec: i16, bytes: &'a [u8], reach: CodecBudget) -> Result<Self, RecordsError> {
+    /// Opens `bytes`, which are compressed with Kafka's codec 1 to 4. Reads fail once `budget` runs out.
+    pub(super) fn new(codec: i16, bytes: &'a [u8], budget: CodecBudget) -> Result<Self, RecordsError> {
         let codec = match codec {
             1 => Codec::Gzip(Box::new(MultiGzDecoder::new(bytes))),
             2 => Codec::Snappy(Snappy::new(bytes)?),
             3 => Codec::Lz4(Box::new(FrameDecoder::new(bytes))),
-            4 => Codec::Zstd(Box::new(zstd_decoder(bytes, reach.window_log)?)),
+            4 => Codec::Zstd(Box::new(zstd_decoder(bytes, budget.window_log)?)),
             _ => return Err(RecordsError::UnknownCodec),
         };
-        Ok(Self { codec, window: Vec::new(), at: 0, filled: 0, before_window: 0, reach })
+        Ok(Self { codec, window: Vec::new(), at: 0, filled: 0, before_window: 0, budget })
     }
 
-    /// Puts the next unpacked bytes into the window; `false` at the end.
+    /// Decompresses the next window. Returns `false` at the end.
     fn fill(&mut self) -> Result<bool, RecordsError> {
         self.before_window = self.before_window.saturating_add(self.filled);
         self.at = 0;
         self.filled = 0;
-        let left = self.reach.output_bytes.checked_sub(self.before_window).ok_or(RecordsError::OverBudget)?;
+        let left = self.budget.output_bytes.checked_sub(self.before_window).ok_or(RecordsError::OverBudget)?;
         let filled = match &mut self.codec {
             Codec::Gzip(decoder) => read_into(decoder.as_mut(), &mut self.window),
             Codec::Lz4(decoder) => read_into(decoder.as_mut(), &mut self.window),
-            // zstd says only by its text that a window is too large for it, and a later frame may be the one that has it.
+            // zstd reports an oversized window only in its error text, and any frame can have one. So every error
+            // counts as over budget until the largest window has been tried.
             Codec::Zstd(decoder) => read_into(decoder.as_mut(), &mut self.window).map_err(|broken| {
-                if self.reach.window_log < MAX_WINDOW_LOG { RecordsError::OverBudget } else { broken }
+                if self.budget.window_log < MAX_WINDOW_LOG { RecordsError::OverBudget } else { broken }
             }),
-            Codec::Snappy(blocks) => blocks.next_block(&mut self.window, left.min(1 << self.reach.window_log)),
+            Codec::Snappy(blocks) => blocks.next_block(&mut self.window, left.min(1 << self.budget.window_log)),
         }?;
         self.filled = filled;
         Ok(filled > 0)
     }
 
-    /// The next unpacked bytes; `None` at the end.
+    /// Returns the next decompressed chunk, or `None` at the end.
     pub(super) fn piece(&mut self) -> Result<Option<&[u8]>, RecordsError> {
         if self.left() == 0 && !self.fill()? {
             return Ok(None);
@@ -169,10 +166,9 @@ impl<'a> Decompressed<'a> {
         Ok(piece)
     }
 
-    /// What it may still unpack.
     pub(super) fn budget_left(&self) -> CodecBudget {
-        let unpacked = self.before_window.saturating_add(self.filled);
-        CodecBudget { output_bytes: self.reach.output_bytes.saturating_sub(unpacked), ..self.reach }
+        let decompressed = self.before_window.saturating_add(self.filled);
+        CodecBudget { output_bytes: self.budget.output_bytes.saturating_sub(decompressed), ..self.budget }
     }
 
     fn left(&self) -> usize {
@@ -223,7 +219,7 @@ fn read_into(decoder: &mut impl Read, window: &mut Vec<u8>) -> Result<usize, Rec
     decoder.read(window).map_err(|_| RecordsError::Compression)
 }
 
-/// Snappy, which has no stream of its own: either one bare block, or the blocks of the framing that Java's clients use.
+/// Reads either one raw snappy block or the framed blocks that Java clients write.
 struct Snappy<'a> {
     rest: &'a [u8],
     framed: bool,
@@ -238,16 +234,16 @@ impl<'a> Snappy<'a> {
         Ok(Self { rest, framed: true })
     }
 
-    /// Unpacks blocks until one is not empty; 0 at the end.
-    fn next_block(&mut self, window: &mut Vec<u8>, most: usize) -> Result<usize, RecordsError> {
+    /// Decompresses the next non-empty block and returns its size, or 0 at the end.
+    fn next_block(&mut self, window: &mut Vec<u8>, limit: usize) -> Result<usize, RecordsError> {
         while !self.rest.is_empty() {
             let block = self.cut()?;
             let size = snap::raw::decompress_len(block).map_err(|_| RecordsError::Compression)?;
-            // Three bytes stand for 64 at the most, so a claim far above that is a lie, told to make us allocate.
+            // Three bytes expand to at most 64, so a far larger declared size is invalid and must not be allocated.
             if size > block.len().saturating_mul(32) {
                 return Err(RecordsError::Compression);
             }
-            if size > most {
+            if size > limit {
                 return Err(RecordsError::OverBudget);
             }
             window.resize(size, 0);

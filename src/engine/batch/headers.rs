@@ -1,29 +1,29 @@
-//! The values of one header of a batch's records, looked for within a budget.
+//! Searches a batch's records for the values of one record header, within a budget.
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{varint, varlong};
 use super::{HEADER_BYTES, Header};
 
-/// How far a search goes. What lies beyond is not looked at, and nothing is said of it.
+/// The limits of a search. Records beyond them are silently skipped.
 #[derive(Debug, Clone, Copy)]
 pub struct Search {
-    /// Bytes of records that are looked through where they are not packed.
+    /// The maximum number of bytes to scan in an uncompressed batch.
     pub plain_bytes: usize,
-    /// Bytes that are unpacked at most.
+    /// The maximum number of bytes to decompress.
     pub decompressed_bytes: usize,
-    /// Different values, after which it ends.
+    /// The search stops after this many distinct values.
     pub values: usize,
-    /// Longer values are passed over.
+    /// Longer values are skipped.
     pub value_bytes: usize,
 }
 
-/// The different values that records of `batch`, one whole batch that has been checked, have in headers named `key`.
+/// Returns the distinct values of the record header `key` in one complete, validated batch.
 #[must_use]
 pub fn header_values(batch: &[u8], key: &[u8], search: &Search) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
     let Some(header) = Header::read(batch) else { return found };
     let payload = batch.get(HEADER_BYTES..header.size().unwrap_or(HEADER_BYTES)).unwrap_or_default();
-    // What was found before the budget or the bytes came to an end is found all the same.
+    // An error only ends the search. The values found before it are still returned.
     match header.codec() {
         0 => scan(&mut Plain::new(payload), header.count, key, search, search.plain_bytes, &mut found),
         codec => Decompressed::new(
@@ -42,7 +42,7 @@ fn scan<S: ByteSource>(
     count: i32,
     key: &[u8],
     search: &Search,
-    most: usize,
+    limit: usize,
     found: &mut Vec<Vec<u8>>,
 ) -> Result<(), RecordsError> {
     for _ in 0..count {
@@ -50,12 +50,12 @@ fn scan<S: ByteSource>(
         source.byte()?;
         varlong(source)?;
         varint(source)?;
-        pass(source, most)?;
-        pass(source, most)?;
+        pass(source, limit)?;
+        pass(source, limit)?;
         for _ in 0..varint(source)? {
-            if !is_named(source, key, most)? {
-                pass(source, most)?;
-            } else if let Some(value) = value(source, search.value_bytes, most)?
+            if !is_named(source, key, limit)? {
+                pass(source, limit)?;
+            } else if let Some(value) = value(source, search.value_bytes, limit)?
                 && !found.contains(&value)
             {
                 found.push(value);
@@ -68,20 +68,20 @@ fn scan<S: ByteSource>(
     Ok(())
 }
 
-/// The length of the next field; an error if it reaches beyond the budget.
-fn length<S: ByteSource>(source: &mut S, most: usize) -> Result<usize, RecordsError> {
+/// Reads the length of the next field. Fails if the field extends beyond the budget.
+fn length<S: ByteSource>(source: &mut S, limit: usize) -> Result<usize, RecordsError> {
     let length = usize::try_from(varint(source)?).unwrap_or(0);
-    if source.taken().saturating_add(length) > most { Err(RecordsError::OverBudget) } else { Ok(length) }
+    if source.taken().saturating_add(length) > limit { Err(RecordsError::OverBudget) } else { Ok(length) }
 }
 
-fn pass<S: ByteSource>(source: &mut S, most: usize) -> Result<(), RecordsError> {
-    let length = length(source, most)?;
+fn pass<S: ByteSource>(source: &mut S, limit: usize) -> Result<(), RecordsError> {
+    let length = length(source, limit)?;
     source.skip(length)
 }
 
-/// Takes a header's name.
-fn is_named<S: ByteSource>(source: &mut S, key: &[u8], most: usize) -> Result<bool, RecordsError> {
-    let length = length(source, most)?;
+/// Consumes a header's name and compares it with `key`.
+fn is_named<S: ByteSource>(source: &mut S, key: &[u8], limit: usize) -> Result<bool, RecordsError> {
+    let length = length(source, limit)?;
     if length != key.len() {
         source.skip(length)?;
         return Ok(false);
@@ -93,8 +93,8 @@ fn is_named<S: ByteSource>(source: &mut S, key: &[u8], most: usize) -> Result<bo
     Ok(same)
 }
 
-fn value<S: ByteSource>(source: &mut S, longest: usize, most: usize) -> Result<Option<Vec<u8>>, RecordsError> {
-    let length = length(source, most)?;
+fn value<S: ByteSource>(source: &mut S, longest: usize, limit: usize) -> Result<Option<Vec<u8>>, RecordsError> {
+    let length = length(source, limit)?;
     if length > longest {
         source.skip(length)?;
         return Ok(None);

@@ -1,14 +1,14 @@
-//! Commit and abort markers: write, recognise.
+//! Encodes and decodes commit and abort markers.
 
 use super::decompress::{ByteSource, Plain};
 use super::records::{varint, varlong};
 use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, put};
 use crate::engine::{Offset, Outcome, Producer};
 
-/// Bytes of a marker as it is written (T-401).
+/// The size of an encoded marker (T-401).
 pub const MARKER_BYTES: usize = 78;
 
-/// Transactional and control.
+/// The transactional and control bits.
 const ATTRIBUTES: i16 = 0x30;
 const LOG_APPEND_TIME: i16 = 0x08;
 
@@ -17,27 +17,24 @@ const RECORD_FRONT: [u8; 7] = [0x20, 0, 0, 0, 0x08, 0, 0];
 /// Value of 6 bytes with version 0.
 const VALUE_FRONT: [u8; 3] = [0x0C, 0, 0];
 
-/// A marker to write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Marker {
-    /// Whose transaction ends, and the epoch the marker carries (T-404).
+    /// The transaction's producer id, with the epoch that the marker carries (T-404).
     pub producer: Producer,
-    /// How it ends.
     pub outcome: Outcome,
     /// The coordinator epoch in the value (T-407).
     pub coordinator_epoch: i32,
 }
 
-/// What a control batch says (T-403).
+/// The content of a control batch (T-403).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadMarker {
-    /// How the transaction ended; `None` for a type that is not known, which consumers pass over.
+    /// `None` for an unknown control type, which consumers skip.
     pub outcome: Option<Outcome>,
-    /// The coordinator epoch in the value.
     pub coordinator_epoch: i32,
 }
 
-/// The bytes of `marker` at its place in the log (T-401), with its checksum.
+/// Encodes a complete control batch, including its checksum (T-401).
 #[must_use]
 pub fn write(
     marker: &Marker,
@@ -73,8 +70,8 @@ pub fn write(
     bytes
 }
 
-/// Reads one whole control batch. `None` if it is none, holds no record any more (compaction may leave it so), or its
-/// key or value is not valid. A higher version is read as the highest known (T-403).
+/// Decodes a control batch. Returns `None` for any other batch, for one that compaction emptied, and for an invalid key
+/// or value. A newer version is read as the newest known one (T-403).
 #[must_use]
 pub fn read(batch: &[u8]) -> Option<ReadMarker> {
     let header = Header::read(batch)?;
@@ -82,7 +79,7 @@ pub fn read(batch: &[u8]) -> Option<ReadMarker> {
         return None;
     }
     let mut record = Plain::new(batch.get(HEADER_BYTES..header.size()?)?);
-    // Sizes and deltas are read, not assumed: a cleaned marker counts its timestamp from the delete horizon.
+    // The fields have no fixed positions, because a compacted marker's timestamp is relative to the delete horizon.
     varint(&mut record).ok()?;
     record.byte().ok()?;
     varlong(&mut record).ok()?;
@@ -100,7 +97,7 @@ pub fn read(batch: &[u8]) -> Option<ReadMarker> {
     Some(ReadMarker { outcome, coordinator_epoch: i32::from_be_bytes(*value.first_chunk()?) })
 }
 
-/// A field of which the first two bytes are a version, and what follows them.
+/// Reads a field and splits off its two-byte version.
 fn versioned<'a>(record: &mut Plain<'a>) -> Option<(i16, &'a [u8])> {
     let length = usize::try_from(varint(record).ok()?).ok()?;
     let (version, rest) = record.take(length).ok()?.split_first_chunk()?;

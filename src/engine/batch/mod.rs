@@ -1,7 +1,7 @@
-//! A record batch seen as bytes: its header, and the two fields that an append may change.
+//! Kafka's v2 record batches.
 //!
-//! Batches are Kafka's v2 batches and are stored byte for byte; only the base offset and the leader epoch, both outside
-//! the checksum, are patched when a place in the log is given.
+//! Batches are stored byte for byte. A normal append changes only the base offset and the leader epoch, which the
+//! checksum does not cover.
 
 mod assigned;
 pub mod check;
@@ -17,7 +17,7 @@ pub mod records;
     clippy::indexing_slicing,
     clippy::cast_possible_truncation,
     clippy::arithmetic_side_effects,
-    reason = "tests and the simulator alone have it: what cannot be ends them"
+    reason = "only tests and the simulator use it, and a panic fails them"
 )]
 pub(crate) mod samples;
 
@@ -37,10 +37,9 @@ const CONTROL: i16 = 1 << 5;
 const LOG_APPEND_TIME: i16 = 1 << 3;
 const DELETE_HORIZON: i16 = 1 << 6;
 
-/// The fields of a v2 batch header, as they stand. Reading one judges nothing.
+/// The fields of a v2 batch header. Reading them does not validate them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Header {
-    /// Offset of the first record.
     pub base_offset: Offset,
     /// Bytes after the length field.
     pub batch_length: i32,
@@ -56,7 +55,6 @@ pub struct Header {
     pub last_offset_delta: i32,
     /// Timestamp that the records' deltas count from; the delete horizon when bit 6 is set.
     pub base_timestamp: i64,
-    /// Largest record timestamp.
     pub max_timestamp: i64,
     /// Producer id, -1 for none.
     pub producer_id: i64,
@@ -89,14 +87,13 @@ impl Header {
         })
     }
 
-    /// Bytes of the whole batch, or `None` when the length field cannot be one of a v2 batch.
+    /// Returns the size of the whole batch, or `None` if the length field is too small for a v2 batch.
     #[must_use]
     pub fn size(&self) -> Option<usize> {
         let size = usize::try_from(self.batch_length).ok()?.checked_add(LENGTH_PREFIX_BYTES)?;
         (size >= HEADER_BYTES).then_some(size)
     }
 
-    /// Offset of the last record.
     #[must_use]
     pub fn last_offset(&self) -> Offset {
         self.base_offset.saturating_add(i64::from(self.last_offset_delta))
@@ -114,7 +111,6 @@ impl Header {
         self.attributes & 0x7
     }
 
-    /// Whether the batch belongs to a transaction.
     #[must_use]
     pub fn is_transactional(&self) -> bool {
         self.attributes & TRANSACTIONAL != 0
@@ -144,7 +140,6 @@ impl Header {
         self.attributes & DELETE_HORIZON != 0
     }
 
-    /// The producer, if the batch has one.
     #[must_use]
     pub fn producer(&self) -> Option<Producer> {
         (self.producer_id >= 0).then_some(Producer { id: self.producer_id, epoch: self.producer_epoch })
@@ -157,22 +152,22 @@ impl Header {
     }
 }
 
-/// Sequence arithmetic: 0..=2147483647, and 0 again after it (T-351).
+/// Adds to a sequence number, which wraps from `i32::MAX` to 0 (T-351).
 #[must_use]
 pub fn add_sequence(sequence: i32, delta: i32) -> i32 {
     sequence.wrapping_add(delta) & i32::MAX
 }
 
-/// Gives the batch at the front of `bytes` its place: base offset and leader epoch. The checksum covers neither.
-/// Bytes shorter than a header are left alone.
+/// Sets the base offset and leader epoch of the first batch in `bytes`. The checksum covers neither. A field that does
+/// not fit in `bytes` is skipped.
 pub fn patch(bytes: &mut [u8], base_offset: Offset, leader_epoch: i32) {
     put(bytes, 0, &base_offset.to_be_bytes());
     put(bytes, 12, &leader_epoch.to_be_bytes());
 }
 
-/// Makes the batch's timestamps the broker's (T-345): sets attribute bit 3 and the largest timestamp, and the checksum
-/// again. The records' own deltas stay; readers take the largest timestamp for all of them. `head` holds the header, `rest`
-/// what is behind it.
+/// Applies LogAppendTime (T-345): sets attribute bit 3 and the maximum timestamp, and recomputes the checksum. Record
+/// deltas are unchanged, because consumers then use the maximum timestamp for every record. `head` is the header and
+/// `rest` is the remainder of the batch.
 pub fn stamp_log_append_time(head: &mut [u8], rest: &[u8], wall_ms: i64) {
     let Some(attributes) = field(head, 21).map(i16::from_be_bytes) else {
         return;
@@ -183,7 +178,7 @@ pub fn stamp_log_append_time(head: &mut [u8], rest: &[u8], wall_ms: i64) {
     put(head, 17, &crc.to_be_bytes());
 }
 
-/// CRC-32C of a whole batch's bytes from the attributes on; 0 for fewer bytes than that.
+/// Returns the CRC-32C from the attributes to the end of the batch, or 0 if `batch` is too short.
 #[must_use]
 pub fn checksum(batch: &[u8]) -> u32 {
     batch.get(21..).map_or(0, crc32c::crc32c)
@@ -194,7 +189,7 @@ fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
 }
 
 fn put(bytes: &mut [u8], at: usize, value: &[u8]) {
-    if let Some(place) = bytes.get_mut(at..at.saturating_add(value.len())) {
-        place.copy_from_slice(value);
+    if let Some(target) = bytes.get_mut(at..at.saturating_add(value.len())) {
+        target.copy_from_slice(value);
     }
 }

@@ -1,7 +1,6 @@
-//! Recompresses a batch with the codec that its topic wants (`compression.type`, T-344).
+//! Recompresses a batch with its topic's `compression.type` (T-344).
 //!
-//! The records go from one codec to the other as a stream. The header keeps everything but the codec, the length and the
-//! checksum.
+//! The records are streamed from one codec to the other. In the header, only the codec, length and checksum change.
 
 use std::io::{self, Write};
 
@@ -13,35 +12,32 @@ use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, field, put};
 
 const CODEC: i16 = 0x7;
 
-/// Records that one block of snappy holds, as Java's clients cut them.
+/// The snappy block size that Java clients use.
 const SNAPPY_BLOCK_BYTES: usize = 32 * 1024;
 
-/// Version and least compatible version of snappy's framing.
+/// The version and minimum compatible version of the snappy framing.
 const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 
-/// Window of zstd, 1 MiB: at any level a batch is packed in some 20 MiB of memory.
+/// A 1 MiB window keeps zstd at about 20 MiB of memory at any level.
 const ZSTD_WINDOW_LOG: u32 = 20;
 
-/// How a topic's batches are packed.
+/// A topic's `compression.type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum CompressionType {
-    /// As their producers packed them.
+    /// The value `producer`, which keeps the producer's codec.
     #[default]
     AsSent,
-    /// Not at all.
     Uncompressed,
-    /// With gzip, at this level; none for its own default.
+    /// Holds the level, or `None` for gzip's default.
     Gzip(Option<u32>),
-    /// With snappy.
     Snappy,
-    /// With lz4.
     Lz4,
-    /// With zstd, at this level.
+    /// Holds the level.
     Zstd(i32),
 }
 
 impl CompressionType {
-    /// The codec to store a batch with that came with another one.
+    /// Returns the codec to recompress with, or `None` if a batch with `codec` is stored unchanged.
     #[must_use]
     pub fn instead_of(self, codec: i16) -> Option<i16> {
         let wanted = match self {
@@ -56,38 +52,33 @@ impl CompressionType {
     }
 }
 
-/// What came of recompressing a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Recompressed {
-    /// The whole batch.
     Batch(Vec<u8>),
-    /// It would have more bytes than allowed.
+    /// The result would exceed the size limit.
     TooLarge,
 }
 
-/// Packs one whole batch, which has been checked, as `packing` says, into `most_bytes` at the most. A batch that has the
-/// codec already stays as it is.
-///
-/// # Errors
-/// The records cannot be unpacked within `reach`.
+/// Recompresses one complete, validated batch into at most `max_bytes`. A batch that already has the right codec is
+/// returned unchanged. Fails if the records cannot be decompressed within `budget`.
 pub fn recompress(
     batch: &[u8],
-    packing: CompressionType,
-    most_bytes: usize,
-    reach: CodecBudget,
+    compression: CompressionType,
+    max_bytes: usize,
+    budget: CodecBudget,
 ) -> Result<Recompressed, RecordsError> {
     let header = Header::read(batch).ok_or(RecordsError::Record)?;
-    let Some(codec) = packing.instead_of(header.codec()) else { return Ok(Recompressed::Batch(batch.to_vec())) };
+    let Some(codec) = compression.instead_of(header.codec()) else { return Ok(Recompressed::Batch(batch.to_vec())) };
     let (front, payload) = batch.split_at_checked(HEADER_BYTES).ok_or(RecordsError::Record)?;
     let mut records = match header.codec() {
         0 => Records::Plain(payload),
-        packed => Records::Packed(Box::new(Decompressed::new(packed, payload, reach)?)),
+        compressed => Records::Compressed(Box::new(Decompressed::new(compressed, payload, budget)?)),
     };
-    let sink = Bounded { bytes: front.to_vec(), most_bytes };
-    let mut bytes = match write_all(packing, &mut records, sink) {
+    let sink = Bounded { bytes: front.to_vec(), max_bytes };
+    let mut bytes = match write_all(compression, &mut records, sink) {
         Ok(sink) => sink.bytes,
         Err(Stopped::Broken(broken)) => return Err(broken),
-        // Nothing else can be wrong with writing into memory.
+        // A write to memory fails only at the size limit.
         Err(Stopped::Full) => return Ok(Recompressed::TooLarge),
     };
     let Ok(length) = i32::try_from(bytes.len().saturating_sub(LENGTH_PREFIX_BYTES)) else {
@@ -101,7 +92,6 @@ pub fn recompress(
     Ok(Recompressed::Batch(bytes))
 }
 
-/// Why packing ended early.
 enum Stopped {
     Full,
     Broken(RecordsError),
@@ -119,8 +109,8 @@ impl From<RecordsError> for Stopped {
     }
 }
 
-fn write_all(packing: CompressionType, records: &mut Records<'_>, sink: Bounded) -> Result<Bounded, Stopped> {
-    match packing {
+fn write_all(compression: CompressionType, records: &mut Records<'_>, sink: Bounded) -> Result<Bounded, Stopped> {
+    match compression {
         CompressionType::AsSent | CompressionType::Uncompressed => {
             let mut sink = sink;
             records.copy(&mut sink)?;
@@ -138,7 +128,7 @@ fn write_all(packing: CompressionType, records: &mut Records<'_>, sink: Bounded)
             Ok(encoder.finish()?)
         }
         CompressionType::Lz4 => {
-            // Java's clients read no blocks that need the one before.
+            // Java clients cannot read linked blocks.
             let frame = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
             let mut encoder = FrameEncoder::with_frame_info(frame, sink);
             records.copy(&mut encoder)?;
@@ -153,17 +143,17 @@ fn write_all(packing: CompressionType, records: &mut Records<'_>, sink: Bounded)
     }
 }
 
-/// Records as bytes, one piece after the other.
+/// The input records as a byte stream.
 enum Records<'a> {
     Plain(&'a [u8]),
-    Packed(Box<Decompressed<'a>>),
+    Compressed(Box<Decompressed<'a>>),
 }
 
 impl Records<'_> {
     fn copy(&mut self, to: &mut impl Write) -> Result<(), Stopped> {
         match self {
             Self::Plain(bytes) => to.write_all(bytes)?,
-            Self::Packed(source) => {
+            Self::Compressed(source) => {
                 while let Some(piece) = source.piece()? {
                     to.write_all(piece)?;
                 }
@@ -173,15 +163,15 @@ impl Records<'_> {
     }
 }
 
-/// Memory that takes so much and no more.
+/// An output buffer with a size limit.
 struct Bounded {
     bytes: Vec<u8>,
-    most_bytes: usize,
+    max_bytes: usize,
 }
 
 impl Write for Bounded {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.bytes.len().saturating_add(bytes.len()) > self.most_bytes {
+        if self.bytes.len().saturating_add(bytes.len()) > self.max_bytes {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
         self.bytes.extend_from_slice(bytes);
@@ -193,7 +183,7 @@ impl Write for Bounded {
     }
 }
 
-/// Snappy in the framing that every Kafka client reads; the crate has only another one.
+/// Writes the xerial snappy framing that Kafka clients read. The `snap` crate implements a different framing.
 struct Xerial {
     sink: Bounded,
     block: Vec<u8>,
@@ -211,10 +201,10 @@ impl Xerial {
         if self.block.is_empty() {
             return Ok(());
         }
-        let packed = self.encoder.compress_vec(&self.block)?;
-        let length = i32::try_from(packed.len()).map_err(io::Error::other)?;
+        let compressed = self.encoder.compress_vec(&self.block)?;
+        let length = i32::try_from(compressed.len()).map_err(io::Error::other)?;
         self.sink.write_all(&length.to_be_bytes())?;
-        self.sink.write_all(&packed)?;
+        self.sink.write_all(&compressed)?;
         self.block.clear();
         Ok(())
     }
@@ -227,8 +217,8 @@ impl Xerial {
 
 impl Write for Xerial {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let room = SNAPPY_BLOCK_BYTES.saturating_sub(self.block.len());
-        let taken = bytes.get(..room).unwrap_or(bytes);
+        let capacity = SNAPPY_BLOCK_BYTES.saturating_sub(self.block.len());
+        let taken = bytes.get(..capacity).unwrap_or(bytes);
         self.block.extend_from_slice(taken);
         if self.block.len() >= SNAPPY_BLOCK_BYTES {
             self.end_block()?;

@@ -1,31 +1,28 @@
-//! The records inside a batch, one after the other, without their keys and values being copied.
+//! Iterates over the records of a batch without copying keys or values.
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::{HEADER_BYTES, Header};
 
-/// What is asked of a record.
+/// The metadata of one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Record {
-    /// Its offset less the batch's base offset.
+    /// The offset relative to the batch's base offset.
     pub offset_delta: i32,
-    /// Milliseconds since 1970, -1 for none; on a batch of LogAppendTime the batch's own (T-345).
+    /// Milliseconds since 1970, or -1 for none. With LogAppendTime it is the batch's timestamp (T-345).
     pub timestamp: i64,
-    /// Its key.
     pub key: Field,
-    /// Its value; a record without one is a tombstone.
+    /// A null value is a tombstone.
     pub value: Field,
 }
 
-/// Whether a key or value is there.
+/// The length of a key or value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Field {
-    /// It is null.
     Null,
-    /// It has this many bytes.
     Bytes(usize),
 }
 
-/// Walks over the records of one whole batch, packed or not; after an error it ends. See [`records`].
+/// The iterator of [`records`]. It ends after the first error.
 pub struct Records<'a> {
     header: Header,
     left: i32,
@@ -34,21 +31,21 @@ pub struct Records<'a> {
 
 enum Bytes<'a> {
     Plain(Plain<'a>),
-    Inflated(Decompressed<'a>),
-    /// The codec could not be begun; said once.
+    Compressed(Decompressed<'a>),
+    /// The decoder could not be opened. The iterator yields this error once.
     Broken(RecordsError),
 }
 
-/// The records of `batch`, which is one whole batch from its first byte on. A batch without header gives none.
+/// Iterates over the first batch in `batch`, compressed or not. A truncated header yields no records.
 #[must_use]
-pub fn records(batch: &[u8], reach: CodecBudget) -> Records<'_> {
+pub fn records(batch: &[u8], budget: CodecBudget) -> Records<'_> {
     let Some(header) = Header::read(batch) else {
         return Records { header: NO_HEADER, left: 0, bytes: Bytes::Broken(RecordsError::Record) };
     };
     let payload = batch.get(HEADER_BYTES..header.size().unwrap_or(HEADER_BYTES)).unwrap_or_default();
     let bytes = match header.codec() {
         0 => Bytes::Plain(Plain::new(payload)),
-        codec => Decompressed::new(codec, payload, reach).map_or_else(Bytes::Broken, Bytes::Inflated),
+        codec => Decompressed::new(codec, payload, budget).map_or_else(Bytes::Broken, Bytes::Compressed),
     };
     Records { left: header.count, header, bytes }
 }
@@ -63,7 +60,7 @@ impl Iterator for Records<'_> {
         self.left = self.left.saturating_sub(1);
         let read = match &mut self.bytes {
             Bytes::Plain(source) => read_record(source, &self.header),
-            Bytes::Inflated(source) => read_record(source, &self.header),
+            Bytes::Compressed(source) => read_record(source, &self.header),
             Bytes::Broken(why) => Err(*why),
         };
         if read.is_err() {
@@ -89,7 +86,7 @@ const NO_HEADER: Header = Header {
     count: 0,
 };
 
-/// Takes one record off `source` and holds it to its own sizes (T-336).
+/// Reads one record and checks it against its declared sizes (T-336).
 #[inline]
 pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Result<Record, RecordsError> {
     let size = usize::try_from(varint(source)?).map_err(|_| RecordsError::Record)?;
@@ -115,14 +112,14 @@ pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Res
     Ok(Record { offset_delta, timestamp: header.record_timestamp(delta), key, value })
 }
 
-/// Passes over a field with its length before it.
+/// Skips a length-prefixed field.
 #[inline]
-fn skip_field<S: ByteSource>(source: &mut S, most: usize) -> Result<Field, RecordsError> {
+fn skip_field<S: ByteSource>(source: &mut S, limit: usize) -> Result<Field, RecordsError> {
     match varint(source)? {
         -1 => Ok(Field::Null),
         length => {
             let length = usize::try_from(length).map_err(|_| RecordsError::Record)?;
-            if length > most {
+            if length > limit {
                 return Err(RecordsError::Record);
             }
             source.skip(length)?;
@@ -131,7 +128,7 @@ fn skip_field<S: ByteSource>(source: &mut S, most: usize) -> Result<Field, Recor
     }
 }
 
-/// A signed number of at most 32 bits in zigzag form.
+/// Reads a zigzag-encoded 32-bit integer.
 #[inline]
 pub(super) fn varint<S: ByteSource>(source: &mut S) -> Result<i32, RecordsError> {
     let mut value = 0_u32;
@@ -145,7 +142,7 @@ pub(super) fn varint<S: ByteSource>(source: &mut S) -> Result<i32, RecordsError>
     Err(RecordsError::Record)
 }
 
-/// A signed number of at most 64 bits in zigzag form.
+/// Reads a zigzag-encoded 64-bit integer.
 #[inline]
 pub(super) fn varlong<S: ByteSource>(source: &mut S) -> Result<i64, RecordsError> {
     let mut value = 0_u64;

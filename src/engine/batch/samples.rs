@@ -9,14 +9,14 @@ use super::{HEADER_BYTES, Header, checksum, put};
 /// A record to put into a batch.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Entry {
-    /// Its timestamp less the batch's base timestamp.
+    /// The timestamp relative to the batch's base timestamp.
     pub(crate) delta_ms: i64,
     pub(crate) key: Option<Vec<u8>>,
     pub(crate) value: Option<Vec<u8>>,
     pub(crate) headers: Vec<(&'static str, Option<&'static str>)>,
 }
 
-/// A header of `count` records that passes every check; the producer is none.
+/// Returns a valid header for `count` records without a producer id.
 pub(crate) fn header(count: i32) -> Header {
     Header {
         base_offset: 0,
@@ -35,7 +35,7 @@ pub(crate) fn header(count: i32) -> Header {
     }
 }
 
-/// The bytes of a batch: `header` before `payload`, with length and checksum as they must be.
+/// Builds a batch with the correct length and checksum.
 pub(crate) fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
     let mut bytes = vec![0; HEADER_BYTES];
     bytes.extend_from_slice(payload);
@@ -57,7 +57,7 @@ pub(crate) fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Records one after the other, not packed.
+/// Encodes records without compression.
 pub(crate) fn encode(records: &[Entry]) -> Vec<u8> {
     let mut payload = Vec::new();
     for (index, record) in records.iter().enumerate() {
@@ -77,7 +77,7 @@ pub(crate) fn encode(records: &[Entry]) -> Vec<u8> {
     payload
 }
 
-/// What a header says of records that were packed so.
+/// Returns the attribute bits for a codec of [`compress`].
 pub(crate) fn attributes(codec: i16) -> i16 {
     match codec {
         5 => 2,
@@ -86,7 +86,8 @@ pub(crate) fn attributes(codec: i16) -> i16 {
     }
 }
 
-/// Packs with Kafka's codec; 5 stands for snappy in the framing of Java's clients, 22 for zstd with the widest window.
+/// Compresses with a Kafka codec id. In addition, 5 is snappy with Java's framing and 22 is zstd with its largest
+/// window.
 pub(crate) fn compress(codec: i16, payload: &[u8]) -> Vec<u8> {
     match codec {
         0 => payload.to_vec(),
@@ -103,7 +104,7 @@ pub(crate) fn compress(codec: i16, payload: &[u8]) -> Vec<u8> {
         }
         4 => zstd::encode_all(payload, 3).unwrap(),
         22 => {
-            // The window of level 22 without the time that it takes.
+            // This uses the window of level 22 at the speed of level 1.
             let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
             encoder.window_log(27).unwrap();
             encoder.write_all(payload).unwrap();
@@ -122,7 +123,7 @@ pub(crate) fn compress(codec: i16, payload: &[u8]) -> Vec<u8> {
     }
 }
 
-/// A plain number in zigzag form.
+/// Appends a zigzag-encoded integer.
 pub(crate) fn zigzag(bytes: &mut Vec<u8>, value: i64) {
     let mut rest = (value.wrapping_shl(1) ^ (value >> 63)).cast_unsigned();
     while rest >= 0x80 {

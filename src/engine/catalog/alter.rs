@@ -1,4 +1,4 @@
-//! Changing what is set on a topic: key by key, or the whole set at once.
+//! Alters a topic's configs, either key by key or by replacing them all.
 
 use std::collections::BTreeSet;
 
@@ -11,33 +11,27 @@ use crate::engine::catalog::{BrokerLevels, CatalogError, TopicSettings};
 #[cfg(test)]
 mod tests;
 
-/// What to do with one key.
+/// An operation on one config.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AlterOp {
-    /// Give it this value.
     Set(String),
-    /// Take back what was given.
+    /// Removes the override.
     Delete,
-    /// Add the items of this list that are not there yet.
+    /// Adds the items that are not in the list yet.
     Append(String),
-    /// Take the items of this list away.
+    /// Removes these items from the list.
     Subtract(String),
 }
 
-/// A key and what to do with it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alteration {
-    /// The setting's name.
     pub key: String,
-    /// What to do.
     pub op: AlterOp,
 }
 
 impl AlterOp {
-    /// The operation of an IncrementalAlterConfigs entry: 0 SET, 1 DELETE, 2 APPEND, 3 SUBTRACT.
-    ///
-    /// # Errors
-    /// 42 for another number, and for no value where one is needed.
+    /// Decodes an IncrementalAlterConfigs operation. An unknown code or a missing value is INVALID_REQUEST
+    ///
     pub fn from_code(code: i8, value: Option<String>) -> Result<Self, CatalogError> {
         let value = || value.ok_or_else(|| CatalogError::new(Refusal::InvalidRequest, "A config value is missing."));
         match code {
@@ -51,11 +45,10 @@ impl AlterOp {
 }
 
 impl TopicSettings {
-    /// The settings after these changes: all of them or none.
+    /// Applies all changes or none.
     ///
-    /// # Errors
-    /// 42 for a key named twice; 40 for an unknown key, a list operation on what is no list, or a result that is not
-    /// valid.
+    /// A duplicate key is INVALID_REQUEST. An unknown key, a list operation on a non-list, or an invalid result is
+    /// INVALID_CONFIG.
     pub fn altered(&self, changes: &[Alteration], levels: &BrokerLevels) -> Result<Self, CatalogError> {
         let mut named = BTreeSet::new();
         for change in changes {
@@ -68,7 +61,7 @@ impl TopicSettings {
         for Alteration { key, op } in changes {
             next = match op {
                 AlterOp::Set(value) => next.set(key, value)?,
-                // Also of a key nobody knows, so that a stale one can be cleaned away.
+                // Unknown keys can be deleted too, so that stale ones can be cleaned up.
                 AlterOp::Delete => next.unset(key),
                 AlterOp::Append(items) => {
                     let list = appended(next.list(key, levels)?, &short_list(key, items)?);
@@ -86,10 +79,8 @@ impl TopicSettings {
         Ok(next)
     }
 
-    /// The complete new set of an AlterConfigs: what is not in it is taken back.
-    ///
-    /// # Errors
-    /// 42 for a value that is none or a key named twice; 40 as for a new topic.
+    /// Builds the configs of an AlterConfigs request, which replace all earlier overrides. A null value or a
+    /// duplicate key is INVALID_REQUEST. Other errors are those of [`Self::of`].
     pub fn replaced(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, CatalogError> {
         let mut named = BTreeSet::new();
         for (key, value) in given {
@@ -105,7 +96,7 @@ impl TopicSettings {
         Self::of(given, levels)
     }
 
-    /// The items that a list key has now: what was given, else what stands behind it.
+    /// Returns the effective items of a list config.
     fn list(&self, key: &str, levels: &BrokerLevels) -> Result<Vec<String>, CatalogError> {
         match known(key)?.check.kind() {
             ConfigType::List => Ok(list_items(&self.text(key, levels))),
@@ -116,19 +107,19 @@ impl TopicSettings {
             | ConfigType::Long
             | ConfigType::Double
             | ConfigType::Unknown => {
-                Err(invalid(format!("The config {key} is no list, so nothing can be added to it or taken from it")))
+                Err(invalid(format!("The config {key} is not a list, so APPEND and SUBTRACT do not apply")))
             }
         }
     }
 }
 
-/// The items of a list that is no longer than a value may be.
+/// Splits a list after checking its length.
 fn short_list(key: &str, items: &str) -> Result<Vec<String>, CatalogError> {
     check_length(key, items)?;
     Ok(list_items(items))
 }
 
-/// The list with those of the items behind it that it has not yet.
+/// Appends the items that the list does not have yet.
 fn appended(mut list: Vec<String>, items: &[String]) -> Vec<String> {
     let mut present: BTreeSet<String> = list.iter().cloned().collect();
     for item in items {

@@ -1,4 +1,4 @@
-//! Whether what a request wants to be set otherwise may be. Only topics' settings change at run time.
+//! Validates AlterConfigs and IncrementalAlterConfigs. Only topic configs can change at run time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,52 +12,49 @@ use crate::engine::catalog::{AlterOp, Alteration, Catalog, CatalogError, Default
 #[cfg(test)]
 mod tests;
 
-/// One resource of an AlterConfigs or IncrementalAlterConfigs request, as the client says it.
+/// One resource of the request, not yet validated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangeConfigs {
-    /// The number of its kind.
+    /// The resource type code.
     pub kind: i8,
-    /// Its name.
     pub name: String,
-    /// What is wanted.
     pub change: Change,
 }
 
 impl ChangeConfigs {
-    /// The number of the operation that gives a key a value.
+    /// The operation code that sets a value.
     pub const SET: i8 = 0;
-    /// The operation that takes a key back to its default.
+    /// The operation code that restores the default.
     pub const DELETE: i8 = 1;
 }
 
-/// What is to become of a resource's settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// IncrementalAlterConfigs: of each key the number of an operation, and a value.
+    /// The key, operation code and value of each IncrementalAlterConfigs entry.
     Keys(Vec<(String, i8, Option<String>)>),
-    /// AlterConfigs: the keys with their values are the complete new set.
+    /// The complete new configs of an AlterConfigs request.
     All(Vec<(String, Option<String>)>),
 }
 
-/// A topic and its new settings; none for a resource of which nothing changes.
+/// A topic and its new configs, or `None` if nothing changes.
 type Changed = Option<(Arc<Topic>, TopicSettings)>;
 
 impl Catalog {
-    /// Judges a whole request: one result per resource, in its order.
+    /// Validates a request and returns one result per resource, in request order.
     #[must_use]
     pub fn plan_change(&self, resources: &[ChangeConfigs], defaults: &Defaults) -> Vec<Result<Changed, CatalogError>> {
-        let mut times: BTreeMap<(i8, &str), usize> = BTreeMap::new();
+        let mut counts: BTreeMap<(i8, &str), usize> = BTreeMap::new();
         for resource in resources {
-            let count = times.entry((resource.kind, &resource.name)).or_default();
+            let count = counts.entry((resource.kind, &resource.name)).or_default();
             *count = count.saturating_add(1);
         }
-        let judged = resources.iter().map(|resource| {
-            if times.get(&(resource.kind, &resource.name)).is_some_and(|count| *count > 1) {
+        let results = resources.iter().map(|resource| {
+            if counts.get(&(resource.kind, &resource.name)).is_some_and(|count| *count > 1) {
                 return Err(refused("Each resource must appear at most once."));
             }
             self.check_change(resource, defaults)
         });
-        judged.collect()
+        results.collect()
     }
 
     fn check_change(&self, resource: &ChangeConfigs, defaults: &Defaults) -> Result<Changed, CatalogError> {
@@ -85,7 +82,7 @@ impl Catalog {
         }
     }
 
-    /// The values are judged before it is asked whether there is the topic.
+    /// Invalid values are reported before a missing topic.
     fn check_topic(
         &self,
         name: &str,
@@ -110,18 +107,18 @@ impl Catalog {
 }
 
 impl Change {
-    /// The operations asked for, understood; a complete set is so many values to set.
+    /// Decodes the operations. Each AlterConfigs entry becomes a SET.
     fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
-        let mut asked = Vec::new();
+        let mut requested = Vec::new();
         let mut named = BTreeSet::new();
         for (key, code, value) in self.entries() {
             if !named.insert(key) {
                 return Err(refused(format!("The config {} is named twice.", excerpt(key))));
             }
             let op = AlterOp::from_code(code, value.map(str::to_owned))?;
-            asked.push(Alteration { key: key.to_owned(), op });
+            requested.push(Alteration { key: key.to_owned(), op });
         }
-        Ok(asked)
+        Ok(requested)
     }
 
     fn entries(&self) -> Vec<(&str, i8, Option<&str>)> {
@@ -134,15 +131,14 @@ impl Change {
     }
 }
 
-/// The broker's own settings are those of its configuration until it is started with another one. Nothing
-/// was ever set otherwise at run time, so to take that back is fine.
-fn check_broker(asked: &[Alteration]) -> Result<(), CatalogError> {
-    match asked.iter().find(|asked| asked.op != AlterOp::Delete) {
+/// Broker configs change only with a restart. DELETE succeeds, because no dynamic value exists.
+fn check_broker(requested: &[Alteration]) -> Result<(), CatalogError> {
+    match requested.iter().find(|requested| requested.op != AlterOp::Delete) {
         None => Ok(()),
         Some(Alteration { key, .. }) => {
             let key = excerpt(key);
             Err(refused(format!(
-                "Cannot update these configs dynamically: [{key}]; the broker's configuration says it."
+                "Cannot update these configs dynamically: [{key}]; set them in the broker's configuration."
             )))
         }
     }
@@ -155,7 +151,7 @@ fn check_logger(change: &Change) -> Result<(), CatalogError> {
         Change::Keys(_) => match change.alterations()?.first() {
             None => Ok(()),
             Some(Alteration { op: AlterOp::Append(_) | AlterOp::Subtract(_), .. }) => {
-                Err(refused("A logger's level is no list."))
+                Err(refused("A logger's level is not a list."))
             }
             Some(Alteration { key, op: AlterOp::Set(_) | AlterOp::Delete }) => {
                 Err(invalid(format!("Logger {} does not exist!", excerpt(key))))
@@ -164,9 +160,9 @@ fn check_logger(change: &Change) -> Result<(), CatalogError> {
     }
 }
 
-/// Groups and client metrics subscriptions have no settings here; to take one back is fine, as for a topic.
-fn check_settingless(asked: &[Alteration], unknown: Refusal) -> Result<(), CatalogError> {
-    match asked.iter().find(|asked| asked.op != AlterOp::Delete) {
+/// Groups and client metrics subscriptions have no configs in oncelog. DELETE succeeds, as for a topic.
+fn check_settingless(requested: &[Alteration], unknown: Refusal) -> Result<(), CatalogError> {
+    match requested.iter().find(|requested| requested.op != AlterOp::Delete) {
         None => Ok(()),
         Some(Alteration { key, .. }) => {
             Err(CatalogError::new(unknown, format!("Unknown config name: {}", excerpt(key))))

@@ -1,4 +1,4 @@
-//! Whether a topic may be made, asked for (M-22x) or by being mentioned (M-21x).
+//! Validates topic creation, by CreateTopics (M-220) or automatically by Metadata (M-210).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,39 +10,35 @@ use crate::engine::catalog::{Catalog, CatalogError, Defaults, Replication, Topic
 #[cfg(test)]
 mod tests;
 
-/// Most partitions that one request may make (M-221).
+/// The maximum number of partitions that one request may create (M-221).
 pub const MAX_NEW_PARTITIONS: i64 = 10_000;
 
-/// One topic of a CreateTopics request, as the client says it.
+/// One topic of a CreateTopics request, not yet validated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CreateTopic {
-    /// The name it asks for, of whatever characters.
     pub name: String,
-    /// How many partitions; none, or −1, for the broker's default (M-229).
+    /// `None` or -1 selects the broker's default (M-229).
     pub partitions: Option<i32>,
-    /// How many replicas; −1 for the broker's default (M-229).
+    /// -1 selects the broker's default (M-229).
     pub replication_factor: i16,
-    /// Brokers by partition number, in the request's order; empty to leave them to the broker.
+    /// The replicas of each partition, in request order. Empty if the broker assigns them.
     pub assignments: Vec<(i32, Vec<i32>)>,
-    /// Settings with their values; a value that is none is refused.
+    /// A null value is rejected.
     pub configs: Vec<(String, Option<String>)>,
-    /// Whether only the answer is wanted (M-227). The rules are the same.
+    /// Whether to run the same checks without creating the topic (M-227).
     pub validate_only: bool,
-    /// Who makes it.
     pub by: Creator,
 }
 
-/// Who makes a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Creator {
-    /// A client.
     Client,
-    /// The broker, for itself: such a topic may have a name that no client's has (M-211).
+    /// The broker itself, which may use the names of internal topics (M-211).
     Broker,
 }
 
 impl CreateTopic {
-    /// A topic by its name alone, everything else by the broker's defaults (M-229).
+    /// Returns a request that uses all of the broker's defaults (M-229).
     #[must_use]
     pub fn by_defaults(name: &str) -> Self {
         Self {
@@ -56,14 +52,14 @@ impl CreateTopic {
         }
     }
 
-    /// The topic that tools expect where groups are (M-211). Offsets are kept in `meta.db`, so nothing is ever written to it.
+    /// Returns the request for `__consumer_offsets`, which tools expect to exist (M-211). The topic stays empty,
+    /// because offsets are stored in `meta.db`.
     #[must_use]
     pub fn offsets() -> Self {
         let compact = ("cleanup.policy".to_owned(), Some("compact".to_owned()));
         Self { partitions: Some(1), configs: vec![compact], by: Creator::Broker, ..Self::by_defaults(names::OFFSETS) }
     }
 
-    /// How many partitions it asks for: those assigned, or the number it names, or the default.
     fn requested_partitions(&self, defaults: &Defaults) -> i64 {
         match (self.assignments.len(), self.partitions) {
             (0, None | Some(-1)) => i64::from(defaults.partitions),
@@ -73,58 +69,53 @@ impl CreateTopic {
     }
 }
 
-/// A topic that may be made: all that is still to draw are its id and its partitions' ids.
+/// A validated new topic. Its topic id and partition ids are not assigned yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicPlan {
-    /// How many partitions, at least 1.
+    /// At least 1.
     pub partitions: i32,
-    /// The settings given to it.
     pub settings: TopicSettings,
 }
 
-/// Whether Metadata may make the topics it does not find: the broker's setting, the request's flag and the caller's
-/// permission together (M-210).
+/// Whether Metadata may create missing topics. The broker's setting, the request's flag and the caller's ACLs must all
+/// allow it (M-210).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AutoCreate {
-    /// All three allow it.
     Allowed,
-    /// One of them does not.
     Forbidden,
 }
 
-/// What a topic's name in a Metadata request leads to (M-206).
+/// The result of looking up a topic for Metadata (M-206).
 #[derive(Debug, Clone)]
 pub enum MetadataLookup {
-    /// It exists.
     Exists(Arc<Topic>),
-    /// It is to be made first, and then answered complete (M-213).
+    /// The caller must create the topic and then respond with its full metadata (M-213).
     Create(TopicPlan),
 }
 
 impl Catalog {
-    /// Judges a whole CreateTopics request: one result per name, in the order the names first appear (M-220). Two new
-    /// names that collide with each other are not both made, unlike in Kafka (M-225). `permit` says whether
-    /// the caller may create a topic of a name.
+    /// Validates a CreateTopics request and returns one result per name, in order of first appearance (M-220). Unlike
+    /// Kafka, it accepts only the first of two new names that collide (M-225). `permit` authorizes each name.
     pub fn plan_create(
         &self,
         specs: &[CreateTopic],
         permit: impl Fn(&str) -> Result<(), CatalogError>,
         defaults: &Defaults,
     ) -> Vec<(String, Result<TopicPlan, CatalogError>)> {
-        let mut times: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for spec in specs {
-            let count = times.entry(&spec.name).or_default();
+            let count = counts.entry(&spec.name).or_default();
             *count = count.saturating_add(1);
         }
-        let asked = specs.iter().fold(0_i64, |sum, spec| sum.saturating_add(spec.requested_partitions(defaults)));
+        let requested = specs.iter().fold(0_i64, |sum, spec| sum.saturating_add(spec.requested_partitions(defaults)));
         let mut taken = BTreeSet::new();
         let mut results = Vec::new();
         for spec in specs {
-            let Some(count) = times.remove(spec.name.as_str()) else {
+            let Some(count) = counts.remove(spec.name.as_str()) else {
                 continue;
             };
-            let result = if asked > MAX_NEW_PARTITIONS {
-                Err(too_many_partitions(asked))
+            let result = if requested > MAX_NEW_PARTITIONS {
+                Err(too_many_partitions(requested))
             } else if count > 1 {
                 Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name."))
             } else {
@@ -147,11 +138,7 @@ impl Catalog {
         self.check_create(spec, defaults)
     }
 
-    /// Judges one topic by the rules that do not need the rest of its request or the caller's permissions (M-222 to
-    /// M-224), in their order.
-    ///
-    /// # Errors
-    /// The first rule that is not kept: 42, 17, 36, 40, 39, 38 or 37.
+    /// Runs the checks that depend on neither the rest of the request nor ACLs, in Kafka's order (M-222 to M-224).
     pub fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<TopicPlan, CatalogError> {
         check_not_reserved(self, spec)?;
         self.check_new_name(&spec.name)?;
@@ -164,11 +151,10 @@ impl Catalog {
         Ok(TopicPlan { partitions, settings })
     }
 
-    /// What a name in a Metadata request leads to (M-206, M-210, M-211). Topics of the broker's own are never made
-    /// because a client mentions them.
+    /// Looks up a topic for Metadata (M-206, M-210, M-211). Internal topics are never auto-created.
     ///
-    /// # Errors
-    /// 17 for a name no topic can have or that collides, else 3 when there is none and none is to be made.
+    /// An invalid or colliding name is INVALID_TOPIC_EXCEPTION. A missing topic that may not be created is
+    /// UNKNOWN_TOPIC_OR_PARTITION.
     pub fn lookup(&self, name: &str, auto_create: AutoCreate, defaults: &Defaults) -> Result<MetadataLookup, Refusal> {
         if let Some(topic) = self.topic(name) {
             return Ok(MetadataLookup::Exists(Arc::clone(topic)));
@@ -183,37 +169,38 @@ impl Catalog {
         planned.map(MetadataLookup::Create).map_err(|refused| refused.refusal)
     }
 
-    /// M-222.
+    /// Requires a valid name that neither exists nor collides (M-222).
     fn check_new_name(&self, name: &str) -> Result<(), CatalogError> {
         names::check_name(name).map_err(|bad| CatalogError::new(Refusal::InvalidTopic, bad.to_string()))?;
         if self.topic(name).is_some() {
             return Err(CatalogError::new(Refusal::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
         }
         match self.colliding(name) {
-            Some(held) => Err(collides(name, held.as_str())),
+            Some(existing) => Err(collides(name, existing.as_str())),
             None => Ok(()),
         }
     }
 }
 
-/// Takes a name for this request, unless another name of it that collides with it is taken (M-225 R).
+/// Reserves a name, unless it collides with an earlier one in the same request (M-225).
 fn take_name(taken: &mut BTreeSet<String>, name: &str) -> Result<(), CatalogError> {
     if taken.insert(names::flattened(name)) { Ok(()) } else { Err(collides(name, "another topic of this request")) }
 }
 
-fn collides(name: &str, held: &str) -> CatalogError {
-    let message = format!("Topic '{name}' collides with {held}: the names differ only in '.' and '_'.");
+fn collides(name: &str, existing: &str) -> CatalogError {
+    let message = format!("Topic '{name}' collides with {existing}: the names differ only in '.' and '_'.");
     CatalogError::new(Refusal::InvalidTopic, message)
 }
 
-pub(super) fn too_many_partitions(asked: i64) -> CatalogError {
-    let message =
-        format!("The request asks for {asked} new partitions; at most {MAX_NEW_PARTITIONS} are made at once.");
+pub(super) fn too_many_partitions(requested: i64) -> CatalogError {
+    let message = format!(
+        "The request asks for {requested} new partitions; at most {MAX_NEW_PARTITIONS} are allowed per request."
+    );
     CatalogError::new(Refusal::PolicyViolation, message)
 }
 
-/// Names that are the broker's own: Kafka's metadata log (M-221), and the internal topics when the broker has not made
-/// them, since an ordinary topic of that name would be taken for what it is not.
+/// Rejects the name of Kafka's metadata log (M-221) and those of internal topics that do not exist yet. A client's
+/// topic with such a name would be mistaken for the internal one.
 fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic) -> Result<(), CatalogError> {
     let name = spec.name.as_str();
     let kept = names::is_internal(name) && spec.by == Creator::Client && catalog.topic(name).is_none();
@@ -224,7 +211,7 @@ fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic) -> Result<(), Catal
     Ok(())
 }
 
-/// Partitions and replicas as numbers (M-224, M-229, M-230).
+/// Validates the partition count and the replication factor (M-224, M-229, M-230).
 fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
     let factor = spec.replication_factor;
     if factor == 0 || factor < -1 {
@@ -254,7 +241,7 @@ fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogE
     }
 }
 
-/// Partitions with the brokers the client wants (M-224).
+/// Validates a manual replica assignment and returns the partition count (M-224).
 fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
     if spec.replication_factor != -1 {
         return Err(not_both("the replication factor"));
@@ -269,7 +256,7 @@ fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Cat
         }
         check_brokers(brokers, defaults.node_id)?;
     }
-    // All different, so they are 0 to n - 1 when they count up from 0 without a gap.
+    // The set is sorted, and must be exactly 0 to n - 1.
     if (0..).zip(&numbers).any(|(expected, number)| expected != *number) {
         return Err(bad_assignment("The partitions assigned do not count up from 0 without a gap.".to_owned()));
     }
@@ -285,7 +272,7 @@ fn bad_assignment(message: String) -> CatalogError {
     CatalogError::new(Refusal::InvalidReplicaAssignment, message)
 }
 
-/// The brokers of one partition: on a single node the list is that node, once (M-224).
+/// Validates one partition's replicas. On a single broker the list must be exactly that broker (M-224).
 pub(super) fn check_brokers(brokers: &[i32], node_id: i32) -> Result<(), CatalogError> {
     match brokers {
         [only] if *only == node_id => Ok(()),
@@ -297,7 +284,7 @@ pub(super) fn check_brokers(brokers: &[i32], node_id: i32) -> Result<(), Catalog
     }
 }
 
-/// For a message about a name of whatever length.
+/// Truncates the name, which can have any length.
 pub(super) fn no_such_topic(name: &str) -> CatalogError {
     CatalogError::new(Refusal::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", excerpt(name)))
 }

@@ -1,4 +1,4 @@
-//! What must be done for topics to be as they are declared.
+//! Plans the changes that make topics match `create_topics`.
 
 use crate::engine::TopicName;
 use crate::engine::catalog::{Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic};
@@ -6,46 +6,36 @@ use crate::engine::catalog::{Catalog, Change, ChangeConfigs, CreateTopic, GrowTo
 #[cfg(test)]
 mod tests;
 
-/// The requests that make topics what is declared; nothing is ever deleted, and settings that are not declared stay.
+/// The requests that apply the declarations. They delete nothing and leave undeclared configs unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclarationPlan {
-    /// Topics that there are not.
+    /// Missing topics.
     pub create: Vec<CreateTopic>,
     /// Topics with too few partitions.
     pub grow: Vec<GrowTopic>,
-    /// Topics that are set otherwise.
+    /// Topics whose configs differ.
     pub change: Vec<ChangeConfigs>,
-    /// What an existing topic has and its declaration has not.
+    /// The differences to log.
     pub differences: Vec<Difference>,
 }
 
 /// How an existing topic differs from its declaration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Difference {
-    /// A setting was changed since, and is set back.
+    /// A config differs and is reset to the declared value.
     Setting {
-        /// The topic.
         topic: TopicName,
-        /// The setting.
         key: String,
-        /// Its value until now, if it had one.
+        /// The previous override, if any.
         was: Option<String>,
-        /// The declared value.
         declared: String,
     },
-    /// It has more partitions than declared, and keeps them.
-    MorePartitions {
-        /// The topic.
-        topic: TopicName,
-        /// How many it has.
-        current: i32,
-        /// How many are declared.
-        declared: i32,
-    },
+    /// The topic has more partitions than declared, and keeps them.
+    MorePartitions { topic: TopicName, current: i32, declared: i32 },
 }
 
 impl Catalog {
-    /// Compares what is declared with what there is.
+    /// Compares the declarations with the existing topics.
     #[must_use]
     pub fn declare(&self, specs: &[CreateTopic]) -> DeclarationPlan {
         let mut declared = DeclarationPlan::default();
@@ -61,17 +51,13 @@ impl Catalog {
 
 impl DeclarationPlan {
     fn compare(&mut self, topic: &Topic, spec: &CreateTopic) {
-        let held = topic.partition_count();
+        let current = topic.partition_count();
         match spec.partitions {
-            Some(count) if count > held => {
+            Some(count) if count > current => {
                 self.grow.push(GrowTopic { name: spec.name.clone(), count, assignments: None });
             }
-            Some(declared) if declared < held => {
-                self.differences.push(Difference::MorePartitions {
-                    topic: topic.name.clone(),
-                    current: held,
-                    declared,
-                });
+            Some(declared) if declared < current => {
+                self.differences.push(Difference::MorePartitions { topic: topic.name.clone(), current, declared });
             }
             Some(_) | None => {}
         }

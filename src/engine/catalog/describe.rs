@@ -1,4 +1,4 @@
-//! Settings as DescribeConfigs shows them.
+//! Builds the entries of a DescribeConfigs response.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -6,33 +6,30 @@ use std::collections::BTreeSet;
 use crate::engine::Refusal;
 use crate::engine::catalog::broker::{BROKER_KEYS, BrokerKey, all_fallbacks};
 use crate::engine::catalog::create::no_such_topic;
-use crate::engine::catalog::keys::{Behind, TopicKey};
+use crate::engine::catalog::keys::{Fallback, TopicKey};
 use crate::engine::catalog::settings::excerpt;
 use crate::engine::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
 
 #[cfg(test)]
 mod tests;
 
-/// What a DescribeConfigs resource is.
+/// The type of a config resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResourceKind {
-    /// 2: a topic, by name.
     Topic,
-    /// 4: a broker, by node id; the empty name is all brokers' common settings.
+    /// Named by node id. The empty name selects the cluster-wide defaults.
     Broker,
-    /// 8: a broker's loggers, by node id.
+    /// Named by node id.
     BrokerLogger,
-    /// 16: a client metrics subscription.
     ClientMetrics,
-    /// 32: a group.
     Group,
 }
 
 impl ResourceKind {
-    /// The number of a topic.
+    /// The protocol code of `Topic`.
     pub const TOPIC: i8 = 2;
 
-    /// The kind of this number; none for a number that makes the whole request invalid.
+    /// Returns `None` for an unknown code, which makes the whole request invalid.
     #[must_use]
     pub fn from_code(code: i8) -> Option<Self> {
         match code {
@@ -49,22 +46,21 @@ impl ResourceKind {
 /// Where a value comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigSource {
-    /// 0: nobody knows the key.
+    /// The key is unknown.
     Unknown,
-    /// 1: given to the topic.
     Topic,
-    /// 2: set at run time for this broker.
+    /// Set at run time for this broker.
     DynamicBroker,
-    /// 3: set at run time for all brokers.
+    /// Set at run time for all brokers.
     DynamicDefaultBroker,
-    /// 4: the broker's configuration.
+    /// Set in the broker's configuration.
     StaticBroker,
-    /// 5: nobody set it.
+    /// Not set anywhere.
     Default,
 }
 
 impl ConfigSource {
-    /// Kafka's number of it.
+    /// Returns the protocol code.
     #[must_use]
     pub fn code(self) -> i8 {
         match self {
@@ -92,7 +88,7 @@ pub enum ConfigType {
 }
 
 impl ConfigType {
-    /// Kafka's number of it.
+    /// Returns the protocol code.
     #[must_use]
     pub fn code(self) -> i8 {
         match self {
@@ -108,14 +104,13 @@ impl ConfigType {
     }
 }
 
-/// What is shown of a value.
+/// A value as the response reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfigValue {
-    /// The value as it was understood.
+    /// The normalized value.
     Text(String),
-    /// The key has no value.
     Absent,
-    /// The value might be a secret: the answer says sensitive and gives none.
+    /// The value might be a secret, so the response marks it as sensitive and omits it.
     Secret,
 }
 
@@ -126,30 +121,24 @@ pub struct Synonym {
     pub name: String,
     /// Its value there, in that name's unit.
     pub value: String,
-    /// The level.
     pub source: ConfigSource,
 }
 
-/// One line of a DescribeConfigs answer.
+/// One entry of a DescribeConfigs response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigEntry {
-    /// The key.
     pub name: String,
-    /// Its value in effect.
     pub value: ConfigValue,
-    /// Where that comes from.
     pub source: ConfigSource,
     /// Whether only a restart can change it.
     pub read_only: bool,
     /// All levels at which it has a value, the one in effect first.
     pub synonyms: Vec<Synonym>,
-    /// The kind of value.
     pub kind: ConfigType,
-    /// What it means.
     pub documentation: Option<Cow<'static, str>>,
 }
 
-/// The keys that are asked for: all of them when none are named, whether by no list or an empty one.
+/// The requested keys. A null or empty list selects all keys.
 #[derive(Clone, Copy)]
 struct KeyFilter<'a>(Option<&'a [String]>);
 
@@ -163,10 +152,10 @@ impl KeyFilter<'_> {
 }
 
 impl Catalog {
-    /// The settings of one resource, sorted by key. `keys` that do not exist are silently absent.
+    /// Returns a resource's configs, sorted by key. Unknown `keys` are omitted.
     ///
-    /// # Errors
-    /// 17 or 3 for a topic, 42 for another resource that there is not.
+    /// A bad topic name is INVALID_TOPIC_EXCEPTION or UNKNOWN_TOPIC_OR_PARTITION. A bad name of any other resource is
+    /// INVALID_REQUEST.
     pub fn describe(
         &self,
         kind: ResourceKind,
@@ -185,9 +174,9 @@ impl Catalog {
                 check_own_id(name, defaults.node_id)?;
                 Ok(describe_broker(KeyFilter(keys), defaults))
             }
-            // The log level is one for the whole process and not a client's to see or set: there are no loggers.
+            // There are no loggers to report, because clients cannot read or set the log level.
             ResourceKind::BrokerLogger => check_own_id(name, defaults.node_id).map(|()| Vec::new()),
-            // Neither has settings of its own here. Any name is allowed, as Kafka allows it, and shows none.
+            // These resources have no configs in oncelog. As in Kafka, any non-empty name is accepted.
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
                 Err(CatalogError::new(Refusal::InvalidRequest, "The resource has no name."))
             }
@@ -205,7 +194,7 @@ pub(super) fn check_own_id(name: &str, node_id: i32) -> Result<(), CatalogError>
 }
 
 impl TopicSettings {
-    /// All settings of a topic with these given, sorted by key; also what CreateTopics answers (M-226).
+    /// Returns the topic's effective configs, sorted by key. The CreateTopics response uses them too (M-226).
     #[must_use]
     pub fn describe(&self, keys: Option<&[String]>, defaults: &Defaults) -> Vec<ConfigEntry> {
         let wanted = KeyFilter(keys);
@@ -222,7 +211,7 @@ impl TopicSettings {
             .into_iter()
             .map(|level| Synonym {
                 name: level.name.to_owned(),
-                // A topic's own level is shown as understood; another is shown as it stands there.
+                // A topic override is normalized. Broker values are reported as written.
                 value: if level.source == ConfigSource::Topic { level.parsed.text() } else { level.text.into_owned() },
                 source: level.source,
             })
@@ -244,7 +233,7 @@ fn source_of(synonyms: &[Synonym]) -> ConfigSource {
     synonyms.first().map_or(ConfigSource::Default, |synonym| synonym.source)
 }
 
-/// A key that was valid when it was stored. Its value is not shown: nobody knows what it is.
+/// Describes a stored key that is no longer known. Its value is hidden, because it might be sensitive.
 fn describe_unknown(name: &str) -> ConfigEntry {
     ConfigEntry {
         name: name.to_owned(),
@@ -257,26 +246,26 @@ fn describe_unknown(name: &str) -> ConfigEntry {
     }
 }
 
-/// Everything of this broker: what stands behind topics' settings, and what only a restart changes.
+/// Returns the topic defaults and the read-only broker configs.
 fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
     let mut entries = Vec::new();
     for key in BROKER_KEYS.iter().filter(|key| wanted.has(key.name)) {
         entries.extend(describe_broker_key(key, defaults));
     }
-    for (key, behind) in all_fallbacks().filter(|(_, behind)| wanted.has(behind.name)) {
-        entries.push(describe_fallback(key, behind, defaults));
+    for (key, fallback) in all_fallbacks().filter(|(_, fallback)| wanted.has(fallback.name)) {
+        entries.push(describe_fallback(key, fallback, defaults));
     }
     entries.sort_by(|a, b| a.name.cmp(&b.name));
     entries
 }
 
-/// Only what was set at run time for all brokers.
+/// Returns only the dynamic cluster-wide defaults.
 fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
     let given: BTreeSet<&str> = defaults.levels.dynamic_default.keys().map(String::as_str).collect();
-    let set = all_fallbacks().filter(|(_, behind)| given.contains(behind.name) && wanted.has(behind.name));
+    let set = all_fallbacks().filter(|(_, fallback)| given.contains(fallback.name) && wanted.has(fallback.name));
     let mut entries: Vec<_> = set
-        .map(|(key, behind)| {
-            let mut entry = describe_fallback(key, behind, defaults);
+        .map(|(key, fallback)| {
+            let mut entry = describe_fallback(key, fallback, defaults);
             entry.synonyms.retain(|synonym| synonym.source == ConfigSource::DynamicDefaultBroker);
             entry.source = ConfigSource::DynamicDefaultBroker;
             if let Some(synonym) = entry.synonyms.first() {
@@ -289,52 +278,52 @@ fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<Confi
     entries
 }
 
-fn describe_fallback(key: &'static TopicKey, behind: &'static Behind, defaults: &Defaults) -> ConfigEntry {
-    let mut synonyms = broker_synonyms(behind.name, defaults);
+fn describe_fallback(key: &'static TopicKey, fallback: &'static Fallback, defaults: &Defaults) -> ConfigEntry {
+    let mut synonyms = broker_synonyms(fallback.name, defaults);
     if synonyms.is_empty() {
-        synonyms.extend(in_its_unit(key, behind, defaults));
+        synonyms.extend(in_its_unit(key, fallback, defaults));
     }
-    let is_last = key.behind.last().is_some_and(|last| last.name == behind.name);
-    if let Some(text) = behind.default_text(key).filter(|_| is_last) {
+    let is_last = key.fallback.last().is_some_and(|last| last.name == fallback.name);
+    if let Some(text) = fallback.default_text(key).filter(|_| is_last) {
         let value = text.into_owned();
-        synonyms.push(Synonym { name: behind.name.to_owned(), value, source: ConfigSource::Default });
+        synonyms.push(Synonym { name: fallback.name.to_owned(), value, source: ConfigSource::Default });
     }
     ConfigEntry {
-        name: behind.name.to_owned(),
+        name: fallback.name.to_owned(),
         value: value_of(&synonyms),
         source: source_of(&synonyms),
-        // The broker's configuration says it, and is read at a start.
+        // The value comes from the configuration, which is read only at startup.
         read_only: true,
         synonyms,
-        kind: if behind.unit == 1 { key.check.kind() } else { ConfigType::Int },
-        documentation: Some(Cow::Owned(format!("What topics get that do not set {}. {}", key.name, key.doc))),
+        kind: if fallback.unit == 1 { key.check.kind() } else { ConfigType::Int },
+        documentation: Some(Cow::Owned(format!("The default for topics that do not set {}. {}", key.name, key.doc))),
     }
 }
 
-/// What a setting in smaller units amounts to in this one's, if that is a whole number: it is the one in force.
-fn in_its_unit(key: &TopicKey, behind: &Behind, defaults: &Defaults) -> Option<Synonym> {
-    let stronger = key.behind.iter().take_while(|other| other.name != behind.name);
+/// Converts the value of a higher-priority synonym into this config's unit, if the result is a whole number.
+fn in_its_unit(key: &TopicKey, fallback: &Fallback, defaults: &Defaults) -> Option<Synonym> {
+    let stronger = key.fallback.iter().take_while(|other| other.name != fallback.name);
     let mut given =
         stronger.flat_map(|other| broker_synonyms(other.name, defaults).into_iter().map(move |one| (other, one)));
     let (other, given) = given.next()?;
     let amount = other.parse(key, &given.value).ok()?.long();
     let value = match amount {
         ..0 => -1,
-        _ if amount.checked_rem(behind.unit)? == 0 => amount.checked_div(behind.unit)?,
+        _ if amount.checked_rem(fallback.unit)? == 0 => amount.checked_div(fallback.unit)?,
         _ => return None,
     };
-    Some(Synonym { name: behind.name.to_owned(), value: value.to_string(), source: given.source })
+    Some(Synonym { name: fallback.name.to_owned(), value: value.to_string(), source: given.source })
 }
 
-/// None for a fact of a start that nobody stated.
+/// Returns `None` if the config has neither a value nor a default.
 fn describe_broker_key(key: &BrokerKey, defaults: &Defaults) -> Option<ConfigEntry> {
     let mut synonyms = broker_synonyms(key.name, defaults);
-    let own = match key.name {
+    let actual = match key.name {
         "broker.id" | "node.id" => Some(defaults.node_id),
         "num.partitions" if key.default != Some(defaults.partitions.to_string().as_str()) => Some(defaults.partitions),
         _ => None,
     };
-    if let Some(number) = own {
+    if let Some(number) = actual {
         let (name, value) = (key.name.to_owned(), number.to_string());
         synonyms = vec![Synonym { name, value, source: ConfigSource::StaticBroker }];
     }

@@ -1,4 +1,4 @@
-//! Whether a topic may get more partitions (M-234), and whether it may go (M-232).
+//! Validates CreatePartitions (M-234) and DeleteTopics (M-232).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,36 +10,35 @@ use crate::engine::{PartitionId, Refusal, TopicId};
 /// One topic of a CreatePartitions request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GrowTopic {
-    /// The topic's name.
     pub name: String,
-    /// How many partitions it is to have in all.
+    /// The new total number of partitions.
     pub count: i32,
-    /// The brokers of each new one; none to leave them to the broker.
+    /// The replicas of each new partition, or `None` if the broker assigns them.
     pub assignments: Option<Vec<Vec<i32>>>,
 }
 
 impl Catalog {
-    /// Judges a whole CreatePartitions request: one result per name, in the order the names first appear, how many
-    /// partitions the topic gets (M-234). What the request may make in all is limited as for new topics (M-221).
+    /// Validates a CreatePartitions request and returns the number of partitions to add per name, in order of first
+    /// appearance (M-234). The total has the same limit as in CreateTopics (M-221).
     #[must_use]
     pub fn plan_grow(&self, specs: &[GrowTopic], defaults: &Defaults) -> Vec<(String, Result<i32, CatalogError>)> {
-        let mut times: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for spec in specs {
-            let count = times.entry(&spec.name).or_default();
+            let count = counts.entry(&spec.name).or_default();
             *count = count.saturating_add(1);
         }
         let added = |spec: &GrowTopic| {
-            let held = self.topic(&spec.name)?.partition_count();
-            Some(i64::from(spec.count.saturating_sub(held).max(0)))
+            let current = self.topic(&spec.name)?.partition_count();
+            Some(i64::from(spec.count.saturating_sub(current).max(0)))
         };
-        let asked = specs.iter().filter_map(added).fold(0, i64::saturating_add);
+        let requested = specs.iter().filter_map(added).fold(0, i64::saturating_add);
         let mut results = Vec::new();
         for spec in specs {
-            let Some(count) = times.remove(spec.name.as_str()) else {
+            let Some(count) = counts.remove(spec.name.as_str()) else {
                 continue;
             };
-            let result = if asked > MAX_NEW_PARTITIONS {
-                Err(too_many_partitions(asked))
+            let result = if requested > MAX_NEW_PARTITIONS {
+                Err(too_many_partitions(requested))
             } else if count > 1 {
                 Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name."))
             } else {
@@ -50,10 +49,7 @@ impl Catalog {
         results
     }
 
-    /// How many partitions a topic gets when it is to have `count`; `assignments` are the brokers of each new one.
-    ///
-    /// # Errors
-    /// 3, 37, 39, or 44 for more at once than a request may make.
+    /// Validates growing a topic to `count` partitions and returns the number to add.
     pub fn check_grow(
         &self,
         name: &str,
@@ -62,16 +58,16 @@ impl Catalog {
         defaults: &Defaults,
     ) -> Result<i32, CatalogError> {
         let topic = self.topic(name).ok_or_else(|| no_such_topic(name))?;
-        let held = topic.partition_count();
-        let added = count.saturating_sub(held);
+        let current = topic.partition_count();
+        let added = count.saturating_sub(current);
         if added == 0 {
             return Err(CatalogError::new(
                 Refusal::InvalidPartitions,
-                format!("Topic already has {held} partition(s)."),
+                format!("Topic already has {current} partition(s)."),
             ));
         }
         if added < 0 {
-            let message = format!("The topic {name} has {held} partition(s); {count} would not be an increase.");
+            let message = format!("The topic {name} has {current} partition(s); {count} would not be an increase.");
             return Err(CatalogError::new(Refusal::InvalidPartitions, message));
         }
         if i64::from(added) > MAX_NEW_PARTITIONS {
@@ -88,18 +84,12 @@ impl Catalog {
         Ok(added)
     }
 
-    /// The topic a client wants to delete by name. The broker's own topics stay, unlike in Kafka (M-232 R).
-    ///
-    /// # Errors
-    /// 3 when there is none, 42 when it is the broker's own.
+    /// Returns the topic to delete. Unlike in Kafka, deleting an internal topic is INVALID_REQUEST (M-232).
     pub fn check_delete(&self, name: &str) -> Result<&Arc<Topic>, CatalogError> {
         deletable(self.topic(name).ok_or_else(|| no_such_topic(name))?)
     }
 
-    /// The topic a client wants to delete by id (M-232).
-    ///
-    /// # Errors
-    /// 100 when there is none, 42 when it is the broker's own.
+    /// Like [`Self::check_delete`], by topic id (M-232).
     pub fn check_delete_by_id(&self, id: TopicId) -> Result<&Arc<Topic>, CatalogError> {
         let unknown = || CatalogError::new(Refusal::UnknownTopicId, "No topic has this id.");
         deletable(self.topic_by_id(id).ok_or_else(unknown)?)
@@ -108,14 +98,14 @@ impl Catalog {
 
 fn deletable(topic: &Arc<Topic>) -> Result<&Arc<Topic>, CatalogError> {
     if topic.is_internal() {
-        let message = format!("The topic {} is the broker's own.", topic.name);
+        let message = format!("The topic {} is internal.", topic.name);
         return Err(CatalogError::new(Refusal::InvalidRequest, message));
     }
     Ok(topic)
 }
 
 impl Topic {
-    /// The topic with these partitions behind those it has (M-234).
+    /// Returns the topic with these partitions appended (M-234).
     #[must_use]
     pub fn grown(&self, added: impl IntoIterator<Item = PartitionId>) -> Self {
         let mut topic = self.clone();

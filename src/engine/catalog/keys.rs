@@ -1,27 +1,26 @@
-//! The settings a topic may have: type, default, which values are valid, and the broker settings behind them.
+//! The table of topic configs: valid values, defaults, and the broker configs that they fall back to.
 
 use super::describe::ConfigType;
 
-/// What a value must be.
+/// The valid values of a config.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Check {
     Bool,
-    /// Always false: what `true` would ask for does not exist here.
+    /// Only `false`, because the feature is not supported.
     OnlyFalse,
     Int(i32, i32),
-    /// −1 (the codec's own level) or one of these.
+    /// A compression level in this range, or -1 for the codec's default.
     Level(i32, i32),
     Long(i64, i64),
     /// From 0 to 1.
     Ratio,
     OneOf(&'static [&'static str]),
-    /// A list of these, none twice.
+    /// A list of these words without duplicates.
     ListOf(&'static [&'static str]),
     /// "*", or a list of `partition:broker`.
     ThrottledReplicas,
 }
 
-/// A value that was understood.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Parsed {
     Bool(bool),
@@ -39,16 +38,14 @@ impl Parsed {
             Self::Bool(value) => value.to_string(),
             Self::Int(value) => value.to_string(),
             Self::Long(value) => value.to_string(),
-            // With a point even when it is whole, as Java writes it.
+            // Java prints a decimal point even for whole numbers.
             Self::Double(value) => format!("{value:?}"),
             Self::Text(value) => value.clone(),
             Self::List(items) => items.join(","),
         }
     }
-}
 
-impl Parsed {
-    /// As a whole number; 0 for what is none.
+    /// Returns the integer, or 0 for any other type.
     pub(super) fn long(&self) -> i64 {
         match self {
             Self::Int(value) => i64::from(*value),
@@ -57,12 +54,12 @@ impl Parsed {
         }
     }
 
-    /// As a whole number that was checked to be an INT; 0 for what is none.
+    /// Returns the integer, or 0 if it is not an INT.
     pub(super) fn int(&self) -> i32 {
         i32::try_from(self.long()).unwrap_or(0)
     }
 
-    /// As a fraction; 0 for what is none.
+    /// Returns the double, or 0 for any other type.
     pub(super) fn double(&self) -> f64 {
         match self {
             Self::Double(value) => *value,
@@ -71,7 +68,7 @@ impl Parsed {
     }
 }
 
-/// The items of a list. Blanks around items do not count; a blank text is the empty list.
+/// Splits a comma-separated list and trims its items. Blank text is the empty list.
 pub(super) fn list_items(text: &str) -> Vec<String> {
     let text = text.trim();
     if text.is_empty() { Vec::new() } else { text.split(',').map(|item| item.trim().to_owned()).collect() }
@@ -89,7 +86,7 @@ impl Check {
         }
     }
 
-    /// Reads a value as a client wrote it; on error, what it should have been.
+    /// Parses a client's value. The error describes the valid values.
     pub(super) fn parse(self, text: &str) -> Result<Parsed, String> {
         let text = text.trim();
         match self {
@@ -98,12 +95,12 @@ impl Check {
                 true => Err("Tiered storage is not available on this broker".to_owned()),
                 false => Ok(Parsed::Bool(false)),
             },
-            Self::Int(least, most) => number(text, "INT").and_then(|n| within(n, least, most)).map(Parsed::Int),
-            Self::Level(least, most) => match number(text, "INT")? {
+            Self::Int(min, max) => number(text, "INT").and_then(|n| within(n, min, max)).map(Parsed::Int),
+            Self::Level(min, max) => match number(text, "INT")? {
                 -1 => Ok(Parsed::Int(-1)),
-                level => within(level, least, most).map(Parsed::Int),
+                level => within(level, min, max).map(Parsed::Int),
             },
-            Self::Long(least, most) => number(text, "LONG").and_then(|n| within(n, least, most)).map(Parsed::Long),
+            Self::Long(min, max) => number(text, "LONG").and_then(|n| within(n, min, max)).map(Parsed::Long),
             Self::Ratio => number(text, "DOUBLE").and_then(|n| within(n, 0.0, 1.0)).map(Parsed::Double),
             Self::OneOf(valid) if valid.contains(&text) => Ok(Parsed::Text(text.to_owned())),
             Self::OneOf(valid) => Err(format!("String must be one of: {}", valid.join(", "))),
@@ -127,14 +124,14 @@ fn number<N: std::str::FromStr>(text: &str, kind: &str) -> Result<N, String> {
     text.parse().map_err(|_| format!("Not a number of type {kind}"))
 }
 
-fn within<N: PartialOrd + std::fmt::Display>(value: N, least: N, most: N) -> Result<N, String> {
-    // Not a number is neither above nor below anything, so it is asked whether it lies inside.
-    if value >= least && value <= most {
+fn within<N: PartialOrd + std::fmt::Display>(value: N, min: N, max: N) -> Result<N, String> {
+    // Testing for inclusion also rejects NaN, which is neither above nor below a bound.
+    if value >= min && value <= max {
         Ok(value)
-    } else if value < least {
-        Err(format!("Value must be at least {least}"))
+    } else if value < min {
+        Err(format!("Value must be at least {min}"))
     } else {
-        Err(format!("Value must be no more than {most}"))
+        Err(format!("Value must be no more than {max}"))
     }
 }
 
@@ -165,11 +162,11 @@ fn parse_replicas(text: &str) -> Result<Vec<String>, String> {
     }
 }
 
-/// A broker setting that stands behind a topic's.
+/// A broker config that supplies the default of a topic config.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Behind {
+pub(super) struct Fallback {
     pub(super) name: &'static str,
-    /// What one unit of it is in units of the topic's setting; 1 for all but minutes and hours.
+    /// The factor that converts it to the topic config's unit. It is 1 except for minutes and hours.
     pub(super) unit: i64,
 }
 
@@ -178,15 +175,15 @@ pub(super) struct Behind {
 pub(super) struct TopicKey {
     pub(super) name: &'static str,
     pub(super) check: Check,
-    /// As text; none for a setting that is not listed unless it was given.
+    /// `None` for a config that is reported only when it is set.
     pub(super) default: Option<&'static str>,
-    /// First the one that counts most. The last one carries the default.
-    pub(super) behind: &'static [Behind],
+    /// In order of priority. The default is reported under the last one.
+    pub(super) fallback: &'static [Fallback],
     pub(super) doc: &'static str,
 }
 
-const fn behind(name: &'static str) -> Behind {
-    Behind { name, unit: 1 }
+const fn fallback(name: &'static str) -> Fallback {
+    Fallback { name, unit: 1 }
 }
 
 const MINUTE_MS: i64 = 60_000;
@@ -195,65 +192,64 @@ const MAX: i64 = i64::MAX;
 const MAX_TEXT: &str = "9223372036854775807";
 const CODECS: &[&str] = &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
 
-/// The key of this name.
 pub(super) fn topic_key(name: &str) -> Option<&'static TopicKey> {
     let at = KEYS.binary_search_by(|key| key.name.cmp(name)).ok()?;
     KEYS.get(at)
 }
 
 macro_rules! keys {
-    ($($name:literal $check:expr, $default:expr, [$($behind:literal $(* $unit:expr)?),*] $doc:literal;)+) => {
+    ($($name:literal $check:expr, $default:expr, [$($fallback:literal $(* $unit:expr)?),*] $doc:literal;)+) => {
         &[$(TopicKey {
             name: $name,
             check: $check,
             default: $default,
-            behind: &[$(keys!(@behind $behind $(, $unit)?)),*],
+            fallback: &[$(keys!(@fallback $fallback $(, $unit)?)),*],
             doc: $doc,
         }),+]
     };
-    (@behind $name:literal) => { behind($name) };
-    (@behind $name:literal, $unit:expr) => { Behind { name: $name, unit: $unit } };
+    (@fallback $name:literal) => { fallback($name) };
+    (@fallback $name:literal, $unit:expr) => { Fallback { name: $name, unit: $unit } };
 }
 
-/// All of them, in the order of their names. Those of 3.x that 4.0 took away are not here, so they are refused
-/// like any unknown key.
+/// All topic configs, sorted by name for binary search. Those that Kafka 4.0 removed are rejected as unknown
+///
 pub(super) static KEYS: &[TopicKey] = keys! {
     "cleanup.policy" Check::ListOf(&["compact", "delete"]), Some("delete"), ["log.cleanup.policy"]
-        "How old records go: 'delete' by age and size, 'compact' by key, both, or, as an empty list, never.";
+        "With 'delete', segments are deleted by age and size. 'compact' requires keys, but logs are not compacted yet.";
     "compression.gzip.level" Check::Level(1, 9), Some("-1"), ["compression.gzip.level"]
-        "How hard gzip compresses where compression.type asks for it, from 1 to 9; -1 for its own default.";
+        "The level for compression.type=gzip, from 1 to 9; -1 for gzip's default.";
     "compression.lz4.level" Check::Int(1, 17), Some("9"), ["compression.lz4.level"]
-        "Kept for tools; where compression.type asks for lz4 it is always the fast one, level 9 here.";
+        "No effect: lz4 always uses its fast mode, which is Kafka's level 9.";
     "compression.type" Check::OneOf(CODECS), Some("producer"), ["compression.type"]
         "The codec that batches are stored with; with 'producer' they stay as they were sent.";
     "compression.zstd.level" Check::Int(-131_072, 22), Some("3"), ["compression.zstd.level"]
-        "How hard zstd compresses where compression.type asks for it, up to 22.";
+        "The level for compression.type=zstd, up to 22.";
     "delete.retention.ms" Check::Long(0, MAX), Some("86400000"), ["log.cleaner.delete.retention.ms"]
         "How long a compacted topic keeps a tombstone, in milliseconds.";
     "errors.deadletterqueue.group.enable" Check::Bool, Some("false"), []
-        "Kept for tools; share groups are not offered.";
+        "No effect: share groups are not offered.";
     "file.delete.delay.ms" Check::Long(0, MAX), Some("60000"), ["log.segment.delete.delay.ms"]
-        "Kept for tools; a dropped segment's files go at once, and who reads them reads on.";
+        "No effect: segment files are deleted at once, and reads in progress finish.";
     "flush.messages" Check::Long(1, MAX), Some(MAX_TEXT), ["log.flush.interval.messages"]
-        "Kept for tools; when an append reaches the disk is the broker's durability setting.";
+        "No effect: the broker's durability setting decides when appends are flushed.";
     "flush.ms" Check::Long(0, MAX), Some(MAX_TEXT), ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"]
-        "Kept for tools; when an append reaches the disk is the broker's durability setting.";
+        "No effect: the broker's durability setting decides when appends are flushed.";
     "follower.replication.throttled.replicas" Check::ThrottledReplicas, Some(""), []
-        "Kept for tools; a single broker has no followers.";
+        "No effect: a single broker has no followers.";
     "index.interval.bytes" Check::Int(0, i32::MAX), Some("4096"), ["log.index.interval.bytes"]
-        "How many bytes of log lie between two entries of the offset index.";
+        "The number of log bytes between two entries of the offset index.";
     "internal.segment.bytes" Check::Int(14, i32::MAX), None, []
-        "Stands in for segment.bytes below its smallest value; for tests.";
+        "Overrides segment.bytes and allows smaller values; for tests.";
     "leader.replication.throttled.replicas" Check::ThrottledReplicas, Some(""), []
-        "Kept for tools; a single broker has no followers.";
+        "No effect: a single broker has no followers.";
     "local.retention.bytes" Check::Long(-2, MAX), Some("-2"), ["log.local.retention.bytes"]
-        "Kept for tools; there is no tiered storage.";
+        "No effect: there is no tiered storage.";
     "local.retention.ms" Check::Long(-2, MAX), Some("-2"), ["log.local.retention.ms"]
-        "Kept for tools; there is no tiered storage.";
+        "No effect: there is no tiered storage.";
     "max.compaction.lag.ms" Check::Long(1, MAX), Some(MAX_TEXT), ["log.cleaner.max.compaction.lag.ms"]
         "The longest a record may wait for compaction, in milliseconds.";
     "max.message.bytes" Check::Int(0, i32::MAX), Some("1048588"), ["message.max.bytes"]
-        "The largest batch that is taken, in bytes, as compressed.";
+        "The maximum size of a record batch after compression, in bytes.";
     "message.timestamp.after.max.ms" Check::Long(0, MAX), Some("3600000"), ["log.message.timestamp.after.max.ms"]
         "How far a record's timestamp may be ahead of the broker's clock, in milliseconds.";
     "message.timestamp.before.max.ms" Check::Long(0, MAX), Some(MAX_TEXT), ["log.message.timestamp.before.max.ms"]
@@ -266,32 +262,32 @@ pub(super) static KEYS: &[TopicKey] = keys! {
     "min.compaction.lag.ms" Check::Long(0, MAX), Some("0"), ["log.cleaner.min.compaction.lag.ms"]
         "How long a record is safe from compaction, in milliseconds.";
     "min.insync.replicas" Check::Int(1, i32::MAX), Some("1"), ["min.insync.replicas"]
-        "Kept for tools; a partition has one replica, and needs no more than it has.";
+        "No effect: a partition has one replica.";
     "preallocate" Check::Bool, Some("false"), ["log.preallocate"]
-        "Kept for tools; segments grow as they are written.";
+        "No effect: segments grow as they are written.";
     "remote.copy.lag.bytes" Check::Long(-1, MAX), Some("-1"), []
-        "Kept for tools; there is no tiered storage.";
+        "No effect: there is no tiered storage.";
     "remote.copy.lag.ms" Check::Long(-1, MAX), Some("0"), []
-        "Kept for tools; there is no tiered storage.";
+        "No effect: there is no tiered storage.";
     "remote.log.copy.disable" Check::Bool, Some("false"), []
-        "Kept for tools; there is no tiered storage.";
+        "No effect: there is no tiered storage.";
     "remote.log.delete.on.disable" Check::Bool, Some("false"), []
-        "Kept for tools; there is no tiered storage.";
+        "No effect: there is no tiered storage.";
     "remote.storage.enable" Check::OnlyFalse, Some("false"), []
-        "There is no tiered storage; only false is taken.";
+        "There is no tiered storage; only false is accepted.";
     "retention.bytes" Check::Long(i64::MIN, MAX), Some("-1"), ["log.retention.bytes"]
-        "How many bytes a partition keeps before old segments go; negative for no limit.";
+        "How many bytes a partition keeps before old segments are deleted; negative for no limit.";
     "retention.ms" Check::Long(-1, MAX), Some("604800000"),
         ["log.retention.ms", "log.retention.minutes" * MINUTE_MS, "log.retention.hours" * HOUR_MS]
-        "How long records are kept, in milliseconds; -1 for ever.";
+        "How long records are kept, in milliseconds; -1 for no limit.";
     "segment.bytes" Check::Int(1_048_576, i32::MAX), Some("1073741824"), ["log.segment.bytes"]
-        "The size at which a new segment is begun, in bytes.";
+        "The size at which a new segment is rolled, in bytes.";
     "segment.index.bytes" Check::Int(4, i32::MAX), Some("10485760"), ["log.index.size.max.bytes"]
         "The largest size of a segment's offset index, in bytes.";
     "segment.jitter.ms" Check::Long(0, MAX), Some("0"), ["log.roll.jitter.ms", "log.roll.jitter.hours" * HOUR_MS]
-        "By how much partitions may differ in the age at which they begin a new segment, in milliseconds.";
+        "The maximum jitter subtracted from segment.ms, in milliseconds.";
     "segment.ms" Check::Long(1, MAX), Some("604800000"), ["log.roll.ms", "log.roll.hours" * HOUR_MS]
-        "The age at which a new segment is begun, in milliseconds.";
+        "The age at which a new segment is rolled, in milliseconds.";
     "unclean.leader.election.enable" Check::Bool, Some("false"), ["unclean.leader.election.enable"]
-        "Kept for tools; a partition has one replica and no election.";
+        "No effect: a partition has one replica and no election.";
 };

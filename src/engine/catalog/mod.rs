@@ -1,7 +1,7 @@
-//! Topics and partitions: which exist, under which rules one is made, grown, set up and described.
+//! The topics, their partitions and their configs.
 //!
-//! A [`Catalog`] is a value. Its owner makes the next one with [`Catalog::with`] or [`Catalog::without`], stores what
-//! changed, and only then shares it; whoever still holds the old one reads a catalog that was true a moment ago.
+//! A [`Catalog`] is an immutable snapshot. The coordinator builds the next one with [`Catalog::with`] or
+//! [`Catalog::without`], stores the change, and only then publishes it. Readers may briefly use the previous snapshot.
 
 mod alter;
 mod broker;
@@ -36,12 +36,10 @@ pub use row::DamagedRow;
 pub use settings::{Cleanup, LogSettings, TopicSettings};
 pub use topic::{Topic, is_valid_topic_id};
 
-/// A request about topics that was refused: the code, and what a person should read beside it.
+/// The error code and message for a rejected topic or config request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CatalogError {
-    /// The Kafka error.
     pub refusal: Refusal,
-    /// One sentence for the answer's ErrorMessage.
     pub message: String,
 }
 
@@ -51,19 +49,26 @@ impl CatalogError {
     }
 }
 
-/// All topics at one moment. Copies share everything that did not change, so a copy of ten thousand topics is cheap.
+/// A snapshot of all topics. Clones share their unchanged parts, so cloning is cheap even with many topics.
+///
+/// This file has the lookups and updates. Before an update, the coordinator validates the request with a method from:
+///
+/// - `create.rs`: CreateTopics and automatic creation
+/// - `grow.rs`: CreatePartitions and DeleteTopics
+/// - `change.rs`: AlterConfigs and IncrementalAlterConfigs
+///
+/// `declare.rs` turns `create_topics` into such requests at startup, and `describe.rs` serves DescribeConfigs.
 #[derive(Debug, Clone, Default)]
 pub struct Catalog {
     by_name: SharedMap<TopicName, Arc<Topic>>,
     by_id: SharedMap<TopicId, Arc<Topic>>,
-    /// By id rather than by topic, so that a change of settings leaves it alone.
+    /// Holds the topic's id instead of the topic, so that a config change does not touch this map.
     parts: SharedMap<PartitionId, (TopicId, i32)>,
-    /// From a name with every '.' written '_' to the topic that holds it (M-201).
+    /// Maps each name, with '.' replaced by '_', to the real name, to detect collisions (M-201).
     flattened: SharedMap<TopicName, TopicName>,
 }
 
 impl Catalog {
-    /// The topic of this name.
     #[must_use]
     pub fn topic(&self, name: &str) -> Option<&Arc<Topic>> {
         self.by_name.get(name)
@@ -82,7 +87,7 @@ impl Catalog {
         Some((self.by_id.get(id)?, *index))
     }
 
-    /// The id of partition `index` of the topic `name`; none when either does not exist.
+    /// Returns `None` if the topic or the partition does not exist.
     #[must_use]
     pub fn part_id(&self, name: &str, index: i32) -> Option<PartitionId> {
         self.topic(name)?.part(index)
@@ -98,25 +103,22 @@ impl Catalog {
         self.by_name.iter_from(name).map(|(_, topic)| topic)
     }
 
-    /// How many topics there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_name.len()
     }
 
-    /// Whether there is no topic.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// How many partitions there are in all.
     #[must_use]
     pub fn partition_count(&self) -> usize {
         self.parts.len()
     }
 
-    /// The catalog with this topic in it. A topic of the same name or the same id gives way, partitions and all.
+    /// Returns a catalog with `topic` added. It replaces any topic with the same name or id, including its partitions.
     #[must_use]
     pub fn with(&self, topic: Topic) -> Self {
         let mut next = self.clone();
@@ -124,7 +126,7 @@ impl Catalog {
         next
     }
 
-    /// The catalog of these topics, for a start that reads thousands of them.
+    /// Builds a catalog without intermediate snapshots, for startup.
     pub fn of(topics: impl IntoIterator<Item = Topic>) -> Self {
         let mut catalog = Self::default();
         for topic in topics {
@@ -133,7 +135,7 @@ impl Catalog {
         catalog
     }
 
-    /// The catalog without the topic of this name; the same one if there is none.
+    /// Returns a catalog without the named topic, which need not exist.
     #[must_use]
     pub fn without(&self, name: &TopicName) -> Self {
         let mut next = self.clone();
@@ -160,7 +162,7 @@ impl Catalog {
         self.by_name.insert(topic.name.clone(), topic);
     }
 
-    /// Takes the old topic out unless the new one is the same topic with no partition fewer: then it is only replaced.
+    /// Removes `old`, unless `new` is the same topic and keeps all its partitions. `put` then only overwrites it.
     fn drop_replaced(&mut self, old: &Topic, new: &Topic) {
         let continues = old.id == new.id && old.name == new.name && new.parts.starts_with(&old.parts);
         if !continues {
@@ -182,6 +184,6 @@ impl Catalog {
 
     /// An existing topic other than `name` whose metrics would collide with its own (M-201).
     fn colliding(&self, name: &str) -> Option<&TopicName> {
-        self.flattened.get(names::flattened(name).as_str()).filter(|held| held.as_str() != name)
+        self.flattened.get(names::flattened(name).as_str()).filter(|existing| existing.as_str() != name)
     }
 }

@@ -5,23 +5,21 @@ use std::fmt;
 /// Longest name of a topic, in characters (M-201).
 pub const MAX_NAME_LENGTH: usize = 249;
 
-/// The topic in which Kafka keeps what groups commit.
+/// The topic in which Kafka stores committed offsets.
 pub const OFFSETS: &str = "__consumer_offsets";
 
-/// Topics that Kafka keeps for itself and shows as internal (M-201).
+/// Kafka's internal topics (M-201).
 const INTERNAL: [&str; 3] = [OFFSETS, "__share_group_state", "__transaction_state"];
 
-/// Kafka's own log of its metadata; never a topic of a client (M-221).
+/// Kafka's metadata log. Clients cannot create a topic with this name (M-221).
 pub const CLUSTER_METADATA: &str = "__cluster_metadata";
 
 /// Why a text cannot name a topic (M-201).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BadName {
-    /// It has no characters.
     Empty,
     /// It is "." or "..".
     Dots,
-    /// It has more than 249 characters.
     TooLong,
     /// It has this character, which is none of `[a-zA-Z0-9._-]`.
     Character(char),
@@ -35,16 +33,13 @@ impl fmt::Display for BadName {
             Self::TooLong => write!(f, "The topic name is longer than {MAX_NAME_LENGTH} characters."),
             Self::Character(c) => write!(
                 f,
-                "The topic name has the character {c:?}; only ASCII letters, digits, '.', '_' and '-' are allowed."
+                "The topic name has the character {c:?}; only ASCII alphanumerics, '.', '_' and '-' are allowed."
             ),
         }
     }
 }
 
-/// Whether `name` may name a topic at all (M-201).
-///
-/// # Errors
-/// What is wrong with it; the code is always 17 INVALID_TOPIC_EXCEPTION.
+/// Validates a topic name (M-201). Every error maps to INVALID_TOPIC_EXCEPTION.
 pub fn check_name(name: &str) -> Result<(), BadName> {
     match name {
         "" => return Err(BadName::Empty),
@@ -59,13 +54,13 @@ pub fn check_name(name: &str) -> Result<(), BadName> {
     }
 }
 
-/// Whether Metadata marks this topic as internal (M-201); such a topic is not deleted on a client's word (M-232 R).
+/// Whether Metadata reports the topic as internal (M-201). Clients cannot delete such a topic (M-232).
 #[must_use]
 pub fn is_internal(name: &str) -> bool {
     INTERNAL.contains(&name)
 }
 
-/// What two names have in common when their metrics would collide (M-201).
+/// Returns a form that is equal for names whose metrics would collide in Kafka (M-201).
 pub(super) fn flattened(name: &str) -> String {
     name.replace('.', "_")
 }

@@ -1,4 +1,4 @@
-//! Topics and settings as bytes of a stored row. The first byte names the layout; numbers are big-endian.
+//! Encodes topics and their configs for `meta.db`. The first byte is the format version. Numbers are big-endian.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,10 +8,10 @@ use crate::engine::{PartitionId, TopicId, TopicName};
 
 const VERSION: u8 = 1;
 
-/// A stored row of the catalog that does not say what it should.
+/// A stored catalog row that cannot be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DamagedRow {
-    /// What could not be read.
+    /// The field at which decoding failed.
     pub what: &'static str,
 }
 
@@ -24,7 +24,7 @@ impl fmt::Display for DamagedRow {
 impl std::error::Error for DamagedRow {}
 
 impl Topic {
-    /// The topic as a row: id, name, parts, settings.
+    /// Encodes the id, name, partition ids and configs, in that order.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut row = vec![VERSION];
@@ -38,10 +38,7 @@ impl Topic {
         row
     }
 
-    /// The topic of a row.
-    ///
-    /// # Errors
-    /// The row is of another layout, too short, too long, or not text where text should be.
+    /// Fails on an unknown version, a wrong length or invalid UTF-8.
     pub fn decode(row: &[u8]) -> Result<Self, DamagedRow> {
         let mut rest = row;
         take_version(&mut rest, "layout of a topic")?;
@@ -57,7 +54,6 @@ impl Topic {
 }
 
 impl TopicSettings {
-    /// The settings as a row.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut row = vec![VERSION];
@@ -69,10 +65,7 @@ impl TopicSettings {
         row
     }
 
-    /// The settings of a row. A key or a value that is not valid any more is kept as it stands; it has no effect.
-    ///
-    /// # Errors
-    /// The row is of another layout, too short, too long, or not text where text should be.
+    /// Fails like [`Topic::decode`]. A key or value that is no longer valid is kept but has no effect.
     pub fn decode(row: &[u8]) -> Result<Self, DamagedRow> {
         let mut rest = row;
         take_version(&mut rest, "layout of settings")?;
@@ -82,7 +75,7 @@ impl TopicSettings {
             let key = take_text(&mut rest, "key of a setting")?;
             given.insert(key.to_owned(), take_text(&mut rest, "value of a setting")?.to_owned());
         }
-        if rest.is_empty() { Ok(Self::stored(given)) } else { Err(DamagedRow { what: "bytes behind the end" }) }
+        if rest.is_empty() { Ok(Self::stored(given)) } else { Err(DamagedRow { what: "trailing bytes" }) }
     }
 }
 

@@ -1,4 +1,4 @@
-//! What was set on a topic, and what its log goes by.
+//! A topic's config overrides and the effective values for its logs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -17,77 +17,65 @@ mod tests;
 /// Longest value a setting may have, in characters.
 const MAX_VALUE_CHARS: usize = 32_767;
 
-/// The settings given to a topic, as text, as given. What was not given is not here: it follows the broker.
+/// A topic's config overrides, exactly as written. All other configs follow the broker's defaults.
+///
+/// `alter.rs` changes them, `row.rs` encodes them, and `describe.rs` reports them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TopicSettings {
     given: BTreeMap<String, String>,
 }
 
-/// How old records leave a log (`cleanup.policy`).
+/// A topic's `cleanup.policy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cleanup {
-    /// Whole segments go by age and size.
+    /// Whole segments are deleted by age and size.
     Delete,
-    /// Records go when a newer one has their key.
+    /// Only the latest record of each key must be kept. Compaction is not implemented, so all records are kept.
     Compact,
-    /// Both.
     CompactAndDelete,
-    /// Nothing ever goes.
+    /// The empty list, with which nothing is deleted.
     Never,
 }
 
 impl Cleanup {
-    /// Whether segments go by age and size.
     #[must_use]
     pub fn deletes(self) -> bool {
         matches!(self, Self::Delete | Self::CompactAndDelete)
     }
 
-    /// Whether records go when a newer one has their key.
     #[must_use]
     pub fn compacts(self) -> bool {
         matches!(self, Self::Compact | Self::CompactAndDelete)
     }
 }
 
-/// The settings a partition's log acts by, each with its value in effect.
+/// The effective configs of a partition's log. The fields are named after the topic configs in `keys.rs`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LogSettings {
-    /// `cleanup.policy`.
     pub cleanup: Cleanup,
-    /// `retention.ms`; none for ever.
+    /// `None` means no limit.
     pub retention_ms: Option<i64>,
-    /// `retention.bytes`; none for no limit.
+    /// `None` means no limit.
     pub retention_bytes: Option<i64>,
     /// `segment.bytes`, or `internal.segment.bytes` where that is given.
     pub segment_bytes: i32,
-    /// `segment.ms`.
     pub segment_ms: i64,
-    /// `segment.jitter.ms`: by how much of it partitions may begin a segment earlier.
+    /// The maximum amount by which a partition rolls earlier than `segment_ms`.
     pub segment_jitter_ms: i64,
-    /// `segment.index.bytes`.
     pub segment_index_bytes: i32,
-    /// `index.interval.bytes`.
     pub index_interval_bytes: i32,
-    /// `max.message.bytes`: of a batch as it comes.
+    /// The limit on a batch's size as received.
     pub max_message_bytes: i32,
     /// `compression.type`, and the level that belongs to it.
     pub compression: CompressionType,
-    /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,
-    /// `message.timestamp.before.max.ms`.
     pub timestamp_before_max_ms: i64,
-    /// `message.timestamp.after.max.ms`.
     pub timestamp_after_max_ms: i64,
-    /// `delete.retention.ms`.
     pub delete_retention_ms: i64,
-    /// `min.compaction.lag.ms`.
     pub min_compaction_lag_ms: i64,
-    /// `max.compaction.lag.ms`.
     pub max_compaction_lag_ms: i64,
     /// `min.cleanable.dirty.ratio`, from 0 to 1.
     pub min_cleanable_dirty_ratio: f64,
-    /// `file.delete.delay.ms`.
     pub file_delete_delay_ms: i64,
 }
 
@@ -103,11 +91,8 @@ pub(super) struct Level<'a> {
 }
 
 impl TopicSettings {
-    /// The settings of a new topic, or the complete new set of an old one. The last of two values of one key
-    /// counts.
-    ///
-    /// # Errors
-    /// 40 INVALID_CONFIG: no value, a key nobody knows, a value that is not valid, or two that contradict (M-223).
+    /// Validates a topic's complete set of overrides. For a duplicate key, the last value wins. A null or
+    /// invalid value, an unknown key, or a contradiction is INVALID_CONFIG (M-223).
     pub fn of(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, CatalogError> {
         let mut settings = Self::default();
         for (name, value) in given {
@@ -120,17 +105,17 @@ impl TopicSettings {
         Ok(settings)
     }
 
-    /// Settings as they were stored: what is no longer valid among them has no effect.
+    /// Wraps stored overrides without validation. Those that are no longer valid have no effect.
     pub(super) fn stored(given: BTreeMap<String, String>) -> Self {
         Self { given }
     }
 
-    /// What was given, in the order of the keys.
+    /// Iterates over the overrides in key order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.given.iter().map(|(key, value)| (key.as_str(), value.as_str()))
     }
 
-    /// The text given for this key.
+    /// Returns the override of this key.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.given.get(name).map(String::as_str)
@@ -151,19 +136,19 @@ impl TopicSettings {
         self
     }
 
-    /// Checks what no single value shows: whether the values in effect contradict each other.
+    /// Checks that the effective values do not contradict each other.
     pub(super) fn check_consistent(&self, levels: &BrokerLevels) -> Result<(), CatalogError> {
-        let least = self.long("min.compaction.lag.ms", levels);
-        let most = self.long("max.compaction.lag.ms", levels);
-        if least > most {
+        let min = self.long("min.compaction.lag.ms", levels);
+        let max = self.long("max.compaction.lag.ms", levels);
+        if min > max {
             return Err(invalid(format!(
-                "The setting min.compaction.lag.ms ({least}) is above max.compaction.lag.ms ({most})"
+                "The setting min.compaction.lag.ms ({min}) is above max.compaction.lag.ms ({max})"
             )));
         }
         Ok(())
     }
 
-    /// What the topic's logs act by: what was given, else what the broker says, else Kafka's default.
+    /// Resolves each config from the topic's override, then the broker's config, then Kafka's default.
     #[must_use]
     pub fn in_effect(&self, levels: &BrokerLevels) -> LogSettings {
         LogSettings {
@@ -211,24 +196,24 @@ impl TopicSettings {
             found.push(Level { source: ConfigSource::Topic, name: key.name, text: Cow::Borrowed(text), parsed });
         }
         for (source, given) in levels.highest_first() {
-            for behind in key.behind {
-                if let Some(text) = given.get(behind.name)
-                    && let Ok(parsed) = behind.parse(key, text)
+            for fallback in key.fallback {
+                if let Some(text) = given.get(fallback.name)
+                    && let Ok(parsed) = fallback.parse(key, text)
                 {
-                    found.push(Level { source, name: behind.name, text: Cow::Borrowed(text), parsed });
+                    found.push(Level { source, name: fallback.name, text: Cow::Borrowed(text), parsed });
                 }
             }
         }
-        if let Some(behind) = key.behind.last()
-            && let Some(text) = behind.default_text(key)
-            && let Ok(parsed) = behind.parse(key, &text)
+        if let Some(fallback) = key.fallback.last()
+            && let Some(text) = fallback.default_text(key)
+            && let Ok(parsed) = fallback.parse(key, &text)
         {
-            found.push(Level { source: ConfigSource::Default, name: behind.name, text, parsed });
+            found.push(Level { source: ConfigSource::Default, name: fallback.name, text, parsed });
         }
         found
     }
 
-    /// The value in effect; none for a key that has no default and was not given.
+    /// Returns the effective value, or `None` for an unset key without a default.
     pub(super) fn value(&self, name: &str, levels: &BrokerLevels) -> Option<Parsed> {
         let key = topic_key(name)?;
         match self.levels(key, levels).into_iter().next() {
@@ -237,7 +222,7 @@ impl TopicSettings {
         }
     }
 
-    // A name that the table lacks would read as 0 or empty; the test of the defaults names every field.
+    // A name that is missing from `KEYS` reads as 0 or empty. The test of the defaults checks every field for this.
 
     fn long(&self, name: &str, levels: &BrokerLevels) -> i64 {
         self.value(name, levels).map_or(0, |value| value.long())
@@ -254,7 +239,7 @@ impl TopicSettings {
     fn compression(&self, levels: &BrokerLevels) -> CompressionType {
         match self.text("compression.type", levels).as_str() {
             "uncompressed" => CompressionType::Uncompressed,
-            // -1 is its own default.
+            // Level -1 becomes `None`, which is gzip's default.
             "gzip" => CompressionType::Gzip(u32::try_from(self.int("compression.gzip.level", levels)).ok()),
             "snappy" => CompressionType::Snappy,
             "lz4" => CompressionType::Lz4,
@@ -270,23 +255,23 @@ impl TopicSettings {
         }
     }
 
-    /// The keys that were given but that nobody knows any more.
+    /// Returns the stored keys that are no longer known.
     pub(super) fn unknown(&self) -> impl Iterator<Item = &str> {
         self.given.keys().map(String::as_str).filter(|name| topic_key(name).is_none())
     }
 
-    /// The keys to show: all known ones that have a value.
+    /// Returns the known keys that have a value.
     pub(super) fn visible_keys(&self) -> impl Iterator<Item = &'static TopicKey> {
         KEYS.iter().filter(|key| key.default.is_some() || self.given.contains_key(key.name))
     }
 }
 
-/// The key, or what an unknown one is told.
+/// Looks up a key. An unknown one is INVALID_CONFIG.
 pub(super) fn known(name: &str) -> Result<&'static TopicKey, CatalogError> {
     topic_key(name).ok_or_else(|| invalid(format!("Unknown topic config name: {}", excerpt(name))))
 }
 
-///
+/// Rejects a value that is too long.
 pub(super) fn check_length(name: &str, value: &str) -> Result<(), CatalogError> {
     if value.chars().count() <= MAX_VALUE_CHARS {
         return Ok(());
@@ -299,7 +284,7 @@ pub(super) fn invalid(message: String) -> CatalogError {
     CatalogError::new(Refusal::InvalidConfig, message)
 }
 
-/// The start of a client's text, for a message that has to fit an answer whatever the text was.
+/// Truncates a client's text so that an error message always fits in the response.
 pub(super) fn excerpt(text: &str) -> &str {
     const SHOWN_CHARS: usize = 200;
     text.char_indices().nth(SHOWN_CHARS).and_then(|(end, _)| text.get(..end)).unwrap_or(text)

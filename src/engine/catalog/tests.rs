@@ -45,7 +45,7 @@ fn names_follow_m_201() {
     assert!(!is_internal("consumer_offsets"), "M-201");
 }
 
-/// M-202: (id, fit).
+/// M-202: (id, whether it is valid).
 #[test]
 fn ids_follow_m_202() {
     let mut one = [0; 16];
@@ -84,9 +84,9 @@ fn a_catalog_finds_topics_by_name_id_and_part() {
     assert_eq!(names_of(&new.without(&TopicName::from("nobody"))), ["b", "c"]);
 }
 
-/// A topic made again under its name shares nothing with the one before (M-202, M-233).
+/// A recreated topic shares nothing with its predecessor (M-202, M-233).
 #[test]
-fn a_new_topic_of_an_old_name_takes_its_place_whole() {
+fn a_recreated_topic_replaces_the_old_one() {
     let catalog = Catalog::default().with(topic("a", 1, &[10, 11])).with(topic("a", 2, &[12]));
     assert_eq!((catalog.len(), catalog.partition_count()), (1, 1));
     assert!(catalog.topic_by_id(TopicId([1; 16])).is_none());
@@ -129,7 +129,7 @@ fn ten_thousand_topics_are_made_and_dropped_one_by_one() {
 }
 
 #[test]
-fn rows_come_back_as_they_went() {
+fn rows_round_trip() {
     let mut one = topic("a.b", 7, &[1, i64::MAX, 3]);
     one.settings = TopicSettings::of(
         &[("retention.ms".to_owned(), Some(" 5 ".to_owned())), ("cleanup.policy".to_owned(), Some(String::new()))],
@@ -146,8 +146,8 @@ fn rows_come_back_as_they_went() {
     }
     let mut longer = row.clone();
     longer.push(0);
-    assert_eq!(Topic::decode(&longer), Err(DamagedRow { what: "bytes behind the end" }));
-    // A count that promises more than there is asks for no memory.
+    assert_eq!(Topic::decode(&longer), Err(DamagedRow { what: "trailing bytes" }));
+    // An oversized count must not cause an allocation.
     let mut huge = row.clone();
     let count_at = 1 + 16 + 4 + 3;
     huge[count_at..count_at + 4].copy_from_slice(&u32::MAX.to_be_bytes());

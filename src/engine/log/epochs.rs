@@ -1,31 +1,30 @@
-//! Which leader epoch wrote what: the text file `leader-epoch-checkpoint`, and `partition.metadata` beside it.
+//! The formats of `leader-epoch-checkpoint` and `partition.metadata`.
 
 use crate::engine::{Offset, TopicId};
 
-/// Leader epochs of a log, each with the offset of its first batch; both rise.
+/// A log's leader epochs with their start offsets. Both are strictly increasing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaderEpochs(Vec<(i32, Offset)>);
 
 impl LeaderEpochs {
-    /// Notes a batch of `epoch` at `start`. True when this is the epoch's first.
+    /// Records a batch of `epoch` at `start`. Returns true if it is the epoch's first.
     pub fn record(&mut self, epoch: i32, start: Offset) -> bool {
         if self.0.last().is_some_and(|(last, _)| *last >= epoch) {
             return false;
         }
-        // An epoch that wrote nothing leaves no trace once a later one starts at the same place.
+        // An epoch without records is dropped when a later one starts at the same offset.
         self.0.retain(|(_, earlier)| *earlier < start);
         self.0.push((epoch, start));
         true
     }
 
-    /// Forgets what starts at or above `end`, after the log was cut there. True when anything did.
+    /// Drops the epochs that start at or above `end`, after a truncation. Returns true if there were any.
     pub fn cut(&mut self, end: Offset) -> bool {
         let before = self.0.len();
         self.0.retain(|(_, start)| *start < end);
         self.0.len() != before
     }
 
-    /// The newest epoch, if any batch or creation noted one.
     #[must_use]
     pub fn latest(&self) -> Option<i32> {
         self.0.last().map(|(epoch, _)| *epoch)
@@ -37,8 +36,8 @@ impl LeaderEpochs {
         &self.0
     }
 
-    /// Where `requested` ends, as OffsetForLeaderEpoch is answered (F-752): the epoch that the answer is about, and its
-    /// end; (-1, -1) for an epoch that has not been. `current` is the leader's own epoch, `end` the log's end.
+    /// Returns the epoch and end offset for OffsetForLeaderEpoch (F-752), or (-1, -1) for a negative or future epoch.
+    /// `current` is the leader's epoch and `end` is the log end offset.
     #[must_use]
     pub fn end_of(&self, requested: i32, current: i32, end: Offset) -> (i32, Offset) {
         if requested == current {
@@ -53,7 +52,7 @@ impl LeaderEpochs {
         (epoch, next_start)
     }
 
-    /// The file's text.
+    /// Formats `leader-epoch-checkpoint`.
     #[must_use]
     pub fn to_text(&self) -> String {
         let mut text = format!("0\n{}\n", self.0.len());
@@ -63,7 +62,7 @@ impl LeaderEpochs {
         text
     }
 
-    /// Reads the file's text; `None` when it is not whole.
+    /// Parses `leader-epoch-checkpoint`. Returns `None` if it is malformed or incomplete.
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         let mut lines = text.lines();
@@ -84,13 +83,13 @@ impl LeaderEpochs {
     }
 }
 
-/// Content of `partition.metadata`: no newline at its end.
+/// Formats `partition.metadata`, which has no trailing newline.
 #[must_use]
 pub fn partition_metadata(topic: TopicId) -> String {
     format!("version: 0\ntopic_id: {}", topic_id_text(topic))
 }
 
-/// The topic that `partition.metadata` names; `None` when the file is not whole, or of a version not known here.
+/// Parses `partition.metadata`. Returns `None` if it is malformed or has an unknown version.
 #[must_use]
 pub fn read_partition_metadata(text: &str) -> Option<TopicId> {
     let mut lines = text.lines();
@@ -100,7 +99,7 @@ pub fn read_partition_metadata(text: &str) -> Option<TopicId> {
     read_topic_id(lines.next()?.strip_prefix("topic_id: ")?)
 }
 
-/// The topic of such a text; `None` when it is none.
+/// Parses the output of [`topic_id_text`].
 #[must_use]
 pub fn read_topic_id(text: &str) -> Option<TopicId> {
     let six = |byte: u8| ALPHABET.iter().position(|known| *known == byte).and_then(|at| u128::try_from(at).ok());

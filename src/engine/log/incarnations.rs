@@ -1,46 +1,44 @@
-//! The numbers of a data directory's starts. Each is the leader epoch of all that its start appends.
+//! Numbers each startup on a data directory. The number, its incarnation, is the leader epoch of all that it appends.
 //!
-//! Clients remember the highest leader epoch of a partition and ignore a lower one, also after the directory behind the
-//! address was wiped or put back from a copy, and then nothing in it says which numbers were used. So the clock says: a
-//! start has the number of its second, whatever the directory holds, and no start gets ahead of the clock.
+//! Clients remember a partition's highest leader epoch and ignore lower ones. That holds even after the directory was
+//! wiped or restored, when it no longer records which epochs were used. So an incarnation is the wall-clock second of
+//! the startup, and restarts do not push it ahead of the clock.
 
 use std::sync::Arc;
 
-/// The second that is number 0: the beginning of 2020, in seconds since 1970.
+/// The Unix time of incarnation 0, which is the beginning of 2020.
 const FIRST_SECOND: i64 = 1_577_836_800;
-/// The highest number that the clock gives, in the year 2087. What lies above is for starts whose clock was once further
-/// ahead than that.
+/// The highest incarnation that the clock yields, in 2087. Higher numbers are left for counting up after a clock was
+/// set beyond that.
 const LAST_BY_CLOCK: i64 = 0x7EFF_FFFF;
 
-/// Ranges of earlier starts that are kept apart; older ones count as one.
+/// The maximum number of stored ranges. The oldest ones are merged beyond it.
 const MAX_RANGES: usize = 128;
 
-/// The number of this start, and those that earlier starts of the directory had.
+/// The current incarnation and the directory's earlier ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incarnations {
     this: i32,
-    /// They rise.
+    /// In ascending order.
     earlier: Arc<[Range]>,
 }
 
-/// Numbers that follow each other, both ends included.
+/// An inclusive range of incarnations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Range {
-    /// The first.
     pub first: i32,
-    /// The last.
     pub last: i32,
 }
 
 impl Incarnations {
-    /// A start with this number, after one with each lower number.
+    /// Returns a history in which every number below `this` was used.
     #[must_use]
     pub fn up_to(this: i32) -> Self {
         Self { this, earlier: Arc::new([Range { first: 0, last: this.saturating_sub(1) }]) }
     }
 
-    /// The next start of a directory whose starts are stored as `earlier`, the last one as `before`. A release that counted
-    /// its starts stored only the last.
+    /// Begins a new incarnation after the stored ranges `earlier` and the last incarnation `before`. A directory of an
+    /// older release, which counted its startups, has only `before`.
     #[must_use]
     pub fn begin(mut earlier: Vec<Range>, before: Option<i32>, wall_ms: i64) -> Self {
         if let Some(last) = before {
@@ -52,27 +50,26 @@ impl Incarnations {
         Self { this: next_incarnation(before, wall_ms), earlier: earlier.into() }
     }
 
-    /// This start's number.
     #[must_use]
     pub fn current(&self) -> i32 {
         self.this
     }
 
-    /// Whether an earlier start had this number.
+    /// Whether an earlier startup used this number.
     #[must_use]
     pub fn is_earlier(&self, number: i32) -> bool {
         let above = self.earlier.partition_point(|range| range.first <= number);
         above.checked_sub(1).and_then(|at| self.earlier.get(at)).is_some_and(|range| number <= range.last)
     }
 
-    /// Whether this start or an earlier one has this number. What was written under any other is younger than the rows that
-    /// are asked here: they are an old copy.
+    /// Whether this or an earlier startup used this number. A batch with any other epoch is newer than `meta.db`, which
+    /// must then be an old copy.
     #[must_use]
     pub fn contains(&self, number: i32) -> bool {
         number == self.this || self.is_earlier(number)
     }
 
-    /// All numbers, as the next start needs them.
+    /// Returns the ranges to store for the next startup, including the current incarnation.
     #[must_use]
     pub fn ranges(&self) -> Vec<Range> {
         let mut ranges = self.earlier.to_vec();
@@ -91,11 +88,12 @@ impl Incarnations {
     }
 }
 
-/// The number of a start that follows the one with number `before`, if there was any.
+/// Returns the incarnation that follows `before`.
 ///
-/// A second start within a second keeps the number: readers have lost nothing in between, since a machine that loses power
-/// takes longer to come back. With a new number for each, starts in quick succession would get ahead of the clock, and a
-/// directory that is made next would be below them. Where the clock was set back, or was never set, numbers go on by one.
+/// A restart within the same second keeps the number. Consumers cannot have lost records in between, because a machine
+/// takes longer to come back from a power loss. Incrementing instead would let quick restarts run ahead of the clock,
+/// and a new directory would then get a lower epoch. If the clock was set back or never set, the number increases by
+/// one.
 #[must_use]
 fn next_incarnation(before: Option<i32>, wall_ms: i64) -> i32 {
     let second = wall_ms.div_euclid(1_000).saturating_sub(FIRST_SECOND).clamp(0, LAST_BY_CLOCK);

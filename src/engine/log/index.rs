@@ -1,17 +1,15 @@
-//! Entries of the three index files, byte for byte Kafka's, and the search over them.
+//! The entries of the three index files, in Kafka's format, and a binary search over them.
 
 use crate::engine::Offset;
 use crate::engine::partition::Aborted;
 
 /// One fixed-size entry of an index file.
 pub trait Entry: Copy + Send + Sync {
-    /// Bytes of every entry.
     const BYTES: usize;
 
-    /// Appends the entry's bytes.
     fn encode(&self, out: &mut Vec<u8>);
 
-    /// Reads the entry at the front of `bytes`; `None` when they are too few or cannot be one.
+    /// Decodes the first entry. Returns `None` if the bytes are too short or invalid.
     fn decode(bytes: &[u8]) -> Option<Self>;
 }
 
@@ -40,7 +38,7 @@ impl Entry for OffsetEntry {
     }
 }
 
-/// An entry of `.timeindex`: the largest timestamp so far and the batch that brought it.
+/// An entry of `.timeindex`: the largest timestamp so far and the batch that has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimeEntry {
     /// Largest timestamp of the segment when the entry was made.
@@ -90,7 +88,7 @@ impl Entry for Aborted {
 }
 
 impl Aborted {
-    /// Whether a reader that was given `from..upper` must be told of it (T-513 R, T-514).
+    /// Whether a Fetch response for `from..upper` must list this transaction (T-513, T-514).
     #[must_use]
     pub fn touches(&self, from: Offset, upper: Offset) -> bool {
         self.last_offset >= from && self.first_offset < upper
@@ -103,10 +101,7 @@ impl Aborted {
     }
 }
 
-/// How many of `count` entries, from the first on, `holds` is true of; it must be true of a prefix only.
-///
-/// # Errors
-/// The first error of `holds`.
+/// Like `slice::partition_point` over `0..count`, with a predicate that can fail.
 pub fn partition_point<E>(count: u64, mut holds: impl FnMut(u64) -> Result<bool, E>) -> Result<u64, E> {
     let (mut low, mut high) = (0_u64, count);
     while low < high {

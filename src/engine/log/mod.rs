@@ -1,4 +1,4 @@
-//! The arithmetic of a partition's log: names, rolling, sparse indexes, what a scan may accept, leader epochs.
+//! Log logic without I/O: file names, segment rolling, indexes, retention, recovery checks and leader epochs.
 
 pub mod epochs;
 pub mod incarnations;

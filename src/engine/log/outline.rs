@@ -1,5 +1,4 @@
-//! What the headers of a log's batches show without the records: where transactions begin and end, and how many records
-//! there are.
+//! Derives transaction boundaries and record counts from batch headers alone.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -11,7 +10,6 @@ use crate::engine::{Offset, Outcome, Producer};
 /// A stored batch without its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchHead {
-    /// The batch's header.
     pub header: Header,
     /// How a transaction ends here, if the batch is a marker.
     pub marker: Option<Outcome>,
@@ -44,22 +42,22 @@ impl Aborted {
     }
 }
 
-/// What a stretch of one partition holds of one transaction.
+/// The part of one transaction that is within a scanned range of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TxnExtent {
     /// The producer of its first batch. The marker has a higher epoch if that producer was fenced.
     pub producer: Producer,
-    /// Its first offset in the stretch, which is the marker's if it has no record there.
+    /// The first offset in the range. It is the marker's offset if the range has none of the records.
     pub first_offset: Offset,
-    /// Its last offset in the stretch, the marker included.
+    /// The last offset in the range, including the marker.
     pub last_offset: Offset,
     /// The timestamp at `first_offset`.
     pub first_timestamp: i64,
-    /// Its records in the stretch.
+    /// The number of records in the range.
     pub records: i64,
-    /// Whether it is certain that it has no record before the stretch.
+    /// Whether the transaction is known to start within the range.
     pub has_start: bool,
-    /// The outcome and the timestamp of its marker, if that is in the stretch.
+    /// The marker's outcome and timestamp, if the marker is in the range.
     pub marker: Option<(Outcome, i64)>,
 }
 
@@ -111,7 +109,7 @@ pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
 pub struct RecordCount {
     /// The offsets that have been counted.
     pub range: Range<Offset>,
-    /// Records that are not aborted; those of open transactions are among them.
+    /// Records that are not aborted, including those of open transactions.
     pub records: i64,
     /// Records of aborted transactions.
     pub aborted: i64,
@@ -121,13 +119,11 @@ pub struct RecordCount {
 }
 
 impl RecordCount {
-    /// An empty count that begins at `offset`.
     #[must_use]
     pub fn starting_at(offset: Offset) -> Self {
         Self { range: offset..offset, ..Self::default() }
     }
 
-    /// Counts the next batch.
     pub fn add(&mut self, head: &BatchHead) {
         let records = head.records_in(&(self.range.end..Offset::MAX));
         self.range.end = head.header.next_offset();

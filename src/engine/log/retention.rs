@@ -1,30 +1,27 @@
-//! What may leave a log by age and by size (T-543).
+//! Decides which segments retention deletes (T-543).
 
 use crate::engine::Offset;
 use crate::engine::catalog::LogSettings;
 
-/// What a topic's retention goes by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retention {
-    /// Segments whose records all are older than this, in milliseconds, may go; none for ever.
+    /// A segment expires when all its records are older than this. `None` means no limit.
     pub age_ms: Option<i64>,
-    /// The oldest segments may go as far as the log keeps at least this many bytes; none for no limit.
+    /// Old segments expire as long as at least this many bytes remain. `None` means no limit.
     pub bytes: Option<u64>,
 }
 
-/// A segment as retention looks at it.
+/// A segment's offset range and size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentSpan {
-    /// First offset.
     pub base: Offset,
-    /// Offset after the last.
+    /// Exclusive.
     pub end: Offset,
-    /// Bytes of batches.
     pub bytes: u64,
 }
 
 impl Retention {
-    /// A topic's; `None` where nothing ever goes by age or size: `cleanup.policy` without `delete`, or no limit set.
+    /// Returns `None` if `cleanup.policy` lacks `delete` or the topic has no limit.
     #[must_use]
     pub fn of(settings: &LogSettings) -> Option<Self> {
         let bytes = settings.retention_bytes.and_then(|bytes| u64::try_from(bytes).ok());
@@ -33,16 +30,13 @@ impl Retention {
         (settings.cleanup.deletes() && limited).then_some(retention)
     }
 
-    /// How many of the oldest segments may go. None that reaches beyond `limit`, below which everything is decided and
-    /// on disk (T-543 R), and nothing behind one that stays. `time_of` says when a segment's youngest record is from,
-    /// in milliseconds since 1970; it is asked no further than needed.
+    /// Returns how many of the oldest segments have expired.
     ///
-    /// The last segment counts as any other, as long as it is not empty: Kafka, too, starts a new one when all of them
-    /// have expired. A size is never undercut: a segment goes by size only if what is left has at least that many
-    /// bytes. An age counts if it is above the limit, not if it is equal.
+    /// The count stops at the first segment that is kept or that extends beyond `limit`, below which all records are
+    /// stable and on disk (T-543). As in Kafka, a non-empty active segment can expire too. An age equal to the limit
+    /// has not expired.
     ///
-    /// # Errors
-    /// Those of `time_of`.
+    /// `time_of` returns a segment's largest timestamp in milliseconds since 1970. It is called only when needed.
     pub fn expired<E>(
         &self,
         extents: &[SegmentSpan],

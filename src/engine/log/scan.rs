@@ -1,22 +1,22 @@
-//! How much of a segment's end is sound after a crash, and what the rest means.
+//! Finds the valid end of a segment after a crash, and classifies the bytes after it.
 //!
-//! The checksum covers neither base offset nor leader epoch, so a scan also demands continuity: an old batch at the
-//! wrong place passes the checksum.
+//! The checksum covers neither the base offset nor the leader epoch, so a stale batch at the wrong position passes it.
+//! The scan therefore also checks that offsets and epochs are continuous.
 
 use crate::engine::Offset;
 use crate::engine::batch::{self, HEADER_BYTES, Header};
 
-/// What the next batch must continue.
+/// The continuity requirements for the next batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Expected {
-    /// The base offset it must have.
+    /// The exact base offset.
     pub next_offset: Offset,
-    /// The leader epoch it must not be below.
+    /// The minimum leader epoch.
     pub leader_epoch: i32,
 }
 
 impl Expected {
-    /// What must follow this batch.
+    /// Returns the requirements for the batch after this one.
     #[must_use]
     pub fn after(header: &Header) -> Self {
         Self { next_offset: header.next_offset(), leader_epoch: header.leader_epoch }
@@ -28,41 +28,37 @@ impl Expected {
 pub enum Flaw {
     /// Fewer bytes than a header.
     ShortHeader,
-    /// The length cannot be one of a batch.
+    /// The length field is too small for a batch.
     BadLength,
     /// The batch goes beyond the end of the file.
     ShortBatch,
-    /// Not format version 2.
     BadMagic,
-    /// The base offset is not the expected one.
     WrongOffset,
     /// The leader epoch is lower than an earlier one.
     FallingEpoch,
-    /// The leader epoch is higher than any there can be, and nothing that follows bears it out.
+    /// The leader epoch is higher than any known one, and no later batch confirms it.
     LoneEpoch,
-    /// The header contradicts itself.
+    /// The record count, last offset delta or base offset is negative.
     BadCount,
-    /// The checksum is not that of the bytes.
     BadChecksum,
 }
 
-/// What the bytes from some place on mean (storage rule 2.4).
+/// The state of a segment's tail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Whole batches to the end, and every witness is satisfied.
+    /// All batches are valid, and the log reaches every offset known to be durable.
     Sound,
-    /// The last append did not reach the disk. To be cut.
+    /// The last append did not fully reach the disk. Recovery truncates it.
     TornTail,
-    /// As a torn tail, with sound batches further on: pages reach the disk in any order. To be cut, and told.
+    /// A torn tail with valid batches after it, because pages reach the disk in any order. Recovery truncates and
+    /// reports it.
     Hole,
-    /// Something is missing that was known to be on disk. Never to be cut.
+    /// Data that was known to be durable is missing. Recovery must not truncate the log.
     Damage,
 }
 
-/// Judges a header alone: everything but the checksum. `left` is the number of bytes from its start to the file's end.
-///
-/// # Errors
-/// The first flaw found.
+/// Checks everything but the checksum and returns the batch size. `left` counts the bytes from the header to the end of
+/// the file.
 pub fn check_header(header: &Header, left: u64, expected: Expected) -> Result<usize, Flaw> {
     let size = check_shape(header, left)?;
     if header.base_offset != expected.next_offset {
@@ -74,10 +70,7 @@ pub fn check_header(header: &Header, left: u64, expected: Expected) -> Result<us
     Ok(size)
 }
 
-/// Judges what a header says of itself, whatever comes before it; gives the batch's size.
-///
-/// # Errors
-/// The first flaw found.
+/// Like [`check_header`], without the continuity checks.
 pub fn check_shape(header: &Header, left: u64) -> Result<usize, Flaw> {
     let size = header.size().ok_or(Flaw::BadLength)?;
     if header.magic != 2 {
@@ -92,18 +85,11 @@ pub fn check_shape(header: &Header, left: u64) -> Result<usize, Flaw> {
     Ok(size)
 }
 
-/// Judges the checksum of a whole batch.
-///
-/// # Errors
-/// [`Flaw::BadChecksum`].
 pub fn check_sum(header: &Header, bytes: &[u8]) -> Result<(), Flaw> {
     if batch::checksum(bytes) == header.crc { Ok(()) } else { Err(Flaw::BadChecksum) }
 }
 
-/// Judges the batch at the front of `bytes`, which reach to the end of the file.
-///
-/// # Errors
-/// The first flaw found.
+/// Fully checks the first batch in `bytes`, which extend to the end of the file.
 pub fn check_batch(bytes: &[u8], expected: Expected) -> Result<(Header, usize), Flaw> {
     let header = Header::read(bytes).ok_or(Flaw::ShortHeader)?;
     let left = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
@@ -112,8 +98,8 @@ pub fn check_batch(bytes: &[u8], expected: Expected) -> Result<(Header, usize), 
     Ok((header, size))
 }
 
-/// The verdict on a segment whose first flaw lies at `next_offset`, above everything known to be synced. `witness` is an
-/// offset that the log is durably known to have reached; `more` says that a sound batch lies further on.
+/// Classifies a tail whose valid batches end at `next_offset`. `witness` is an offset that the log is known to have
+/// reached durably. `more` is true if a valid batch follows the flaw.
 #[must_use]
 pub fn verdict(flaw: Option<Flaw>, next_offset: Offset, witness: Offset, more: bool) -> Verdict {
     match flaw {
@@ -124,8 +110,8 @@ pub fn verdict(flaw: Option<Flaw>, next_offset: Offset, witness: Offset, more: b
     }
 }
 
-/// Where in `window` a batch may start whose base offset is at least `from`: the header is plausible, nothing else was
-/// looked at. Looks at starts from `at` on.
+/// Searches `window` from position `at` for a plausible header with a base offset of at least `from`. It does not
+/// verify the checksum.
 #[must_use]
 pub fn find_candidate(window: &[u8], at: usize, from: Offset) -> Option<(usize, Header)> {
     let last = window.len().checked_sub(HEADER_BYTES)?;
@@ -139,20 +125,19 @@ pub fn find_candidate(window: &[u8], at: usize, from: Offset) -> Option<(usize, 
     })
 }
 
-/// What a scan of bytes that lie wholly in memory found.
+/// The result of [`scan`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scanned {
-    /// Bytes of sound batches from the start.
+    /// The total size of the leading valid batches.
     pub sound_bytes: usize,
     /// The offset after them.
     pub next_offset: Offset,
     /// The first flaw, if the end was not reached.
     pub flaw: Option<Flaw>,
-    /// What it means.
     pub verdict: Verdict,
 }
 
-/// Scans the end of a segment: `bytes` are all that lies above the synced position.
+/// Scans a segment's tail in memory. `bytes` is everything after the synced position.
 #[must_use]
 pub fn scan(bytes: &[u8], start: Expected, witness: Offset) -> Scanned {
     let (mut at, mut expected, mut flaw) = (0_usize, start, None);
@@ -173,7 +158,7 @@ pub fn scan(bytes: &[u8], start: Expected, witness: Offset) -> Scanned {
     Scanned { sound_bytes: at, next_offset: expected.next_offset, flaw, verdict }
 }
 
-/// Candidates whose checksum is looked at before the search gives up: a payload may be full of what looks like headers.
+/// The maximum number of candidates to checksum, because record data can be full of bytes that look like headers.
 pub const MAX_CANDIDATES: usize = 256;
 
 fn has_sound_batch(bytes: &[u8], start: usize, from: Offset) -> bool {

@@ -1,48 +1,43 @@
-//! Names of a partition's files, when a segment is full, and what its indexes get for each batch.
+//! File names, segment rolling and the placement of index entries.
 
 use crate::engine::batch::Header;
 use crate::engine::log::index::{OffsetEntry, TimeEntry};
 use crate::engine::{Offset, PartitionId};
 
-/// Positions and relative offsets are `int32`: no segment grows beyond this, whatever the settings say.
+/// Index positions are `int32`, so this limit overrides `segment.bytes`.
 pub const MAX_SEGMENT_BYTES: u64 = 2_147_483_647;
 
-/// Longest file name of the file systems we meet.
+/// The longest file name that common file systems allow.
 const MAX_NAME_BYTES: usize = 255;
 
-/// What a topic's configuration says about its log.
+/// The topic configs that control rolling and indexing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentSettings {
-    /// `segment.bytes`: a batch that would take the segment beyond it starts the next one.
+    /// The segment rolls before a batch that would exceed this size.
     pub segment_bytes: u32,
-    /// `segment.index.bytes`: a batch that finds an index full starts the next segment.
+    /// The segment rolls when an index has reached this size.
     pub segment_index_bytes: u32,
-    /// `index.interval.bytes`: an index entry after more than so many bytes.
+    /// An index entry is added after more than this many bytes.
     pub index_interval_bytes: u32,
-    /// `segment.ms`: a batch so much younger than the segment's first starts the next one.
+    /// The segment rolls before a batch that is more than this much newer than its first batch.
     pub segment_ms: i64,
 }
 
 /// The kinds of files that are named by an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FileKind {
-    /// Batches.
     Log,
-    /// Offsets to positions.
     OffsetIndex,
-    /// Timestamps to offsets.
     TimeIndex,
-    /// Aborted transactions; absent while there are none.
+    /// The aborted transactions. The file exists only if there are any.
     TransactionIndex,
-    /// Producers as they stand before that offset.
+    /// The producer state just before the file's offset.
     Snapshot,
 }
 
 impl FileKind {
-    /// All of them.
     pub const ALL: [Self; 5] = [Self::Log, Self::OffsetIndex, Self::TimeIndex, Self::TransactionIndex, Self::Snapshot];
 
-    /// What follows the twenty digits.
     #[must_use]
     pub fn suffix(self) -> &'static str {
         match self {
@@ -72,36 +67,35 @@ pub fn parse_file_name(name: &str) -> Option<(Offset, FileKind)> {
     Some((digits.parse().ok()?, kind))
 }
 
-/// Where the rest of a segment goes that a recovery cut off at `position`.
+/// Returns the name of the file that keeps the bytes that recovery truncated at `position`.
 #[must_use]
 pub fn torn_name(base: Offset, position: u64) -> String {
     format!("{base:020}-{position}.torn")
 }
 
-/// The directory of a partition.
 #[must_use]
 pub fn partition_dir(topic: &str, partition: i32) -> String {
     format!("{topic}-{partition}")
 }
 
-/// The name a partition's directory has on its way out. `unique` keeps a second deletion of the same name apart.
+/// Returns the name that a partition directory gets before deletion. `unique` separates repeated deletions of one name.
 #[must_use]
 pub fn deleted_dir(dir: &str, unique: u128) -> String {
     let suffix = format!(".{unique:032x}-delete");
-    let room = MAX_NAME_BYTES.saturating_sub(suffix.len());
+    let capacity = MAX_NAME_BYTES.saturating_sub(suffix.len());
     let kept: String =
-        dir.char_indices().take_while(|(at, c)| at.saturating_add(c.len_utf8()) <= room).map(|(_, c)| c).collect();
+        dir.char_indices().take_while(|(at, c)| at.saturating_add(c.len_utf8()) <= capacity).map(|(_, c)| c).collect();
     kept + &suffix
 }
 
-/// Whether a directory's name says that it is on its way out.
+/// Whether the name came from [`deleted_dir`].
 #[must_use]
 pub fn is_deleted_dir(dir: &str) -> bool {
     let unique = dir.strip_suffix("-delete").and_then(|kept| kept.rsplit_once('.')).map(|(_, unique)| unique);
     unique.is_some_and(|unique| unique.len() == 32 && unique.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// What the next batch's fate depends on: how far a segment has grown and what its indexes hold.
+/// The state of a segment that decides when it rolls and when its indexes get an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentStats {
     /// The segment's first offset.
@@ -116,16 +110,13 @@ pub struct SegmentStats {
     pub largest: Option<(i64, Offset)>,
     /// Timestamp of the last entry of the time index.
     pub last_time: Option<i64>,
-    /// Entries of the offset index.
     pub offset_entries: u64,
-    /// Entries of the time index.
     pub time_entries: u64,
-    /// When it was started, for batches without timestamps.
+    /// The creation time, which is used to roll if batches have no timestamps.
     pub created_ms: i64,
 }
 
 impl SegmentStats {
-    /// An empty segment.
     #[must_use]
     pub fn empty(base: Offset, created_ms: i64) -> Self {
         Self {
@@ -159,8 +150,8 @@ impl SegmentStats {
             || is_full(self.time_entries, 12, settings)
     }
 
-    /// The segment with one more batch at its end, and the index entries that go with it: one before a batch when more
-    /// than the interval was appended since the last, so never for the first.
+    /// Returns the state after appending a batch, and the index entries to write. A batch is indexed if more than
+    /// `interval` bytes were appended since the last entry, so the first batch never is.
     #[must_use]
     pub fn with(&self, batch: &Header, size: u64, interval: u32) -> (Self, Option<OffsetEntry>, Option<TimeEntry>) {
         let mut next = *self;
@@ -183,8 +174,8 @@ impl SegmentStats {
         (next, offset, time)
     }
 
-    /// The entry that the time index lacks: the largest timestamp, unless it is there already. Also the last one of a
-    /// segment, written when it is sealed or closed.
+    /// Returns a time index entry for the largest timestamp, unless the index has it already. A segment also gets this
+    /// entry when it is rolled or closed.
     #[must_use]
     pub fn closing_entry(&self) -> Option<TimeEntry> {
         let (timestamp, offset) = self.largest?;
@@ -212,17 +203,17 @@ impl SegmentStats {
     }
 }
 
-/// A partition's own age at which it begins a segment: `segment.ms`, less a part of `segment.jitter.ms` that differs from
-/// one partition to the next, so that those made together do not all begin one at the same moment.
+/// Returns `segment.ms` minus a per-partition part of `segment.jitter.ms`, so that partitions that were created
+/// together do not all roll at once.
 #[must_use]
 pub fn jittered_segment_ms(segment_ms: i64, jitter_ms: i64, part: PartitionId) -> i64 {
-    // A prime far from any step in which ids are drawn: neighbours land far from each other.
+    // A large prime, which gives neighboring ids very different jitter.
     const STRIDE: i64 = 2_654_435_761;
     let earlier = part.0.wrapping_mul(STRIDE).checked_rem_euclid(jitter_ms.min(segment_ms)).unwrap_or(0);
     segment_ms.saturating_sub(earlier)
 }
 
-/// An offset as the indexes of the segment at `base` say it; `None` when it does not fit.
+/// Returns `offset` relative to `base`, or `None` if an index entry cannot hold it.
 #[must_use]
 pub fn relative(offset: Offset, base: Offset) -> Option<i32> {
     let distance = offset.checked_sub(base)?;

@@ -1,24 +1,21 @@
-//! Looking for a timestamp inside a batch.
+//! Searches a batch by timestamp.
 
 use crate::engine::Offset;
 use crate::engine::batch::records::records;
 use crate::engine::batch::{CodecBudget, Header, RecordsError};
 
-/// The first record of one whole batch, packed or not, with a timestamp of at least `wanted` and an offset of at least
-/// `from`: its timestamp and offset (T-526, F-763).
-///
-/// # Errors
-/// The batch cannot be read up to there, or not within `reach`.
+/// Returns the timestamp and offset of the first record with a timestamp of at least `wanted` and an offset of at least
+/// `from` (T-526, F-763). Fails if the batch cannot be read that far within `budget`.
 pub fn first_at_or_after(
     batch: &[u8],
     wanted: i64,
     from: Offset,
-    reach: CodecBudget,
+    budget: CodecBudget,
 ) -> Result<Option<(i64, Offset)>, RecordsError> {
     let Some(header) = Header::read(batch) else {
         return Ok(None);
     };
-    for record in records(batch, reach) {
+    for record in records(batch, budget) {
         let record = record?;
         let offset = header.base_offset.saturating_add(i64::from(record.offset_delta));
         if record.timestamp >= wanted && offset >= from {

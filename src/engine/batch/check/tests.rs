@@ -17,7 +17,7 @@ const RULES: Rules = Rules {
 };
 
 fn check(records: Option<&[u8]>, rules: &Rules) -> Result<Header, Rejection> {
-    super::check(records, rules, &mut { CodecBudget::MAX }).map(|header| header.expect("nothing is beyond reach here"))
+    super::check(records, rules, &mut { CodecBudget::MAX }).map(|header| header.expect("the budget is large enough"))
 }
 
 fn entries(count: usize) -> Vec<Entry> {
@@ -44,7 +44,7 @@ fn with(payload: &[u8], codec: i16) -> Vec<u8> {
     samples::assemble(&Header { attributes: codec, ..samples::header(3) }, payload)
 }
 
-/// Code and whether the log start is shown (T-318), or `None` for taken.
+/// The error code and whether the log start offset is reported (T-318), or `None` if the batch is accepted.
 type Wanted = Option<(Refusal, bool)>;
 
 fn verdict(records: Option<&[u8]>, rules: &Rules) -> Wanted {
@@ -158,8 +158,8 @@ fn parsing() {
         ("T-346 offset delta is not the index", &jump),
     ] {
         for codec in 0..=5 {
-            let packed = with(&samples::compress(codec, payload), if codec == 5 { 2 } else { codec });
-            assert_eq!(verdict(Some(&packed), &RULES), INVALID, "{name}, codec {codec}");
+            let compressed = with(&samples::compress(codec, payload), if codec == 5 { 2 } else { codec });
+            assert_eq!(verdict(Some(&compressed), &RULES), INVALID, "{name}, codec {codec}");
         }
     }
 }
@@ -169,24 +169,24 @@ fn parsing() {
 fn keys_and_times() {
     let at = |delta_ms: i64, key: bool| Entry { delta_ms, key: key.then(|| b"k".to_vec()), ..Entry::default() };
     let rules = Rules { before_max_ms: 1000, after_max_ms: 1000, keys: Keys::Needed, ..RULES };
-    let judge = |rules: &Rules, times: [Entry; 3]| check(Some(&with(&samples::encode(&times), 0)), rules);
+    let validate = |rules: &Rules, times: [Entry; 3]| check(Some(&with(&samples::encode(&times), 0)), rules);
     let bad = |result: Result<Header, Rejection>| {
         let no = result.unwrap_err();
         assert!(no.show_log_start && no.message.is_some());
         (no.refusal, no.bad_records.iter().map(|(index, _)| *index).collect::<Vec<_>>())
     };
-    let fine = judge(&rules, [at(-1000, true), at(1000, true), at(-NOW_MS - 1, true)]).unwrap();
-    assert_eq!(fine.max_timestamp, NOW_MS + 1000, "T-339 limits belong to the range, -1 is not judged");
-    let early = judge(&rules, [at(0, true), at(-1001, true), at(0, true)]);
+    let fine = validate(&rules, [at(-1000, true), at(1000, true), at(-NOW_MS - 1, true)]).unwrap();
+    assert_eq!(fine.max_timestamp, NOW_MS + 1000, "T-339 limits belong to the range, -1 is not checked");
+    let early = validate(&rules, [at(0, true), at(-1001, true), at(0, true)]);
     assert_eq!(bad(early), (Refusal::InvalidTimestamp, vec![1]), "T-339");
-    let late = judge(&rules, [at(0, true), at(0, true), at(1001, true)]);
+    let late = validate(&rules, [at(0, true), at(0, true), at(1001, true)]);
     assert_eq!(bad(late), (Refusal::InvalidTimestamp, vec![2]), "T-339");
-    let keyless = judge(&rules, [at(0, false), at(0, true), at(0, false)]);
+    let keyless = validate(&rules, [at(0, false), at(0, true), at(0, false)]);
     assert_eq!(bad(keyless), (Refusal::InvalidRecord, vec![0, 2]), "T-338");
-    let mixed = judge(&rules, [at(0, false), at(1001, true), at(0, false)]);
+    let mixed = validate(&rules, [at(0, false), at(1001, true), at(0, false)]);
     assert_eq!(bad(mixed), (Refusal::InvalidTimestamp, vec![0, 1, 2]), "T-340a");
     let stamped = Rules { times: TimestampType::LogAppendTime, ..rules };
-    assert!(judge(&stamped, [at(0, true), at(-9999, true), at(9999, true)]).is_ok(), "T-345");
+    assert!(validate(&stamped, [at(0, true), at(-9999, true), at(9999, true)]).is_ok(), "T-345");
 
     let many = vec![Entry::default(); 5000];
     let header = samples::header(5000);
@@ -195,7 +195,7 @@ fn keys_and_times() {
     assert_eq!(no.message.unwrap().matches("record").count(), 3, "T-340a quotes three");
 }
 
-/// A client may write any largest timestamp; what is stored is the records' own.
+/// The stored maximum timestamp comes from the records, not from the client's header.
 #[test]
 fn largest_timestamp() {
     let times = [5, 70, 20].map(|delta_ms| Entry { delta_ms, ..Entry::default() });
@@ -214,13 +214,13 @@ fn largest_timestamp() {
 }
 
 proptest::proptest! {
-    /// No bytes stop the check, and what passes is what it says.
+    /// No input makes the check panic, and an accepted batch matches its header.
     #[test]
     fn hostile(at in proptest::collection::vec((0_usize..200, 0_u8..), 0..8), cut in 0_usize..200) {
         let mut bytes = good();
-        for (place, value) in at {
+        for (target, value) in at {
             let length = bytes.len();
-            bytes[place % length] = value;
+            bytes[target % length] = value;
         }
         bytes.truncate(cut.max(1));
         if let Ok(header) = check(Some(&bytes), &RULES) {

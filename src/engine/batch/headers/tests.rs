@@ -40,7 +40,7 @@ fn a_search_stays_within_its_budget() {
         let both = batch(codec, &[near.clone(), far.clone()]);
         assert_eq!(found(&both, WIDE), ["near", "far"], "codec {codec}");
         let within = found(&both, narrow);
-        // Snappy's block is unpacked as a whole or not at all; the other codecs by windows.
+        // A snappy block is decompressed whole or not at all. The other codecs work window by window.
         let whole = codec == 2 || codec == 5;
         let wanted: &[&str] = if whole { &[] } else { &["near"] };
         assert_eq!(within, wanted, "codec {codec}");
@@ -50,15 +50,15 @@ fn a_search_stays_within_its_budget() {
 }
 
 #[test]
-fn broken_bytes_give_what_came_before() {
+fn values_before_a_malformed_record_are_returned() {
     let whole = batch(0, &[entry(&[("trace", Some("one"))], 3), entry(&[("trace", Some("two"))], 3)]);
     for end in 0..whole.len() {
         let values = found(&whole[..end], WIDE);
         assert!(values.is_empty() || values == ["one"] || values == ["one", "two"], "{end}: {values:?}");
     }
     for codec in [1, 2, 3, 4, 6, 7] {
-        let mut lies = whole.clone();
-        lies[22] = u8::try_from(codec).unwrap();
-        assert_eq!(found(&lies, WIDE), Vec::<String>::new(), "codec {codec}");
+        let mut mislabeled = whole.clone();
+        mislabeled[22] = u8::try_from(codec).unwrap();
+        assert_eq!(found(&mislabeled, WIDE), Vec::<String>::new(), "codec {codec}");
     }
 }

@@ -37,7 +37,7 @@ const COMMITS: Option<ReadMarker> = Some(ReadMarker { outcome: Some(Outcome::Com
 
 type Line = (&'static str, &'static [u8], &'static [u8], i64, Option<ReadMarker>);
 
-/// T-403: key, value, timestamp delta, and what they say.
+/// T-403: (key, value, timestamp delta, expected marker).
 #[rustfmt::skip]
 const CONTROL: &[Line] = &[
     ("plain", &[0, 0, 0, 1], VALUE, 0, COMMITS),

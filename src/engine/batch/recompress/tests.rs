@@ -24,13 +24,13 @@ const RULES: Rules = Rules {
     produce_version: 9,
 };
 
-/// More than a block of any codec, and not all alike.
+/// Returns varied records that are larger than one block of any codec.
 fn payload() -> Vec<u8> {
     let entry = |index: usize| Entry { value: Some(index.to_string().repeat(200).into_bytes()), ..Entry::default() };
     samples::encode(&(0..300).map(entry).collect::<Vec<_>>())
 }
 
-/// A batch of a transaction, packed with one of the codecs of `samples::pack`.
+/// Returns a transactional batch with a codec of `samples::compress`.
 fn batch(codec: i16) -> Vec<u8> {
     let header = Header {
         attributes: 0x10 | samples::attributes(codec),
@@ -42,7 +42,7 @@ fn batch(codec: i16) -> Vec<u8> {
     samples::assemble(&header, &samples::compress(codec, &payload()))
 }
 
-fn unpacked(batch: &[u8]) -> Vec<u8> {
+fn decompressed(batch: &[u8]) -> Vec<u8> {
     let header = Header::read(batch).unwrap();
     let mut all = Vec::new();
     if header.codec() == 0 {
@@ -55,25 +55,25 @@ fn unpacked(batch: &[u8]) -> Vec<u8> {
     all
 }
 
-/// T-344: other bytes, the same records, and a header that differs where it must.
+/// T-344: the records are unchanged, and only the codec, length and checksum differ in the header.
 #[test]
 fn every_codec_into_every_other() {
     for codec in [0, 1, 2, 3, 4, 5, 22] {
-        for packing in ALL {
-            let name = format!("{codec} as {packing:?}");
+        for compression in ALL {
+            let name = format!("{codec} as {compression:?}");
             let sent = batch(codec);
-            let Recompressed::Batch(stored) = recompress(&sent, packing, 1 << 20, CodecBudget::MAX).unwrap() else {
+            let Recompressed::Batch(stored) = recompress(&sent, compression, 1 << 20, CodecBudget::MAX).unwrap() else {
                 panic!("{name}: too large")
             };
             let (before, after) = (Header::read(&sent).unwrap(), Header::read(&stored).unwrap());
-            let Some(wanted) = packing.instead_of(before.codec()) else {
+            let Some(wanted) = compression.instead_of(before.codec()) else {
                 assert_eq!(stored, sent, "{name}: it stays as it is");
                 continue;
             };
             let (batch_length, crc) = (i32::try_from(stored.len() - 12).unwrap(), checksum(&stored));
             let expected = Header { attributes: 0x10 | wanted, batch_length, crc, ..before };
             assert_eq!(after, expected, "{name}");
-            assert_eq!(unpacked(&stored), payload(), "{name}");
+            assert_eq!(decompressed(&stored), payload(), "{name}");
             assert_eq!(check(Some(&stored), &RULES, &mut { CodecBudget::MAX }), Ok(Some(after)), "{name}");
         }
     }
@@ -81,17 +81,17 @@ fn every_codec_into_every_other() {
 
 /// T-341.
 #[test]
-fn no_more_than_is_allowed() {
-    for packing in ALL {
-        let sent = batch(if packing == CompressionType::Uncompressed { 4 } else { 0 });
-        let Recompressed::Batch(stored) = recompress(&sent, packing, 1 << 20, CodecBudget::MAX).unwrap() else {
+fn the_size_limit_is_enforced() {
+    for compression in ALL {
+        let sent = batch(if compression == CompressionType::Uncompressed { 4 } else { 0 });
+        let Recompressed::Batch(stored) = recompress(&sent, compression, 1 << 20, CodecBudget::MAX).unwrap() else {
             panic!()
         };
-        let fits = recompress(&sent, packing, stored.len(), CodecBudget::MAX);
-        assert_eq!(fits, Ok(Recompressed::Batch(stored.clone())), "{packing:?}");
-        let larger = recompress(&sent, packing, stored.len() - 1, CodecBudget::MAX);
-        assert_eq!(larger, Ok(Recompressed::TooLarge), "{packing:?}");
+        let fits = recompress(&sent, compression, stored.len(), CodecBudget::MAX);
+        assert_eq!(fits, Ok(Recompressed::Batch(stored.clone())), "{compression:?}");
+        let larger = recompress(&sent, compression, stored.len() - 1, CodecBudget::MAX);
+        assert_eq!(larger, Ok(Recompressed::TooLarge), "{compression:?}");
     }
-    let reach = CodecBudget { output_bytes: 1000, ..CodecBudget::MAX };
-    assert_eq!(recompress(&batch(1), CompressionType::Snappy, 1 << 20, reach), Err(RecordsError::OverBudget));
+    let budget = CodecBudget { output_bytes: 1000, ..CodecBudget::MAX };
+    assert_eq!(recompress(&batch(1), CompressionType::Snappy, 1 << 20, budget), Err(RecordsError::OverBudget));
 }

@@ -15,7 +15,7 @@ fn sample() -> Vec<Entry> {
         .collect()
 }
 
-fn packed(codec: i16, payload: &[u8], count: i32) -> Vec<u8> {
+fn compressed(codec: i16, payload: &[u8], count: i32) -> Vec<u8> {
     samples::assemble(
         &Header { attributes: samples::attributes(codec), ..samples::header(count) },
         &samples::compress(codec, payload),
@@ -37,9 +37,9 @@ fn codecs() {
         })
         .collect();
     for codec in 0..=5 {
-        let mut bytes = packed(codec, &payload, 500);
+        let mut bytes = compressed(codec, &payload, 500);
         patch(&mut bytes, 77, 3);
-        // What follows the batch in the file is not its own.
+        // Bytes after the batch are ignored.
         bytes.extend_from_slice(&[7; 100]);
         let read: Vec<Record> = records(&bytes, CodecBudget::MAX).collect::<Result<_, _>>().unwrap();
         assert_eq!(read, wanted, "codec {codec}");
@@ -52,36 +52,37 @@ fn codecs() {
     }
 }
 
-/// What a batch unpacks to costs as much time as it may, and no memory.
+/// A large decompressed size costs time up to the budget, but no memory.
 #[test]
-fn reaches() {
+fn budgets() {
     const VALUE_BYTES: usize = 9 << 20;
     let large = Entry { value: Some(vec![0; VALUE_BYTES]), ..Entry::default() };
     let payload = samples::encode(&[Entry::default(), large]);
-    let reach = |unpacked_bytes, window_log| CodecBudget { output_bytes: unpacked_bytes, window_log };
-    for (name, codec, reach, is_enough) in [
-        ("gzip", 1, reach(10 << 20, 10), true),
-        ("gzip, too long", 1, reach(8 << 20, 27), false),
-        ("snappy", 2, reach(10 << 20, 24), true),
-        ("snappy, too long", 2, reach(8 << 20, 27), false),
-        ("snappy, a block too large", 2, reach(10 << 20, 23), false),
-        ("snappy of Java, small blocks", 5, reach(10 << 20, 15), true),
-        ("lz4", 3, reach(10 << 20, 10), true),
-        ("lz4, too long", 3, reach(8 << 20, 27), false),
-        ("zstd", 4, reach(10 << 20, 23), true),
-        ("zstd, too long", 4, reach(8 << 20, 27), false),
-        ("zstd, a window too large", 4, reach(10 << 20, 20), false),
-        ("zstd of level 22", 22, reach(10 << 20, 27), true),
-        ("zstd of level 22, a window too large", 22, reach(10 << 20, 26), false),
+    let budget = |output_bytes, window_log| CodecBudget { output_bytes, window_log };
+    for (name, codec, budget, is_enough) in [
+        ("gzip", 1, budget(10 << 20, 10), true),
+        ("gzip, too long", 1, budget(8 << 20, 27), false),
+        ("snappy", 2, budget(10 << 20, 24), true),
+        ("snappy, too long", 2, budget(8 << 20, 27), false),
+        ("snappy, a block too large", 2, budget(10 << 20, 23), false),
+        ("snappy of Java, small blocks", 5, budget(10 << 20, 15), true),
+        ("lz4", 3, budget(10 << 20, 10), true),
+        ("lz4, too long", 3, budget(8 << 20, 27), false),
+        ("zstd", 4, budget(10 << 20, 23), true),
+        ("zstd, too long", 4, budget(8 << 20, 27), false),
+        ("zstd, a window too large", 4, budget(10 << 20, 20), false),
+        ("zstd of level 22", 22, budget(10 << 20, 27), true),
+        ("zstd of level 22, a window too large", 22, budget(10 << 20, 26), false),
     ] {
-        let bytes = packed(codec, &payload, 2);
+        let bytes = compressed(codec, &payload, 2);
         let value = |read: &Result<Record, RecordsError>| read.map(|record| record.value);
         let wanted = if is_enough { Ok(Field::Bytes(VALUE_BYTES)) } else { Err(RecordsError::OverBudget) };
-        assert_eq!(records(&bytes, reach).last().as_ref().map(value), Some(wanted), "{name}");
+        assert_eq!(records(&bytes, budget).last().as_ref().map(value), Some(wanted), "{name}");
     }
     // A block of snappy that claims four gigabytes.
-    let lie = samples::assemble(&Header { attributes: 2, ..samples::header(1) }, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0]);
-    assert_eq!(records(&lie, CodecBudget::MAX).last(), Some(Err(RecordsError::Compression)));
+    let oversized =
+        samples::assemble(&Header { attributes: 2, ..samples::header(1) }, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0]);
+    assert_eq!(records(&oversized, CodecBudget::MAX).last(), Some(Err(RecordsError::Compression)));
 }
 
 #[rustfmt::skip]
@@ -119,14 +120,14 @@ fn broken() {
 }
 
 proptest::proptest! {
-    /// Hostile bytes behind any codec: an error at most.
+    /// Malformed input causes at most an error with every codec.
     #[test]
     fn hostile(codec in 0_i16..=5, at in proptest::collection::vec((0_usize..4000, 0_u8..), 1..6)) {
         let payload = samples::encode(&sample());
-        let mut bytes = packed(codec, &payload, 500);
-        for (place, value) in at {
+        let mut bytes = compressed(codec, &payload, 500);
+        for (target, value) in at {
             let length = bytes.len() - HEADER_BYTES;
-            bytes[HEADER_BYTES + place % length] = value;
+            bytes[HEADER_BYTES + target % length] = value;
         }
         proptest::prop_assert!(records(&bytes, CodecBudget::MAX).count() <= 500);
     }

@@ -21,18 +21,18 @@ fn all(kind: i8, name: &str, given: &[(&str, Option<&str>)]) -> ChangeConfigs {
     ChangeConfigs { kind, name: name.to_owned(), change: Change::All(given.collect()) }
 }
 
-/// What comes of each resource: "name: settings" of a topic that changes, "" where nothing does.
+/// Summarizes each result as "name: settings" for a changed topic, or "" for no change.
 fn plan(resources: &[ChangeConfigs]) -> Vec<Result<String, Refusal>> {
-    let judged = held().plan_change(resources, &defaults()).into_iter();
+    let results = held().plan_change(resources, &defaults()).into_iter();
     let shown = |changed: Changed| {
         changed.map_or_else(String::new, |(topic, settings)| {
             let given: Vec<_> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
             format!("{}: {}", topic.name, given.join(" "))
         })
     };
-    judged
-        .map(|judged| {
-            judged.map(shown).map_err(|refused| {
+    results
+        .map(|results| {
+            results.map(shown).map_err(|refused| {
                 assert!(!refused.message.is_empty() && refused.message.len() < 1_000, "{}", refused.message);
                 refused.refusal
             })
@@ -73,7 +73,7 @@ fn topics_as_a_whole() {
 }
 
 #[test]
-fn what_is_no_topic() {
+fn other_resource_types() {
     let set = ("log.retention.ms", SET, Some("1"));
     for name in ["1", ""] {
         check("A-313", keys(4, name, &[]), Ok(""));
@@ -105,15 +105,15 @@ fn what_is_no_topic() {
     }
 }
 
-/// one resource's mistake is not another's, but what stands there twice is done not even once.
+/// resources succeed or fail independently, and a duplicated resource fails.
 #[test]
-fn a_request_is_judged_resource_by_resource() {
+fn resources_are_validated_independently() {
     let set = |name: &str, ms| keys(2, name, &[("segment.ms", SET, Some(ms))]);
     let twice = Err(Refusal::InvalidRequest);
     let done = |text: &str| Ok(text.to_owned());
-    let judged = plan(&[set("t", "9"), set("u", "9"), set("nobody", "9"), set("t", "8")]);
+    let results = plan(&[set("t", "9"), set("u", "9"), set("nobody", "9"), set("t", "8")]);
     let unknown = Err(Refusal::UnknownTopicOrPartition);
-    assert_eq!(judged, [twice.clone(), done("u: segment.ms=9"), unknown, twice], "A-312, A-317");
+    assert_eq!(results, [twice.clone(), done("u: segment.ms=9"), unknown, twice], "A-312, A-317");
     let kinds = plan(&[keys(4, "1", &[]), keys(8, "1", &[]), keys(0, "1", &[])]);
     assert_eq!(kinds, [done(""), done(""), Err(Refusal::InvalidRequest)], "A-312: of one name, but not the same");
     assert_eq!(plan(&[]), []);

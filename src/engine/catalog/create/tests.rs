@@ -24,17 +24,17 @@ fn held() -> Catalog {
     Catalog::default().with(topic("a.b", 1, &[1])).with(topic("__consumer_offsets", 2, &[2]))
 }
 
-/// One line: rule, what is asked for, partitions or the refusal.
+/// Checks one case: the rule, the request, and the expected partition count or error.
 fn check(rule: &str, spec: &CreateTopic, expected: Result<i32, Refusal>) {
     let got = held().check_create(spec, &defaults());
     if let Err(refused) = &got {
         assert!(!refused.message.is_empty() && refused.message.len() < 1000, "M-220 {rule}");
     }
     assert_eq!(got.map(|p| p.partitions).map_err(|r| r.refusal), expected, "{rule} {spec:?}");
-    // M-227: the same rules whether it is meant or not.
-    let asked = CreateTopic { validate_only: true, ..spec.clone() };
+    // M-227: `validate_only` runs the same checks.
+    let requested = CreateTopic { validate_only: true, ..spec.clone() };
     assert_eq!(
-        held().check_create(&asked, &defaults()).map_err(|r| r.refusal).map(|p| p.partitions),
+        held().check_create(&requested, &defaults()).map_err(|r| r.refusal).map(|p| p.partitions),
         expected,
         "M-227"
     );
@@ -120,7 +120,7 @@ fn configs() {
     check("M-223", &set(&[("compression.type", Some("brotli"))]), Err(Refusal::InvalidConfig));
     let contradiction = set(&[("min.compaction.lag.ms", Some("10")), ("max.compaction.lag.ms", Some("9"))]);
     check("M-223 A-331", &contradiction, Err(Refusal::InvalidConfig));
-    // Configs are judged before counts, and names before both.
+    // Names are validated first, then configs, then counts.
     let order = CreateTopic { partitions: Some(0), ..set(&[("x", Some("1"))]) };
     check("M-223 before M-224", &order, Err(Refusal::InvalidConfig));
     let order = CreateTopic { name: "a.b".into(), ..order };
@@ -140,7 +140,7 @@ fn configs() {
 fn check_request(rule: &str, specs: &[CreateTopic], expected: &[(&str, Option<Refusal>)]) {
     let permit = |name: &str| match name {
         "secret" => {
-            Err(CatalogError::new(Refusal::OperationNotAttempted, "stands in for the answer of the permissions"))
+            Err(CatalogError::new(Refusal::OperationNotAttempted, "has the signature of an authorization check"))
         }
         _ => Ok(()),
     };
@@ -175,9 +175,9 @@ fn requests() {
     check_request("M-220", &[], &[]);
 }
 
-/// M-206, M-210, M-211: (name, may be made, what comes of it).
+/// M-206, M-210, M-211: (name, auto-create, expected result).
 #[test]
-fn mentioned_names() {
+fn metadata_lookups() {
     use AutoCreate::{Allowed, Forbidden};
     let unknown = Err(Refusal::UnknownTopicOrPartition);
     let table = [
@@ -228,9 +228,9 @@ fn growing_follows_m_234() {
     }
 }
 
-/// M-234: each topic by itself, but what stands there twice is done not even once.
+/// M-234: topics succeed or fail independently, and a duplicated name fails.
 #[test]
-fn a_request_to_grow_is_judged_as_a_whole() {
+fn create_partitions_is_validated_as_a_whole() {
     let grow = |name: &str, count| GrowTopic { name: name.to_owned(), count, assignments: None };
     let plan = |specs: &[GrowTopic]| {
         let planned = held().plan_grow(specs, &defaults()).into_iter();

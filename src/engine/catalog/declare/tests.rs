@@ -10,8 +10,8 @@ fn spec(name: &str, partitions: Option<i32>, configs: &[(&str, &str)]) -> Create
     CreateTopic { partitions, configs: given(configs), ..CreateTopic::by_defaults(name) }
 }
 
-/// Declared partitions and settings of a topic with two partitions and `retention.ms` of 5 → partitions it is to have,
-/// keys that are set, differences.
+/// The existing topic has two partitions and `retention.ms=5`. Each case has a declaration and the expected partition
+/// count, changed keys and differences.
 #[test]
 fn a_topic_becomes_what_is_declared() {
     let settings = TopicSettings::of(&given(&[("retention.ms", "5")]), &BrokerLevels::default()).unwrap();

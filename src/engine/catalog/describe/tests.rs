@@ -124,10 +124,10 @@ fn sources_name_the_level() {
 }
 
 #[test]
-fn a_broker_shows_what_tools_look_at() {
-    let stated = [("listeners", "EXTERNAL://:9092"), ("auto.create.topics.enable", "false")];
-    let stated = stated.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-    let defaults = Defaults { levels: BrokerLevels { configured: stated, ..BrokerLevels::default() }, ..defaults() };
+fn a_broker_reports_the_configs_that_tools_read() {
+    let configured = [("listeners", "EXTERNAL://:9092"), ("auto.create.topics.enable", "false")];
+    let configured = configured.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+    let defaults = Defaults { levels: BrokerLevels { configured, ..BrokerLevels::default() }, ..defaults() };
     let all = held().describe(ResourceKind::Broker, "1", None, &defaults).unwrap();
     assert!(all.is_sorted_by(|a, b| a.name < b.name), "A-341: each key once");
     let table = [
@@ -155,11 +155,11 @@ fn a_broker_shows_what_tools_look_at() {
     }
     let absent = one(ResourceKind::Broker, "1", "log.retention.ms", &defaults);
     assert_eq!((absent.value, absent.source), (ConfigValue::Absent, ConfigSource::Default), "A-305");
-    assert!(all.iter().all(|entry| entry.name != "log.dirs"), "a fact nobody stated is not made up");
+    assert!(all.iter().all(|entry| entry.name != "log.dirs"), "a config without a value is omitted");
 }
 
 #[test]
-fn a_key_nobody_knows_is_shown_without_its_value() {
+fn an_unknown_key_is_reported_without_its_value() {
     let settings = TopicSettings::stored(BTreeMap::from([("message.format.version".to_owned(), "2.8".to_owned())]));
     let entries = settings.describe(Some(&owned(&["message.format.version"])), &defaults());
     assert_eq!(entries.len(), 1);

@@ -10,7 +10,7 @@ fn given_over(pairs: &[(&str, &str)], levels: &BrokerLevels) -> Result<TopicSett
     TopicSettings::of(&pairs, levels)
 }
 
-fn stated(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+fn configured(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect()
 }
 
@@ -22,12 +22,12 @@ fn the_table_is_sorted_and_its_defaults_are_valid() {
             let parsed = key.check.parse(default).unwrap();
             assert_eq!(parsed.text(), default, "A-331 {}", key.name);
         }
-        assert!(key.default.is_some() || key.behind.is_empty(), "A-331 {}", key.name);
+        assert!(key.default.is_some() || key.fallback.is_empty(), "A-331 {}", key.name);
     }
 }
 
 #[test]
-fn what_nobody_sets_is_as_a_331_says() {
+fn defaults_follow_a_331() {
     let expected = LogSettings {
         cleanup: Cleanup::Delete,
         retention_ms: Some(604_800_000),
@@ -51,9 +51,9 @@ fn what_nobody_sets_is_as_a_331_says() {
     assert_eq!(TopicSettings::default().in_effect(&BrokerLevels::default()), expected, "A-331");
 }
 
-/// What is given changes the field it names: (key, value, the default with that field changed).
+/// Each override changes only its own field: (key, value, expected settings).
 #[test]
-fn what_is_given_is_in_effect() {
+fn overrides_take_effect() {
     type Change = fn(&mut LogSettings);
     let table: [(&str, &str, Change); 25] = [
         ("segment.jitter.ms", "5", |s| s.segment_jitter_ms = 5),
@@ -92,9 +92,9 @@ fn what_is_given_is_in_effect() {
     }
 }
 
-/// A codec's level, and the broker's word where the topic has none.
+/// The codec and level come from the topic, or else from the broker.
 #[test]
-fn how_batches_are_packed() {
+fn compression_follows_the_topic_then_the_broker() {
     let levels = |given: &[(&str, &str)]| BrokerLevels {
         configured: given.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
         ..BrokerLevels::default()
@@ -167,7 +167,7 @@ fn values_follow_a_331_and_a_332() {
 fn long_texts_are_refused_and_not_repeated() {
     let (fits, too_long) = ("é".repeat(32_767), "é".repeat(32_768));
     let refused = given(&[("retention.ms", &fits)]).unwrap_err();
-    assert!(refused.message.len() < 1000, "a message fits its answer");
+    assert!(refused.message.len() < 1000, "the message fits in the response");
     let blank = " ".repeat(32_767);
     assert!(given(&[("cleanup.policy", &blank)]).is_ok(), "A-315");
     assert!(given(&[("cleanup.policy", &too_long)]).unwrap_err().message.contains("longer than 32767"), "A-315");
@@ -180,11 +180,11 @@ fn the_last_of_two_values_counts() {
     assert_eq!(settings.iter().collect::<Vec<_>>(), [("retention.ms", "2")]);
 }
 
-/// what the broker says reaches the topics that do not.
+/// broker configs apply to topics without an override.
 #[test]
-fn the_broker_stands_behind_its_topics() {
+fn topics_fall_back_to_broker_configs() {
     let hours = BrokerLevels {
-        configured: stated(&[("log.retention.hours", "2"), ("log.roll.hours", "1"), ("message.max.bytes", "5")]),
+        configured: configured(&[("log.retention.hours", "2"), ("log.roll.hours", "1"), ("message.max.bytes", "5")]),
         ..BrokerLevels::default()
     };
     let own = given(&[("max.message.bytes", "6")]).unwrap();
@@ -200,21 +200,23 @@ fn the_broker_stands_behind_its_topics() {
     finer.dynamic.insert("log.retention.ms".to_owned(), "5".to_owned());
     assert_eq!(own.in_effect(&finer).retention_ms, Some(5), "A-306");
     assert_eq!(hours.check(), Ok(()));
-    let lag =
-        BrokerLevels { configured: stated(&[("log.cleaner.max.compaction.lag.ms", "5")]), ..BrokerLevels::default() };
+    let lag = BrokerLevels {
+        configured: configured(&[("log.cleaner.max.compaction.lag.ms", "5")]),
+        ..BrokerLevels::default()
+    };
     assert!(given_over(&[("min.compaction.lag.ms", "6")], &lag).is_err(), "A-331: values in effect are compared");
     assert!(given_over(&[("min.compaction.lag.ms", "5")], &lag).is_ok(), "A-331");
-    let wrong = BrokerLevels { configured: stated(&[("log.roll.hours", "0")]), ..BrokerLevels::default() };
+    let wrong = BrokerLevels { configured: configured(&[("log.roll.hours", "0")]), ..BrokerLevels::default() };
     let message = wrong.check().unwrap_err();
     assert_eq!(message, "Invalid value 0 for configuration log.roll.hours: Value must be at least 1");
-    let forever = BrokerLevels { configured: stated(&[("log.retention.hours", "-1")]), ..BrokerLevels::default() };
+    let forever = BrokerLevels { configured: configured(&[("log.retention.hours", "-1")]), ..BrokerLevels::default() };
     assert_eq!(own.in_effect(&forever).retention_ms, None, "A-307");
 }
 
-/// A row of another time: what is not valid now has no effect, and nothing is lost.
+/// Invalid overrides in a row from another release are kept but have no effect.
 #[test]
 fn stored_settings_that_are_not_valid_any_more_have_no_effect() {
-    let old = TopicSettings::stored(stated(&[("message.format.version", "2.8"), ("segment.bytes", "14")]));
+    let old = TopicSettings::stored(configured(&[("message.format.version", "2.8"), ("segment.bytes", "14")]));
     assert_eq!(old.in_effect(&BrokerLevels::default()).segment_bytes, 1_073_741_824);
     assert_eq!(TopicSettings::decode(&old.encode()), Ok(old));
 }

@@ -18,7 +18,7 @@ fn where_an_epoch_ends() {
         (2, 6, (2, 30)),
         (4, 6, (2, 30)),
         (5, 6, (5, 50)),
-        // The present leader wrote nothing yet: what the last one wrote reaches to the end.
+        // The current epoch has no records yet, so the previous one extends to the log end.
         (6, 8, (6, 90)),
         (8, 8, (8, 90)),
         (-1, 8, (-1, -1)),
@@ -32,7 +32,7 @@ fn epochs_only_rise() {
     let mut known = epochs(&[(1, 0), (3, 10)]);
     assert!(!known.record(3, 20));
     assert!(!known.record(2, 20));
-    assert!(known.record(4, 10), "an epoch that wrote nothing gives way");
+    assert!(known.record(4, 10), "an epoch without records is dropped");
     assert_eq!(known.entries(), [(1, 0), (4, 10)]);
     assert!(known.cut(10));
     assert!(!known.cut(10));

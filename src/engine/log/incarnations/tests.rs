@@ -6,7 +6,7 @@ const NUMBER: i32 = 189_388_800;
 const YEAR_MS: i64 = 31_557_600_000;
 
 #[test]
-fn a_start_has_the_number_of_its_second() {
+fn an_incarnation_is_the_second_of_its_startup() {
     for (before, wall_ms, want, why) in [
         (None, WALL_MS, NUMBER, "a new directory"),
         (Some(3), WALL_MS, NUMBER, "one whose starts were counted"),
@@ -28,9 +28,9 @@ fn a_start_has_the_number_of_its_second() {
     }
 }
 
-/// Starts every 30 ms, then a new directory: it is not below any of them.
+/// After restarts every 30 ms, a new directory must not get a lower incarnation.
 #[test]
-fn no_number_of_starts_gets_ahead_of_a_new_directory() {
+fn quick_restarts_do_not_overtake_a_new_directory() {
     let mut last = None;
     for start in 0..1_000 {
         let now = WALL_MS + 30 * start;
@@ -40,7 +40,7 @@ fn no_number_of_starts_gets_ahead_of_a_new_directory() {
 }
 
 #[test]
-fn numbers_that_no_start_had_are_known() {
+fn unused_incarnations_are_recognized() {
     let range = |first, last| Range { first, last };
     let known = |starts: &Incarnations| -> Vec<i32> { (-1..30).filter(|number| starts.contains(*number)).collect() };
     let starts = Incarnations { this: 25, earlier: Arc::new([range(0, 3), range(10, 10), range(20, 22)]) };
@@ -50,7 +50,7 @@ fn numbers_that_no_start_had_are_known() {
     assert_eq!(known(&Incarnations::up_to(0)), [0]);
 }
 
-/// What is stored, the number before, and what is stored next.
+/// Each case has the stored ranges, the previous incarnation and the expected new ranges.
 #[test]
 fn numbers_are_kept_as_ranges() {
     let range = |first, last| Range { first, last };
@@ -67,7 +67,7 @@ fn numbers_are_kept_as_ranges() {
 }
 
 #[test]
-fn a_directory_that_is_started_often_keeps_the_latest_apart() {
+fn only_the_oldest_ranges_are_merged() {
     let (mut stored, mut before) = (Vec::new(), None);
     for start in 0..1_000 {
         let starts = Incarnations::begin(stored, before, WALL_MS + 2_000 * start);

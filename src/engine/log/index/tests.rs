@@ -40,14 +40,14 @@ fn entries_are_kafkas_bytes() {
 }
 
 #[test]
-fn another_version_of_the_transaction_index_is_none_of_ours() {
+fn an_unknown_transaction_index_version_is_rejected() {
     let mut bytes = vec![0; 34];
     bytes[1] = 1;
     assert_eq!(Aborted::decode(&bytes), None);
 }
 
 #[test]
-fn a_reader_is_told_of_what_touches_its_range_only() {
+fn only_overlapping_aborts_are_reported() {
     let entry = Aborted { producer_id: 1, first_offset: 10, last_offset: 20, last_stable_offset: 15 };
     for (from, upper, touches, ends) in [
         (0, 10, false, true),

@@ -3,7 +3,7 @@
 use super::*;
 use crate::engine::catalog::{BrokerLevels, TopicSettings};
 
-/// Segments of ten offsets each: bytes and the time of the youngest record. A clock of 1,000.
+/// Each segment has ten offsets and is given as (bytes, largest timestamp). The current time is 1,000.
 fn check(rule: &str, retention: (Option<i64>, Option<u64>), segments: &[(u64, i64)], limit: Offset, expected: usize) {
     let (age_ms, bytes) = retention;
     let extents: Vec<SegmentSpan> = (0..)
@@ -16,7 +16,7 @@ fn check(rule: &str, retention: (Option<i64>, Option<u64>), segments: &[(u64, i6
 }
 
 #[test]
-fn segments_go_by_age_and_by_size() {
+fn segments_expire_by_age_and_by_size() {
     let all = Offset::MAX;
     let ages = &[(5, 100), (5, 200), (5, 900)];
     check("T-543 age", (Some(500), None), ages, all, 2);
@@ -24,7 +24,7 @@ fn segments_go_by_age_and_by_size() {
     check("T-543 above it", (Some(899), None), ages, all, 1);
     check("T-543 everything has expired", (Some(99), None), ages, all, 3);
     check("T-543 age 0", (Some(0), None), &[(5, 999), (5, 1_000)], all, 1);
-    check("T-543 nothing behind one that stays", (Some(500), None), &[(5, 900), (5, 100)], all, 0);
+    check("T-543 nothing after a kept segment", (Some(500), None), &[(5, 900), (5, 100)], all, 0);
     check("C-23 a clock behind the records", (Some(500), None), &[(5, 2_000), (5, 100)], all, 0);
     check("C-23 and far behind", (Some(500), None), &[(5, i64::MAX), (5, i64::MAX)], all, 0);
     check("C-23 records from before 1970", (Some(500), None), &[(5, i64::MIN), (5, 900)], all, 1);
@@ -40,7 +40,7 @@ fn segments_go_by_age_and_by_size() {
 }
 
 #[test]
-fn nothing_goes_that_is_not_decided_and_on_disk() {
+fn only_stable_flushed_segments_expire() {
     let old = &[(5, 0), (5, 0), (5, 0)];
     for (limit, expected) in [(0, 0), (9, 0), (10, 1), (19, 1), (20, 2), (29, 2), (30, 3)] {
         check("T-543 R", (Some(1), None), old, limit, expected);
@@ -49,7 +49,7 @@ fn nothing_goes_that_is_not_decided_and_on_disk() {
 }
 
 #[test]
-fn a_time_is_asked_no_further_than_needed() {
+fn timestamps_are_read_only_when_needed() {
     let extents: Vec<SegmentSpan> = (0..4).map(|n| SegmentSpan { base: n, end: n + 1, bytes: 1 }).collect();
     let mut asked = Vec::new();
     let mut time_of = |at: usize| {
@@ -58,13 +58,13 @@ fn a_time_is_asked_no_further_than_needed() {
     };
     let retention = Retention { age_ms: Some(10), bytes: Some(3) };
     assert_eq!(retention.expired(&extents, Offset::MAX, 1_000, &mut time_of), Ok(2));
-    assert_eq!(asked, [1, 2], "the first goes by size");
+    assert_eq!(asked, [1, 2], "the first expires by size");
     let mut never = |_: usize| Err("unreadable");
     assert_eq!(retention.expired(&extents, Offset::MAX, 1_000, &mut never), Err("unreadable"));
 }
 
 #[test]
-fn the_policy_says_whether_anything_goes() {
+fn retention_needs_the_delete_policy() {
     for (policy, given, expected) in [
         ("delete", &[("retention.ms", "5")][..], Some((Some(5), None))),
         ("delete", &[("retention.ms", "-1")], None),

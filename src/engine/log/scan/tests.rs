@@ -52,7 +52,7 @@ fn every_flipped_bit_is_noticed() {
         let mut bytes = whole.clone();
         bytes[bit / 8] ^= 1 << (bit % 8);
         let found = scan(&bytes, START, 0);
-        // A leader epoch that rises is the one change no reader can tell from the truth.
+        // An increased leader epoch is the only corruption that the scan cannot detect.
         let in_epoch = (first.len() + 12..first.len() + 16).contains(&(bit / 8));
         let raised = i32::from_be_bytes(bytes[first.len() + 12..first.len() + 16].try_into().unwrap()) >= 3;
         if in_epoch && raised {
@@ -64,7 +64,7 @@ fn every_flipped_bit_is_noticed() {
 }
 
 #[test]
-fn what_is_not_accepted() {
+fn flawed_batches_are_rejected() {
     let good = sealed(7, 3, 2, b"payload");
     let changed = |at: usize, value: u8| {
         let mut bytes = good.clone();

@@ -70,9 +70,9 @@ fn when_a_batch_starts_a_new_segment() {
     };
     check(full, batch(10, 1, 1000), 100, 0, false);
     check(full, batch(10, 1, 1000), 101, 0, true);
-    // An empty segment takes anything.
+    // An empty segment never rolls.
     check(SegmentStats::empty(0, 0), batch(0, 1, 1000), 5000, i64::MAX, false);
-    // By timestamps of records; by the clock only where there are none.
+    // Age comes from record timestamps, or from the clock if there are none.
     check(full, batch(10, 1, 61_000), 100, i64::MAX, false);
     check(full, batch(10, 1, 61_001), 100, 0, true);
     check(full, batch(10, 1, -1), 100, 65_000, false);
@@ -82,7 +82,7 @@ fn when_a_batch_starts_a_new_segment() {
     // Relative offsets are int32.
     check(full, batch(i64::from(i32::MAX), 1, 1000), 100, 0, false);
     check(full, batch(i64::from(i32::MAX), 2, 1000), 100, 0, true);
-    // Indexes have a size.
+    // A full index rolls the segment.
     check(SegmentStats { offset_entries: 1_310_719, ..full }, batch(10, 1, 1000), 100, 0, false);
     check(SegmentStats { offset_entries: 1_310_720, ..full }, batch(10, 1, 1000), 100, 0, true);
     check(SegmentStats { time_entries: 873_813, ..full }, batch(10, 1, 1000), 100, 0, true);
@@ -100,7 +100,7 @@ fn positions_are_int32_whatever_the_settings_say() {
 fn index_entries_come_after_more_than_the_interval() {
     let mut growth = SegmentStats::empty(1000, 0);
     let mut made = Vec::new();
-    // 50 bytes each: an entry before the batch that finds more than 100 bytes behind it.
+    // Each batch has 50 bytes, and is indexed if more than 100 bytes precede it since the last entry.
     for (at, timestamp) in [5, 9, 7, 8, 9, 9, 12, 3].into_iter().enumerate() {
         let offset = 1000 + 2 * i64::try_from(at).unwrap();
         let (next, entry, time) = growth.with(&batch(offset, 2, timestamp), 50, 100);
@@ -118,7 +118,7 @@ fn index_entries_come_after_more_than_the_interval() {
     assert_eq!(growth.with_time(growth.closing_entry()).closing_entry(), None);
 }
 
-/// Each partition begins its segments within the jitter, and not all at the same age.
+/// Partitions roll at different ages within the jitter.
 #[test]
 fn partitions_differ_in_the_age_of_segments() {
     for (segment_ms, jitter_ms, least) in [
