@@ -1,9 +1,9 @@
-//! A backup of a broker that serves: one moment at which no file changes, and files that stay until they are copied.
+//! Online backup: captures a point at which no file changes, and keeps the files until they are copied.
 //!
-//! The copy is made by a process of its own, which is told here what there was at the moment: how far each log and the
-//! write-ahead log of `meta.db` went. It is then what a SIGKILL at that moment would have left, since logs only grow, and the
-//! rest is what a start does after any kill. While it is *held*, no checkpoint changes `meta.db` until that is copied, and no
-//! file is removed that was there. Readers see what they see without it. A backup that is not heard of for a while is over.
+//! A separate process makes the copy. It learns here how long each log and the write-ahead log of `meta.db` were at
+//! that point. Logs only grow, so the copy equals what a SIGKILL at that point would have left, and ordinary recovery
+//! can open it. While a backup is active no file is removed, and no checkpoint changes `meta.db` until it is copied.
+//! Readers are not affected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -27,99 +27,91 @@ use crate::store::disk::Disk;
 use crate::store::log::{KeepSnapshots, LogSpan, remove_condemned};
 use crate::store::space::SpaceLevel;
 
-/// A backup that is not heard of for so long is over, in milliseconds.
+/// A backup expires unless it is renewed within this time.
 pub const LEASE_MS: i64 = 30_000;
-/// How long turns that are under way may keep the others waiting, which wait for the moment behind them.
+/// How long a capture waits for running turns. New turns are blocked meanwhile.
 const QUIESCE_TIMEOUT: Duration = Duration::from_millis(4);
-/// Between two tries, and how many there are: a turn that opens a partition after a crash may take long.
+/// The pause between attempts to capture. Many are allowed, because a turn that recovers a partition can be slow.
 const PAUSE: Duration = Duration::from_millis(25);
 const TRIES: u32 = 2_000;
-/// How long the coordinator's thread may take to hear of it; one that has ended never does.
+/// Bounds the wait for the coordinator's thread, which never replies after shutdown.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A partition's files at the moment.
+/// A partition's files at the backup point.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackupFiles {
-    /// Its directory.
     pub dir: PathBuf,
-    /// Its topic: the name may be another's when the directory is copied.
+    /// Identifies the topic, whose name may have been reused when the directory is copied.
     pub topic: TopicId,
-    /// What of the files holds the log.
+    /// The part of the files that holds the log.
     pub span: LogSpan,
 }
 
-/// What was found of a partition: nothing where it has no files yet, or why they cannot be looked at.
+/// A partition's files, `None` if it has none yet, or the reason why they cannot be read.
 pub type FilesLookup = Result<Option<BackupFiles>, String>;
 
-/// The end of a log that a crash had torn, and that was cut off since the moment, when the partition was first used: from
-/// there on the file holds what came later.
+/// A torn log tail that was truncated after the backup point, when the partition was first opened. From `position` on,
+/// the file holds newer data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TailCut {
-    /// The partition's directory.
     pub dir: PathBuf,
-    /// Its topic.
     pub topic: TopicId,
-    /// First offset of the segment.
+    /// The base offset of the segment.
     pub base: Offset,
-    /// Where it was cut.
     pub position: u64,
 }
 
-/// What there was.
+/// The extent of all files at the time that a backup captures.
 #[derive(Debug)]
 pub struct BackupPoint {
-    /// Which backup this is.
+    /// Identifies the backup.
     pub number: i64,
-    /// When it was, wall clock.
     pub wall_ms: i64,
-    /// How long everything stood still for it.
+    /// How long writes were blocked.
     pub pause: Duration,
-    /// How much of the front of `meta.db-wal` belongs to it.
+    /// The length of the prefix of `meta.db-wal` that belongs to the backup.
     pub log_bytes: u64,
-    /// Partitions that have files.
     pub parts: Vec<BackupFiles>,
 }
 
-/// Why there is no backup, or none any more.
+/// The reason why a backup cannot begin or continue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BackupRefusal {
-    /// Another one is being made.
+    /// Another backup is active.
     Busy,
-    /// Turns did not come to rest for long enough.
+    /// A turn was still running at every attempt to capture.
     NotIdle,
-    /// The broker does not know it: it was given up, or belonged to an earlier start.
+    /// The backup was abandoned, or began before a restart.
     Expired,
-    /// It would lack a partition, for this reason.
+    /// A partition's files cannot be read, so the backup would be incomplete.
     Unreadable(String),
-    /// The process stops.
     Stopping,
 }
 
-/// What is copied, if anything is.
+/// The state of the active backup, if there is one.
 #[derive(Default)]
 pub struct Backups {
-    /// Held for reading by whoever changes a partition's files.
-    still: RwLock<()>,
-    held: Mutex<Option<ActiveBackup>>,
-    /// Whether `held` is something, for those who only want to know that.
-    is_held: AtomicBool,
-    wish: Mutex<Option<CaptureRequest>>,
+    /// Turns hold this lock for reading while they change a partition's files. A capture holds it for writing.
+    write_gate: RwLock<()>,
+    active: Mutex<Option<ActiveBackup>>,
+    /// Mirrors `active.is_some()` without the lock.
+    is_active: AtomicBool,
+    request: Mutex<Option<CaptureRequest>>,
 }
 
 struct ActiveBackup {
     number: i64,
     until_mono_ms: i64,
-    /// Whether `meta.db` is still to be copied.
     meta: MetaCopy,
-    /// Partitions with segments that are to be removed.
+    /// The partitions with segments whose removal is postponed.
     segments: BTreeSet<PartitionId>,
-    /// Directories that are to be removed.
+    /// The directories whose removal is postponed.
     dirs: Vec<(Arc<dyn Disk>, PathBuf)>,
     cuts: Vec<TailCut>,
 }
 
 impl ActiveBackup {
-    /// Whether there would be more room without it.
+    /// Whether ending the backup would free disk space.
     fn keeps_files(&self) -> bool {
         !(self.segments.is_empty() && self.dirs.is_empty())
     }
@@ -131,7 +123,7 @@ enum MetaCopy {
     Copied,
 }
 
-/// What the coordinator's thread is asked for, and what partitions held that are not open.
+/// Asks the coordinator's thread for a capture. It brings the files of the partitions that are not open.
 struct CaptureRequest {
     number: i64,
     unopened: Arc<BTreeMap<PartitionId, FilesLookup>>,
@@ -139,7 +131,6 @@ struct CaptureRequest {
 }
 
 impl BackupFiles {
-    /// Of the partition whose files are there.
     #[must_use]
     pub fn new(source: &PartitionSource, span: LogSpan) -> Self {
         Self { dir: source.dir.clone(), topic: source.topic.id, span }
@@ -147,7 +138,6 @@ impl BackupFiles {
 }
 
 impl TailCut {
-    /// Of a partition's segment.
     #[must_use]
     pub fn of(source: &PartitionSource, segment: &Path, position: u64) -> Self {
         let name = segment.file_name().and_then(|name| name.to_str());
@@ -157,108 +147,100 @@ impl TailCut {
 }
 
 impl Backups {
-    /// To be held by a partition's turn for as long as it may write. The coordinator's thread needs none: it is the one that takes
-    /// the moment.
+    /// Returns the guard that a partition's turn holds while it may write. The coordinator needs none, because it
+    /// captures the backup point itself.
     pub fn writing(&self) -> RwLockReadGuard<'_, ()> {
-        self.still.read()
+        self.write_gate.read()
     }
 
-    /// Whether the database must stay as it is.
+    /// Whether checkpoints must leave `meta.db` unchanged.
     #[must_use]
     pub fn keeps_meta(&self) -> bool {
-        self.is_held.load(Ordering::Acquire)
-            && self.held.lock().as_ref().is_some_and(|held| held.meta == MetaCopy::Wanted)
+        self.is_active.load(Ordering::Acquire)
+            && self.active.lock().as_ref().is_some_and(|active| active.meta == MetaCopy::Wanted)
     }
 
-    /// Which snapshots are to stay.
     #[must_use]
     pub fn keeps_snapshots(&self) -> KeepSnapshots {
-        if self.is_held.load(Ordering::Acquire) { KeepSnapshots::All } else { KeepSnapshots::Newest }
+        if self.is_active.load(Ordering::Acquire) { KeepSnapshots::All } else { KeepSnapshots::Newest }
     }
 
-    /// Whether a partition's segments that left its log are to stay. It is told when they need not any more.
+    /// Whether the partition must keep the files of dropped segments. If so, it gets `Unlink` when the backup ends.
     pub fn keeps_segments(&self, part: PartitionId) -> bool {
-        self.held.lock().as_mut().map(|held| held.segments.insert(part)).is_some()
+        self.active.lock().as_mut().map(|active| active.segments.insert(part)).is_some()
     }
 
-    /// Removes the directory of a deleted partition, now or when it need not stay any more.
-    ///
-    /// # Errors
-    /// As any write.
+    /// Removes the directory of a deleted partition, now or when the active backup ends.
     pub fn remove_dir(&self, disk: &Arc<dyn Disk>, dir: PathBuf) -> Result<(), StoreError> {
-        if let Some(held) = &mut *self.held.lock() {
-            held.dirs.push((Arc::clone(disk), dir));
+        if let Some(active) = &mut *self.active.lock() {
+            active.dirs.push((Arc::clone(disk), dir));
             return Ok(());
         }
         remove_condemned(&**disk, &dir)
     }
 
-    /// Notes that a torn end was cut off.
     pub fn record_cut(&self, cut: TailCut) {
-        if let Some(held) = &mut *self.held.lock() {
-            held.cuts.push(cut);
+        if let Some(active) = &mut *self.active.lock() {
+            active.cuts.push(cut);
         }
     }
 
     fn begin(&self, now: Now) -> Result<i64, BackupRefusal> {
-        let mut held = self.held.lock();
-        if held.is_some() {
+        let mut active = self.active.lock();
+        if active.is_some() {
             return Err(BackupRefusal::Busy);
         }
         let (number, until_mono_ms) = (now.wall_ms, now.mono_ms.saturating_add(LEASE_MS));
         let (segments, dirs, cuts) = (BTreeSet::new(), Vec::new(), Vec::new());
-        *held = Some(ActiveBackup { number, until_mono_ms, meta: MetaCopy::Wanted, segments, dirs, cuts });
-        self.is_held.store(true, Ordering::Release);
+        *active = Some(ActiveBackup { number, until_mono_ms, meta: MetaCopy::Wanted, segments, dirs, cuts });
+        self.is_active.store(true, Ordering::Release);
         Ok(number)
     }
 
-    /// Takes the moment if somebody asked for it, between two turns of the coordinator and with no other under way. Those that
-    /// take long are not waited for: whoever asked does it again.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Captures the backup point if one was requested. The coordinator calls this between two of its turns. If a
+    /// partition's turn runs too long, the reply is `None` and the requester tries again.
     pub fn capture(&self, coordinator: &Coordinator, clock: &Clock, router: &Router) -> Result<(), StoreError> {
-        let Some(CaptureRequest { number, unopened, to }) = self.wish.lock().take() else { return Ok(()) };
+        let Some(CaptureRequest { number, unopened, to }) = self.request.lock().take() else { return Ok(()) };
         let began = clock.exact();
-        let taken = match self.still.try_write_for(QUIESCE_TIMEOUT) {
+        let taken = match self.write_gate.try_write_for(QUIESCE_TIMEOUT) {
             None => None,
-            Some(still) => {
+            Some(write_gate) => {
                 let (log_bytes, parts) = (coordinator.wal_bytes()?, router.partitions.files(&unopened));
-                drop(still);
+                drop(write_gate);
                 let (wall_ms, pause) = (clock.now().wall_ms, clock.exact().saturating_sub(began));
                 Some(parts.map(|parts| BackupPoint { number, wall_ms, pause, log_bytes, parts }))
             }
         };
-        // Whoever asked may have gone; the backup is over then, sooner or later.
+        // If the requester is gone, the backup expires with its lease.
         drop(to.send(taken));
         Ok(())
     }
 
-    /// Ends a backup that is not heard of any more, or that keeps files where there is no room.
-    pub fn expire(&self, now: Now, room: SpaceLevel, router: &Router) {
-        let mut held = self.held.lock();
-        let why = match &*held {
-            Some(held) if held.until_mono_ms <= now.mono_ms => "it was not heard of for 30 s",
-            Some(held) if room == SpaceLevel::Low && held.keeps_files() => {
+    /// Ends a backup whose lease has run out, or that keeps files on a nearly full disk.
+    pub fn expire(&self, now: Now, space: SpaceLevel, router: &Router) {
+        let mut active = self.active.lock();
+        let why = match &*active {
+            Some(active) if active.until_mono_ms <= now.mono_ms => "its lease was not renewed for 30 s",
+            Some(active) if space == SpaceLevel::Low && active.keeps_files() => {
                 "it keeps files, and the disk is nearly full"
             }
             Some(_) | None => return,
         };
-        let over = self.take(&mut held);
-        drop(held);
-        tracing::warn!(why, "a backup is given up");
-        remove_retained(over, router);
+        let ended = self.take(&mut active);
+        drop(active);
+        tracing::warn!(why, "a backup was abandoned");
+        remove_retained(ended, router);
     }
 
-    fn take(&self, held: &mut Option<ActiveBackup>) -> Option<ActiveBackup> {
-        self.is_held.store(false, Ordering::Release);
-        held.take()
+    fn take(&self, active: &mut Option<ActiveBackup>) -> Option<ActiveBackup> {
+        self.is_active.store(false, Ordering::Release);
+        active.take()
     }
 }
 
-/// Removes what stayed for a backup's sake.
-fn remove_retained(held: Option<ActiveBackup>, router: &Router) {
-    let Some(ActiveBackup { segments, dirs, .. }) = held else { return };
+/// Removes the files that were kept only for the backup.
+fn remove_retained(active: Option<ActiveBackup>, router: &Router) {
+    let Some(ActiveBackup { segments, dirs, .. }) = active else { return };
     for part in segments {
         router.partitions.send(part, PartitionMessage::Unlink, router);
     }
@@ -270,10 +252,7 @@ fn remove_retained(held: Option<ActiveBackup>, router: &Router) {
 }
 
 impl Broker {
-    /// Begins a backup: from here on everything that it needs stays, until it [ends](Self::end_backup).
-    ///
-    /// # Errors
-    /// Why there is none.
+    /// Begins a backup. The files that it needs stay until it [ends](Self::end_backup).
     pub async fn begin_backup(&self) -> Result<BackupPoint, BackupRefusal> {
         let router = Arc::clone(self.router());
         let number = router.partitions.backups().begin(self.clock().now())?;
@@ -285,14 +264,15 @@ impl Broker {
     }
 
     async fn request_capture(&self, number: i64) -> Result<BackupPoint, BackupRefusal> {
-        let looking = Arc::clone(self.router());
-        // Their files do not change before they are opened, and there may be thousands: nobody waits for this look.
-        let unopened = tokio::task::spawn_blocking(move || unopened(&looking)).await;
+        let router = Arc::clone(self.router());
+        // There may be thousands of unopened partitions. Their files do not change, so list them before blocking
+        // writes.
+        let unopened = tokio::task::spawn_blocking(move || unopened(&router)).await;
         let unopened = Arc::new(unopened.map_err(|_| BackupRefusal::Stopping)?);
         for _ in 0..TRIES {
             let (to, taken) = oneshot::channel();
-            let wish = CaptureRequest { number, unopened: Arc::clone(&unopened), to };
-            *self.router().partitions.backups().wish.lock() = Some(wish);
+            let request = CaptureRequest { number, unopened: Arc::clone(&unopened), to };
+            *self.router().partitions.backups().request.lock() = Some(request);
             self.router().to_coordinator(CoordinatorMessage::Wake);
             let taken = tokio::time::timeout(REPLY_TIMEOUT, taken).await.map_err(|_| BackupRefusal::Stopping)?;
             if let Some(taken) = taken.map_err(|_| BackupRefusal::Stopping)? {
@@ -303,42 +283,36 @@ impl Broker {
         Err(BackupRefusal::NotIdle)
     }
 
-    /// Hears of a backup: it goes on. `meta_copied` says that `meta.db` may change again.
-    ///
-    /// # Errors
-    /// It is over, and not whole.
+    /// Renews the lease. With `meta_copied`, `meta.db` may change again. After an error the copy is unusable.
     pub fn renew_backup(&self, number: i64, meta_copied: bool) -> Result<(), BackupRefusal> {
-        let mut held = self.router().partitions.backups().held.lock();
-        let held = held.as_mut().filter(|held| held.number == number).ok_or(BackupRefusal::Expired)?;
-        held.until_mono_ms = self.clock().now().mono_ms.saturating_add(LEASE_MS);
+        let mut active = self.router().partitions.backups().active.lock();
+        let active = active.as_mut().filter(|active| active.number == number).ok_or(BackupRefusal::Expired)?;
+        active.until_mono_ms = self.clock().now().mono_ms.saturating_add(LEASE_MS);
         if meta_copied {
-            held.meta = MetaCopy::Copied;
+            active.meta = MetaCopy::Copied;
         }
         Ok(())
     }
 
-    /// Ends a backup: what it kept goes. Gives what was cut off since the moment.
-    ///
-    /// # Errors
-    /// It was over before, and is not whole.
+    /// Ends a backup and returns the tails that were truncated since its point. After an error the copy is unusable.
     pub fn end_backup(&self, number: i64) -> Result<Vec<TailCut>, BackupRefusal> {
         let router = Arc::clone(self.router());
-        let over = {
+        let ended = {
             let backups = router.partitions.backups();
-            let mut held = backups.held.lock();
-            if held.as_ref().is_none_or(|held| held.number != number) {
+            let mut active = backups.active.lock();
+            if active.as_ref().is_none_or(|active| active.number != number) {
                 return Err(BackupRefusal::Expired);
             }
-            backups.take(&mut held)
+            backups.take(&mut active)
         };
-        let cuts = over.as_ref().map(|held| held.cuts.clone()).unwrap_or_default();
-        // Large files take long to remove, and nobody waits for it.
-        drop(tokio::task::spawn_blocking(move || remove_retained(over, &router)));
+        let cuts = ended.as_ref().map(|active| active.cuts.clone()).unwrap_or_default();
+        // Large files take long to remove, so the caller does not wait.
+        drop(tokio::task::spawn_blocking(move || remove_retained(ended, &router)));
         Ok(cuts)
     }
 }
 
-/// What partitions hold that have not been opened since the start.
+/// Lists the files of the partitions that have not been opened since startup.
 fn unopened(router: &Router) -> BTreeMap<PartitionId, FilesLookup> {
     let starts = router.partitions.starts();
     let slots = router.partitions.all().into_iter();

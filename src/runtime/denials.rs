@@ -14,9 +14,9 @@ mod tests;
 
 /// The same denial is logged once in this time, in milliseconds.
 const WINDOW_MS: i64 = 10_000;
-/// Lines about one principal in a window, so that it cannot crowd out the others.
+/// The maximum number of lines about one principal in a window, so that it cannot crowd out the others.
 const LINES_PER_PRINCIPAL: usize = 10;
-/// Principals that are logged in a window.
+/// The maximum number of principals that are logged in a window.
 const PRINCIPALS: usize = 20;
 /// How much of a name that the client chose is logged.
 const NAME_CHARS: usize = 255;
@@ -24,17 +24,12 @@ const NAME_CHARS: usize = 255;
 /// A right that a request lacked.
 #[derive(Debug, Clone, Copy)]
 pub struct Denial<'a> {
-    /// Who asked.
     pub principal: &'a Principal,
-    /// The client's address.
     pub address: SocketAddr,
     /// Kafka's name of the request.
     pub api: &'a str,
-    /// The operation that was needed.
     pub operation: Operation,
-    /// The type of the resource.
     pub resource_type: ResourceType,
-    /// The name of the resource.
     pub name: &'a str,
 }
 
@@ -52,7 +47,7 @@ struct Window {
 }
 
 impl Denials {
-    /// If this denial is to be logged, the number of those that were left out since the last line.
+    /// If the denial may be logged now, returns how many were suppressed since the last line.
     fn admit(&self, principal: &Principal, right: Right, now_ms: i64) -> Option<u64> {
         let mut window = self.0.lock();
         if now_ms.saturating_sub(window.began_ms) >= WINDOW_MS {
@@ -71,7 +66,7 @@ impl Denials {
 }
 
 impl Broker {
-    /// Counts a denied request, and logs it unless that was done a moment ago.
+    /// Counts a denied request, and logs it unless the same denial was logged recently.
     pub fn record_denial(&self, denial: &Denial<'_>) {
         let Denial { principal, address, api, operation, resource_type, name } = *denial;
         self.metrics().request_denied(match resource_type {

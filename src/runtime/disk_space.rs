@@ -1,4 +1,4 @@
-//! Looks after the disk's room: measures it, says when it gets low and when it is back, sets some aside.
+//! Monitors free disk space, reports when it runs low or recovers, and renews the reserve.
 
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
@@ -11,35 +11,27 @@ use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::space::{ReserveRenewal, Space, SpaceLevel, SpaceUsage, low_space_message};
 
-/// Between two looks, in milliseconds. A fast disk takes less than the low mark in that time.
+/// The interval between measurements. Even a fast disk writes less than the low threshold in this time.
 const INTERVAL_MS: i64 = 1_000;
-/// Longest pause after room could not be set aside, in milliseconds: trying fills a disk that shows more room than it has.
+/// The longest backoff after renewing the reserve failed. Each attempt fills a disk that overstates its free space.
 const MAX_PAUSE_MS: i64 = 3_600_000;
 
-/// Who looks. A plain value that a thread of its own drives, since the disk may make it wait.
+/// The monitor runs on its own thread, because the disk may block it.
 pub struct SpaceMonitor {
     space: Arc<Space>,
     sweeps: Sender<SweepMessage>,
     next_mono_ms: i64,
-    /// When room is to be set aside again, and how long the pause before was.
+    /// The time of the next attempt to renew the reserve.
     renew_mono_ms: i64,
     pause_ms: i64,
-    /// The room that was told of last.
-    said: SpaceLevel,
-    /// Times the reserve had been given up at the last look.
+    last_level: SpaceLevel,
+    /// How often the reserve had been spent at the last measurement.
     spent: u64,
-    told: Told,
-}
-
-/// Whether it was said already that something does not work.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Told {
-    Nothing,
-    Failure,
+    has_warned: bool,
 }
 
 impl SpaceMonitor {
-    /// Looks after `space`; has what may go swept away when it gets low.
+    /// The monitor requests a retention sweep through `sweeps` when space runs low.
     #[must_use]
     pub fn new(space: Arc<Space>, sweeps: Sender<SweepMessage>) -> Self {
         Self {
@@ -48,13 +40,13 @@ impl SpaceMonitor {
             next_mono_ms: 0,
             renew_mono_ms: 0,
             pause_ms: 0,
-            said: SpaceLevel::Ample,
+            last_level: SpaceLevel::Ample,
             spent: 0,
-            told: Told::Nothing,
+            has_warned: false,
         }
     }
 
-    /// The first look, which sets nothing aside: that takes a while.
+    /// Measures the disk without renewing the reserve, which would be too slow for startup. Returns the current time.
     pub fn measure(&mut self, now: Now, router: &Router) -> i64 {
         match self.space.measure() {
             Ok(measured) => self.report(&measured, router),
@@ -63,15 +55,14 @@ impl SpaceMonitor {
         now.mono_ms
     }
 
-    /// Looks if it is time to, and does what there is to be done; gives the moment of the next look, on the monotonic clock.
+    /// Runs the periodic checks if they are due, and returns the monotonic time of the next run.
     pub fn turn(&mut self, now: Now, router: &Router) -> i64 {
         if now.mono_ms < self.next_mono_ms {
             return self.next_mono_ms;
         }
         self.next_mono_ms = now.mono_ms.saturating_add(INTERVAL_MS);
         if self.space.is_dir_missing() {
-            let why =
-                "the data directory is not in its place any more: was a volume unmounted, or the directory moved?";
+            let why = "the data directory is no longer at its path: was a volume unmounted, or the directory moved?";
             router.broken(&StoreError::Broken(why.to_owned()));
         }
         self.measure(now, router);
@@ -79,7 +70,7 @@ impl SpaceMonitor {
             self.renew(now, router);
         }
         router.partitions.retry_after_full_disk(router);
-        router.partitions.backups().expire(now, self.said, router);
+        router.partitions.backups().expire(now, self.last_level, router);
         self.next_mono_ms
     }
 
@@ -100,39 +91,39 @@ impl SpaceMonitor {
     }
 
     fn report(&mut self, measured: &SpaceUsage, router: &Router) {
-        let SpaceUsage { total, free, level: room, thresholds: marks, .. } = *measured;
+        let SpaceUsage { total, free, level, thresholds, .. } = *measured;
         router.metrics().set_disk(&DiskGauges {
             total_bytes: total,
             free_bytes: free,
-            low_free_bytes: marks.low,
-            is_low: room == SpaceLevel::Low,
+            low_free_bytes: thresholds.low,
+            is_low: level == SpaceLevel::Low,
         });
-        match (self.said, room) {
+        match (self.last_level, level) {
             (SpaceLevel::Ample, SpaceLevel::Low) => {
-                tracing::error!("{}", low_space_message(free, &marks));
-                // Nobody reads it any more once the broker has ended.
+                tracing::error!("{}", low_space_message(free, &thresholds));
+                // The send fails only after shutdown.
                 drop(self.sweeps.send(SweepMessage::Now));
             }
             (SpaceLevel::Low, SpaceLevel::Ample) => {
-                tracing::info!(free, "disk space is back: records and topics are taken again")
+                tracing::info!(free, "disk space is back: records and topics are accepted again")
             }
             (SpaceLevel::Ample, SpaceLevel::Ample) | (SpaceLevel::Low, SpaceLevel::Low) => {}
         }
-        self.said = room;
+        self.last_level = level;
         let spent = self.space.times_spent();
         for _ in self.spent..spent {
             router.metrics().disk_reserve_spent();
             tracing::error!(free, "the disk is full: the space reserved for commits and aborts was used");
         }
         self.spent = spent;
-        if room == SpaceLevel::Ample && router.disk_full_reason().is_some() {
+        if level == SpaceLevel::Ample && router.disk_full_reason().is_some() {
             router.to_coordinator(CoordinatorMessage::SpaceAvailable);
         }
     }
 
     fn warn_once(&mut self, why: &str) {
-        if self.told == Told::Nothing {
-            self.told = Told::Failure;
+        if !self.has_warned {
+            self.has_warned = true;
             tracing::warn!("{why}");
         }
     }

@@ -1,4 +1,4 @@
-//! Fetch sessions, as requests go by them. No owner knows of them: they are about what clients were told.
+//! Fetch sessions (KIP-227). They record only what was sent to clients, so no owner is involved.
 
 use std::mem;
 
@@ -10,18 +10,18 @@ use crate::engine::fetch::session::SessionPartitions;
 use crate::engine::fetch::sessions::{FetchKind, FetchSessionCache, SessionLimits};
 use crate::runtime::broker::Broker;
 
-/// All of them.
 pub struct FetchSessions(Mutex<FetchSessionCache>);
 
 impl FetchSessions {
-    /// Sessions that take no more memory than this, all together.
+    /// `bytes` limits the memory of all sessions together.
     #[must_use]
     pub fn of(bytes: usize) -> Self {
         Self(Mutex::new(FetchSessionCache::new(SessionLimits { bytes, ..SessionLimits::default() })))
     }
 }
 
-/// How a Fetch stands to a session. Dropped with a request whose client hung up, it takes the session along.
+/// One Fetch request's use of a session. Dropping it before [`end`](Self::end), as a disconnect does, deletes the
+/// session.
 pub struct FetchSession<'a> {
     broker: &'a Broker,
     begun: FetchKind,
@@ -29,23 +29,20 @@ pub struct FetchSession<'a> {
 }
 
 impl Broker {
-    /// How many fetch sessions there are, and how many gave way to others since the start.
+    /// Returns the number of fetch sessions, and the number evicted since startup.
     #[must_use]
     pub fn fetch_session_counts(&self) -> (usize, u64) {
         self.fetches.0.lock().stats()
     }
 
-    /// Judges the session id and epoch of a Fetch (F-702). The session of another principal counts as unknown.
-    ///
-    /// # Errors
-    /// `FetchSessionIdNotFound`, `InvalidFetchSessionEpoch`.
+    /// Validates the session id and epoch of a Fetch (F-702). The session of another principal counts as unknown.
     pub fn fetch_session<'a>(
         &'a self,
         principal: &'a Principal,
         id: i32,
         epoch: i32,
     ) -> Result<FetchSession<'a>, Refusal> {
-        // The two that no session is looked up for: clients without sessions do not meet at the lock.
+        // The first two cases need no lookup, so clients without sessions do not contend for the lock.
         let begun = match (id, epoch) {
             (0, -1) => FetchKind::Sessionless,
             (0, 0) => FetchKind::Full,
@@ -60,7 +57,6 @@ impl Broker {
 }
 
 impl FetchSession<'_> {
-    /// The session that the request goes by, if it is in one.
     #[must_use]
     pub fn session(&self) -> Option<&SessionPartitions> {
         match &self.begun {
@@ -69,7 +65,6 @@ impl FetchSession<'_> {
         }
     }
 
-    /// The same, to be changed.
     pub fn session_mut(&mut self) -> Option<&mut SessionPartitions> {
         match &mut self.begun {
             FetchKind::Sessionless | FetchKind::Full => None,
@@ -77,15 +72,15 @@ impl FetchSession<'_> {
         }
     }
 
-    /// Makes no new session, even if the request asks for one.
+    /// Prevents a new session, even if the request asks for one.
     pub fn decline(&mut self) {
         if matches!(self.begun, FetchKind::Full) {
             self.begun = FetchKind::Sessionless;
         }
     }
 
-    /// Ends the request: the session is kept for the next one. A fresh one is made by `make`, with all its partitions
-    /// answered. Gives the id to answer with, 0 for none.
+    /// Stores the session for the next request, and returns its id or 0. For a new session it calls `make`, which must
+    /// include the response for every partition.
     #[must_use]
     pub fn end(mut self, make: impl FnOnce() -> SessionPartitions) -> i32 {
         let (fetches, now_ms) = (&self.broker.fetches, self.broker.clock().now().mono_ms);
@@ -108,7 +103,7 @@ impl Drop for FetchSession<'_> {
     }
 }
 
-/// Any number at all; the ones that are not fit are drawn again.
+/// The caller retries if the id is not usable.
 fn random_id() -> i32 {
     let [a, b, c, d, ..] = uuid::Uuid::new_v4().into_bytes();
     i32::from_be_bytes([a, b, c, d])

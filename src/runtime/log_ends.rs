@@ -1,4 +1,4 @@
-//! Where partitions end that nobody has used since the start. Looked at past the owners: none is opened for it.
+//! Finds the offsets of partitions that have not been used since startup, without opening them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,16 +12,13 @@ use crate::store::log::end_of;
 /// Where a partition begins and ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogEnds {
-    /// First offset.
     pub log_start: Offset,
-    /// End of what read_committed readers may have.
     pub last_stable: Offset,
-    /// End of what all others may have.
     pub high_watermark: Offset,
 }
 
 impl LogEnds {
-    /// As a partition that is served shows it.
+    /// Returns the offsets of a view, if its partition is open.
     #[must_use]
     pub fn served(view: &Published) -> Option<Self> {
         let Published { log_start, last_stable, high_watermark, .. } = *view;
@@ -34,16 +31,16 @@ impl LogEnds {
 }
 
 impl Broker {
-    /// The ends of partitions that are not served, by names and sizes of their files; those are left out that have to be
-    /// opened for it. A start opens all that may hold an open transaction, so the others have none. Of a damaged partition
-    /// it is the end that it is known to have had.
+    /// Derives the offsets of unopened partitions from file names and sizes, and omits those that need recovery first.
+    /// None has an open transaction, because startup opens all that may. A damaged partition reports its last known
+    /// end.
     pub async fn closed_ends(&self, parts: Vec<PartitionId>) -> BTreeMap<PartitionId, LogEnds> {
         let router = Arc::clone(self.router());
-        let look = move || -> BTreeMap<PartitionId, LogEnds> {
+        let scan = move || -> BTreeMap<PartitionId, LogEnds> {
             parts.into_iter().filter_map(|part| Some((part, closed_end(&router, part)?))).collect()
         };
-        tokio::task::spawn_blocking(look).await.unwrap_or_else(|error| {
-            tracing::error!(%error, "the look at the ends of partitions was given up");
+        tokio::task::spawn_blocking(scan).await.unwrap_or_else(|error| {
+            tracing::error!(%error, "the scan of partition end offsets failed");
             BTreeMap::new()
         })
     }
@@ -61,8 +58,8 @@ fn closed_end(router: &Router, part: PartitionId) -> Option<LogEnds> {
     match end_of(&*source.disk, &source.dir, source.row.point) {
         Ok(end) => end.map(|end| LogEnds::closed(source.row.log_start, end)),
         Err(error) => {
-            // Whoever opens it says whether it is damaged.
-            tracing::debug!(%error, part = part.0, "where a partition ends is not known");
+            // Any damage is reported when the partition is opened.
+            tracing::debug!(%error, part = part.0, "cannot find the end offset of a partition");
             None
         }
     }

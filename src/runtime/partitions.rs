@@ -1,8 +1,8 @@
-//! Every partition: its mailbox, its owner, what it publishes; the threads that drive owners and syncs.
+//! The mailboxes of all partitions, and the thread pool that runs their turns and flushes.
 //!
-//! An owner has no thread of its own. A light turn is run by the sender if the owner is at rest, which saves two thread
-//! switches. For any other turn the slot is put in line once, and a thread of the pool gives the owner all messages that have
-//! come. So ten thousand idle partitions cost ten thousand small values.
+//! An owner has no thread of its own, so idle partitions cost only a little memory. If the owner is idle, the sender
+//! runs a light turn itself, which saves two thread switches. For any other turn the partition is queued once, and a
+//! pool thread passes it all messages that have arrived.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
@@ -29,26 +29,24 @@ use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
 use crate::store::space::Space;
 
-/// Markers to be written, with the debts they belong to.
+/// Markers that recovery could not write yet, each with its decision id.
 pub type MarkerBacklog = Vec<(u64, MarkerRequest)>;
 
-/// One partition.
+/// A partition and its mailbox.
 pub struct Slot {
-    /// What owner, syncer and readers share.
     pub shared: Arc<SharedPartition>,
-    /// Its directory: a topic that is made again has partitions that want the same one.
+    /// A recreated topic reuses this directory. See [`Partitions::finish_drops`].
     dir: PathBuf,
     mailbox: Mutex<Mailbox>,
-    place: Mutex<Lifecycle>,
+    lifecycle: Mutex<Lifecycle>,
 }
 
 impl Slot {
-    /// All messages that have come.
     fn take_messages(&self) -> Vec<PartitionMessage> {
         self.mailbox.lock().messages.drain(..).collect()
     }
 
-    /// Messages taken out and not worked off: they come before any that came since.
+    /// Returns unhandled messages to the front of the mailbox.
     fn put_back(&self, messages: Vec<PartitionMessage>) {
         let mut mailbox = self.mailbox.lock();
         for message in messages.into_iter().rev() {
@@ -56,30 +54,29 @@ impl Slot {
         }
     }
 
-    /// Ends a turn. The slot stays in line if messages have come meanwhile.
+    /// Ends a turn. The slot stays scheduled if messages have arrived meanwhile.
     fn release(&self) -> Scheduled {
         let mut mailbox = self.mailbox.lock();
         if mailbox.messages.is_empty() {
-            mailbox.in_line = Scheduled::No;
+            mailbox.scheduled = Scheduled::No;
         }
-        mailbox.in_line
+        mailbox.scheduled
     }
 
-    /// Takes a message in. Gives where the slot stood before; it is in line now.
+    /// Adds a message and marks the slot as scheduled. Returns whether it was scheduled before.
     fn enqueue(&self, message: PartitionMessage) -> Scheduled {
         let mut mailbox = self.mailbox.lock();
         mailbox.messages.push_back(message);
-        std::mem::replace(&mut mailbox.in_line, Scheduled::Yes)
+        std::mem::replace(&mut mailbox.scheduled, Scheduled::Yes)
     }
 }
 
 /// A sender runs at most this many turns in a row, the later ones for messages that came meanwhile.
 const INLINE_TURNS: usize = 3;
-/// A write to the page cache can stall. After a turn of this many milliseconds, senders leave all turns to the pool for ten
-/// times as long.
+/// A write to the page cache can stall. After a turn that takes this long, senders leave all turns to the pool for ten
+/// times its duration.
 const STALL_MS: i64 = 20;
 
-/// What a thread of the pool does.
 enum Work {
     Turn(Arc<Slot>),
     Flush(Arc<Slot>, Box<PendingFlush>),
@@ -88,7 +85,7 @@ enum Work {
 #[derive(Default)]
 struct Mailbox {
     messages: VecDeque<PartitionMessage>,
-    in_line: Scheduled,
+    scheduled: Scheduled,
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
@@ -98,26 +95,26 @@ enum Scheduled {
     Yes,
 }
 
-/// Every partition of the broker.
+/// All partitions of the broker. The methods form four groups: adding and removing partitions, inspecting them, running
+/// turns ([`send`](Self::send), then `step`, then `sync` for a large append), and shutdown.
 pub struct Partitions {
     slots: RwLock<BTreeMap<PartitionId, Arc<Slot>>>,
     settings: PartitionSettings,
     clock: Clock,
     work: WorkQueue<Work>,
-    /// Partitions whose flush is under way, or whose outgoing messages after it are.
+    /// The number of partitions that are flushing, or delivering the messages that a flush released.
     flushing: AtomicUsize,
     /// See [`STALL_MS`].
     inline_from_mono_ms: AtomicI64,
-    /// Why partitions are not served: a list of its own, so that who asks need not wait for a turn.
+    /// The damage of each partition. It is copied here so that a readiness check need not wait for a turn.
     damages: Mutex<BTreeMap<PartitionId, String>>,
-    /// Partitions that wait for room.
-    without_room: Mutex<BTreeSet<PartitionId>>,
-    /// Partitions out of service whose files may still be there, under a name that a new one may have.
-    leaving: Mutex<Vec<Arc<Slot>>>,
+    waiting_for_space: Mutex<BTreeSet<PartitionId>>,
+    /// Deleted partitions whose directory may still exist.
+    deleted: Mutex<Vec<Arc<Slot>>>,
 }
 
+/// Adding and removing partitions.
 impl Partitions {
-    /// No partition yet.
     #[must_use]
     pub fn new(settings: PartitionSettings, clock: Clock) -> Self {
         Self {
@@ -128,41 +125,100 @@ impl Partitions {
             flushing: AtomicUsize::new(0),
             inline_from_mono_ms: AtomicI64::new(i64::MIN),
             damages: Mutex::default(),
-            without_room: Mutex::default(),
-            leaving: Mutex::default(),
+            waiting_for_space: Mutex::default(),
+            deleted: Mutex::default(),
         }
     }
 
     /// Adds a partition; it is loaded at its first message.
     pub fn add(&self, part: PartitionId, source: PartitionSource) {
         let shared = Arc::new(SharedPartition::unloaded());
-        let place = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
-        self.put_slot(part, shared, place);
+        let lifecycle = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
+        self.put_slot(part, shared, lifecycle);
     }
 
-    /// Adds a partition whose owner a start has made already. If there was no room for markers it owes, it is not served
-    /// until they are written.
+    /// Adds a partition that recovery has loaded. It is not served until the markers in `backlog` are written.
     pub fn add_loaded(
         &self,
         part: PartitionId,
         shared: Arc<SharedPartition>,
         owner: PartitionOwner,
-        owes: MarkerBacklog,
+        backlog: MarkerBacklog,
     ) {
-        let place = Lifecycle::loaded(owner, self.settings.clone(), Arc::clone(&shared)).with_pending_markers(owes);
-        self.put_slot(part, shared, place);
+        let lifecycle =
+            Lifecycle::loaded(owner, self.settings.clone(), Arc::clone(&shared)).with_pending_markers(backlog);
+        self.put_slot(part, shared, lifecycle);
     }
 
-    /// Adds a partition that a start had no room to open: it is not served until these markers are written, and what its
-    /// log holds open is compared with what the coordinator knew to be.
-    pub fn add_unopened(&self, part: PartitionId, source: PartitionSource, known: Vec<Producer>, owes: MarkerBacklog) {
+    /// Adds a partition that recovery could not open. It is not served until the markers in `backlog` are written, and
+    /// the open transactions in its log that are not in `known` are aborted.
+    pub fn add_unopened(
+        &self,
+        part: PartitionId,
+        source: PartitionSource,
+        known: Vec<Producer>,
+        backlog: MarkerBacklog,
+    ) {
         let shared = Arc::new(SharedPartition::unloaded());
-        let place = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
-        let place = place.with_known_open(known).with_pending_markers(owes);
-        self.put_slot(part, shared, place);
+        let lifecycle = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
+        let lifecycle = lifecycle.with_known_open(known).with_pending_markers(backlog);
+        self.put_slot(part, shared, lifecycle);
     }
 
-    /// What is copied while partitions are served.
+    /// Adds a partition that recovery found damaged.
+    pub fn add_damaged(&self, part: PartitionId, why: String, source: PartitionSource) {
+        let shared = Arc::new(SharedPartition::unloaded());
+        let lifecycle =
+            Lifecycle::damaged(part, why, source, self.settings.clone(), Arc::clone(&shared), self.clock.now());
+        self.record_damage(&lifecycle, false);
+        self.put_slot(part, shared, lifecycle);
+    }
+
+    fn put_slot(&self, part: PartitionId, shared: Arc<SharedPartition>, lifecycle: Lifecycle) {
+        if lifecycle.waits_for_space() {
+            self.waiting_for_space.lock().insert(part);
+        }
+        let dir = lifecycle.dir().map(Path::to_path_buf).unwrap_or_default();
+        let slot = Slot { shared, dir, mailbox: Mutex::default(), lifecycle: Mutex::new(lifecycle) };
+        self.slots.write().insert(part, Arc::new(slot));
+    }
+
+    /// Sends new topic settings to a partition, without opening it.
+    pub fn configure(&self, part: PartitionId, config: PartitionConfig) {
+        if let Some(slot) = self.slot(part) {
+            self.schedule(&slot, PartitionMessage::Configure(config));
+        }
+    }
+
+    /// Takes partitions whose topic is deleted out of service. Their owners drop the files.
+    pub fn remove(&self, parts: &[PartitionId]) {
+        for part in parts {
+            let slot = self.slots.write().remove(part);
+            if let Some(slot) = slot {
+                self.damages.lock().remove(part);
+                self.deleted.lock().push(Arc::clone(&slot));
+                self.schedule(&slot, PartitionMessage::Drop);
+            }
+        }
+    }
+
+    /// Completes the removal of deleted partitions that used `dir`. This must precede opening a new partition there, or
+    /// the old owner's last turn could write into the new directory.
+    pub(in crate::runtime) fn finish_drops(&self, dir: &Path) -> Result<(), StoreError> {
+        let deleted: Vec<Arc<Slot>> =
+            self.deleted.lock().iter().filter(|deleted| deleted.dir == dir).map(Arc::clone).collect();
+        for slot in &deleted {
+            let mut lifecycle = slot.lifecycle.lock();
+            lifecycle.turn(vec![PartitionMessage::Drop], self.clock.now())?;
+            self.damages.lock().remove(&lifecycle.part());
+        }
+        self.deleted.lock().retain(|slot| !deleted.iter().any(|gone| Arc::ptr_eq(gone, slot)));
+        Ok(())
+    }
+}
+
+/// Inspection.
+impl Partitions {
     #[must_use]
     pub fn backups(&self) -> &Backups {
         &self.settings.backups
@@ -173,86 +229,54 @@ impl Partitions {
         &self.settings.starts
     }
 
-    /// What the files of all partitions hold. `unopened` has what was found of those that were not open, which stays true
-    /// until they are. To be called while no turn runs.
-    ///
-    /// # Errors
-    /// Which partition cannot be looked at: a backup would lack it.
+    /// Lists the files of all partitions for a backup, and fails if any cannot be read. No turn may run meanwhile.
+    /// `unopened` holds earlier lookups, each valid until its partition is opened.
     pub(in crate::runtime) fn files(
         &self,
         unopened: &BTreeMap<PartitionId, FilesLookup>,
     ) -> Result<Vec<BackupFiles>, String> {
         let slots = self.slots.read();
-        let located = |(part, slot): (&PartitionId, &Arc<Slot>)| slot.place.lock().files(unopened.get(part));
+        let located = |(part, slot): (&PartitionId, &Arc<Slot>)| slot.lifecycle.lock().files(unopened.get(part));
         slots.iter().filter_map(|slot| located(slot).transpose()).collect()
     }
 
-    /// Brings appends and commits to disk.
     #[must_use]
     pub fn commits(&self) -> &GroupCommit {
         &self.settings.commits
     }
 
-    /// The disk's room.
     #[must_use]
     pub fn space(&self) -> &Space {
         &self.settings.space
     }
 
-    /// Partitions that have something to do as soon as there is room try again.
-    pub fn retry_after_full_disk(&self, router: &Router) {
-        for part in std::mem::take(&mut *self.without_room.lock()) {
-            self.send(part, PartitionMessage::Load, router);
-        }
-    }
-
-    /// Adds a partition that a start found damaged.
-    pub fn add_damaged(&self, part: PartitionId, why: String, source: PartitionSource) {
-        let shared = Arc::new(SharedPartition::unloaded());
-        let with = (self.settings.clone(), Arc::clone(&shared));
-        let place = Lifecycle::damaged(part, why, source, with, self.clock.now());
-        self.record_damage(&place, false);
-        self.put_slot(part, shared, place);
-    }
-
-    fn put_slot(&self, part: PartitionId, shared: Arc<SharedPartition>, place: Lifecycle) {
-        if place.waits_for_space() {
-            self.without_room.lock().insert(part);
-        }
-        let dir = place.dir().map(Path::to_path_buf).unwrap_or_default();
-        let slot = Slot { shared, dir, mailbox: Mutex::default(), place: Mutex::new(place) };
-        self.slots.write().insert(part, Arc::new(slot));
-    }
-
-    /// All places, for a driver that has no threads (tests).
+    /// Hands the partitions to the test harness, which has no threads.
     #[cfg(any(test, simulator))]
     pub(crate) fn into_lifecycles(self) -> BTreeMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
         let slots = self.slots.into_inner().into_iter();
-        let place =
-            |(part, slot)| Arc::into_inner(slot).map(|slot: Slot| (part, (slot.shared, slot.place.into_inner())));
-        slots.filter_map(place).collect()
+        let lifecycle =
+            |(part, slot)| Arc::into_inner(slot).map(|slot: Slot| (part, (slot.shared, slot.lifecycle.into_inner())));
+        slots.filter_map(lifecycle).collect()
     }
 
-    /// A partition.
     #[must_use]
     pub fn slot(&self, part: PartitionId) -> Option<Arc<Slot>> {
         self.slots.read().get(&part).cloned()
     }
 
-    /// Every partition.
     #[must_use]
     pub fn all(&self) -> Vec<(PartitionId, Arc<Slot>)> {
         self.slots.read().iter().map(|(part, slot)| (*part, Arc::clone(slot))).collect()
     }
 
-    /// Bytes that a recovery would have to verify, of all partitions.
+    /// Returns how many bytes recovery would have to scan after a crash now.
     #[must_use]
     pub fn unverified_bytes(&self) -> u64 {
         self.settings.unverified.bytes()
     }
 
-    /// Notes that a place of a partition cannot be read; true when nothing was noted of it before. It is over when the
-    /// topic goes, or with another start.
+    /// Records a read error, and returns whether it is the partition's first damage. The record lasts until the topic
+    /// is deleted or the broker restarts.
     #[must_use]
     pub fn record_unreadable(&self, part: PartitionId, why: &str) -> bool {
         let mut damages = self.damages.lock();
@@ -263,19 +287,34 @@ impl Partitions {
         is_new
     }
 
-    /// How many partitions are not served, or not all of them.
+    /// Returns the number of partitions that are partly or wholly unreadable.
     #[must_use]
     pub fn damaged(&self) -> usize {
         self.damages.lock().len()
     }
 
-    /// Why partitions are not served as they should be, for readiness.
+    /// Describes the damage of each partition, for the readiness check.
     #[must_use]
     pub fn damages(&self) -> Vec<String> {
         self.damages.lock().values().cloned().collect()
     }
 
-    /// Puts a message into a partition's mailbox. Of a partition that is gone the message's sender is told so.
+    /// Returns the source of a partition that has not been opened since startup.
+    #[must_use]
+    pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
+        slot.lifecycle.lock().unopened().cloned()
+    }
+
+    /// Returns the partition's row if it is damaged.
+    #[must_use]
+    pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
+        slot.lifecycle.lock().damaged_row()
+    }
+}
+
+/// Turns and flushes.
+impl Partitions {
+    /// Delivers a message to a partition. If the partition is deleted, the sender gets a reply that says so.
     pub fn send(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         match self.slot(part) {
             Some(slot) if message.light_bytes().is_some() => self.run_inline(&slot, message, router),
@@ -290,21 +329,6 @@ impl Partitions {
         }
     }
 
-    /// Whether senders may run turns; see [`STALL_MS`].
-    pub(super) fn allows_inline(&self, now: Now) -> bool {
-        now.mono_ms >= self.inline_from_mono_ms.load(Ordering::Relaxed)
-    }
-
-    /// Notes the end of a sender's turn, and returns the time.
-    pub(super) fn ran_inline(&self, began: Now) -> Now {
-        let now = self.clock.now();
-        let took_ms = now.mono_ms - began.mono_ms;
-        if took_ms >= STALL_MS {
-            self.inline_from_mono_ms.store(now.mono_ms + 10 * took_ms.min(1_000), Ordering::Relaxed);
-        }
-        now
-    }
-
     fn run_inline(&self, slot: &Arc<Slot>, message: PartitionMessage, router: &Router) {
         if slot.enqueue(message) == Scheduled::Yes {
             return;
@@ -312,13 +336,15 @@ impl Partitions {
         let mut now = self.clock.now();
         for _ in 0..INLINE_TURNS {
             let messages = slot.take_messages();
-            if !self.allows_inline(now) || !slot.place.try_lock().is_some_and(|place| place.is_light(&messages, now)) {
+            if !self.allows_inline(now)
+                || !slot.lifecycle.try_lock().is_some_and(|lifecycle| lifecycle.is_light(&messages, now))
+            {
                 slot.put_back(messages);
                 break;
             }
             match self.step(slot, messages, now, router) {
                 Ok(None) => {}
-                Ok(Some(syncing)) => self.work.push(Work::Flush(Arc::clone(slot), Box::new(syncing))),
+                Ok(Some(flush)) => self.work.push(Work::Flush(Arc::clone(slot), Box::new(flush))),
                 Err(error) => return router.broken(&error),
             }
             now = self.ran_inline(now);
@@ -329,35 +355,19 @@ impl Partitions {
         self.work.push(Work::Turn(Arc::clone(slot)));
     }
 
-    /// Where the files are of a partition that has not been opened since the start.
-    #[must_use]
-    pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
-        slot.place.lock().unopened().cloned()
+    /// Whether senders may run turns; see [`STALL_MS`].
+    pub(super) fn allows_inline(&self, now: Now) -> bool {
+        now.mono_ms >= self.inline_from_mono_ms.load(Ordering::Relaxed)
     }
 
-    /// What the coordinator knew of a damaged partition when it was opened.
-    #[must_use]
-    pub fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
-        slot.place.lock().damaged_row()
-    }
-
-    /// Tells a partition how its topic wants its log kept. One that is not open stays so.
-    pub fn configure(&self, part: PartitionId, keeping: PartitionConfig) {
-        if let Some(slot) = self.slot(part) {
-            self.schedule(&slot, PartitionMessage::Configure(keeping));
+    /// Records the end of a sender's turn, and returns the current time.
+    pub(super) fn ran_inline(&self, began: Now) -> Now {
+        let now = self.clock.now();
+        let took_ms = now.mono_ms - began.mono_ms;
+        if took_ms >= STALL_MS {
+            self.inline_from_mono_ms.store(now.mono_ms + 10 * took_ms.min(1_000), Ordering::Relaxed);
         }
-    }
-
-    /// Takes partitions whose topic is deleted out of service. Their owners drop the files.
-    pub fn remove(&self, parts: &[PartitionId]) {
-        for part in parts {
-            let slot = self.slots.write().remove(part);
-            if let Some(slot) = slot {
-                self.damages.lock().remove(part);
-                self.leaving.lock().push(Arc::clone(&slot));
-                self.schedule(&slot, PartitionMessage::Drop);
-            }
-        }
+        now
     }
 
     /// Runs turns and flushes until the queue is closed. Each partition has one turn and one flush under way at a time,
@@ -381,7 +391,7 @@ impl Partitions {
         for work in std::iter::once(first).chain(std::iter::from_fn(|| self.work.take())) {
             let done = match work {
                 Work::Turn(slot) => self.turn_and_sync(&slot, router),
-                Work::Flush(slot, syncing) => self.sync(&slot, *syncing, router),
+                Work::Flush(slot, flush) => self.sync(&slot, *flush, router),
             };
             if let Err(error) = done {
                 router.broken(&error);
@@ -391,14 +401,14 @@ impl Partitions {
     }
 
     fn turn_and_sync(&self, slot: &Arc<Slot>, router: &Router) -> Result<(), StoreError> {
-        let syncing = self.step(slot, slot.take_messages(), self.clock.now(), router)?;
+        let flush = self.step(slot, slot.take_messages(), self.clock.now(), router)?;
         if slot.release() == Scheduled::Yes {
             self.work.push(Work::Turn(Arc::clone(slot)));
         }
-        syncing.map_or(Ok(()), |syncing| self.sync(slot, syncing, router))
+        flush.map_or(Ok(()), |flush| self.sync(slot, flush, router))
     }
 
-    /// One turn with these messages. Gives the sync that it is for the caller to run.
+    /// Runs one turn. If it returns a flush, the caller must run it.
     fn step(
         &self,
         slot: &Arc<Slot>,
@@ -407,21 +417,21 @@ impl Partitions {
         router: &Router,
     ) -> Result<Option<PendingFlush>, StoreError> {
         let writing = self.settings.backups.writing();
-        if slot.place.lock().is_unloaded() {
+        if slot.lifecycle.lock().is_unloaded() {
             self.finish_drops(&slot.dir)?;
         }
-        let mut place = slot.place.lock();
-        let was_damaged = place.why_damaged().is_some();
-        let mut turn = place.turn(messages, now)?;
-        self.record_damage(&place, was_damaged);
-        if place.waits_for_space() {
-            self.without_room.lock().insert(place.part());
+        let mut lifecycle = slot.lifecycle.lock();
+        let was_damaged = lifecycle.why_damaged().is_some();
+        let mut turn = lifecycle.turn(messages, now)?;
+        self.record_damage(&lifecycle, was_damaged);
+        if lifecycle.waits_for_space() {
+            self.waiting_for_space.lock().insert(lifecycle.part());
         }
         if slot.shared.published().availability == Availability::Gone {
-            self.leaving.lock().retain(|leaving| !Arc::ptr_eq(leaving, slot));
+            self.deleted.lock().retain(|deleted| !Arc::ptr_eq(deleted, slot));
         }
-        drop(place);
-        // Before anything is sent: the sender may have to carry out another turn.
+        drop(lifecycle);
+        // Release the guard before sending, because a send may run another turn on this thread.
         drop(writing);
         let flush = turn.sync.and_then(|written| self.commits().append(&slot.shared, written, &mut turn.at_once));
         if flush.is_some() {
@@ -431,74 +441,70 @@ impl Partitions {
         Ok(flush)
     }
 
-    /// Before a partition is opened: an owner of the same name that is on its way out must be through with its last
-    /// turn, or it would write into the new one's directory.
-    pub(in crate::runtime) fn finish_drops(&self, dir: &Path) -> Result<(), StoreError> {
-        let leaving: Vec<Arc<Slot>> =
-            self.leaving.lock().iter().filter(|leaving| leaving.dir == dir).map(Arc::clone).collect();
-        for slot in &leaving {
-            let mut place = slot.place.lock();
-            place.turn(vec![PartitionMessage::Drop], self.clock.now())?;
-            self.damages.lock().remove(&place.part());
-        }
-        self.leaving.lock().retain(|slot| !leaving.iter().any(|gone| Arc::ptr_eq(gone, slot)));
-        Ok(())
-    }
-
-    /// After a turn, with the place still held: a partition that was dropped in it no longer counts.
-    fn record_damage(&self, place: &Lifecycle, was_damaged: bool) {
-        match place.why_damaged() {
-            Some(why) if !was_damaged => {
-                self.damages.lock().insert(place.part(), why.to_owned());
-            }
-            None if was_damaged => {
-                self.damages.lock().remove(&place.part());
-            }
-            Some(_) | None => {}
-        }
-    }
-
-    /// Brings a partition's log to disk, again as long as more was written meanwhile.
+    /// Flushes a partition's log, and repeats while more was written meanwhile.
     fn sync(&self, slot: &Arc<Slot>, first: PendingFlush, router: &Router) -> Result<(), StoreError> {
         let mut next = Some(first);
-        while let Some(syncing) = next {
-            match self.commits().timed(SyncedFile::Log, || syncing.job.run()) {
+        while let Some(flush) = next {
+            match self.commits().timed(SyncedFile::Log, || flush.job.run()) {
                 Ok(()) => {}
-                // Its directory is away under it, with the topic: nobody will read what it failed to bring to disk.
+                // The topic was deleted during the flush, so its data no longer matters.
                 Err(_) if slot.shared.published().availability == Availability::Gone => {}
                 Err(error) => return Err(error),
             }
             let mut outbox = Vec::new();
-            next = self.commits().flushed(&slot.shared, &syncing, &mut outbox);
+            next = self.commits().flushed(&slot.shared, &flush, &mut outbox);
             router.deliver_all(outbox);
         }
         self.flushing.fetch_sub(1, Ordering::SeqCst);
         Ok(())
     }
 
-    /// No more turns and syncs: the threads come back when their lines are worked off.
-    pub fn close(&self) {
-        self.work.close();
+    /// Updates `damages` after a turn. The caller still holds the partition's lock.
+    fn record_damage(&self, lifecycle: &Lifecycle, was_damaged: bool) {
+        match lifecycle.why_damaged() {
+            Some(why) if !was_damaged => {
+                self.damages.lock().insert(lifecycle.part(), why.to_owned());
+            }
+            None if was_damaged => {
+                self.damages.lock().remove(&lifecycle.part());
+            }
+            Some(_) | None => {}
+        }
+    }
+
+    /// Wakes the partitions that wait for disk space.
+    pub fn retry_after_full_disk(&self, router: &Router) {
+        for part in std::mem::take(&mut *self.waiting_for_space.lock()) {
+            self.send(part, PartitionMessage::Load, router);
+        }
+    }
+}
+
+/// Shutdown.
+impl Partitions {
+    /// Asks every loaded partition to write a recovery point for a clean shutdown.
+    pub fn close_logs(&self) {
+        for (_, slot) in self.all() {
+            let loaded = slot.lifecycle.lock().is_loaded();
+            if loaded {
+                self.schedule(&slot, PartitionMessage::Close);
+            }
+        }
     }
 
     /// Whether no message waits and no sync is in flight.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        // Work moves between mailboxes and the disk, so the disk must be at rest both before and after the look at them.
-        let at_rest = || (self.flushing.load(Ordering::SeqCst) == 0).then(|| self.commits().idle_at()).flatten();
-        let before = at_rest();
+        // Work moves between mailboxes and the disk, so the disk must be idle both before and after they are checked.
+        let idle_at = || (self.flushing.load(Ordering::SeqCst) == 0).then(|| self.commits().idle_at()).flatten();
+        let before = idle_at();
         before.is_some()
-            && self.slots.read().values().all(|slot| slot.mailbox.lock().in_line == Scheduled::No)
-            && at_rest() == before
+            && self.slots.read().values().all(|slot| slot.mailbox.lock().scheduled == Scheduled::No)
+            && idle_at() == before
     }
 
-    /// Asks every loaded partition for its recovery point, before a clean stop.
-    pub fn close_logs(&self) {
-        for (_, slot) in self.all() {
-            let loaded = slot.place.lock().is_loaded();
-            if loaded {
-                self.schedule(&slot, PartitionMessage::Close);
-            }
-        }
+    /// Lets the pool's threads exit once the queue is empty.
+    pub fn close(&self) {
+        self.work.close();
     }
 }

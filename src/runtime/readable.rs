@@ -1,4 +1,4 @@
-//! A partition as readers have it: what it publishes, and its files.
+//! A reader's handle on a partition. Readers use the published view and the files, and bypass the owner.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +13,16 @@ use crate::runtime::partition::published::{Availability, Published, SharedPartit
 use crate::store::StoreError;
 use crate::store::log::LogReader;
 
-/// How long a reader waits for a partition to be opened before it is told to come again: one that cannot be opened
-/// for want of space is tried again only when asked.
+/// How long a reader waits for a partition to open before it gets a retriable error. After a full disk, only a new
+/// request makes the partition try again.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long even the most impatient reader waits: most partitions are open by then, and he need not come again.
+/// The shortest wait. Most partitions open within it, which saves the client a retry.
 const MIN_OPEN_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// A partition as readers have it.
+/// A view of a partition, and the files that belong to it.
 #[derive(Clone)]
 pub struct Readable {
-    /// The view to keep to: one value, taken once (T-503).
+    /// The view is taken once and used for the whole read (T-503).
     pub published: Published,
     pub(super) part: PartitionId,
     shared: Arc<SharedPartition>,
@@ -30,19 +30,17 @@ pub struct Readable {
 }
 
 impl Readable {
-    /// The files are taken before the view: while they are the partition's own, so is the view.
+    /// Takes the files before the view, so the view is valid as long as the files have not been replaced.
     pub(super) fn of(part: PartitionId, shared: Arc<SharedPartition>) -> Self {
         let reader = shared.reader();
         Self { published: shared.published(), part, shared, reader }
     }
 
-    /// Which partition this is.
     #[must_use]
     pub fn part(&self) -> PartitionId {
         self.part
     }
 
-    /// To be told when the view changes.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.shared.watch()
@@ -55,8 +53,8 @@ impl Readable {
         self.reader.as_ref().map_or((-1, -1), |reader| reader.epoch_end(requested, current, end))
     }
 
-    /// Whether the log start has moved beyond an offset since the view was taken. It is published before anything goes,
-    /// so what was read before the answer is no was all there.
+    /// Whether the log start has passed `offset` by now. A new start is published before any file is deleted, so
+    /// `false` proves that an earlier read was complete.
     pub(super) fn starts_after(&self, offset: Offset) -> bool {
         self.shared.published().log_start > offset
     }
@@ -71,10 +69,9 @@ impl Readable {
         self.reader.clone().ok_or(Refusal::KafkaStorageError)
     }
 
-    /// What a read from `from` came to, looked at when it is over. What it found does not count, no more than that it
-    /// failed, where its files were not the view's any more: those of a deleted partition, whose place in the folder its
-    /// successor may have by then; those below the log start, which go behind its back; those of a partition that was
-    /// read again. All three are published before any file changes.
+    /// Checks a finished read against concurrent changes. Its result is void if the partition was deleted (a new topic
+    /// may use the directory) or reloaded. A failure below the new log start is not damage. All three changes are
+    /// published before any file changes.
     pub(super) fn validate_read<T>(&self, from: Offset, done: Result<T, StoreError>) -> Result<T, ReadFailure> {
         let now = self.shared.published();
         if now.availability == Availability::Gone {
@@ -89,8 +86,8 @@ impl Readable {
         }
     }
 
-    /// Whether the partition was read again since the view was taken, after a failed write or because it is damaged: its
-    /// owner may have changed the indexes by now. Nothing changes before readers have the new files.
+    /// Whether the partition was reloaded or quarantined since the view was taken, so that its indexes may have
+    /// changed. The owner publishes the new reader before it changes them.
     pub(super) fn is_replaced(&self) -> bool {
         match (&self.reader, self.shared.reader()) {
             (Some(then), Some(now)) => !then.is_same(&now),
@@ -100,19 +97,18 @@ impl Readable {
     }
 }
 
-/// Why a read came to nothing.
 #[derive(Debug)]
 pub(super) enum ReadFailure {
-    /// What it was to read is not there any more; nothing is wrong with the partition.
+    /// The data was deleted or replaced. This does not indicate damage.
     Refused(Refusal),
     /// The files of the view cannot be read.
     Failed(StoreError),
 }
 
-/// The offsets of a view that may be read by; of a damaged partition those below the damage.
+/// Returns the readable offsets of a view. In a damaged partition they end at the damage.
 ///
 /// # Errors
-/// `UnknownTopicOrPartition` of a deleted partition, `KafkaStorageError` of one of which nothing can be read.
+/// `UnknownTopicOrPartition` if the partition is deleted, and `KafkaStorageError` if nothing can be read.
 pub fn bounds(view: &Published) -> Result<ReadBounds, Refusal> {
     let Published { log_start, high_watermark, last_stable, .. } = *view;
     match view.availability {
@@ -123,10 +119,7 @@ pub fn bounds(view: &Published) -> Result<ReadBounds, Refusal> {
     }
 }
 
-/// The offsets of a view whose end is the partition's own.
-///
-/// # Errors
-/// As [`bounds`], and `KafkaStorageError` of a damaged partition: where it ends is not known.
+/// Like [`bounds`], but refuses a damaged partition, because its true end is unknown.
 pub fn whole_bounds(view: &Published) -> Result<ReadBounds, Refusal> {
     match view.availability {
         Availability::Damaged => Err(Refusal::KafkaStorageError),
@@ -134,11 +127,8 @@ pub fn whole_bounds(view: &Published) -> Result<ReadBounds, Refusal> {
     }
 }
 
-/// The offsets that a reader at `from` may go by. Who has come to the end of what can be read of a damaged partition is
-/// told so: nothing will come there, and nothing that he asks for beyond is out of range.
-///
-/// # Errors
-/// As [`bounds`], and `KafkaStorageError` at or above the damage, or a transaction that is open there.
+/// Like [`bounds`], but refuses a read at or above the limit of a damaged partition with `KafkaStorageError`. The
+/// client must neither wait for records there nor take its offset to be out of range.
 pub fn bounds_at(view: &Published, from: Offset, isolation: Isolation) -> Result<ReadBounds, Refusal> {
     let bounds = bounds(view)?;
     let is_damaged = view.availability == Availability::Damaged;
@@ -146,21 +136,17 @@ pub fn bounds_at(view: &Published, from: Offset, isolation: Isolation) -> Result
 }
 
 impl Broker {
-    /// A partition to read from; loads it if need be.
+    /// Returns a handle for reading, and loads the partition if necessary.
     ///
     /// # Errors
-    /// `UnknownTopicOrPartition`; `KafkaStorageError` for a damaged one; `NotLeaderOrFollower` when it does not open
-    /// in time.
+    /// Those of [`bounds`], and `NotLeaderOrFollower` if the partition does not open in time.
     pub async fn readable(&self, part: PartitionId) -> Result<Readable, Refusal> {
         self.readable_within(part, OPEN_TIMEOUT).await
     }
 
-    /// As [`readable`](Self::readable), for a reader who waits no longer than `patience`, and not while the broker ends:
-    /// a partition that cannot be opened must not hold up others that he asked for as well.
-    ///
-    /// # Errors
-    /// As [`readable`](Self::readable).
-    pub async fn readable_within(&self, part: PartitionId, patience: Duration) -> Result<Readable, Refusal> {
+    /// Like [`readable`](Self::readable), but waits only until `timeout` or shutdown, so that one partition does not
+    /// delay the others in a request.
+    pub async fn readable_within(&self, part: PartitionId, timeout: Duration) -> Result<Readable, Refusal> {
         if let Some(readable) = self.readable_now(part) {
             return readable;
         }
@@ -171,7 +157,7 @@ impl Broker {
         let loaded = watch.wait_for(|now| now.availability != Availability::Unloaded);
         let opened = tokio::select! {
             loaded = loaded => loaded.is_ok(),
-            () = tokio::time::sleep(patience.clamp(MIN_OPEN_TIMEOUT, OPEN_TIMEOUT)) => false,
+            () = tokio::time::sleep(timeout.clamp(MIN_OPEN_TIMEOUT, OPEN_TIMEOUT)) => false,
             () = self.stopping() => false,
         };
         let readable = Readable::of(part, shared);
@@ -181,7 +167,7 @@ impl Broker {
         bounds(&readable.published).map(|_| readable)
     }
 
-    /// A partition to read from if it is loaded; `None` when [`Self::readable`] would have to wait.
+    /// Like [`readable`](Self::readable), but returns `None` instead of waiting.
     #[must_use]
     pub fn readable_now(&self, part: PartitionId) -> Option<Result<Readable, Refusal>> {
         let Some(slot) = self.router().partitions.slot(part) else {
@@ -192,7 +178,7 @@ impl Broker {
         loaded.then(|| bounds(&readable.published).map(|_| readable))
     }
 
-    /// The first offset of a partition as readers know it; -1 of one that is not served (T-318).
+    /// Returns the published log start, or -1 if the partition is not served (T-318).
     #[must_use]
     pub fn log_start(&self, part: PartitionId) -> Offset {
         self.router().partitions.slot(part).map_or(-1, |slot| slot.shared.published().log_start)

@@ -1,4 +1,4 @@
-//! Reading past the owners: from memory at once, from the device on other threads, within one allowance of memory.
+//! Reads logs within one memory budget: directly from the page cache, or on a blocking thread from the device.
 
 mod transfer;
 
@@ -18,35 +18,33 @@ use crate::store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffs
 
 pub use transfer::{Selected, Transfer};
 
-/// A reader is not sent away with room for less than this, unless it asks for less or an eighth of all there is comes to
-/// less: it waits instead.
+/// A reader waits rather than get less memory than this, unless its request or an eighth of the budget is smaller.
 const MIN_RESERVED_BYTES: usize = 1 << 20;
 
-/// Threads that wait for the device on behalf of readers at one time.
+/// The maximum number of threads that wait for the device on behalf of readers.
 const BLOCKING_READS: usize = 16;
 
-/// Threads that send from files at one time. They are counted apart, so that they do not queue behind the device.
+/// The maximum number of threads in `sendfile`. They have their own limit so that they do not queue behind reads.
 const SENDING_THREADS: usize = 16;
 
-/// Transfers at one time, each of which keeps a file open. Further records are copied.
+/// The maximum number of transfers, each of which keeps a file open. Further records are copied.
 const TRANSFERS: usize = 256;
 
-/// What all readers share.
+/// The memory and thread limits that all readers share.
 pub struct Reads {
     memory: Arc<Semaphore>,
     memory_bytes: usize,
-    /// Readers that wait for memory.
     waiting: AtomicUsize,
     pub(super) blocking: Arc<Semaphore>,
     sending: Arc<Semaphore>,
     transfers: Arc<Semaphore>,
-    /// Looks at the sizes of all partitions: one at a time, and readers do not wait behind it.
+    /// Allows one scan of partition sizes at a time, without taking a permit from readers.
     pub(super) sizes: Arc<Semaphore>,
-    /// Reads that were refused because no file could be opened.
+    /// The number of reads that were refused because no file could be opened.
     refused: AtomicU64,
 }
 
-/// Memory set apart for what is about to be read; given back when dropped.
+/// Memory that is reserved for a read. Dropping it releases the memory.
 #[derive(Debug)]
 pub struct Reserved(Option<OwnedSemaphorePermit>);
 
@@ -56,7 +54,7 @@ impl From<OwnedSemaphorePermit> for Reserved {
     }
 }
 
-/// Records with the memory they are counted by: given back when the last slice of them is dropped.
+/// Records and their reservation, which is released when the last slice of them is dropped.
 struct ReservedBytes {
     bytes: Bytes,
     _share: Option<OwnedSemaphorePermit>,
@@ -69,7 +67,7 @@ impl AsRef<[u8]> for ReservedBytes {
 }
 
 impl Reads {
-    /// Reads whose records take so much memory on their way to clients, all together.
+    /// `memory_bytes` limits the records of all responses that are not sent yet.
     #[must_use]
     pub fn of(memory_bytes: usize) -> Self {
         let memory_bytes = memory_bytes.min(Semaphore::MAX_PERMITS);
@@ -85,22 +83,22 @@ impl Reads {
         }
     }
 
-    /// Sets up to `wanted` bytes apart. Takes half of what is there if that is enough to go on with, so that few readers
-    /// with great wishes do not hold up all others; waits only while there is next to nothing.
+    /// Reserves up to `wanted` bytes. It takes at most half of the free memory, so that a few large reads cannot block
+    /// all others, and waits only if less than the minimum is free.
     pub async fn reserve(&self, wanted: usize) -> Reserved {
         let free = self.memory.available_permits();
         let least = MIN_RESERVED_BYTES.min(self.memory_bytes / 8);
         self.reserve_exact(wanted.min((free / 2).max(least))).await
     }
 
-    /// Sets `bytes` apart, or all there is: what is larger than that is read alone. Whoever waits here holds nothing of it.
+    /// Reserves `bytes`, or the whole budget if that is smaller. To avoid deadlock the caller must hold no reservation.
     pub async fn reserve_exact(&self, bytes: usize) -> Reserved {
         let bytes = u32::try_from(bytes.min(self.memory_bytes)).unwrap_or(u32::MAX);
         if let Ok(permits) = Arc::clone(&self.memory).try_acquire_many_owned(bytes) {
             return Reserved(Some(permits));
         }
         let _waiting = Waiting::among(&self.waiting);
-        // The semaphore is never closed, so an error cannot come; were it to, the bytes would only go uncounted.
+        // The semaphore is never closed, so this cannot fail.
         Reserved(Arc::clone(&self.memory).acquire_many_owned(bytes).await.ok())
     }
 
@@ -110,14 +108,13 @@ impl Reads {
         self.waiting.load(Ordering::Relaxed)
     }
 
-    /// Bytes that no reader holds.
     #[must_use]
     pub fn free_bytes(&self) -> usize {
         self.memory.available_permits()
     }
 }
 
-/// Counted among those who wait, until it is dropped.
+/// Counts a reader as waiting until it is dropped.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {
@@ -134,13 +131,12 @@ impl Drop for Waiting<'_> {
 }
 
 impl Reserved {
-    /// How many bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.0.as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
     }
 
-    /// Makes it at least `bytes`, if that is to be had at once.
+    /// Tries to grow the reservation to `bytes` without waiting.
     #[must_use]
     pub fn grow_to(&mut self, bytes: usize) -> bool {
         let Some(held) = &mut self.0 else { return false };
@@ -155,12 +151,12 @@ impl Reserved {
         }
     }
 
-    /// Gives all of it back, for whoever is about to wait for another one.
+    /// Releases the memory. A reader must do so before it waits for another reservation.
     pub fn release(&mut self) {
         self.0 = None;
     }
 
-    /// Lets the part that `bytes` take go with them.
+    /// Moves as much of the reservation as `bytes` needs into the returned value.
     #[must_use]
     pub fn bind(&mut self, bytes: Bytes) -> Bytes {
         if bytes.is_empty() {
@@ -175,43 +171,39 @@ impl Reserved {
     }
 }
 
-/// What to read of a partition.
+/// The part of a partition to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadRange {
-    /// The first offset wanted; the batch that holds it comes whole.
+    /// The first offset to read. The whole batch that contains it is returned.
     pub from: Offset,
-    /// Nothing at or above this offset.
+    /// The exclusive upper offset.
     pub limit: Offset,
-    /// Not more bytes than this.
     pub max_bytes: usize,
-    /// Whether the first batch comes even if it alone is larger.
+    /// Whether to return the first batch even if it exceeds `max_bytes`.
     pub at_least_one: bool,
-    /// Memory that is set apart for it.
     pub reserved_bytes: usize,
 }
 
 impl ReadRange {
-    fn request(&self, how: ReadMode) -> LogRead {
-        let Self { from, limit, max_bytes, at_least_one, reserved_bytes: room } = *self;
-        LogRead { from, limit, max_bytes, at_least_one, memory_bytes: room, mode: how }
+    fn request(&self, mode: ReadMode) -> LogRead {
+        let Self { from, limit, max_bytes, at_least_one, reserved_bytes } = *self;
+        LogRead { from, limit, max_bytes, at_least_one, memory_bytes: reserved_bytes, mode }
     }
 }
 
 /// Whole batches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batches {
-    /// Their bytes; none when there is nothing within the limits.
+    /// Empty if no batch is within the limits.
     pub bytes: Bytes,
-    /// The offset after the last of them, or the offset asked for when there are none.
+    /// The offset after the last batch, or the requested offset if there is none.
     pub next_offset: Offset,
 }
 
-/// What a read came to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Portion {
-    /// What there is within the limits.
     Batches(Batches),
-    /// There is one batch that must come whole, and no room for it: only its header was read.
+    /// The first batch must be returned but exceeds the reserved memory, so only its header was read.
     Larger(Header),
 }
 
@@ -229,31 +221,25 @@ fn portion(readable: &Readable, from: Offset, outcome: ReadOutcome) -> Result<Po
 pub type TimestampMatch = Option<TimestampOffset>;
 
 impl Broker {
-    /// The allowance of memory that readers share.
     #[must_use]
     pub fn reads(&self) -> &Reads {
         &self.reads
     }
 
-    /// Reads whole batches of one segment.
-    ///
-    /// # Errors
-    /// `OffsetOutOfRange` when they were removed just now; `KafkaStorageError`.
-    pub async fn read(&self, readable: &Readable, span: ReadRange) -> Result<Portion, Refusal> {
+    /// Reads whole batches of one segment. Like the other reads here, it fails with `OffsetOutOfRange` if the first
+    /// offset was deleted meanwhile, and with `KafkaStorageError` if the files cannot be read.
+    pub async fn read(&self, readable: &Readable, range: ReadRange) -> Result<Portion, Refusal> {
         let mut outcome =
-            self.check_read(readable, span.from, readable.reader()?.read(&span.request(ReadMode::NoWait)))?;
+            self.check_read(readable, range.from, readable.reader()?.read(&range.request(ReadMode::NoWait)))?;
         if outcome == ReadOutcome::WouldBlock {
             outcome =
-                self.blocking(readable, span.from, move |reader| reader.read(&span.request(ReadMode::Block))).await?;
+                self.blocking(readable, range.from, move |reader| reader.read(&range.request(ReadMode::Block))).await?;
         }
-        portion(readable, span.from, outcome)
+        portion(readable, range.from, outcome)
     }
 
-    /// The aborted transactions that a reader who is given `from..upper` must know of: producer id and first offset,
-    /// in order of first offset (T-513).
-    ///
-    /// # Errors
-    /// `KafkaStorageError`: without them the records may not be shown. `OffsetOutOfRange` when `from` was removed just now.
+    /// Returns the producer id and first offset of the aborted transactions that overlap `from..upper`, ordered by
+    /// first offset (T-513). If this fails, the records must not be returned either.
     pub async fn aborted(
         &self,
         readable: &Readable,
@@ -264,17 +250,14 @@ impl Broker {
         if found.is_none() {
             found = self.blocking(readable, from, move |reader| reader.aborted(from, upper, ReadMode::Block)).await?;
         }
-        // Looked at last: an index may have gone while it was read, and with it the word that a transaction was aborted.
+        // Check this last, because an index that was deleted during the read would hide aborted transactions.
         if readable.starts_after(from) {
             return Err(Refusal::OffsetOutOfRange);
         }
         found.ok_or(Refusal::KafkaStorageError)
     }
 
-    /// The first record within the range whose timestamp is at least `wanted` (T-526).
-    ///
-    /// # Errors
-    /// `KafkaStorageError`, `OffsetOutOfRange` where the first of the range was removed just now.
+    /// Finds the first record within the range whose timestamp is at least `wanted` (T-526).
     pub async fn find_time(
         &self,
         readable: &Readable,
@@ -285,10 +268,7 @@ impl Broker {
         self.seek(readable, from, move |reader, reach| reader.offset_for_timestamp(wanted, within.clone(), reach)).await
     }
 
-    /// The earliest record that holds the largest timestamp, if it lies within the range (T-522).
-    ///
-    /// # Errors
-    /// As [`find_time`](Self::find_time).
+    /// Finds the earliest record with the largest timestamp, if it is within the range (T-522).
     pub async fn find_latest_time(
         &self,
         readable: &Readable,
@@ -298,7 +278,7 @@ impl Broker {
         self.seek(readable, from, move |reader, reach| reader.max_timestamp(within.clone(), reach)).await
     }
 
-    /// Looks for a record; where a batch takes long to be unpacked, among those that do.
+    /// Searches for a record. If a batch is slow to decompress, the search is repeated in the codec pool.
     async fn seek(
         &self,
         readable: &Readable,
@@ -319,16 +299,12 @@ impl Broker {
         if sought == TimestampSearch::BeyondReach { Err(Refusal::KafkaStorageError) } else { Ok(sought.found()) }
     }
 
-    /// The leader epoch in which the record at `offset` was written, if there is one.
-    ///
-    /// # Errors
-    /// `KafkaStorageError`, `OffsetOutOfRange` where it was removed just now.
+    /// Returns the leader epoch of the record at `offset`, if there is one.
     pub async fn epoch_at(&self, readable: &Readable, offset: Offset) -> Result<Option<i32>, Refusal> {
         self.blocking(readable, offset, move |reader| reader.epoch_at(offset)).await
     }
 
-    /// Runs what waits for the device on another thread. A caller that goes away leaves it to end by itself, still
-    /// counted among those that run.
+    /// Runs a read on a blocking thread. If the caller is canceled, the read keeps its permit until it finishes.
     async fn blocking<T: Send + 'static>(
         &self,
         readable: &Readable,
@@ -336,38 +312,38 @@ impl Broker {
         work: impl FnOnce(&LogReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Refusal> {
         let reader = readable.reader()?;
-        let turn = Arc::clone(&self.reads.blocking).acquire_owned().await;
+        let permit = Arc::clone(&self.reads.blocking).acquire_owned().await;
         let done = tokio::task::spawn_blocking(move || {
             let done = work(&reader);
-            drop(turn);
+            drop(permit);
             done
         });
         match done.await {
             Ok(done) => self.check_read(readable, from, done),
             Err(error) => {
-                tracing::error!(%error, "a read was given up");
+                tracing::error!(%error, "a read task failed");
                 Err(Refusal::KafkaStorageError)
             }
         }
     }
 
-    /// What a read from `from` came to.
+    /// Validates a finished read, and reports a storage error.
     pub(super) fn check_read<T>(
         &self,
         readable: &Readable,
         from: Offset,
         done: Result<T, StoreError>,
     ) -> Result<T, Refusal> {
-        readable.validate_read(from, done).map_err(|unread| match unread {
+        readable.validate_read(from, done).map_err(|failure| match failure {
             ReadFailure::Refused(refusal) => refusal,
             ReadFailure::Failed(error) => self.unreadable(readable.part, error),
         })
     }
 
-    /// A place that cannot be read is told once, by readiness and in the log: readers will come to it again and again.
+    /// Reports a read error. Damage is logged only once per partition, because clients keep retrying.
     pub(super) fn unreadable(&self, part: PartitionId, error: StoreError) -> Refusal {
         match error {
-            // That passes, and says nothing of the partition.
+            // These errors are temporary and do not indicate damage.
             StoreError::Full(why) | StoreError::Busy(why) => {
                 let before = self.reads.refused.fetch_add(1, Ordering::Relaxed);
                 if before.saturating_add(1).is_power_of_two() {
@@ -376,7 +352,7 @@ impl Broker {
             }
             StoreError::Damaged(why) => {
                 if self.router().partitions.record_unreadable(part, &why) {
-                    tracing::error!(part = part.0, why, "a place of a partition cannot be read");
+                    tracing::error!(part = part.0, why, "part of a partition cannot be read");
                 }
             }
             StoreError::Broken(_) => self.router().broken(&error),

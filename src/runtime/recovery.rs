@@ -1,5 +1,7 @@
-//! A start, before any listener opens: what decisions owe is written, what logs hold open is compared with the coordinator,
-//! permissions are given again. The same owners do the same work as later; only nobody is served yet (storage rule O).
+//! Partition recovery, a step of `server::startup` that runs before any listener opens.
+//!
+//! It writes pending markers, compares the open transactions of the logs with the coordinator's, and restores grants.
+//! The ordinary partition owners do the writing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +13,6 @@ use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::partition::{Grant, MarkerRequest};
 use crate::engine::txn::end::{MarkerState, PendingMarkers, after_failure};
 use crate::engine::{Now, Offset, Outcome, PartitionId, Producer};
-use crate::metrics::EndReason;
 use crate::runtime::events::Event;
 use crate::runtime::messages::PartitionMessage;
 use crate::runtime::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
@@ -22,71 +23,65 @@ use crate::runtime::partitions::{MarkerBacklog, Partitions};
 use crate::store::journal::ReplayedLog;
 use crate::store::{StoreError, parallel};
 
-/// What a start works on.
+/// The inputs of partition recovery.
 pub struct PartitionRecovery<'a> {
-    /// The coordinator as loaded; its rows are to be stored when this is over.
+    /// The loaded state. The caller stores the rows that recovery changes.
     pub coordinator: &'a mut CoordinatorState,
-    /// What every partition's owner is told.
     pub settings: &'a PartitionSettings,
-    /// Whether the process before stopped in order.
+    /// Whether the previous process shut down cleanly.
     pub clean: bool,
-    /// Where a partition's files are.
     pub source: &'a dyn Fn(PartitionId, &PartitionRow) -> Option<PartitionSource>,
-    /// What the journal said of the logs.
+    /// The result of the journal replay for each log.
     pub replayed: &'a BTreeMap<PartitionId, ReplayedLog>,
-    /// Now.
     pub now: Now,
 }
 
-/// A partition opened by a start.
 struct OpenedPartition {
     shared: Arc<SharedPartition>,
     owner: PartitionOwner,
-    /// Markers there was no room for.
-    owes: MarkerBacklog,
+    backlog: MarkerBacklog,
 }
 
-/// What a start made of the partitions that must be open first.
+/// The partitions that recovery tried to open.
 #[derive(Default)]
 struct RecoveredPartitions {
     opened: BTreeMap<PartitionId, OpenedPartition>,
-    /// Out of service.
     damaged: BTreeSet<PartitionId>,
-    /// There was no room to open them: where they are, and what they owe.
+    /// The partitions that could not be opened for lack of disk space or file descriptors.
     unopened: BTreeMap<PartitionId, (PartitionSource, MarkerBacklog)>,
 }
 
 impl PartitionRecovery<'_> {
-    /// Opens what must be open before anybody is served, and does what is owed. Other partitions are added unopened.
+    /// Recovers the partitions that may have unfinished transactions, and adds all others unopened.
     ///
     /// # Errors
-    /// `Broken`. A damaged partition is no error: it is added out of service. Nor is one that there is no room for: it is
-    /// added so that nobody is served before what it owes is written.
+    /// Only `Broken`. A damaged partition is quarantined. On a full disk, a partition stays out of service until its
+    /// pending markers are written.
     pub fn run(mut self, partitions: &Partitions) -> Result<(), StoreError> {
-        let mut found = self.open(partitions)?;
+        let mut recovered = self.open(partitions)?;
         if !self.clean {
-            let (opened, damaged) = (found.opened.len(), found.damaged.len());
+            let (opened, damaged) = (recovered.opened.len(), recovered.damaged.len());
             let bytes = self.settings.events.metrics().log_verified_bytes();
             tracing::info!(
                 opened,
                 damaged,
                 bytes,
-                "logs that may hold open transactions verified after an unclean end"
+                "logs that may hold open transactions verified after an unclean shutdown"
             );
         }
-        self.write_pending_markers(&mut found, partitions)?;
-        self.adopt(&mut found, partitions)?;
-        self.restore_start_times(&mut found.opened);
-        self.grant(&mut found.opened)?;
-        for (part, OpenedPartition { shared, owner, owes }) in found.opened {
-            log_backlog(part, &owes);
-            partitions.add_loaded(part, shared, owner, owes);
+        self.write_pending_markers(&mut recovered, partitions)?;
+        self.adopt(&mut recovered, partitions)?;
+        self.restore_start_times(&mut recovered.opened);
+        self.grant(&mut recovered.opened)?;
+        for (part, OpenedPartition { shared, owner, backlog }) in recovered.opened {
+            log_backlog(part, &backlog);
+            partitions.add_loaded(part, shared, owner, backlog);
         }
-        for (part, (source, owes)) in found.unopened {
-            log_backlog(part, &owes);
+        for (part, (source, backlog)) in recovered.unopened {
+            log_backlog(part, &backlog);
             let here = self.coordinator.open_transactions().filter(|(_, _, ongoing)| ongoing.parts.contains(&part));
             let known = here.map(|(_, txn, _)| txn.producer).collect();
-            partitions.add_unopened(part, source, known, owes);
+            partitions.add_unopened(part, source, known, backlog);
             let oldest_open = self.oldest_in(part);
             let view = Published { oldest_open, ..Published::unavailable(Availability::Unloaded) };
             partitions.slot(part).into_iter().for_each(|slot| slot.shared.publish(view));
@@ -96,15 +91,16 @@ impl PartitionRecovery<'_> {
 
     fn open(&self, partitions: &Partitions) -> Result<RecoveredPartitions, StoreError> {
         let needed = self.needed();
-        let witnesses = self.durable_ends();
-        let mut found = RecoveredPartitions::default();
+        let durable_ends = self.durable_ends();
+        let mut recovered = RecoveredPartitions::default();
         let parts: Vec<(PartitionId, PartitionRow)> =
             self.coordinator.all_parts().map(|(part, row)| (part, *row)).collect();
         let mut sources = Vec::new();
         for (part, row) in parts {
             let Some(mut source) = (self.source)(part, &row) else { continue };
             let ReplayedLog { end, damage } = self.replayed.get(&part).cloned().unwrap_or_default();
-            (source.durable_end, source.replay_error) = (witnesses.get(&part).map_or(end, |own| end.max(*own)), damage);
+            (source.durable_end, source.replay_error) =
+                (durable_ends.get(&part).map_or(end, |sealed_end| end.max(*sealed_end)), damage);
             if needed.contains(&part) || source.replay_error.is_some() {
                 sources.push((part, source));
             } else {
@@ -121,110 +117,114 @@ impl PartitionRecovery<'_> {
             match owner {
                 Ok(owner) => {
                     owner.publish();
-                    found.opened.insert(part, OpenedPartition { shared, owner, owes: Vec::new() });
+                    recovered.opened.insert(part, OpenedPartition { shared, owner, backlog: Vec::new() });
                 }
                 Err(StoreError::Damaged(why)) => {
                     partitions.add_damaged(part, why, source);
-                    found.damaged.insert(part);
+                    recovered.damaged.insert(part);
                 }
                 Err(StoreError::Full(why) | StoreError::Busy(why)) => {
                     tracing::error!(part = part.0, why, "a partition that may hold transactions cannot be opened yet");
-                    found.unopened.insert(part, (source, Vec::new()));
+                    recovered.unopened.insert(part, (source, Vec::new()));
                 }
                 Err(error @ StoreError::Broken(_)) => return Err(error),
             }
         }
-        Ok(found)
+        Ok(recovered)
     }
 
-    /// Partitions that must be open first: those that owe a marker, those of open transactions, and after an unclean
-    /// stop all that ever were part of one, for their logs may know of a transaction whose row was lost.
+    /// Returns the partitions with a pending marker or an open transaction. After a crash it adds all that were ever in
+    /// a transaction, because their logs may hold one whose row was lost.
     fn needed(&self) -> BTreeSet<PartitionId> {
-        let owed = self.coordinator.pending_decisions().flat_map(|(_, owed)| owed.parts.keys().copied());
+        let pending = self.coordinator.pending_decisions().flat_map(|(_, pending)| pending.parts.keys().copied());
         let open = self.coordinator.open_transactions().flat_map(|(_, _, ongoing)| ongoing.parts.iter().copied());
         let unclean = self.coordinator.all_parts().filter(|(_, row)| row.transactional && !self.clean);
-        owed.chain(open).chain(unclean.map(|(part, _)| part)).collect()
+        pending.chain(open).chain(unclean.map(|(part, _)| part)).collect()
     }
 
-    /// Log ends that commits have proved to be on disk.
+    /// Returns the log ends that commit decisions prove to have been on disk.
     fn durable_ends(&self) -> BTreeMap<PartitionId, Offset> {
         let mut ends: BTreeMap<PartitionId, Offset> = BTreeMap::new();
-        // Without waiting for the disk a commit proves nothing about it.
+        // With relaxed durability a commit does not wait for the disk, so it proves nothing.
         let proved = self.settings.durability == Durability::Strict;
         let commits =
-            self.coordinator.pending_decisions().filter(|(_, owed)| proved && owed.outcome == Outcome::Commit);
-        for (part, owed) in commits.flat_map(|(_, owed)| owed.parts.iter()) {
-            if owed.sealed_end < Offset::MAX {
+            self.coordinator.pending_decisions().filter(|(_, pending)| proved && pending.outcome == Outcome::Commit);
+        for (part, pending) in commits.flat_map(|(_, pending)| pending.parts.iter()) {
+            if pending.sealed_end < Offset::MAX {
                 let end = ends.entry(*part).or_default();
-                *end = (*end).max(owed.sealed_end);
+                *end = (*end).max(pending.sealed_end);
             }
         }
         ends
     }
 
-    /// Tells partitions when those transactions began that are decided and could not be ended there: their logs do not say it.
+    /// Gives partitions the start times of transactions whose markers are still pending. Logs do not store them.
     fn restore_start_times(&self, opened: &mut BTreeMap<PartitionId, OpenedPartition>) {
-        for (seq, owed) in self.coordinator.pending_decisions() {
-            let began = self.coordinator.decided_txn_start_ms(seq, owed);
-            for part in owed.parts.keys() {
-                opened.get_mut(part).into_iter().for_each(|opened| opened.owner.set_txn_start(owed.marker.id, began));
+        for (decision_id, pending) in self.coordinator.pending_decisions() {
+            let began = self.coordinator.decided_txn_start_ms(decision_id, pending);
+            for part in pending.parts.keys() {
+                opened
+                    .get_mut(part)
+                    .into_iter()
+                    .for_each(|opened| opened.owner.set_txn_start(pending.marker.id, began));
             }
         }
     }
 
-    /// The oldest transaction that the coordinator knows to be open in a partition, or to be ended there.
+    /// Returns the oldest transaction that is open in the partition or has a pending marker there.
     fn oldest_in(&self, part: PartitionId) -> Option<OldestOpen> {
         let open = self.coordinator.open_transactions().filter(|(_, _, ongoing)| ongoing.parts.contains(&part));
         let open = open.map(|(_, txn, ongoing)| (ongoing.started_wall_ms, txn.producer));
-        let owed = self.coordinator.pending_decisions().filter(|(_, owed)| owed.parts.contains_key(&part));
-        let owed = owed.map(|(seq, owed)| (self.coordinator.decided_txn_start_ms(seq, owed), owed.marker));
-        open.chain(owed).min().map(|(started_wall_ms, producer)| OldestOpen { producer, started_wall_ms })
+        let pending = self.coordinator.pending_decisions().filter(|(_, pending)| pending.parts.contains_key(&part));
+        let pending = pending.map(|(decision_id, pending)| {
+            (self.coordinator.decided_txn_start_ms(decision_id, pending), pending.marker)
+        });
+        open.chain(pending).min().map(|(started_wall_ms, producer)| OldestOpen { producer, started_wall_ms })
     }
 
-    /// Writes every owed marker, oldest decision first, and brings it to disk.
+    /// Writes and flushes every pending marker, oldest decision first.
     fn write_pending_markers(
         &mut self,
-        found: &mut RecoveredPartitions,
+        recovered: &mut RecoveredPartitions,
         partitions: &Partitions,
     ) -> Result<(), StoreError> {
-        let debts: Vec<(u64, PendingMarkers)> =
-            self.coordinator.pending_decisions().map(|(seq, owed)| (seq, owed.clone())).collect();
-        for (seq, owed) in debts {
-            for (part, state) in &owed.parts {
-                let order = owed.request(state, self.settings.incarnation, true);
-                let stage = found.write_marker(seq, *part, order, self.now, partitions)?;
-                self.coordinator.set_marker_state(seq, *part, stage);
+        let decisions: Vec<(u64, PendingMarkers)> =
+            self.coordinator.pending_decisions().map(|(decision_id, pending)| (decision_id, pending.clone())).collect();
+        for (decision_id, pending) in decisions {
+            for (part, state) in &pending.parts {
+                let request = pending.request(state, self.settings.incarnation, true);
+                let stage = recovered.write_marker(decision_id, *part, request, self.now, partitions)?;
+                self.coordinator.set_marker_state(decision_id, *part, stage);
             }
-            // A marker that a start wrote is on disk now; only parked ones stay owed.
-            if self.coordinator.complete_if_ready(seq, self.now) {
-                let (outcome, reason) = (owed.outcome, EndReason::Failover);
-                self.settings.events.emit(&Event::Completed { outcome, reason, took_ms: None });
+            // The written markers are on disk now. Only parked and failed ones stay pending.
+            if self.coordinator.complete_if_ready(decision_id, self.now) {
+                self.settings.events.emit(&Event::CompletedAtStartup { outcome: pending.outcome });
             }
-            if is_completed(self.coordinator, seq) {
-                self.coordinator.remove_pending_markers(seq);
+            if is_completed(self.coordinator, decision_id) {
+                self.coordinator.remove_pending_markers(decision_id);
             }
         }
         Ok(())
     }
 
-    /// Compares every transaction that a log holds open with the coordinator. One that nobody owns is closed, so that no
-    /// last stable offset hangs on it.
-    fn adopt(&mut self, found: &mut RecoveredPartitions, partitions: &Partitions) -> Result<(), StoreError> {
+    /// Compares the open transactions of the logs with the coordinator's state. An orphan is aborted, because it would
+    /// block the last stable offset forever.
+    fn adopt(&mut self, recovered: &mut RecoveredPartitions, partitions: &Partitions) -> Result<(), StoreError> {
         let open: Vec<(PartitionId, Producer)> =
-            found.opened.iter().flat_map(|(part, opened)| opened.undecided().map(|open| (*part, open))).collect();
+            recovered.opened.iter().flat_map(|(part, opened)| opened.undecided().map(|open| (*part, open))).collect();
         for (part, producer) in open {
             let marker = match self.coordinator.reconcile(producer, part, self.now) {
                 Reconciled::Known | Reconciled::Reopened => continue,
                 Reconciled::Orphan { marker } => marker,
             };
             self.settings.events.emit(&Event::Orphan { producer, part, durability: self.settings.durability });
-            let (number, order) = orphan_marker(marker, self.settings.incarnation);
-            found.write_marker(number, part, order, self.now, partitions)?;
+            let (number, request) = orphan_marker(marker, self.settings.incarnation);
+            recovered.write_marker(number, part, request, self.now, partitions)?;
         }
         Ok(())
     }
 
-    /// Lets every open transaction go on writing. Its row is on disk.
+    /// Restores the grants of all open transactions, so that they can continue to write.
     fn grant(&mut self, opened: &mut BTreeMap<PartitionId, OpenedPartition>) -> Result<(), StoreError> {
         let open = self.coordinator.open_transactions();
         let grants: Vec<(PartitionId, Grant)> = open
@@ -237,7 +237,7 @@ impl PartitionRecovery<'_> {
         for (part, grant) in grants {
             if let Some(opened) = opened.get_mut(&part) {
                 opened.owner.turn_to_disk(vec![PartitionMessage::Grant(grant)], self.now)?;
-                // Only now is it known since when its readers are held back.
+                // Publish again, because the grant carries the transaction's start time.
                 opened.owner.publish();
             }
         }
@@ -245,39 +245,39 @@ impl PartitionRecovery<'_> {
     }
 }
 
-fn is_completed(coordinator: &CoordinatorState, seq: u64) -> bool {
-    coordinator.pending_decisions().find(|(debt, _)| *debt == seq).is_some_and(|(_, owed)| owed.all_synced())
+fn is_completed(coordinator: &CoordinatorState, decision_id: u64) -> bool {
+    coordinator.pending_decisions().find(|(id, _)| *id == decision_id).is_some_and(|(_, pending)| pending.all_synced())
 }
 
 impl OpenedPartition {
-    /// Transactions open in the log that no marker is on its way to.
+    /// Returns the transactions that are open in the log and have no marker in the backlog.
     fn undecided(&self) -> impl Iterator<Item = Producer> {
-        let owed: BTreeSet<i64> = self.owes.iter().map(|(_, order)| order.producer.id).collect();
-        self.owner.open_transactions().into_iter().filter(move |open| !owed.contains(&open.id))
+        let pending: BTreeSet<i64> = self.backlog.iter().map(|(_, request)| request.producer.id).collect();
+        self.owner.open_transactions().into_iter().filter(move |open| !pending.contains(&open.id))
     }
 }
 
 impl RecoveredPartitions {
-    /// Has one marker written and synced. What there is no room for is noted, with all that comes after it: markers are
-    /// written in order.
+    /// Writes and flushes one marker. On a full disk it joins the backlog, as do all later ones, to keep their order.
     fn write_marker(
         &mut self,
-        seq: u64,
+        decision_id: u64,
         part: PartitionId,
-        order: MarkerRequest,
+        request: MarkerRequest,
         now: Now,
         partitions: &Partitions,
     ) -> Result<MarkerState, StoreError> {
         let again = after_failure(MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 }, now.mono_ms);
-        if let Some((_, owes)) = self.unopened.get_mut(&part) {
-            owes.push((seq, order));
+        if let Some((_, backlog)) = self.unopened.get_mut(&part) {
+            backlog.push((decision_id, request));
             return Ok(again);
         }
         let Some(opened) = self.opened.get_mut(&part) else {
             return Ok(if self.damaged.contains(&part) { MarkerState::Parked } else { MarkerState::Synced });
         };
-        if opened.owes.is_empty() {
-            let turn = opened.owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(vec![(seq, order)])], now)?;
+        if opened.backlog.is_empty() {
+            let turn =
+                opened.owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(vec![(decision_id, request)])], now)?;
             match (turn.damaged, marker_write(&turn.at_once)) {
                 (Some(why), _) => {
                     if let Some(opened) = self.opened.remove(&part) {
@@ -290,14 +290,18 @@ impl RecoveredPartitions {
                 (None, MarkerWrite::DiskFull) => {}
             }
         }
-        opened.owes.push((seq, order));
+        opened.backlog.push((decision_id, request));
         Ok(again)
     }
 }
 
-fn log_backlog(part: PartitionId, owes: &MarkerBacklog) {
-    if !owes.is_empty() {
-        let markers = owes.len();
-        tracing::error!(part = part.0, markers, "no room for markers it owes: not served before they are written");
+fn log_backlog(part: PartitionId, backlog: &MarkerBacklog) {
+    if !backlog.is_empty() {
+        let markers = backlog.len();
+        tracing::error!(
+            part = part.0,
+            markers,
+            "no disk space for pending markers: the partition is not served until they are written"
+        );
     }
 }

@@ -1,8 +1,7 @@
-//! Looks, once in a while, which partitions have something to let go, and sends those a message.
+//! The retention thread. It periodically sends `Retain` to the partitions that seem to have expired segments.
 //!
-//! The look is past the owners, at what readers have of a loaded partition and at a few names and sizes of one that
-//! nobody has used since the start: idle partitions are neither loaded nor disturbed for it. What goes is decided by
-//! the owner, on the state at its message's place in the mailbox.
+//! The sweep uses the published view of a loaded partition, and file names and sizes otherwise, so it neither loads nor
+//! wakes idle partitions. The owner decides what to delete when it handles the message.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
@@ -16,21 +15,16 @@ use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::log::may_expire;
 
-/// To whoever sweeps.
 #[derive(Debug, PartialEq, Eq)]
 pub enum SweepMessage {
-    /// A clock moved (tests).
+    /// A test has moved the clock.
     Wake,
-    /// There is little room: sweep at once.
+    /// Disk space is low, so the sweep runs at once.
     Now,
-    /// Stop.
     Stop,
 }
 
-/// Looks at all partitions of topics from which something goes by age or size.
-///
-/// # Errors
-/// `Broken`: it is not known what is on disk.
+/// Checks all partitions of topics with a retention limit. The only error is `Broken`.
 pub fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<(), StoreError> {
     for topic in router.catalog().iter() {
         let Some(retention) = Retention::of(&topic.settings.in_effect(levels)) else { continue };
@@ -39,7 +33,7 @@ pub fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<(), Sto
                 Ok(expired) => expired,
                 Err(error @ StoreError::Broken(_)) => return Err(error),
                 Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
-                    tracing::warn!(part = part.0, %error, "retention cannot tell what has expired; tried again later");
+                    tracing::warn!(part = part.0, %error, "retention cannot find the expired segments and will retry");
                     false
                 }
             };
@@ -56,10 +50,9 @@ fn has_expired(router: &Router, part: PartitionId, retention: &Retention, now: N
     let view = slot.shared.published();
     match view.availability {
         Availability::Open => match slot.shared.reader() {
-            Some(reader) => {
-                let bounds = (view.last_stable, view.high_watermark);
-                reader.expired(retention, bounds, now.wall_ms).map(|expired| expired.is_some())
-            }
+            Some(reader) => reader
+                .expired(retention, view.last_stable, view.high_watermark, now.wall_ms)
+                .map(|expired| expired.is_some()),
             None => Ok(false),
         },
         Availability::Unloaded => match router.partitions.unopened(&slot) {
@@ -70,7 +63,7 @@ fn has_expired(router: &Router, part: PartitionId, retention: &Retention, now: N
     }
 }
 
-/// Sweeps every `interval_ms`, first after that time, and when told to, until told to stop.
+/// Sweeps after every `interval_ms` and on request, until it receives `Stop`.
 pub fn drive(
     messages: &Receiver<SweepMessage>,
     levels: &BrokerLevels,

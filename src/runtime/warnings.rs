@@ -1,17 +1,17 @@
-//! Lines in the log about what storage or a limit refuses. Clients ask again and again, and each attempt would be a line.
+//! Rate-limited warnings about storage errors and limits. Clients retry, and a line per attempt would flood the log.
 
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::engine::coordinator::limits::LimitKind;
+use crate::engine::coordinator::LimitKind;
 use crate::engine::{Now, PartitionId};
 use crate::store::StoreError;
 
-/// How long a line is not repeated, in milliseconds.
+/// The minimum time between two warnings with the same text.
 const SILENCE_MS: i64 = 10_000;
 
-/// What was said when.
+/// The time at which each warning was last logged.
 #[derive(Debug, Default)]
 pub struct WarningLog(Mutex<BTreeMap<&'static str, LastLogged>>);
 
@@ -22,7 +22,7 @@ struct LastLogged {
 }
 
 impl WarningLog {
-    /// Says what could not be done, and why, unless the same was said a moment ago of any partition.
+    /// Logs a failed operation. The rate limit is shared by all partitions.
     pub fn storage_error(&self, what: &'static str, part: PartitionId, error: &StoreError, now: Now) {
         if let Some(silenced) = self.admits(what, now) {
             tracing::warn!(part = part.0, silenced, %error, "{what}");
@@ -55,16 +55,16 @@ impl WarningLog {
         }
     }
 
-    /// How many lines were left out since the last one, if there may be another.
+    /// If the warning may be logged now, returns how many were suppressed since the last one.
     fn admits(&self, what: &'static str, now: Now) -> Option<u64> {
-        let mut heard = self.0.lock();
-        let said = heard.entry(what).or_insert(LastLogged { mono_ms: i64::MIN, silenced: 0 });
-        if now.mono_ms.saturating_sub(said.mono_ms) < SILENCE_MS {
-            said.silenced = said.silenced.saturating_add(1);
+        let mut logged = self.0.lock();
+        let last = logged.entry(what).or_insert(LastLogged { mono_ms: i64::MIN, silenced: 0 });
+        if now.mono_ms.saturating_sub(last.mono_ms) < SILENCE_MS {
+            last.silenced = last.silenced.saturating_add(1);
             return None;
         }
-        said.mono_ms = now.mono_ms;
-        Some(std::mem::take(&mut said.silenced))
+        last.mono_ms = now.mono_ms;
+        Some(std::mem::take(&mut last.silenced))
     }
 }
 
@@ -73,8 +73,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_stands_for_those_that_were_left_out() {
-        let complaints = WarningLog::default();
+    fn a_warning_counts_the_suppressed_ones() {
+        let warnings = WarningLog::default();
         for (what, mono_ms, want) in [
             ("append", 0, Some(0)),
             ("append", 1, None),
@@ -83,7 +83,7 @@ mod tests {
             ("append", 10_000, Some(2)),
             ("append", 20_000, Some(0)),
         ] {
-            assert_eq!(complaints.admits(what, Now { mono_ms, wall_ms: 0 }), want, "{what} at {mono_ms}");
+            assert_eq!(warnings.admits(what, Now { mono_ms, wall_ms: 0 }), want, "{what} at {mono_ms}");
         }
     }
 }

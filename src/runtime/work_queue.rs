@@ -1,10 +1,9 @@
-//! A line of work that several threads take from.
+//! A blocking FIFO queue that several threads take work from.
 
 use std::collections::VecDeque;
 
 use parking_lot::{Condvar, Mutex};
 
-/// First come, first taken; closed once.
 pub struct WorkQueue<T> {
     state: Mutex<State<T>>,
     changed: Condvar,
@@ -22,13 +21,12 @@ impl<T> Default for WorkQueue<T> {
 }
 
 impl<T> WorkQueue<T> {
-    /// Puts something at the end.
     pub fn push(&self, item: T) {
         self.state.lock().waiting.push_back(item);
         self.changed.notify_one();
     }
 
-    /// Takes from the front; waits for something to come. `None` when the line is closed and worked off.
+    /// Waits for the next item. Returns `None` once the queue is closed and empty.
     pub fn take(&self) -> Option<T> {
         let mut state = self.state.lock();
         loop {
@@ -42,7 +40,6 @@ impl<T> WorkQueue<T> {
         }
     }
 
-    /// Nothing more will come.
     pub fn close(&self) {
         self.state.lock().open = false;
         self.changed.notify_all();

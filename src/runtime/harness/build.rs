@@ -1,4 +1,4 @@
-//! Starts a harness: the first time, and after every end.
+//! Startup and shutdown of the harness, in the same order as in `server`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -34,7 +34,6 @@ use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, 
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Space, SpaceLimits};
 
-/// How a harness is made.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct HarnessOptions {
     pub(crate) durability: Durability,
@@ -61,29 +60,29 @@ impl Default for HarnessOptions {
 
 impl Harness {
     /// A harness whose coordinator writes into memory.
-    pub(crate) fn new(how: HarnessOptions) -> Self {
-        Self::on(how, Db::Fake(FakeDb::default()))
+    pub(crate) fn new(options: HarnessOptions) -> Self {
+        Self::on(options, Db::Fake(FakeDb::default()))
     }
 
     /// A harness whose coordinator writes into SQLite, in a directory of its own.
     #[cfg(test)]
-    pub(crate) fn on_sqlite(how: HarnessOptions) -> Self {
+    pub(crate) fn on_sqlite(options: HarnessOptions) -> Self {
         let root = Arc::new(tempfile::tempdir().unwrap());
         let (_, _, wal) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), 0).unwrap();
-        Self::on(how, Db::Real { root, wal })
+        Self::on(options, Db::Real { root, wal })
     }
 
-    pub(crate) fn on(how: HarnessOptions, db: Db) -> Self {
-        Self::on_disk(how, db, MemDisk::default())
+    pub(crate) fn on(options: HarnessOptions, db: Db) -> Self {
+        Self::on_disk(options, db, MemDisk::default())
     }
 
     /// A harness that starts from what is on a disk.
-    pub(crate) fn on_disk(how: HarnessOptions, db: Db, disk: MemDisk) -> Self {
+    pub(crate) fn on_disk(options: HarnessOptions, db: Db, disk: MemDisk) -> Self {
         let mut harness = Self {
             now: Now { mono_ms: 0, wall_ms: 1_700_000_000_000 },
-            options: how,
+            options,
             incarnation: -1,
-            part_settings: part_settings(&how, &Incarnations::up_to(0), &disk),
+            part_settings: part_settings(&options, &Incarnations::up_to(0), &disk),
             disk,
             db,
             owner: None,
@@ -104,7 +103,7 @@ impl Harness {
         harness
     }
 
-    /// Starts from what the store and the disk hold, as the server does. A start that fails leaves the harness broken.
+    /// Starts from the contents of the store and the disk. A failure sets `broken`.
     pub(crate) fn start(&mut self, clean: bool) {
         self.incarnation += 1;
         // The monotonic clock's zero is the process's start.
@@ -118,7 +117,7 @@ impl Harness {
         if let Err(error) = self.try_start(clean) {
             self.fail(&error.to_string());
         }
-        // A start goes on after a failed read, so it can return without noticing.
+        // Startup continues after a failed read, so it may not have noticed a power cut.
         self.lost_power();
     }
 
@@ -140,9 +139,9 @@ impl Harness {
         let known: BTreeMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
         remove_leftovers(&self.disk, &starts, &known)?;
         let partitions = Partitions::new(self.part_settings.clone(), Clock::manual(self.now.wall_ms));
-        let (disk, how, catalog) = (self.disk.clone(), self.options, Arc::clone(&self.catalog));
+        let (disk, options, catalog) = (self.disk.clone(), self.options, Arc::clone(&self.catalog));
         let of = |_: PartitionId, row: &PartitionRow| {
-            source(&disk, &how, &catalog, row).map(|source| PartitionSource { clean, ..source })
+            source(&disk, &options, &catalog, row).map(|source| PartitionSource { clean, ..source })
         };
         PartitionRecovery {
             coordinator: &mut coordinator,
@@ -159,8 +158,8 @@ impl Harness {
         }
         coordinator.commit();
         self.written = store.written();
-        let part = |(part, (shared, place))| {
-            (part, HarnessPartition { lifecycle: place, shared, mailbox: VecDeque::new(), sync: None })
+        let part = |(part, (shared, lifecycle))| {
+            (part, HarnessPartition { lifecycle, shared, mailbox: VecDeque::new(), sync: None })
         };
         self.parts = partitions.into_lifecycles().into_iter().map(part).collect();
         let events = self.part_settings.events.clone();
@@ -168,7 +167,7 @@ impl Harness {
         Ok(())
     }
 
-    /// The coordinator's store, what the replay found, and what is known of this start and the end before.
+    /// Opens the coordinator's store and replays the journal.
     fn open_store(
         &mut self,
         clean: bool,
@@ -200,13 +199,13 @@ impl Harness {
         })
     }
 
-    /// Debts in the store, as the next start would find them. For a harness that was stopped.
+    /// Counts the stored decisions with pending markers. The harness must be stopped.
     pub(crate) fn stored_decisions(&mut self) -> Result<usize, StoreError> {
         let (_, started, _) = self.open_store(true, &Arc::clone(&self.part_settings.space))?;
         Ok(started.rows.pending_markers.len())
     }
 
-    /// The store's own files are flushed, and nobody is told.
+    /// Flushes the store's own files without releasing any waiter.
     pub(crate) fn sync_rows(&self) -> Result<(), StoreError> {
         self.rows_flusher()()
     }
@@ -227,7 +226,7 @@ impl Harness {
         Box::new(move || wal.sync())
     }
 
-    /// Stops as the server does: whoever waits is sent away, logs are closed, the store is marked clean.
+    /// Shuts down as the server does: releases waiting requests, closes the logs and marks the store clean.
     pub(crate) fn stop(&mut self) {
         self.deliver(Outgoing::Coordinator(CoordinatorMessage::PrepareStop));
         self.run_until_idle();
@@ -255,8 +254,8 @@ impl Harness {
     }
 }
 
-/// The number of a start would not do, because starts within one second share it. All ids take the same room in SQLite, so a
-/// run does not depend on which ones it gets.
+/// The incarnation is no usable id, because startups within one second share it. All ids have the same size in SQLite,
+/// so a run does not depend on which ones it gets.
 fn new_journal_id() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1 << 62);
     NEXT.fetch_add(1, Ordering::Relaxed)
@@ -264,26 +263,25 @@ fn new_journal_id() -> u64 {
 
 fn open_meta(disk: impl Disk + 'static, root: &Path, wall_ms: i64) -> Result<(Meta, Boot, WalFile), StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(disk);
-    Meta::open(&disk, root, ("cluster", wall_ms))
+    Meta::open(&disk, root, "cluster", wall_ms)
 }
 
-fn log_settings(how: &HarnessOptions) -> SegmentSettings {
+fn log_settings(options: &HarnessOptions) -> SegmentSettings {
     SegmentSettings {
-        segment_bytes: how.segment_bytes,
+        segment_bytes: options.segment_bytes,
         segment_index_bytes: 10 << 20,
         index_interval_bytes: 4096,
         segment_ms: i64::MAX,
     }
 }
 
-/// As a topic keeps its logs that is set to this retention.
-pub(crate) fn log_config(how: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
-    PartitionConfig { log: log_settings(how), timestamp_type: TimestampType::CreateTime, retention }
+pub(crate) fn log_config(options: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
+    PartitionConfig { log: log_settings(options), timestamp_type: TimestampType::CreateTime, retention }
 }
 
 pub(crate) fn source(
     disk: &MemDisk,
-    how: &HarnessOptions,
+    options: &HarnessOptions,
     catalog: &Catalog,
     row: &PartitionRow,
 ) -> Option<PartitionSource> {
@@ -293,7 +291,7 @@ pub(crate) fn source(
         dir: PathBuf::from(format!("{}-{}", topic.name, row.index)),
         topic: Arc::clone(topic),
         row: *row,
-        log: log_settings(how),
+        log: log_settings(options),
         clean: true,
         timestamp_type: TimestampType::CreateTime,
         retention: None,
@@ -303,15 +301,15 @@ pub(crate) fn source(
 }
 
 /// Settings for partitions that have neither a journal nor a coordinator.
-pub(crate) fn part_settings(how: &HarnessOptions, starts: &Incarnations, disk: &MemDisk) -> PartitionSettings {
+pub(crate) fn part_settings(options: &HarnessOptions, starts: &Incarnations, disk: &MemDisk) -> PartitionSettings {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let space = Arc::new(Space::new(Arc::clone(&disk), how.limits));
-    let storage = CommitStorage { disk, space, flush_rows: Box::new(|| Ok(())), durability: how.durability };
-    settings_with(how, starts, Journal::default(), storage)
+    let space = Arc::new(Space::new(Arc::clone(&disk), options.limits));
+    let storage = CommitStorage { disk, space, flush_rows: Box::new(|| Ok(())), durability: options.durability };
+    settings_with(options, starts, Journal::default(), storage)
 }
 
 fn settings_with(
-    how: &HarnessOptions,
+    options: &HarnessOptions,
     starts: &Incarnations,
     journal: Journal,
     storage: CommitStorage,
@@ -320,11 +318,11 @@ fn settings_with(
     PartitionSettings {
         incarnation: starts.current(),
         starts: starts.clone(),
-        durability: how.durability,
+        durability: options.durability,
         producer_expiration_ms: 86_400_000,
         max_producer_ids: 0,
         checks_ownership: false,
-        checkpoint_bytes: how.checkpoint_bytes,
+        checkpoint_bytes: options.checkpoint_bytes,
         unverified: Arc::default(),
         commits: Arc::new(GroupCommit::new(journal, storage, Clock::manual(0), METRICS.with(Arc::clone))),
         events: Events::new(METRICS.with(Arc::clone)),
@@ -334,15 +332,15 @@ fn settings_with(
 }
 
 thread_local! {
-    /// Nobody reads them; to make them takes longer than to start a harness.
+    /// Tests do not read the metrics, and creating them takes longer than starting a harness.
     static METRICS: Arc<Metrics> = Arc::new(Metrics::new(&Config::builtin(), &[]).expect("no topic is named"));
 }
 
-pub(crate) fn coordinator_settings(how: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
+pub(crate) fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
     CoordinatorSettings {
         incarnation,
         max_timeout_ms: 900_000,
-        id_expiration_ms: how.id_expiration_ms,
+        id_expiration_ms: options.id_expiration_ms,
         offsets_retention_ms: 604_800_000,
         upkeep_ms: 60_000,
         groups: group::GroupConfig {

@@ -1,4 +1,4 @@
-//! The steps that bring things to disk: what the journal's two threads and the pool's flushes do in the broker.
+//! The steps that the journal's two threads and the pool's flushes perform in the real broker.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ impl Harness {
         self.group.is_some() || self.commits().idle_at().is_none()
     }
 
-    /// The writer takes a group unless it has one, so later entries go into the next. Says whether it has one now.
+    /// Takes a group unless one is taken, so that later entries go into the next. Returns whether there is one now.
     pub(crate) fn take_group(&mut self) -> bool {
         if self.group.is_none() {
             self.group = self.commits().next_group();
@@ -26,7 +26,7 @@ impl Harness {
         self.group.is_some()
     }
 
-    /// The group that was taken, or else the next one, reaches the disk. A full journal is settled first.
+    /// Writes the group that was taken, or else the next one. A full journal is settled first.
     pub(crate) fn write_group(&mut self) {
         if !self.take_group() && self.commits().has_queued() {
             self.settle();
@@ -41,21 +41,21 @@ impl Harness {
         }
     }
 
-    /// All entries reach the disk, including those that nobody waits for.
+    /// Writes all entries, including those without waiters.
     pub(crate) fn write_queued(&mut self) {
         while self.broken.is_none() && (self.group.is_some() || self.commits().has_queued()) {
             self.write_group();
         }
     }
 
-    /// The files of all groups written so far are flushed.
+    /// Flushes the files of all groups written so far.
     pub(crate) fn settle(&mut self) {
         if self.broken.is_none() && self.survives(self.commits().settle()) {
             self.record(|| "settle".to_owned());
         }
     }
 
-    /// The idle half of the journal grows by one step, if it should.
+    /// Grows the idle half of the journal by one step, if it should grow.
     pub(crate) fn extend(&mut self) {
         if self.broken.is_some() {
             return;
@@ -68,7 +68,7 @@ impl Harness {
         }
     }
 
-    /// A partition's own file is flushed, if it has an append that the journal did not take.
+    /// Flushes a partition's own file, if it has an append that the journal did not take.
     pub(crate) fn sync_part(&mut self, part: PartitionId) {
         let Some(entry) = self.parts.get_mut(&part).filter(|_| self.broken.is_none()) else { return };
         let Some(syncing) = entry.sync.take() else { return };
@@ -92,8 +92,8 @@ impl Harness {
     }
 }
 
-/// Whether a process ended because a write to the journal found no room. Only a copy-on-write file system refuses an
-/// overwrite, and the entries cannot be taken back then.
+/// Whether the process stopped because a journal write hit a full disk. Only a copy-on-write file system refuses an
+/// overwrite, and by then the entries cannot be undone.
 pub(crate) fn is_journal_full(why: &str) -> bool {
     FILES.iter().any(|name| why.contains(name)) && why.to_lowercase().contains("space")
 }

@@ -1,4 +1,4 @@
-//! What must hold at every moment (T-1202, the promises), and what must hold in the end.
+//! Invariants that must hold after every step (T-1202), and at the end of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use crate::engine::txn::end::MarkerState;
 use crate::engine::{Offset, Outcome, PartitionId, Producer};
 use crate::runtime::partition::published::{Availability, Published};
 
-/// What readers have been shown: it is never taken back within a run, and durable parts not over one.
+/// Everything that readers have seen. It must not change within a run, and its durable part must survive restarts.
 #[derive(Debug, Default)]
 pub(crate) struct ReaderHistory {
     views: BTreeMap<PartitionId, Published>,
@@ -19,7 +19,7 @@ pub(crate) struct ReaderHistory {
 }
 
 impl ReaderHistory {
-    /// Looks at every partition now.
+    /// Checks every partition against the history, and extends the history.
     pub(crate) fn check(&mut self, harness: &Harness) {
         let parts: Vec<PartitionId> = harness.parts.keys().copied().collect();
         for part in parts {
@@ -27,7 +27,7 @@ impl ReaderHistory {
             if view.availability != Availability::Open {
                 continue;
             }
-            assert!(view.log_start <= view.last_stable, "T-541 R: {view:?}");
+            assert!(view.log_start <= view.last_stable, "T-541: {view:?}");
             assert!(view.last_stable <= view.high_watermark, "T-1202 (1): {view:?}");
             if let Some(before) = self.views.insert(part, view) {
                 assert!(
@@ -39,18 +39,18 @@ impl ReaderHistory {
                 assert!(before.last_stable <= view.last_stable, "T-1202 (1): back from {before:?} to {view:?}");
             }
             for found in harness.read(part, false) {
-                let place = (part, found.header.base_offset);
+                let position = (part, found.header.base_offset);
                 let what = [found.header.producer_id.to_be_bytes().as_slice(), &found.payload].concat();
-                // A marker's bytes name the coordinator epoch of the start that wrote it.
+                // Markers are compared by outcome, because one that recovery writes again has a new coordinator epoch.
                 let what =
                     if found.marker.is_some() { vec![u8::from(found.marker == Some(Outcome::Commit))] } else { what };
                 if let Some(producer) = found.header.producer().filter(|_| found.marker.is_none()) {
                     let batch = (part, producer, found.header.base_sequence);
-                    let before = self.placed.insert(batch, place.1);
-                    assert!(before.is_none_or(|before| before == place.1), "P5: {place:?} was at {before:?}");
+                    let before = self.placed.insert(batch, position.1);
+                    assert!(before.is_none_or(|before| before == position.1), "P5: {position:?} was at {before:?}");
                 }
-                let before = self.given.insert(place, what.clone());
-                assert!(before.is_none_or(|before| before == what), "{place:?} holds something else now");
+                let before = self.given.insert(position, what.clone());
+                assert!(before.is_none_or(|before| before == what), "{position:?} holds something else now");
             }
         }
     }
@@ -64,12 +64,12 @@ pub(crate) fn nothing_hangs(harness: &Harness) {
         for open in owner.open_transactions() {
             let known = coordinator.txns.iter().any(|(id, txn)| {
                 let ongoing = txn.ongoing().is_some_and(|ongoing| ongoing.parts.contains(part));
-                let owed = coordinator.pending_decisions().any(|(_, owed)| {
-                    owed.id == *id
-                        && owed.marker.id == open.id
-                        && owed.parts.get(part).is_some_and(|part| part.state < MarkerState::Synced)
+                let pending = coordinator.pending_decisions().any(|(_, pending)| {
+                    pending.id == *id
+                        && pending.marker.id == open.id
+                        && pending.parts.get(part).is_some_and(|part| part.state < MarkerState::Synced)
                 });
-                txn.producer.id == open.id && (ongoing || owed)
+                txn.producer.id == open.id && (ongoing || pending)
             });
             assert!(known, "{open:?} hangs in {part:?}: {:#?}", harness.trace);
         }
@@ -87,10 +87,10 @@ pub(crate) fn nothing_twice(harness: &Harness, part: PartitionId) {
     }
 }
 
-/// In the end nothing is under way: no debt, nothing pending, nobody waits, no permission is shut for ever.
+/// Asserts that no marker or offset is pending, no transaction is open, and no reader is held back.
 pub(crate) fn all_idle(harness: &Harness) {
     let coordinator = &harness.owner.as_ref().expect("an owner").state;
-    assert_eq!(coordinator.pending_decisions().count(), 0, "P6: a debt stays");
+    assert_eq!(coordinator.pending_decisions().count(), 0, "P6: markers stay pending");
     for (id, txn) in coordinator.txns.iter() {
         match &txn.state {
             TxnState::Empty | TxnState::Ended { .. } => {}

@@ -1,51 +1,16 @@
-//! The owners without threads: the very machines that ship, driven by hand, one step at a time, in any order.
+//! The harness for unit tests and the simulator. It drives the production owners without threads, one step at a time.
 //!
-//! Nothing happens unless it is called for: a turn of the coordinator, a turn of a partition, a group, a sync, time. So a
-//! test can stop the harness between any two steps, look, cut the power, and go on; what it proves holds for the shell of
-//! threads too, which only carries and waits.
+//! A turn, a journal write, a flush or the passing of time happens only when the test calls for it. So a test can
+//! inspect the state or cut the power between any two steps. Its results apply to the real broker, whose threads only
+//! deliver messages and wait. The unit tests are in `tests/`, and the other files here support them.
 
 pub(crate) mod build;
 pub(crate) mod flushes;
+pub(crate) mod invariants;
 pub(crate) mod requests;
 pub(crate) mod store;
-
 #[cfg(test)]
-mod access;
-#[cfg(test)]
-mod damaged;
-#[cfg(test)]
-mod debts;
-#[cfg(test)]
-mod failures;
-#[cfg(test)]
-mod full_disk;
-#[cfg(test)]
-mod fullness;
-#[cfg(test)]
-mod gathering;
-pub(crate) mod invariants;
-#[cfg(test)]
-mod journal;
-#[cfg(test)]
-mod leftovers;
-#[cfg(test)]
-mod markers;
-#[cfg(test)]
-mod ordering;
-#[cfg(test)]
-mod overtaking;
-#[cfg(test)]
-mod readers;
-#[cfg(test)]
-mod restarts;
-#[cfg(test)]
-mod retention;
-#[cfg(test)]
-mod tools;
-#[cfg(test)]
-mod trims;
-#[cfg(test)]
-mod waiting;
+mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -65,7 +30,7 @@ use crate::store::meta::WalFile;
 use build::HarnessOptions;
 use store::FakeDb;
 
-/// Most turns a harness may take to come to rest: more is a harness that spins.
+/// If the harness is not idle after this many steps, an owner is spinning.
 const TURNS_MAX: usize = 5_000;
 
 /// Where the coordinator's rows are.
@@ -75,11 +40,11 @@ pub(crate) enum Db {
     /// SQLite on a directory of its own, which no power cut hits.
     #[cfg(test)]
     Real { root: Arc<tempfile::TempDir>, wal: WalFile },
-    /// SQLite on the harness's own disk; `mount` gives the path under which SQLite finds a disk.
+    /// SQLite on the simulated disk. `mount` returns the path under which SQLite finds that disk.
     Simulated { mount: fn(&MemDisk) -> PathBuf, wal: Option<WalFile> },
 }
 
-/// A partition and what is on its way.
+/// A partition with its mailbox and its pending flush.
 pub(crate) struct HarnessPartition {
     pub(crate) lifecycle: Lifecycle,
     pub(crate) shared: Arc<SharedPartition>,
@@ -87,7 +52,7 @@ pub(crate) struct HarnessPartition {
     pub(crate) sync: Option<PendingFlush>,
 }
 
-/// The broker behind its edges.
+/// A broker without its network layer and threads.
 pub(crate) struct Harness {
     pub(crate) now: Now,
     pub(crate) options: HarnessOptions,
@@ -105,12 +70,12 @@ pub(crate) struct Harness {
     pub(crate) inbox: VecDeque<CoordinatorMessage>,
     pub(crate) request_count: u64,
     pub(crate) replies: BTreeMap<ReplyTo, Reply>,
-    /// What happened, in words, unless nobody wants to know.
+    /// One line for each step and message, if `tracing` is set.
     pub(crate) trace: Vec<String>,
     pub(crate) tracing: bool,
     pub(crate) broken: Option<String>,
     pub(crate) coordinator_turns: usize,
-    /// Turns of the coordinator in a row that left nothing to read and something overdue.
+    /// The number of consecutive coordinator turns that left an empty inbox and an overdue deadline.
     pub(crate) overdue_turns: usize,
 }
 
@@ -122,7 +87,7 @@ impl Harness {
         }
     }
 
-    /// Whether the power went off: what was going on then is not told to anybody.
+    /// Returns whether the power is off. If so, the caller must discard the results of its step.
     pub(crate) fn lost_power(&mut self) -> bool {
         let off = self.disk.power().is_off();
         if off && self.broken.is_none() {
@@ -160,8 +125,8 @@ impl Harness {
             self.record(|| format!("commit {written}"));
         }
         if is_in(Bug::MarkersBeforeDecision) {
-            for (part, orders) in std::mem::take(&mut turn.markers) {
-                self.deliver(Outgoing::Partition(part, PartitionMessage::WriteMarkers(orders)));
+            for (part, requests) in std::mem::take(&mut turn.markers) {
+                self.deliver(Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)));
                 self.turn_part(part);
                 self.take_group();
             }
@@ -194,7 +159,7 @@ impl Harness {
         turn.at_once.into_iter().for_each(|outgoing| self.deliver(outgoing));
     }
 
-    /// The coordinator's work for quiet moments.
+    /// Runs the coordinator's idle work.
     pub(crate) fn tidy(&mut self) {
         let Some(owner) = self.owner.as_mut().filter(|_| self.broken.is_none()) else { return };
         if let Err(error) = owner.maintain(true) {
@@ -203,21 +168,20 @@ impl Harness {
         self.lost_power();
     }
 
-    /// Time passes; nobody has noticed yet.
+    /// Advances the clock without running anything.
     pub(crate) fn advance(&mut self, ms: i64) {
         self.now = Now { mono_ms: self.now.mono_ms + ms, wall_ms: self.now.wall_ms + ms };
     }
 
     // ---- many steps ----
 
-    /// Everything that can happen now happens.
     pub(crate) fn run_until_idle(&mut self) {
         for _ in 0..TURNS_MAX {
             if !self.step_anything() {
                 return;
             }
         }
-        panic!("the world does not come to rest: {:#?}", self.trace.iter().rev().take(20).collect::<Vec<_>>());
+        panic!("the harness does not become idle: {:#?}", self.trace.iter().rev().take(20).collect::<Vec<_>>());
     }
 
     pub(crate) fn step_anything(&mut self) -> bool {
@@ -244,7 +208,7 @@ impl Harness {
         false
     }
 
-    /// A turn may find that something else is overdue now. One after the other that does is a harness that spins.
+    /// One turn may leave another deadline overdue, but many in a row mean that the coordinator is spinning.
     pub(crate) fn check_no_spin(&mut self) {
         if !self.inbox.is_empty() || !self.is_due() {
             self.overdue_turns = 0;
@@ -252,7 +216,7 @@ impl Harness {
         }
         self.overdue_turns += 1;
         let deadline = self.owner.as_ref().and_then(Coordinator::deadline_mono_ms);
-        assert!(self.overdue_turns < 8, "the ledger spins: now {}, deadline {deadline:?}", self.now.mono_ms);
+        assert!(self.overdue_turns < 8, "the coordinator spins: now {}, deadline {deadline:?}", self.now.mono_ms);
     }
 
     pub(crate) fn is_due(&self) -> bool {
@@ -260,7 +224,7 @@ impl Harness {
         deadline.is_some_and(|at| at <= self.now.mono_ms)
     }
 
-    /// Time passes, and at every moment at which something is due it happens. Entries that nobody waits for are written.
+    /// Advances the clock and runs everything at its deadline. Journal entries without waiters are written too.
     pub(crate) fn run_for(&mut self, ms: i64) {
         let end = self.now.mono_ms + ms;
         loop {
@@ -278,13 +242,13 @@ impl Harness {
         self.parts.iter().find(|(_, entry)| wanted(entry)).map(|(part, _)| *part)
     }
 
-    // ---- carrying ----
+    // ---- delivery ----
 
     pub(crate) fn deliver(&mut self, outgoing: Outgoing) {
         self.record(|| describe(&outgoing));
         match outgoing {
-            Outgoing::Reply(to, answer) => {
-                let twice = self.replies.insert(to, answer);
+            Outgoing::Reply(to, reply) => {
+                let twice = self.replies.insert(to, reply);
                 assert!(twice.is_none(), "{to:?} is answered twice: {twice:?}, {:?}", self.replies.get(&to));
             }
             Outgoing::Coordinator(message) => self.inbox.push_back(message),
@@ -292,31 +256,30 @@ impl Harness {
                 Some(entry) => entry.mailbox.push_back(message),
                 None => reply_gone(part, message).into_iter().for_each(|outgoing| self.deliver(outgoing)),
             },
-            Outgoing::Catalog(news) => self.apply_catalog(news),
-            // Nothing here checks permissions, so the trace is all that is kept of it.
+            Outgoing::Catalog(update) => self.apply_catalog(update),
+            // The harness checks no ACLs, so the update appears only in the trace.
             Outgoing::Access(_) => {}
         }
     }
 
-    pub(crate) fn apply_catalog(&mut self, news: CatalogUpdate) {
-        for (part, row) in &news.created {
+    pub(crate) fn apply_catalog(&mut self, update: CatalogUpdate) {
+        for (part, row) in &update.created {
             let shared = Arc::new(SharedPartition::unloaded());
             let source =
-                build::source(&self.disk, &self.options, &news.catalog, row).expect("its topic is in the news");
-            let place = Lifecycle::unloaded(*part, source, self.part_settings.clone(), Arc::clone(&shared));
-            self.parts
-                .insert(*part, HarnessPartition { lifecycle: place, shared, mailbox: VecDeque::new(), sync: None });
+                build::source(&self.disk, &self.options, &update.catalog, row).expect("its topic is in the news");
+            let lifecycle = Lifecycle::unloaded(*part, source, self.part_settings.clone(), Arc::clone(&shared));
+            self.parts.insert(*part, HarnessPartition { lifecycle, shared, mailbox: VecDeque::new(), sync: None });
         }
-        for part in &news.deleted {
+        for part in &update.deleted {
             let Some(mut entry) = self.parts.remove(part) else { continue };
             entry.mailbox.push_back(PartitionMessage::Drop);
             let turn = entry.lifecycle.turn(entry.mailbox.drain(..).collect(), self.now).expect("dropped");
             turn.at_once.into_iter().for_each(|outgoing| self.deliver(outgoing));
         }
-        self.catalog = news.catalog;
-        let told = self.catalog.iter().flat_map(|topic| topic.parts.iter());
-        let untold: Vec<&PartitionId> = told.filter(|part| !self.parts.contains_key(part)).collect();
-        assert!(untold.is_empty(), "a topic is seen whose partitions nobody was told of: {untold:?}");
+        self.catalog = update.catalog;
+        let listed = self.catalog.iter().flat_map(|topic| topic.parts.iter());
+        let missing: Vec<&PartitionId> = listed.filter(|part| !self.parts.contains_key(part)).collect();
+        assert!(missing.is_empty(), "the catalog lists partitions that were never added: {missing:?}");
     }
 
     pub(crate) fn fail(&mut self, why: &str) {
@@ -324,7 +287,7 @@ impl Harness {
         self.broken = Some(why.to_owned());
     }
 
-    // ---- looking ----
+    // ---- inspection ----
 
     #[cfg(simulator)]
     pub(crate) fn coordinator(&self) -> &crate::engine::coordinator::CoordinatorState {
@@ -343,7 +306,7 @@ impl Harness {
         self.published(part).last_stable
     }
 
-    /// The log's end as its owner knows it; what is published if it was not opened yet.
+    /// Returns the owner's log end, or the published one if there is no owner.
     pub(crate) fn log_end(&self, part: PartitionId) -> Offset {
         let Some(entry) = self.parts.get(&part) else { return 0 };
         entry.lifecycle.owner().map_or_else(|| entry.shared.published().high_watermark, PartitionOwner::log_end)
@@ -354,15 +317,15 @@ impl Harness {
         PathBuf::from(format!("{}-{index}", topic.name))
     }
 
-    /// Place in the trace of the first happening that begins with `front`.
-    pub(crate) fn when(&self, front: &str) -> usize {
-        let found = self.trace.iter().position(|line| line.starts_with(front));
-        found.unwrap_or_else(|| panic!("{front} did not happen: {:#?}", self.trace))
+    /// Returns the index of the first trace line that begins with `prefix`.
+    pub(crate) fn when(&self, prefix: &str) -> usize {
+        let found = self.trace.iter().position(|line| line.starts_with(prefix));
+        found.unwrap_or_else(|| panic!("{prefix} did not happen: {:#?}", self.trace))
     }
 
-    /// Whether something that begins with `front` has happened.
-    pub(crate) fn happened(&self, front: &str) -> bool {
-        self.trace.iter().any(|line| line.starts_with(front))
+    /// Whether a trace line begins with `prefix`.
+    pub(crate) fn happened(&self, prefix: &str) -> bool {
+        self.trace.iter().any(|line| line.starts_with(prefix))
     }
 
     /// The end of the trace.
@@ -370,22 +333,23 @@ impl Harness {
         &self.trace[self.trace.len().saturating_sub(60)..]
     }
 
-    // ---- ends ----
+    // ---- crashes ----
 
-    /// The process is killed and starts again: what was written is there, and a power cut may still take it.
+    /// Kills and restarts the process. Unflushed data survives, but a later power cut can still lose it.
     pub(crate) fn kill_and_restart(&mut self) {
         let disk = self.disk.killed();
         self.restart(disk, usize::MAX);
     }
 
-    /// The power goes: of what was not synced `cut` decides; of the commits beyond the flushed ones `extra` are kept.
+    /// Cuts the power and restarts. `cut` decides which unflushed data survives, and `extra` unflushed commits are
+    /// kept.
     pub(crate) fn cut_and_restart(&mut self, cut: PowerCut, extra: usize) {
         let disk = self.disk.crash(cut);
         self.restart(disk, extra);
     }
 
     pub(crate) fn restart(&mut self, disk: MemDisk, extra: usize) {
-        // Whatever the old process's handles still do is done to the disk of the past.
+        // The old process's handles still refer to the old disk, so dropping them cannot affect the new one.
         self.owner = None;
         self.parts.clear();
         self.disk = disk;
@@ -405,19 +369,21 @@ impl Harness {
 
 fn describe(outgoing: &Outgoing) -> String {
     match outgoing {
-        Outgoing::Reply(to, answer) => format!("answer {} {answer:?}", to.0),
+        Outgoing::Reply(to, reply) => format!("reply {} {reply:?}", to.0),
         Outgoing::Partition(part, PartitionMessage::Grant(grant)) => format!("grant {} to {}", grant.txn_no, part.0),
         Outgoing::Partition(part, PartitionMessage::Seal { number, .. }) => format!("seal {number} at {}", part.0),
         Outgoing::Partition(part, PartitionMessage::Unseal { number, .. }) => format!("unseal {number} at {}", part.0),
-        Outgoing::Partition(part, PartitionMessage::WriteMarkers(orders)) => format!("mark at {} {orders:?}", part.0),
+        Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)) => {
+            format!("mark at {} {requests:?}", part.0)
+        }
         Outgoing::Partition(part, message) => format!("to {} {message:?}", part.0),
         Outgoing::Coordinator(CoordinatorMessage::Sealed(sealed)) => {
             format!("sealed at {} {:?}", sealed.part.0, sealed.state)
         }
-        Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(part, debts, result)) => {
-            format!("marked at {} {debts:?} {result:?}", part.0)
+        Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(part, decision_ids, result)) => {
+            format!("marked at {} {decision_ids:?} {result:?}", part.0)
         }
-        Outgoing::Coordinator(message) => format!("to ledger {message:?}"),
+        Outgoing::Coordinator(message) => format!("to coordinator {message:?}"),
         Outgoing::Catalog(_) => "catalog".to_owned(),
         Outgoing::Access(access) => format!("access: {} ACLs, {} users", access.acl_count(), access.user_count()),
     }

@@ -1,6 +1,6 @@
-//! What clients say to a harness, and what they find in it.
+//! The client side of the harness: requests, replies and reads.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "any other answer fails the test")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "any other reply fails the test")]
 
 use bytes::Bytes;
 
@@ -37,6 +37,9 @@ pub(crate) struct ReadBatch {
     pub(crate) payload: Vec<u8>,
 }
 
+/// Identifies a batch by its producer and its sequence number.
+pub(crate) type BatchId = (Producer, i32);
+
 pub(crate) fn id(name: &str) -> TransactionalId {
     TransactionalId::from(name)
 }
@@ -69,12 +72,12 @@ impl Harness {
         match &self.db {
             Db::Fake(db) => db.clone(),
             #[cfg(test)]
-            Db::Real { .. } => panic!("this world writes into SQLite"),
-            Db::Simulated { .. } => panic!("this world writes into SQLite"),
+            Db::Real { .. } => panic!("this harness writes into SQLite"),
+            Db::Simulated { .. } => panic!("this harness writes into SQLite"),
         }
     }
 
-    // ---- questions, not yet answered ----
+    // ---- sending without running any step ----
 
     pub(crate) fn send_init(&mut self, name: &str, timeout_ms: i32) -> ReplyTo {
         self.send(Command::InitProducer { id: Some(id(name)), timeout_ms, expected: None, client: None })
@@ -119,13 +122,8 @@ impl Harness {
         self.send(Command::DeleteTopics(vec![TopicKey::Name(TopicName::from(topic))]))
     }
 
-    /// A transactional batch of one record on its way to its partition.
-    pub(crate) fn send_produce(
-        &mut self,
-        name: &str,
-        (producer, sequence): (Producer, i32),
-        part: PartitionId,
-    ) -> ReplyTo {
+    /// Sends a transactional batch of one record.
+    pub(crate) fn send_produce(&mut self, name: &str, (producer, sequence): BatchId, part: PartitionId) -> ReplyTo {
         let value = format!("{name} {} {} {sequence}", producer.id, producer.epoch);
         let header = Header {
             attributes: 0x10,
@@ -137,7 +135,7 @@ impl Harness {
         self.send_append(header, Some(name), &value, part)
     }
 
-    /// A plain batch of one record.
+    /// Sends a batch of one record without a producer id.
     pub(crate) fn send_plain(&mut self, value: &str, part: PartitionId) -> ReplyTo {
         self.send_append(header(1), None, value, part)
     }
@@ -163,19 +161,18 @@ impl Harness {
         to
     }
 
-    // ---- answers ----
+    // ---- replies ----
 
     pub(crate) fn has_reply(&self, to: ReplyTo) -> bool {
         self.replies.contains_key(&to)
     }
 
-    /// The answer, taken away.
     pub(crate) fn take_reply(&mut self, to: ReplyTo) -> Reply {
-        let answer = self.replies.remove(&to);
-        answer.unwrap_or_else(|| panic!("{to:?} is not answered: {:#?}", self.trace))
+        let reply = self.replies.remove(&to);
+        reply.unwrap_or_else(|| panic!("{to:?} is not answered: {:#?}", self.trace))
     }
 
-    /// The answer of a request that has nothing to tell but yes or no.
+    /// Takes a reply that is either success or a refusal.
     pub(crate) fn status(&mut self, to: ReplyTo) -> Result<(), Refusal> {
         match self.take_reply(to) {
             Reply::Done => Ok(()),
@@ -208,8 +205,7 @@ impl Harness {
         }
     }
 
-    /// The answer of a Produce; a batch whose permission the partition does not know asks the coordinator why, and comes
-    /// again, as at the edge.
+    /// Takes the reply to an append. Unlike the broker, it does not retry an unverified batch.
     pub(crate) fn produced(&mut self, to: ReplyTo) -> Result<Produced, Refusal> {
         match self.take_reply(to) {
             Reply::Produced(produced) => Ok(produced),
@@ -218,7 +214,7 @@ impl Harness {
         }
     }
 
-    // ---- questions with their answers, the harness coming to rest in between ----
+    // ---- sending, running until idle, and taking the reply ----
 
     pub(crate) fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
         let mut topic_id = [7; 16];
@@ -260,7 +256,7 @@ impl Harness {
         self.status(to).expect("added");
     }
 
-    pub(crate) fn produce(&mut self, name: &str, batch: (Producer, i32), part: PartitionId) -> Offset {
+    pub(crate) fn produce(&mut self, name: &str, batch: BatchId, part: PartitionId) -> Offset {
         let to = self.send_produce(name, batch, part);
         self.run_until_idle();
         self.produced(to).expect("produced").base_offset
@@ -298,14 +294,14 @@ impl Harness {
 
     pub(crate) fn group_reply(&mut self, to: ReplyTo) -> GroupReply {
         match self.take_reply(to) {
-            Reply::Group(answer) => *answer,
+            Reply::Group(reply) => *reply,
             other => panic!("{to:?}: {other:?}"),
         }
     }
 
     // ---- readers ----
 
-    /// Everything a reader may have, up to what it may have.
+    /// Reads all batches below the high watermark, or below the last stable offset if `committed` is set.
     pub(crate) fn read(&self, part: PartitionId, committed: bool) -> Vec<ReadBatch> {
         let entry = self.parts.get(&part).expect("a partition");
         let view = entry.shared.published();
@@ -316,12 +312,12 @@ impl Harness {
         self.read_span(part, view.log_start, limit)
     }
 
-    /// Every batch from the one that holds `from` on, up to `limit`.
+    /// Reads every batch from the one that holds `from` on, up to `limit`.
     pub(crate) fn read_span(&self, part: PartitionId, mut from: Offset, limit: Offset) -> Vec<ReadBatch> {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
         let mut found = Vec::new();
         while from < limit {
-            let wish = LogRead {
+            let request = LogRead {
                 from,
                 limit,
                 max_bytes: 1 << 20,
@@ -329,7 +325,7 @@ impl Harness {
                 memory_bytes: usize::MAX,
                 mode: ReadMode::Block,
             };
-            match reader.read(&wish).expect("readable") {
+            match reader.read(&request).expect("readable") {
                 ReadOutcome::Bytes { bytes, next_offset } => {
                     assert!(
                         next_offset > from,
@@ -345,7 +341,7 @@ impl Harness {
         found
     }
 
-    /// What a read_committed consumer delivers: no marker, nothing of an aborted transaction.
+    /// Returns what a read_committed consumer delivers, without markers and aborted batches.
     pub(crate) fn read_committed(&self, part: PartitionId) -> Vec<ReadBatch> {
         let Some(entry) = self.parts.get(&part) else { return Vec::new() };
         let view = entry.shared.published();
@@ -380,7 +376,7 @@ impl Harness {
         delivered
     }
 
-    /// The markers a reader meets: producer, outcome, offset.
+    /// Returns the producer, outcome and offset of every visible marker.
     pub(crate) fn markers(&self, part: PartitionId) -> Vec<(Producer, Outcome, Offset)> {
         let found = self.read(part, false).into_iter();
         found
@@ -402,27 +398,25 @@ pub(crate) fn split(mut bytes: &[u8], found: &mut Vec<ReadBatch>) {
 }
 
 impl Harness {
-    /// Goes on until a request is answered.
+    /// Runs until a request has its reply.
     pub(crate) fn run_until_reply(&mut self, to: ReplyTo) -> Result<(), Refusal> {
         while !self.has_reply(to) {
             assert!(self.step_anything(), "{to:?} is never answered: {:#?}", self.trace);
         }
         self.status(to)
     }
-}
 
-impl Harness {
-    /// Makes `member` the only member of a group; gives its claim.
+    /// Makes `member` the only member of a group, and returns its claim.
     pub(crate) fn member(&mut self, of: &str, member: &str) -> MemberClaim {
         let joined = self.send_join(of, member);
         self.run_for(10);
-        let GroupReply::Joined(answer) = self.group_reply(joined) else { panic!("not joined") };
-        let claim = MemberClaim { generation: answer.generation, member: answer.member, instance: None };
+        let GroupReply::Joined(reply) = self.group_reply(joined) else { panic!("not joined") };
+        let claim = MemberClaim { generation: reply.generation, member: reply.member, instance: None };
         let assignments = vec![(claim.member.clone(), Bytes::from_static(b"all"))];
         let sync = SyncRequest { claim: claim.clone(), protocol_type: None, protocol: None, assignments };
         let synced = self.send(Command::Sync(group(of), sync));
         self.run_until_idle();
-        assert!(matches!(self.group_reply(synced), GroupReply::Synced(answer) if answer.refusal.is_none()));
+        assert!(matches!(self.group_reply(synced), GroupReply::Synced(reply) if reply.refusal.is_none()));
         claim
     }
 
@@ -441,10 +435,8 @@ impl Harness {
         };
         self.send(Command::Join(group(of), Box::new(join)))
     }
-}
 
-impl Harness {
-    /// Makes it known, on disk, that partitions have been part of transactions.
+    /// Stores and flushes the rows that mark these partitions as transactional.
     pub(crate) fn warm(&mut self, parts: &[PartitionId]) {
         let mut db = self.fake();
         let coordinator = &mut self.owner.as_mut().expect("an owner").state;
@@ -452,14 +444,12 @@ impl Harness {
             let row = *coordinator.part(*part).expect("a row");
             coordinator.put_part(*part, PartitionRow { transactional: true, ..row });
         }
-        db.commit(coordinator.rows()).expect("room");
+        db.commit(coordinator.rows()).expect("disk space");
         coordinator.commit();
         db.flush();
     }
-}
 
-impl Harness {
-    /// The topic is set to this retention, and a sweep finds that something has expired.
+    /// Sets the retention and applies it, as a sweep would.
     pub(crate) fn retain(&mut self, part: PartitionId, retention: Retention) {
         self.deliver(Outgoing::Partition(
             part,
@@ -468,7 +458,7 @@ impl Harness {
         self.deliver(Outgoing::Partition(part, PartitionMessage::ApplyRetention));
     }
 
-    /// Opens a partition that was not used since the start.
+    /// Opens a partition that was not used since startup.
     pub(crate) fn load(&mut self, part: PartitionId) {
         self.deliver(Outgoing::Partition(part, PartitionMessage::Load));
         self.run_until_idle();

@@ -1,4 +1,4 @@
-//! A coordinator store in memory: says no when it is told to, and loses at a power cut what was not flushed.
+//! An in-memory coordinator store that fails on demand and loses unflushed commits in a power cut.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,40 +16,37 @@ use crate::store::StoreError;
 use crate::store::journal::{JournaledRows, StoredJournal};
 use crate::store::meta::CoordinatorStore;
 
-/// How commits go.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum DbMode {
-    /// They are taken.
     #[default]
     Healthy,
-    /// There is no room for any.
+    /// Every commit fails with a full disk.
     Full,
-    /// There is no room for commits of more than so many rows.
+    /// Commits of more than this many rows fail with a full disk.
     FullAbove(usize),
-    /// It is not known what became of one.
+    /// Every commit fails with an unknown outcome.
     Broken,
 }
 
-/// The store; clones are the same one.
+/// Clones share the same rows.
 #[derive(Clone, Default)]
 pub(crate) struct FakeDb(Arc<Mutex<Commits>>);
 
 #[derive(Default)]
 struct Commits {
-    /// What stood when the process started.
+    /// The rows at startup.
     base: BTreeMap<RowKey, RowValue>,
-    /// Commits since.
     commits: Vec<Rows>,
     flushed: usize,
     journal_id: Option<u64>,
-    mood: DbMode,
-    /// Commits that were tried, taken or not.
+    mode: DbMode,
+    /// The number of attempted commits.
     tried: usize,
 }
 
 impl FakeDb {
-    pub(crate) fn set(&self, mood: DbMode) {
-        self.0.lock().mood = mood;
+    pub(crate) fn set(&self, mode: DbMode) {
+        self.0.lock().mode = mode;
     }
 
     pub(crate) fn tried(&self) -> usize {
@@ -61,13 +58,13 @@ impl FakeDb {
         inner.flushed = inner.commits.len();
     }
 
-    /// How many of the commits a cut may keep: from the flushed ones to all that were written.
+    /// Returns the least and the most commits that can survive a power cut.
     pub(crate) fn may_keep(&self) -> (usize, usize) {
         let inner = self.0.lock();
         (inner.flushed, inner.commits.len())
     }
 
-    /// The store as it is found when only the first `kept` commits reached the disk.
+    /// Returns the store after a power cut that only the first `kept` commits survive.
     pub(crate) fn after_cut(&self, kept: usize) -> Self {
         let inner = self.0.lock();
         assert!(kept >= inner.flushed, "a flushed commit cannot be lost");
@@ -75,7 +72,7 @@ impl FakeDb {
         Self(Arc::new(Mutex::new(Commits { base, journal_id: inner.journal_id, ..Commits::default() })))
     }
 
-    /// Every row, as the next start reads it.
+    /// Returns all rows as the next startup would load them.
     pub(crate) fn load(&self) -> LoadedRows {
         let inner = self.0.lock();
         let mut loaded = LoadedRows::default();
@@ -118,8 +115,8 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         (RowKey::Pending(txn, group, part), RowValue::Pending(staged)) => {
             loaded.pending.push((txn, (group, part), staged));
         }
-        (RowKey::PendingMarkers(seq), RowValue::PendingMarkers(owed)) => {
-            loaded.pending_markers.push((seq, PendingMarkers { offsets: Vec::new(), ..owed }))
+        (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(pending)) => {
+            loaded.pending_markers.push((decision_id, PendingMarkers { offsets: Vec::new(), ..pending }))
         }
         (RowKey::Acl(acl), RowValue::Acl) => loaded.acls.push(Arc::unwrap_or_clone(acl)),
         (RowKey::Credential(user, mechanism), RowValue::Credential(row)) => {
@@ -130,7 +127,7 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
     }
 }
 
-/// The row's own body: staged offsets are rows of their own, and moments of the monotonic clock are not stored.
+/// Removes what a transaction's row does not store: staged offsets, which have their own rows, and monotonic times.
 fn bare(txn: Txn) -> Txn {
     let state = match txn.state {
         TxnState::Ongoing(ongoing) => {
@@ -149,7 +146,7 @@ pub(crate) struct Buggy {
 }
 
 impl Buggy {
-    /// `store`, with the bug that was put back if it is one of stores.
+    /// Wraps `store` if the enabled known bug is one of the store's.
     pub(crate) fn or_sound(store: Box<dyn CoordinatorStore>) -> Box<dyn CoordinatorStore> {
         let bug = [Bug::OffsetsOutsideDecision, Bug::PendingMarkersKeptAfterStart, Bug::PendingMarkersRemovedEarly]
             .into_iter()
@@ -160,7 +157,7 @@ impl Buggy {
         }
     }
 
-    /// What is stored in place of these rows.
+    /// Returns the rows that the bug stores instead of `rows`.
     fn instead(&mut self, rows: &Rows) -> Rows {
         let first = self.store.written() == 0;
         let decides = rows.changes().any(|(key, value)| matches!(key, RowKey::PendingMarkers(_)) && value.is_some());
@@ -213,10 +210,10 @@ impl CoordinatorStore for FakeDb {
         let mut inner = self.0.lock();
         inner.tried += 1;
         let many = rows.changes().count() + rows.unstaged().count();
-        match inner.mood {
-            DbMode::Full => return Err(StoreError::Full("as told".to_owned())),
-            DbMode::FullAbove(most) if many > most => return Err(StoreError::Full("as told".to_owned())),
-            DbMode::Broken => return Err(StoreError::Broken("as told".to_owned())),
+        match inner.mode {
+            DbMode::Full => return Err(StoreError::Full("injected".to_owned())),
+            DbMode::FullAbove(most) if many > most => return Err(StoreError::Full("injected".to_owned())),
+            DbMode::Broken => return Err(StoreError::Broken("injected".to_owned())),
             DbMode::Healthy | DbMode::FullAbove(_) => {}
         }
         inner.commits.push(rows.clone());

@@ -1,8 +1,9 @@
-//! What a start after an unclean end would have to verify, and the recovery points that keep it small.
+//! Recovery points, which limit the *unverified bytes*: the part of a log that recovery must scan after a crash.
 //!
-//! A point costs a few flushes of small files, so it is made when a partition owes much; or when all partitions
-//! together do, by those that owe their share. The producers' snapshot is taken first, and written in a later turn when the
-//! log is on disk up to there: it must not know of a marker that a start could cut.
+//! A recovery point costs a few flushes of small files. A partition therefore writes one only when its own unverified
+//! bytes reach `checkpoint_bytes`, or when the total is too high and it has at least its share. The producer snapshot
+//! is taken first and written in a later turn, when the log is on disk up to its offset. Otherwise it could include a
+//! marker that recovery truncates.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,55 +14,54 @@ use crate::known_bugs::{Bug, is_in};
 use crate::runtime::messages::{CoordinatorMessage, Outgoing};
 use crate::store::StoreError;
 
-/// All partitions together are to owe no more than this many times what one may: 1 GiB (storage rule 2.2).
+/// The limit for all partitions together, as a multiple of `checkpoint_bytes`. This comes to 1 GiB.
 const TOTAL_FACTOR: u64 = 16;
-/// However many there are, none makes a point for less than this part of what one may owe.
+/// A partition's share is never less than `checkpoint_bytes` divided by this.
 const MIN_SHARE_DIVISOR: u64 = 64;
-/// A partition whose flushes fall behind waits for the disk when it owes so many times what is due.
+/// At this multiple of `checkpoint_bytes`, a partition whose flushes fall behind blocks until its log is on disk.
 const BLOCKING_FACTOR: u64 = 2;
 
-/// What all partitions owe.
+/// The unverified bytes of all partitions, and the number of partitions that have any.
 #[derive(Debug, Default)]
 pub struct UnverifiedTotal {
     bytes: AtomicU64,
     holders: AtomicU64,
 }
 
-/// What one of them owes. It no longer counts when this is dropped.
+/// The unverified bytes of one partition. Dropping it removes them from the total.
 pub(super) struct UnverifiedBytes {
-    all: Arc<UnverifiedTotal>,
+    total: Arc<UnverifiedTotal>,
     bytes: u64,
 }
 
 impl UnverifiedTotal {
-    /// Bytes that a start would have to verify now.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// From how many bytes on a partition makes a point, when one alone may owe `one_may`.
-    fn threshold(&self, one_may: u64) -> u64 {
-        let all_may = one_may.saturating_mul(TOTAL_FACTOR);
-        if self.bytes() < all_may {
-            return one_may;
+    /// Returns the number of unverified bytes at which a partition writes a recovery point.
+    fn threshold(&self, partition_limit: u64) -> u64 {
+        let total_limit = partition_limit.saturating_mul(TOTAL_FACTOR);
+        if self.bytes() < total_limit {
+            return partition_limit;
         }
-        let share = all_may.checked_div(self.holders.load(Ordering::Relaxed)).unwrap_or(one_may);
-        share.clamp(one_may.checked_div(MIN_SHARE_DIVISOR).unwrap_or(0), one_may)
+        let share = total_limit.checked_div(self.holders.load(Ordering::Relaxed)).unwrap_or(partition_limit);
+        share.clamp(partition_limit.checked_div(MIN_SHARE_DIVISOR).unwrap_or(0), partition_limit)
     }
 }
 
 impl UnverifiedBytes {
-    pub(super) fn none(all: &Arc<UnverifiedTotal>) -> Self {
-        Self { all: Arc::clone(all), bytes: 0 }
+    pub(super) fn none(total: &Arc<UnverifiedTotal>) -> Self {
+        Self { total: Arc::clone(total), bytes: 0 }
     }
 
     pub(super) fn set(&mut self, bytes: u64) {
         let before = std::mem::replace(&mut self.bytes, bytes);
-        // Wraps when it falls; the sum over all partitions never does.
-        self.all.bytes.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        // The difference wraps if it is negative, but the total never does.
+        self.total.bytes.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         let holders = u64::from(bytes > 0).wrapping_sub(u64::from(before > 0));
-        self.all.holders.fetch_add(holders, Ordering::Relaxed);
+        self.total.holders.fetch_add(holders, Ordering::Relaxed);
     }
 }
 
@@ -103,7 +103,7 @@ impl PartitionOwner {
         if self.settings.is_strict() { self.log.sync_active() } else { self.sync_written() }
     }
 
-    /// Writes a recovery point with the producers as they were at offset `at`. Nobody waits for its row.
+    /// Writes a recovery point with the producer state at offset `at`. It does not wait for the row to be stored.
     pub(super) fn checkpoint(
         &mut self,
         snapshot: &[u8],
@@ -116,7 +116,7 @@ impl PartitionOwner {
         self.unverified.set(self.log.unverified_bytes());
         match result {
             Ok(Some(point)) => {
-                // A reload need not begin earlier, whenever the row is stored.
+                // A reload can begin at this point even before the row is stored.
                 self.source.row.point = Some(point);
                 self.source.row.log_start = self.engine.log_start();
                 let message = CoordinatorMessage::Checkpoint(self.part, point, self.engine.log_start());

@@ -1,5 +1,5 @@
-//! A partition's place: the owner if there is one, and what is said in its stead if there is none. Opens the partition
-//! at its first message, takes it out of service when it is damaged, drops its files with its topic.
+//! The lifecycle of a partition: opened at its first message, quarantined if it is damaged, and removed with its topic.
+//! While a partition has no owner, its messages are handled here.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,28 +19,28 @@ use crate::runtime::messages::{
 use crate::store::StoreError;
 use crate::store::log::condemn_dir_of;
 
-/// One partition, whatever state it is in. A plain value that its driver gives messages.
+/// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
 pub struct Lifecycle {
     part: PartitionId,
     shared: Arc<SharedPartition>,
     settings: PartitionSettings,
-    owned: LifecycleState,
-    /// Markers that a start had no room for, oldest first. Nobody is served before they are written (storage rule O).
-    owes: Vec<(u64, MarkerRequest)>,
-    /// Whose transactions the coordinator held open here when a start had no room to open the partition: any other that its log
-    /// holds open is nobody's, and closed before anybody is served (storage rule O). `None` once that was compared.
-    uncompared: Option<Vec<Producer>>,
-    /// What came while there was no room to open the partition.
+    state: LifecycleState,
+    /// Markers that startup could not write to a full disk, oldest first. The partition is served only after them.
+    backlog: Vec<(u64, MarkerRequest)>,
+    /// The coordinator's open transactions here, if startup could not open the partition. Any other open transaction in
+    /// the log is an orphan, and is aborted before the partition is served. `None` after that check.
+    known_open: Option<Vec<Producer>>,
+    /// The batches that were refused while the partition could not be opened.
     missed: PendingRetries,
 }
 
-/// The number under which markers go that no decision asked for.
+/// The decision id of markers that belong to no decision.
 const ORPHAN: u64 = u64::MAX;
 
-/// What closes a transaction that nobody owns.
+/// Returns the abort marker for a transaction that the coordinator does not know.
 #[must_use]
 pub fn orphan_marker(producer: Producer, incarnation: i32) -> (u64, MarkerRequest) {
-    let order = MarkerRequest {
+    let request = MarkerRequest {
         producer,
         outcome: Outcome::Abort,
         coordinator_epoch: incarnation,
@@ -48,20 +48,19 @@ pub fn orphan_marker(producer: Producer, incarnation: i32) -> (u64, MarkerReques
         txn_no: None,
         redo: false,
     };
-    (ORPHAN, order)
+    (ORPHAN, request)
 }
 
-/// The owner, if the partition has been used.
 enum LifecycleState {
     Unloaded(Box<PartitionSource>),
     Loaded(Box<PartitionOwner>),
-    /// Why, and where the files are that go with the topic.
+    /// Holds the reason, and the source so that the files can be deleted with the topic.
     Damaged(String, Box<PartitionSource>),
     Gone,
 }
 
 impl Lifecycle {
-    /// A partition that is opened at its first message.
+    /// Creates a partition that is opened at its first message.
     #[must_use]
     pub fn unloaded(
         part: PartitionId,
@@ -73,93 +72,91 @@ impl Lifecycle {
             part,
             shared,
             settings,
-            owned: LifecycleState::Unloaded(Box::new(source)),
-            owes: Vec::new(),
-            uncompared: None,
+            state: LifecycleState::Unloaded(Box::new(source)),
+            backlog: Vec::new(),
+            known_open: None,
             missed: PendingRetries::default(),
         }
     }
 
-    /// A partition whose owner a start has made already.
+    /// Wraps an owner that recovery has loaded.
     #[must_use]
     pub fn loaded(owner: PartitionOwner, settings: PartitionSettings, shared: Arc<SharedPartition>) -> Self {
-        let (part, owned) = (owner.part(), LifecycleState::Loaded(Box::new(owner)));
-        Self { part, shared, settings, owned, owes: Vec::new(), uncompared: None, missed: PendingRetries::default() }
+        let (part, state) = (owner.part(), LifecycleState::Loaded(Box::new(owner)));
+        Self { part, shared, settings, state, backlog: Vec::new(), known_open: None, missed: PendingRetries::default() }
     }
 
-    /// The partition, not served before these markers are written.
+    /// Keeps the partition out of service until these markers are written.
     #[must_use]
-    pub fn with_pending_markers(mut self, owes: Vec<(u64, MarkerRequest)>) -> Self {
-        if let (false, LifecycleState::Loaded(owner)) = (owes.is_empty(), &self.owned) {
-            // Operators are still told whom its readers wait for.
+    pub fn with_pending_markers(mut self, backlog: Vec<(u64, MarkerRequest)>) -> Self {
+        if let (false, LifecycleState::Loaded(owner)) = (backlog.is_empty(), &self.state) {
+            // Operators can still see which transaction blocks readers.
             self.shared.publish(Published { availability: Availability::Unloaded, log_start: -1, ..owner.view() });
         }
-        self.owes = owes;
+        self.backlog = backlog;
         self
     }
 
-    /// The partition, to be compared with what the coordinator knew to be open when it is opened.
+    /// Sets the transactions that the log is compared with when it is opened.
     #[must_use]
     pub fn with_known_open(mut self, known: Vec<Producer>) -> Self {
-        self.uncompared = Some(known);
+        self.known_open = Some(known);
         self
     }
 
-    /// Transactions open in a log opened late that nobody owns are owed a marker like the others. Their epoch stays: what
-    /// might be written under it needs a permission, which only a transaction of the coordinator's own gets.
+    /// Queues abort markers for the orphans in a log that was opened late. Their epoch need not be bumped: a write
+    /// needs a grant, and the coordinator grants only transactions that it knows.
     fn abort_orphans(&mut self, open: &[Producer]) {
-        let Some(known) = self.uncompared.take() else { return };
-        let decided: Vec<i64> = self.owes.iter().map(|(_, order)| order.producer.id).collect();
+        let Some(known) = self.known_open.take() else { return };
+        let decided: Vec<i64> = self.backlog.iter().map(|(_, request)| request.producer.id).collect();
         for producer in open.iter().filter(|open| !decided.contains(&open.id) && !known.contains(open)) {
             let durability = self.settings.durability;
             self.settings.events.emit(&Event::Orphan { producer: *producer, part: self.part, durability });
-            self.owes.push(orphan_marker(*producer, self.settings.incarnation));
+            self.backlog.push(orphan_marker(*producer, self.settings.incarnation));
         }
     }
 
-    /// Whether something is to be done here as soon as there is room.
+    /// Whether the partition has work to retry when disk space is free.
     #[must_use]
     pub fn waits_for_space(&self) -> bool {
-        let behind = match &self.owned {
+        let behind = match &self.state {
             LifecycleState::Loaded(owner) => owner.waits_for_space(),
             LifecycleState::Unloaded(_) | LifecycleState::Damaged(..) | LifecycleState::Gone => false,
         };
-        behind || !self.owes.is_empty()
+        behind || !self.backlog.is_empty()
     }
 
-    /// A partition that a start found damaged.
+    /// Creates a partition that recovery found damaged.
     #[must_use]
     pub fn damaged(
         part: PartitionId,
         why: String,
         source: PartitionSource,
-        (settings, shared): (PartitionSettings, Arc<SharedPartition>),
+        settings: PartitionSettings,
+        shared: Arc<SharedPartition>,
         now: Now,
     ) -> Self {
-        let mut place = Self::unloaded(part, source, settings, shared);
-        place.quarantine(why, now);
-        place
+        let mut lifecycle = Self::unloaded(part, source, settings, shared);
+        lifecycle.quarantine(why, now);
+        lifecycle
     }
 
-    /// Why the partition is not served, if it is damaged.
     #[must_use]
     pub fn why_damaged(&self) -> Option<&str> {
-        match &self.owned {
+        match &self.state {
             LifecycleState::Damaged(why, _) => Some(why),
             LifecycleState::Unloaded(_) | LifecycleState::Loaded(_) | LifecycleState::Gone => None,
         }
     }
 
-    /// Which partition this is.
     #[must_use]
     pub fn part(&self) -> PartitionId {
         self.part
     }
 
-    /// Where its files are, unless they are gone.
     #[must_use]
     pub fn dir(&self) -> Option<&Path> {
-        match &self.owned {
+        match &self.state {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => Some(&source.dir),
             LifecycleState::Loaded(owner) => Some(owner.dir()),
             LifecycleState::Gone => None,
@@ -169,42 +166,38 @@ impl Lifecycle {
     /// Whether a turn with these messages is short and waits for no disk, so that any thread may run it.
     #[must_use]
     pub fn is_light(&self, messages: &[PartitionMessage], now: Now) -> bool {
-        matches!(&self.owned, LifecycleState::Loaded(owner) if !self.waits_for_space() && owner.is_light(messages, now))
+        matches!(&self.state, LifecycleState::Loaded(owner) if !self.waits_for_space() && owner.is_light(messages, now))
     }
 
-    /// Whether the partition has an owner.
     #[must_use]
     pub fn is_loaded(&self) -> bool {
-        matches!(self.owned, LifecycleState::Loaded(_))
+        matches!(self.state, LifecycleState::Loaded(_))
     }
 
-    /// Whether the partition has not been opened yet.
     #[must_use]
     pub fn is_unloaded(&self) -> bool {
-        matches!(self.owned, LifecycleState::Unloaded(_))
+        matches!(self.state, LifecycleState::Unloaded(_))
     }
 
-    /// Where the files are of a partition that has not been opened yet.
     #[must_use]
     pub fn unopened(&self) -> Option<&PartitionSource> {
-        match &self.owned {
+        match &self.state {
             LifecycleState::Unloaded(source) => Some(source),
             LifecycleState::Loaded(_) | LifecycleState::Damaged(..) | LifecycleState::Gone => None,
         }
     }
 
-    /// The row that a damaged partition was opened by.
     #[must_use]
     pub fn damaged_row(&self) -> Option<PartitionRow> {
-        match &self.owned {
+        match &self.state {
             LifecycleState::Damaged(_, source) => Some(source.row),
             LifecycleState::Unloaded(_) | LifecycleState::Loaded(_) | LifecycleState::Gone => None,
         }
     }
 
-    /// What the partition's files hold; `found` is what was found while it was not open.
+    /// Returns the partition's files for a backup. `found` is an earlier lookup, valid while it stays unopened.
     pub(in crate::runtime) fn files(&self, found: Option<&FilesLookup>) -> FilesLookup {
-        match (&self.owned, found) {
+        match (&self.state, found) {
             (LifecycleState::Loaded(owner), _) => Ok(Some(BackupFiles::new(&owner.source, owner.log.span()))),
             (LifecycleState::Unloaded(_), Some(found)) => found.clone(),
             (LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source), _) => {
@@ -214,87 +207,83 @@ impl Lifecycle {
         }
     }
 
-    /// The owner, to look at (tests).
     #[cfg(any(test, simulator))]
     pub(crate) fn owner(&self) -> Option<&PartitionOwner> {
-        match &self.owned {
+        match &self.state {
             LifecycleState::Loaded(owner) => Some(owner),
             LifecycleState::Unloaded(_) | LifecycleState::Damaged(..) | LifecycleState::Gone => None,
         }
     }
 
-    /// One turn: whoever asks is answered, also where there is no owner.
-    ///
-    /// # Errors
-    /// `Broken`: the process starts over.
+    /// Runs one turn. Every request gets a reply, even without an owner. The only error is `Broken`.
     pub fn turn(&mut self, messages: Vec<PartitionMessage>, now: Now) -> Result<PartitionTurn, StoreError> {
-        // Before anything is opened: a topic that is made again under the name may have its own directory there by now.
+        // Drop before opening anything, because a recreated topic may already use the directory.
         if messages.iter().any(|message| matches!(message, PartitionMessage::Drop)) {
             self.drop_files();
         }
-        let (messages, noted) = self.configure(messages);
-        if noted && messages.is_empty() {
+        let (messages, configured) = self.configure(messages);
+        if configured && messages.is_empty() {
             return Ok(PartitionTurn::default());
         }
         self.open(now)?;
-        let (messages, paying) = self.write_pending_markers(messages, now)?;
+        let (messages, marker_reports) = self.write_pending_markers(messages, now)?;
         let mut turn = self.turn_open(messages, now)?;
-        turn.at_once.splice(0..0, paying);
+        turn.at_once.splice(0..0, marker_reports);
         Ok(turn)
     }
 
-    /// Notes how the log is to be kept where there is no owner to tell, and gives the other messages: a partition is not
-    /// opened for that. True if something was noted.
+    /// Applies new topic settings to a partition without an owner, so that it need not be opened for them. Returns the
+    /// other messages, and whether any settings were applied.
     fn configure(&mut self, messages: Vec<PartitionMessage>) -> (Vec<PartitionMessage>, bool) {
-        let source = match &mut self.owned {
+        let source = match &mut self.state {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => source,
             LifecycleState::Loaded(_) | LifecycleState::Gone => return (messages, false),
         };
-        let mut noted = false;
+        let mut configured = false;
         let mut others = Vec::with_capacity(messages.len());
         for message in messages {
-            if let PartitionMessage::Configure(keeping) = &message {
-                source.configure(*keeping);
-                noted = true;
+            if let PartitionMessage::Configure(config) = &message {
+                source.configure(*config);
+                configured = true;
             } else {
                 others.push(message);
             }
         }
-        (others, noted)
+        (others, configured)
     }
 
-    /// Writes what a start had no room for. Until that is done whoever wants to write is told to ask again; gives the
-    /// other messages, and what is to be posted.
+    /// Retries the markers that startup could not write. Until that succeeds, writers get a retriable error. Returns
+    /// the remaining messages and the outgoing ones.
     fn write_pending_markers(
         &mut self,
         messages: Vec<PartitionMessage>,
         now: Now,
     ) -> Result<(Vec<PartitionMessage>, Vec<Outgoing>), StoreError> {
-        if self.owes.is_empty() {
+        if self.backlog.is_empty() {
             return Ok((messages, Vec::new()));
         }
         let mut outbox = Vec::new();
-        match &mut self.owned {
+        match &mut self.state {
             LifecycleState::Loaded(owner) => {
-                let turn = owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.owes.clone())], now)?;
+                let turn = owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.backlog.clone())], now)?;
                 match turn.damaged {
                     Some(why) => self.quarantine(why, now),
                     None if marker_write(&turn.at_once) == MarkerWrite::Written => {
                         owner.publish();
-                        self.owes.clear();
-                        tracing::info!(part = self.part.0, "the markers that a start had no room for are written");
+                        self.backlog.clear();
+                        tracing::info!(part = self.part.0, "the markers that were pending since startup are written");
                     }
                     None => {}
                 }
                 outbox = turn.at_once;
             }
             LifecycleState::Unloaded(_) => {}
-            LifecycleState::Damaged(..) | LifecycleState::Gone => self.owes.clear(),
+            LifecycleState::Damaged(..) | LifecycleState::Gone => self.backlog.clear(),
         }
-        if self.owes.is_empty() {
+        if self.backlog.is_empty() {
             return Ok((messages, outbox));
         }
-        // The coordinator keeps its own account of what it asked for; what was tried here of its own accord is not its concern.
+        // The coordinator tracks only the attempts that it requested, so this failure is not reported.
         outbox.clear();
         let (writing, others): (Vec<_>, Vec<_>) = messages.into_iter().partition(|message| {
             matches!(
@@ -311,9 +300,9 @@ impl Lifecycle {
         Ok((others, outbox))
     }
 
-    /// Batches that are refused without having been judged: later ones of their producers must not get in before them.
+    /// Records batches that are refused unchecked, so that later batches of their producers cannot overtake them.
     fn record_missed(&mut self, refused: &[PartitionMessage], now: Now) {
-        let missed = match &mut self.owned {
+        let missed = match &mut self.state {
             LifecycleState::Loaded(owner) => owner.engine.pending_retries(),
             LifecycleState::Unloaded(_) | LifecycleState::Damaged(..) | LifecycleState::Gone => &mut self.missed,
         };
@@ -327,11 +316,11 @@ impl Lifecycle {
     }
 
     fn turn_open(&mut self, messages: Vec<PartitionMessage>, now: Now) -> Result<PartitionTurn, StoreError> {
-        if let LifecycleState::Unloaded(_) = self.owned {
+        if let LifecycleState::Unloaded(_) = self.state {
             self.record_missed(&messages, now);
         }
         let part = self.part;
-        let answer: fn(PartitionId, PartitionMessage) -> Option<Outgoing> = match &mut self.owned {
+        let reply: fn(PartitionId, PartitionMessage) -> Option<Outgoing> = match &mut self.state {
             LifecycleState::Loaded(owner) => {
                 let turn = owner.turn(messages, now)?;
                 if let Some(why) = &turn.damaged {
@@ -343,21 +332,21 @@ impl Lifecycle {
             LifecycleState::Unloaded(_) => reply_unopened,
             LifecycleState::Gone => reply_gone,
         };
-        let at_once = messages.into_iter().filter_map(|message| answer(part, message)).collect();
+        let at_once = messages.into_iter().filter_map(|message| reply(part, message)).collect();
         Ok(PartitionTurn { at_once, ..PartitionTurn::default() })
     }
 
     fn open(&mut self, now: Now) -> Result<(), StoreError> {
-        let LifecycleState::Unloaded(source) = &self.owned else { return Ok(()) };
+        let LifecycleState::Unloaded(source) = &self.state else { return Ok(()) };
         let (source, shared) = ((**source).clone(), Arc::clone(&self.shared));
         match PartitionOwner::load(self.part, source, self.settings.clone(), shared, now) {
             Ok(mut owner) => {
                 owner.engine.pending_retries().merge(std::mem::take(&mut self.missed));
                 self.abort_orphans(&owner.open_transactions());
-                if self.owes.is_empty() {
+                if self.backlog.is_empty() {
                     owner.publish();
                 }
-                self.owned = LifecycleState::Loaded(Box::new(owner));
+                self.state = LifecycleState::Loaded(Box::new(owner));
             }
             Err(StoreError::Damaged(why)) => self.quarantine(why, now),
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_))) => {
@@ -368,14 +357,14 @@ impl Lifecycle {
         Ok(())
     }
 
-    /// The partition's files are not what they should be. It takes nothing any more, and is read up to the damage only;
-    /// everything else runs. The files stay as they are: another start after they were put right serves them again.
+    /// Makes a damaged partition refuse writes and serve reads only up to the damage. The files are left unchanged, so
+    /// a restart after their repair serves them again.
     fn quarantine(&mut self, why: String, now: Now) {
-        self.owes.clear();
-        let (source, synced) = match std::mem::replace(&mut self.owned, LifecycleState::Gone) {
+        self.backlog.clear();
+        let (source, synced) = match std::mem::replace(&mut self.state, LifecycleState::Gone) {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => (source, None),
             LifecycleState::Loaded(owner) => {
-                // A sync that came back a moment ago may have shown more than its lane says yet.
+                // A flush publishes its view before it advances the queue, so the view may be ahead.
                 let synced = Offset::try_from(self.shared.flush_queue.position()).unwrap_or(0);
                 (Box::new(owner.into_source()), Some(synced.max(self.shared.published().high_watermark)))
             }
@@ -388,12 +377,13 @@ impl Lifecycle {
             end => format!("it is served below offset {end}"),
         };
         tracing::error!(part = self.part.0, why, "partition damaged, appends are refused: {readable}");
-        self.owned = LifecycleState::Damaged(format!("{why}; {readable}"), source);
+        self.state = LifecycleState::Damaged(format!("{why}; {readable}"), source);
     }
 
-    /// Drops a deleted topic's files, and only that topic's: its name may be another's by now. Readers that still hold them finish with what they have.
+    /// Removes a deleted topic's files, unless a new topic with the same name owns the directory by now. Readers that
+    /// have a file open can finish.
     fn drop_files(&mut self) {
-        let source = match std::mem::replace(&mut self.owned, LifecycleState::Gone) {
+        let source = match std::mem::replace(&mut self.state, LifecycleState::Gone) {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => Some(*source),
             LifecycleState::Loaded(owner) => Some(owner.into_source()),
             LifecycleState::Gone => None,
@@ -412,16 +402,13 @@ impl Lifecycle {
     }
 }
 
-/// What became of markers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MarkerWrite {
-    /// They are on disk.
     Written,
-    /// There was no room for them.
     DiskFull,
 }
 
-/// What a turn that wrote markers says of them.
+/// Reads from a turn's outgoing messages whether its markers were written.
 pub(crate) fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
     let failed = |outgoing: &Outgoing| {
         matches!(
@@ -436,19 +423,19 @@ pub(crate) fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
     if outbox.iter().any(failed) { MarkerWrite::DiskFull } else { MarkerWrite::Written }
 }
 
-/// What is said for a partition whose topic was deleted: it counts as sealed and owes no marker.
+/// Replies for a deleted partition. It counts as sealed and needs no marker.
 pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     reply_without_owner(part, message, Refusal::UnknownTopicOrPartition, SealState::Gone, MarkerStatus::Gone)
 }
 
-/// There was no room to open the partition. Nothing of a transaction that is open now can be in it, for it would be
-/// open; a marker is asked for again.
+/// Replies for a partition that cannot be opened yet. It counts as sealed at offset 0, because a transaction cannot
+/// have written to it without opening it. Markers fail and are retried.
 pub(super) fn reply_unopened(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     let refusal = Refusal::KafkaStorageError;
     reply_without_owner(part, message, refusal, SealState::Durable(0), MarkerStatus::Failed(refusal))
 }
 
-/// A damaged partition takes nothing. It counts as sealed, with everything it may hold below: nobody reads it.
+/// Replies for a damaged partition. It refuses writes and counts as sealed above all its records.
 pub(super) fn reply_damaged(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     reply_without_owner(part, message, Refusal::KafkaStorageError, SEALED_DAMAGED, MarkerStatus::Parked)
 }
@@ -473,9 +460,9 @@ fn reply_without_owner(
         PartitionMessage::Seal { id, number, round, .. } => {
             Some(seal_report(Sealed { id, number, round, part, state: SealState::Requested }, state))
         }
-        PartitionMessage::WriteMarkers(orders) => {
-            let debts = orders.into_iter().map(|(debt, _)| debt).collect();
-            Some(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(part, debts, result)))
+        PartitionMessage::WriteMarkers(requests) => {
+            let decision_ids = requests.into_iter().map(|(decision_id, _)| decision_id).collect();
+            Some(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(part, decision_ids, result)))
         }
         PartitionMessage::Grant(_)
         | PartitionMessage::Unseal { .. }

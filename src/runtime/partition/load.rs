@@ -1,4 +1,4 @@
-//! A partition from its files: at its first use, and again after a write that failed.
+//! Loads a partition from its files: at its first use, and again after a failed write.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -6,9 +6,9 @@ use std::sync::{Arc, Once};
 
 use super::checkpoint::UnverifiedBytes;
 use super::published::{Availability, Published, SharedPartition};
-use super::room::MemoryState;
 use super::traffic::TrafficCounter;
-use super::{PartitionOwner, PartitionSettings};
+use super::turn::EXPIRY_MS;
+use super::{MemoryState, PartitionOwner, PartitionSettings};
 use crate::engine::batch::Header;
 use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::Topic;
@@ -27,32 +27,26 @@ use crate::store::log::{
     span_of, write_topic_id,
 };
 
-/// Where a partition's files are, and how its topic wants it kept.
+/// Everything that is needed to open a partition.
 #[derive(Clone)]
 pub struct PartitionSource {
-    /// The disk.
     pub disk: Arc<dyn Disk>,
-    /// The partition's directory.
     pub dir: PathBuf,
-    /// Its topic.
     pub topic: Arc<Topic>,
-    /// Its row as the start found it, or as it was made.
+    /// The row from startup or from the topic's creation. The owner updates its recovery point and log start.
     pub row: PartitionRow,
-    /// Segment and index settings in effect.
     pub log: SegmentSettings,
-    /// Whether the process before stopped in order: sizes can be trusted then.
+    /// Whether the previous process shut down cleanly, so that file sizes can be trusted.
     pub clean: bool,
-    /// Whose timestamps the topic keeps.
     pub timestamp_type: TimestampType,
-    /// What goes by age or size, if anything does.
     pub retention: Option<Retention>,
-    /// A log end that is known to have been on disk: what is missing below it is damage, not a torn tail.
+    /// A log end that is known to have been on disk. Data missing below it is damage, not a torn tail.
     pub durable_end: i64,
-    /// Why the journal could not be applied to the log, which is then not served beyond `witness`.
+    /// Why the journal could not be applied to the log, which is then not served beyond `durable_end`.
     pub replay_error: Option<String>,
 }
 
-/// Feeds a partition's engine from its log.
+/// Rebuilds a partition's state from its log.
 struct Rebuild {
     engine: Partition,
     fresh: Partition,
@@ -75,11 +69,8 @@ impl Replay for Rebuild {
 }
 
 impl PartitionOwner {
-    /// Opens the partition's files, or makes them. After an unclean stop what the scan accepted is synced before this
-    /// returns (storage rule S); nobody sees it before [`show`](Self::show).
-    ///
-    /// # Errors
-    /// `Damaged`: the partition is not served. `Broken`, `Full`.
+    /// Opens or creates the partition's files. After a crash, the batches that the scan accepts are flushed before this
+    /// returns. Readers see nothing before [`publish`](Self::publish).
     pub fn load(
         part: PartitionId,
         source: PartitionSource,
@@ -88,11 +79,11 @@ impl PartitionOwner {
         now: Now,
     ) -> Result<Self, StoreError> {
         let (log, engine) = open(&source, &settings, now)?;
-        let mut debt = UnverifiedBytes::none(&settings.unverified);
-        debt.set(log.unverified_bytes());
+        let mut unverified = UnverifiedBytes::none(&settings.unverified);
+        unverified.set(log.unverified_bytes());
         shared.set_reader(log.reader());
         shared.set_producers(engine.producer_count());
-        let tally = TrafficCounter::of(settings.events.metrics(), &source.topic.name);
+        let traffic = TrafficCounter::of(settings.events.metrics(), &source.topic.name);
         let mut owner = Self {
             part,
             engine,
@@ -106,21 +97,21 @@ impl PartitionOwner {
             memory: MemoryState::InSync,
             marker_end: 0,
             next_point: None,
-            unverified: debt,
-            tally,
+            unverified,
+            traffic,
             last_turn: now,
-            next_expiry_mono_ms: now.mono_ms.saturating_add(super::EXPIRY_MS),
+            next_expiry_mono_ms: now.mono_ms.saturating_add(EXPIRY_MS),
         };
-        // From here on the files are this process's own: a reload trusts its row no further than a crash would.
+        // This process now writes to the files, so a reload must verify them as it would after a crash.
         owner.source.clean = false;
         let end = u64::try_from(owner.engine.log_end()).unwrap_or(0);
         let waiting = owner.shared.flush_queue.advance(end);
-        debug_assert!(waiting.is_empty(), "nobody can wait for a partition that was not loaded");
+        debug_assert!(waiting.is_empty(), "an unloaded partition has no waiters");
         Ok(owner)
     }
 
-    /// Reads the partition again after a write that failed: memory had run ahead of the file. Permissions stay. What is
-    /// on disk by this process's own knowledge must be found: its loss is damage, not a torn tail.
+    /// Reads the partition again after a failed write left memory ahead of the file. Grants and seals are kept. If data
+    /// that this process has flushed is missing, that is damage and not a torn tail.
     pub(super) fn reload(&mut self) -> Result<(), StoreError> {
         self.memory = MemoryState::Ahead;
         let synced = Offset::try_from(self.shared.flush_queue.position()).unwrap_or(0);
@@ -130,11 +121,11 @@ impl PartitionOwner {
         let missed = std::mem::take(self.engine.pending_retries());
         let before = std::mem::replace(&mut self.engine, engine);
         self.engine.pending_retries().merge(missed);
-        // The log does not say when they began. One whose marker could not be written is open only to readers.
+        // The log has no start times. A transaction whose marker failed is open only in the published view.
         let held = self.shared.published().oldest_open.map(|open| (open.producer.id, open.started_wall_ms));
         let open = before.open_transactions().map(|open| (open.producer.id, open.started_wall_ms));
         open.chain(held).for_each(|(producer_id, wall_ms)| self.engine.set_txn_start(producer_id, wall_ms));
-        // A move that waited for the turn's bytes is gone with them.
+        // A move of the log start that waited for the failed write is canceled.
         self.moving = None;
         self.shared.set_reader(self.log.reader());
         for grant in self.grants.clone() {
@@ -148,21 +139,21 @@ impl PartitionOwner {
         Ok(())
     }
 
-    /// The coordinator says when a transaction began whose end is decided and not yet written here.
+    /// Sets the start time of a transaction that is decided but has no marker here yet.
     pub fn set_txn_start(&mut self, producer_id: i64, wall_ms: i64) {
         self.engine.set_txn_start(producer_id, wall_ms);
     }
 
-    /// Transactions that the log holds open, for the comparison with the coordinator at a start.
+    /// Returns the transactions that are open in the log. Recovery compares them with the coordinator's.
     #[must_use]
     pub fn open_transactions(&self) -> Vec<Producer> {
         self.engine.open_transactions().map(|open| open.producer).collect()
     }
 }
 
-/// Opens a damaged partition as far as it can be read, and gives what readers may know of it: the damage is their limit,
-/// and so is a transaction that is open there. Of one that was served nothing is shown that was not on disk before, by
-/// what this process knows: `synced`.
+/// Opens the readable part of a damaged partition. The view ends at the damage, and a transaction that is open there
+/// bounds the last stable offset. If the partition was being served, the view also ends at `synced`, the end that this
+/// process knows to be on disk.
 pub(super) fn salvage(
     source: &PartitionSource,
     settings: &PartitionSettings,
@@ -182,7 +173,7 @@ pub(super) fn salvage(
     let mut rebuild = Rebuild::of(start, now);
     let disk = Arc::clone(&source.disk);
     match Log::open_damaged(disk, &source.dir, source.log, source.open_options(&settings.starts), &mut rebuild) {
-        // Rows older than the log say nothing about what is decided in it.
+        // If `meta.db` is older than the log, the outcomes of the log's transactions are unknown.
         Ok(salvaged) if salvaged.leader_epoch.is_some_and(|epoch| !settings.starts.contains(epoch)) => nothing,
         Ok(salvaged) if salvaged.end > start => {
             let mut engine = rebuild.engine;
@@ -209,15 +200,14 @@ impl Rebuild {
 }
 
 impl PartitionSource {
-    /// Notes how the topic wants its log kept.
-    pub(super) fn configure(&mut self, keeping: PartitionConfig) {
-        let PartitionConfig { log, timestamp_type: times, retention } = keeping;
+    pub(super) fn configure(&mut self, config: PartitionConfig) {
+        let PartitionConfig { log, timestamp_type, retention } = config;
         self.log = log;
-        self.timestamp_type = times;
+        self.timestamp_type = timestamp_type;
         self.retention = retention;
     }
 
-    /// What the files hold, of a partition that is not open; nothing where they are not there, or are another topic's.
+    /// Finds the files of an unopened partition. Returns `None` if they are missing or belong to another topic.
     pub(in crate::runtime) fn locate(&self, starts: &Incarnations) -> FilesLookup {
         let found = || match dir_owner(&*self.disk, &self.dir)? {
             DirOwner::Topic(topic) if topic == self.topic.id => {
@@ -241,13 +231,11 @@ impl PartitionSource {
 }
 
 impl PartitionOwner {
-    /// What is left of it when its topic is deleted.
     #[must_use]
     pub fn into_source(self) -> PartitionSource {
         self.source
     }
 
-    /// Where its files are.
     pub(super) fn dir(&self) -> &Path {
         &self.source.dir
     }
@@ -288,7 +276,7 @@ fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Res
     Ok((log, engine))
 }
 
-/// Says what a recovery did: an operator must be able to see what was cut.
+/// Logs what recovery did, so that an operator can see what was truncated.
 fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
     static CACHE_KEPT: Once = Once::new();
     let dir = source.dir.display();
@@ -296,28 +284,28 @@ fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
         let (file, kept) = (path.display(), kept.as_ref().map(|kept| kept.display().to_string()));
         let end = opened.next_offset;
         if *verdict == Verdict::Hole {
-            // Pages reach the disk in any order, and bits rot: it cannot be told which of the two it was.
-            let what = "a damaged batch with sound ones behind it: cut from there on, and acknowledged records may be among them";
+            // This is either a crash that persisted pages out of order, or bit rot. The two look the same.
+            let what = "log truncated at a damaged batch that valid ones follow: acknowledged records may be lost";
             tracing::error!(%file, position, bytes, end, kept, "{what}");
         } else {
             tracing::warn!(%file, position, bytes, end, kept, "torn tail cut");
         }
     }
     if opened.rejected_snapshots > 0 {
-        tracing::warn!(%dir, count = opened.rejected_snapshots, "producer snapshots that are not valid were passed over");
+        tracing::warn!(%dir, count = opened.rejected_snapshots, "invalid producer snapshots were skipped");
     }
     if opened.aborted == TxnIndexes::Rebuilt {
-        tracing::warn!(%dir, "lists of aborted transactions had lost entries, and were made anew from the whole log");
+        tracing::warn!(%dir, "lists of aborted transactions had lost entries, and were rebuilt from the whole log");
     }
     if opened.cache_kept {
         CACHE_KEPT.call_once(|| {
-            tracing::warn!(%dir, "the file system neither drops its cache nor reads past it: recovery had to believe it");
+            tracing::warn!(%dir, "the file system neither drops its cache nor reads past it: recovery had to trust the cache");
         });
     }
 }
 
-/// Whether the partition's log is there; what a deleted topic of the same name left in its place is removed. A log that
-/// has a recovery point was made and written by this partition; one that has none may be anybody's.
+/// Returns whether the partition's log exists, and removes the files of a deleted topic with the same name. A recovery
+/// point proves that this partition has written a log. Without one, the directory may belong to any topic.
 fn log_exists(source: &PartitionSource) -> Result<bool, StoreError> {
     let (dir, ours) = (&source.dir, source.topic.id);
     let damaged = |why: String| Err(StoreError::Damaged(format!("{}: {why}", dir.display())));
@@ -332,7 +320,7 @@ fn log_exists(source: &PartitionSource) -> Result<bool, StoreError> {
         (DirOwner::Absent | DirOwner::Unknown | DirOwner::Topic(_), None) if known_end > 0 => {
             damaged(format!("the log had reached offset {known_end}, and is not there"))
         }
-        // Nothing is written to a log whose creation was interrupted: making it refuses to go over batches.
+        // An interrupted creation leaves no batches, and `Log::create` refuses to overwrite any.
         (DirOwner::Absent | DirOwner::Unknown, None) => Ok(false),
         (DirOwner::Topic(topic), None) => delete_dir_of(&*source.disk, dir, topic).map(|_| false),
     }

@@ -1,14 +1,12 @@
-//! A partition's owner: takes messages in order, admits batches and markers, writes once, answers when it is on disk.
+//! The owner of a partition. It handles messages in order, admits batches and markers, and writes once per turn.
 //!
-//! A plain value that its thread drives; nothing in it waits. What a turn wrote is *published* (high watermark, last stable
-//! offset) only when synced, and only after that do answers leave: a reader who asks after an answer finds
-//! what it promised.
+//! The high watermark and the last stable offset are *published* only when a turn's data is on disk. Replies that wait
+//! for the disk are sent after that, so a client that fetches after such a response finds the records.
 
 mod checkpoint;
 pub mod lifecycle;
 pub mod load;
 pub mod published;
-mod room;
 mod traffic;
 mod trim;
 pub mod turn;
@@ -30,48 +28,43 @@ use crate::store::log::{Log, SyncJob};
 use crate::store::space::Space;
 use checkpoint::UnverifiedBytes;
 pub use checkpoint::UnverifiedTotal;
-use published::{OldestOpen, Published, SharedPartition};
-use room::MemoryState;
+use published::{Published, SharedPartition};
 use traffic::TrafficCounter;
 
-/// Bytes after a recovery point from which a partition makes another one, sooner where all together owe sixteen times that.
+/// The number of unverified bytes at which a partition writes a recovery point. See `checkpoint`.
 pub const CHECKPOINT_BYTES: u64 = 64 << 20;
 
-/// How often idle producers are looked for, in milliseconds.
-const EXPIRY_MS: i64 = 600_000;
-/// The same while new producers are refused for lack of room.
-const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
-
-/// What every partition's owner is told once.
+/// The settings and services that all partitions share.
 #[derive(Clone)]
 pub struct PartitionSettings {
     /// The leader epoch of everything appended from now on.
     pub incarnation: i32,
     /// The leader epochs that the logs may hold.
     pub starts: Incarnations,
-    /// Whether answers wait for the disk.
     pub durability: Durability,
-    /// Producers idle for this long, in milliseconds, are forgotten (T-611).
+    /// Producers that are idle for this long are forgotten (T-611).
     pub producer_expiration_ms: i64,
     /// A partition that knows this many producers refuses new idempotent ones. 0 means no limit.
     pub max_producer_ids: usize,
     /// Whether ACLs are enforced, so that writers must not use the producer id of another user's transactional id.
     pub checks_ownership: bool,
-    /// Bytes after a recovery point from which another one is made: [`CHECKPOINT_BYTES`].
+    /// [`CHECKPOINT_BYTES`], except in tests.
     pub checkpoint_bytes: u64,
-    /// What all partitions have written after their recovery points.
     pub unverified: Arc<UnverifiedTotal>,
-    /// Brings appends to disk.
     pub commits: Arc<GroupCommit>,
-    /// Where events go.
     pub events: Events,
-    /// The disk's room, and what of it is set aside for markers.
     pub space: Arc<Space>,
-    /// What is not to go away while it is copied.
     pub backups: Arc<Backups>,
 }
 
-/// One partition's owner.
+/// The only writer of one partition's log. Its methods are grouped by job, in the order in which they are called:
+///
+/// 1. `load` opens the files, and reads them again after a failed write.
+/// 2. `turn` handles the mailbox: appends, grants, seals and markers.
+/// 3. `checkpoint` writes a recovery point at the beginning of a turn, if one is due.
+/// 4. `trim` moves the log start, when a turn finds a message of retention or DeleteRecords.
+///
+/// [`lifecycle::Lifecycle`] creates the owner, and replies for the partition while there is none.
 pub struct PartitionOwner {
     part: PartitionId,
     engine: Partition,
@@ -79,11 +72,11 @@ pub struct PartitionOwner {
     shared: Arc<SharedPartition>,
     settings: PartitionSettings,
     source: load::PartitionSource,
-    /// Permissions, to be given again to a partition that was reloaded after a failed write.
+    /// The current grants, kept so that a reload can restore them.
     grants: Vec<Grant>,
-    /// Permissions that a decision under way has closed, by producer id and number.
+    /// The sealed grants, by producer id and transaction number.
     sealed: BTreeSet<(i64, u64)>,
-    /// The log start that is on its way to be stored.
+    /// A new log start that is not stored yet.
     moving: Option<Offset>,
     memory: MemoryState,
     /// The offset after the last marker that this process has written.
@@ -91,38 +84,44 @@ pub struct PartitionOwner {
     /// A producer snapshot that becomes a recovery point when the log is on disk up to its offset.
     next_point: Option<(Offset, Vec<u8>)>,
     unverified: UnverifiedBytes,
-    tally: TrafficCounter,
+    traffic: TrafficCounter,
     last_turn: Now,
     next_expiry_mono_ms: i64,
 }
 
-/// What a turn sends, and what it wants done.
+/// Whether an owner's memory matches its files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum MemoryState {
+    InSync,
+    /// Memory includes a failed write, and the reload failed too. The owner refuses writes until a reload succeeds.
+    Ahead,
+}
+
+/// The result of a turn.
 #[derive(Default)]
 pub struct PartitionTurn {
-    /// Leaves now.
+    /// The messages to send now.
     pub at_once: Vec<Outgoing>,
-    /// Bytes to bring to disk, and what may be published then.
+    /// The appends to pass to group commit.
     pub sync: Option<PendingFlush>,
-    /// The partition's files are not what they should be: this was its owner's last turn.
+    /// Describes damage that the turn found in the files. If it is set, this was the owner's last turn.
     pub damaged: Option<String>,
 }
 
-/// Appends on their way to the disk.
+/// Appends that are written but not flushed.
 pub struct PendingFlush {
-    /// Their partition.
     pub part: PartitionId,
     /// Flushes their file.
     pub job: SyncJob,
     /// A copy for the journal, if they are small and within one segment.
     pub batches: Option<Vec<u8>>,
-    /// Whether a marker or a transaction's batch is among them. Those rest on rows of `meta.db`.
+    /// Whether they include a marker or a transactional batch, which depend on rows of `meta.db`.
     pub is_transactional: bool,
-    /// What readers may see when they are on disk.
+    /// The view to publish when they are on disk.
     pub view: Published,
 }
 
 impl PendingFlush {
-    /// These appends and the next ones as one.
     pub(super) fn merge(self, later: Self) -> Self {
         let both = self.batches.zip(later.batches).filter(|(first, second)| first.len() + second.len() <= SMALL_BYTES);
         Self {
@@ -137,28 +136,6 @@ impl PendingFlush {
     }
 }
 
-/// A outgoing message, and what must be true before it leaves.
-struct DeferredSend {
-    outgoing: Outgoing,
-    until: Until,
-}
-
-/// How far the turn's bytes, and what they rest on, must be.
-enum Until {
-    /// In the file, and behind no marker at which a start could cut the log.
-    Written,
-    /// On disk.
-    Synced,
-    /// The outgoing message does not rest on them.
-    Nothing,
-}
-
-impl DeferredSend {
-    fn until_synced(outgoing: Outgoing) -> Self {
-        Self { outgoing, until: Until::Synced }
-    }
-}
-
 impl PartitionSettings {
     fn is_strict(&self) -> bool {
         self.durability == Durability::Strict
@@ -166,31 +143,17 @@ impl PartitionSettings {
 }
 
 impl PartitionOwner {
-    /// The view of the log as it stands in this owner's memory: to be published when that is on disk.
-    fn view(&self) -> Published {
-        let log_end = self.engine.log_end();
-        let last_stable = self.engine.first_unstable().unwrap_or(log_end).min(log_end);
-        let oldest = self.engine.open_transactions().next();
-        let oldest = oldest.map(|open| OldestOpen { producer: open.producer, started_wall_ms: open.started_wall_ms });
-        Published::open(self.engine.log_start(), log_end, last_stable, oldest)
+    /// Publishes the current state, all of which must be on disk.
+    pub fn publish(&self) {
+        self.shared.publish(self.view());
     }
 
-    /// Lets a outgoing message go when the log is on disk as far as it needs.
-    fn defer(&self, held: DeferredSend, turn: &mut PartitionTurn) {
-        // Memory that is ahead of the file says nothing about where it ends.
-        let end = if self.waits_for_space() { self.log.next_offset() } else { self.engine.log_end() };
-        let end = match held.until {
-            Until::Nothing => 0,
-            Until::Written => self.marker_end,
-            Until::Synced => end,
-        };
-        turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), held.outgoing));
+    #[must_use]
+    pub fn waits_for_space(&self) -> bool {
+        self.memory == MemoryState::Ahead
     }
 
-    /// Brings to disk what was written and is in no sync's hands: where answers do not wait for the disk, all of it.
-    ///
-    /// # Errors
-    /// `Broken`.
+    /// Flushes the appends that no pending flush covers. With relaxed durability, that is all of them.
     pub fn sync_written(&mut self) -> Result<(), StoreError> {
         match self.log.take_unsynced() {
             Some(job) => {
@@ -202,32 +165,20 @@ impl PartitionOwner {
         }
     }
 
-    /// Keeps the log otherwise, from the next append on.
-    fn configure(&mut self, keeping: PartitionConfig) {
-        self.source.configure(keeping);
-        self.log.set_settings(keeping.log);
+    /// Applies new topic settings from the next append on.
+    fn configure(&mut self, config: PartitionConfig) {
+        self.source.configure(config);
+        self.log.set_settings(config.log);
     }
 
-    /// Which partition this is.
     #[must_use]
     pub fn part(&self) -> PartitionId {
         self.part
     }
 
-    /// The log's end in this owner's memory, on disk or not.
+    /// Returns the log end in memory, which may not be on disk yet.
     #[must_use]
     pub fn log_end(&self) -> Offset {
         self.engine.log_end()
-    }
-
-    /// Producers idle too long are forgotten, once in a while.
-    fn expire_producers(&mut self, now: Now) {
-        let at_limit = self.engine.is_at_limit(self.settings.max_producer_ids);
-        let early_ms = if at_limit { EXPIRY_MS - EXPIRY_AT_LIMIT_MS } else { 0 };
-        if now.mono_ms.saturating_add(early_ms) >= self.next_expiry_mono_ms {
-            self.next_expiry_mono_ms = now.mono_ms.saturating_add(EXPIRY_MS);
-            self.engine.expire(now, self.settings.producer_expiration_ms);
-            self.shared.set_producers(self.engine.producer_count());
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! What readers may know of a partition: one value, replaced as a whole, read once a fetch (T-503).
+//! The readers' view of a partition. It is replaced atomically and read once per fetch (T-503).
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -7,26 +7,24 @@ use tokio::sync::watch;
 
 use super::PendingFlush;
 use crate::engine::{Offset, Producer};
+use crate::runtime::group_commit::FlushQueue;
 use crate::runtime::messages::Outgoing;
-use crate::store::flush_queue::FlushQueue;
 use crate::store::log::LogReader;
 
 /// Whether a partition can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Availability {
-    /// Not loaded since the start.
+    /// The partition has not been served since startup.
     Unloaded,
-    /// Served.
     Open,
-    /// Its files are not what they should be. What lies below the high watermark, which is where the damage begins, can be
-    /// read; a negative one says that nothing can.
+    /// The files are damaged. Records below the high watermark can be read, and none if it is negative.
     Damaged,
     /// Its topic was deleted.
     Gone,
 }
 
 impl Availability {
-    /// Whether nothing brings the partition back but another start.
+    /// Whether the partition cannot return to service in this process.
     fn is_final(self) -> bool {
         match self {
             Self::Unloaded | Self::Open => false,
@@ -35,16 +33,13 @@ impl Availability {
     }
 }
 
-/// The view of one partition. Everything below `high watermark` is on disk (under `durability = "strict"`).
+/// The view of one partition. With `durability = "strict"`, everything below `high_watermark` is on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Published {
-    /// Whether it can be read.
     pub availability: Availability,
-    /// First offset.
     pub log_start: Offset,
-    /// End of what readers may have.
     pub high_watermark: Offset,
-    /// End of what read_committed readers may have; never above the high watermark.
+    /// The limit for read_committed readers. It is never above the high watermark.
     pub last_stable: Offset,
     /// The transaction that holds the last stable offset back.
     pub oldest_open: Option<OldestOpen>,
@@ -53,15 +48,12 @@ pub struct Published {
 /// The earliest open transaction of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OldestOpen {
-    /// Whose.
     pub producer: Producer,
-    /// When it began, wall clock; of one that the coordinator does not know, when its first batch came here, or was found by
-    /// the start.
+    /// If the coordinator does not know the transaction, this is when its first batch arrived or was recovered.
     pub started_wall_ms: i64,
 }
 
 impl Published {
-    /// A partition that is served.
     #[must_use]
     pub fn open(
         log_start: Offset,
@@ -72,16 +64,15 @@ impl Published {
         Self { availability: Availability::Open, log_start, high_watermark, last_stable, oldest_open }
     }
 
-    /// A partition of which nothing is known.
     #[must_use]
     pub fn unavailable(availability: Availability) -> Self {
         Self { availability, log_start: -1, high_watermark: -1, last_stable: -1, oldest_open: None }
     }
 }
 
-/// What owner, syncer and readers of a partition share.
+/// The state that a partition's owner shares with group commit and with readers.
 pub struct SharedPartition {
-    /// How far the log is on disk, and who waits for more.
+    /// The messages that wait for the log to reach the disk, by offset.
     pub flush_queue: FlushQueue<Outgoing>,
     published: watch::Sender<Published>,
     reader: Mutex<Option<LogReader>>,
@@ -89,7 +80,7 @@ pub struct SharedPartition {
     producers: AtomicUsize,
 }
 
-/// At most one sync of a partition is in flight; what is written meanwhile goes into the next.
+/// A partition has at most one flush in flight. Appends that are written meanwhile go into the next one.
 #[derive(Default)]
 pub(in crate::runtime) struct Flushes {
     pub(in crate::runtime) is_in_flight: bool,
@@ -99,7 +90,6 @@ pub(in crate::runtime) struct Flushes {
 }
 
 impl SharedPartition {
-    /// A partition not loaded yet.
     #[must_use]
     pub fn unloaded() -> Self {
         Self {
@@ -111,7 +101,6 @@ impl SharedPartition {
         }
     }
 
-    /// What readers may know now.
     #[must_use]
     pub fn published(&self) -> Published {
         *self.published.borrow()
@@ -127,13 +116,12 @@ impl SharedPartition {
         self.producers.store(count, Ordering::Relaxed);
     }
 
-    /// To be told when that changes.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.published.subscribe()
     }
 
-    /// The files, once loaded.
+    /// Returns `None` until the partition is loaded.
     #[must_use]
     pub fn reader(&self) -> Option<LogReader> {
         self.reader.lock().clone()
@@ -143,8 +131,8 @@ impl SharedPartition {
         *self.reader.lock() = Some(reader);
     }
 
-    /// Publishes what is left of a damaged partition. The view goes before its reader, which knows no marker above the
-    /// damage: nobody may have that reader with a view that reaches beyond. Where there is none yet nobody reads.
+    /// Publishes the readable part of a damaged partition. The new reader knows no marker above the damage, so it must
+    /// never be paired with the old, longer view. It therefore replaces an existing reader only after the view.
     pub(super) fn publish_salvaged(&self, view: Published, reader: Option<LogReader>) {
         let Some(reader) = reader else { return self.publish(view) };
         self.reader.lock().get_or_insert_with(|| reader.clone());
@@ -152,8 +140,8 @@ impl SharedPartition {
         self.set_reader(reader);
     }
 
-    /// Publishes a view. Watermark and last stable offset never move back (T-1202). A partition that is damaged or gone
-    /// stays so, whatever a sync that was in flight proves afterwards; one that is damaged may still go.
+    /// Publishes a view. The high watermark and the last stable offset never move back (T-1202). A late flush cannot
+    /// revive a damaged or deleted partition, but a damaged one can still be deleted.
     pub fn publish(&self, view: Published) {
         self.published.send_if_modified(|now| {
             if now.availability.is_final() && view.availability != Availability::Gone {
@@ -161,7 +149,7 @@ impl SharedPartition {
             }
             let serves = |view: &Published| view.availability == Availability::Open;
             let next = if serves(now) && serves(&view) {
-                // A view that a sync brings late knows no better than a later one who holds readers back.
+                // The view of a late flush must not replace the oldest open transaction of a newer view.
                 let is_older = view.high_watermark < now.high_watermark;
                 Published {
                     log_start: now.log_start.max(view.log_start),
@@ -179,8 +167,7 @@ impl SharedPartition {
         });
     }
 
-    /// Publishes a log start that is stored. Only the start moves: whatever a sync in flight shows later, it does not go
-    /// back. The last stable offset is never below it (T-541 R).
+    /// Publishes a stored log start, which no later view moves back. The last stable offset is never below it (T-541).
     pub fn move_log_start(&self, log_start: Offset) {
         self.published.send_if_modified(|now| {
             let moves = now.availability == Availability::Open && now.log_start < log_start;
@@ -191,14 +178,14 @@ impl SharedPartition {
         });
     }
 
-    /// The log is on disk up to the view's high watermark: publishes the view, then returns the outgoing messages that may leave.
+    /// Publishes a view that has reached the disk, then returns the messages that waited for it.
     #[must_use]
     pub fn synced(&self, view: Published) -> Vec<Outgoing> {
         self.publish(view);
         self.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0))
     }
 
-    /// The offset below which the log is as safe as `durability` asks.
+    /// Returns the offset below which the log is as safe as `durability` requires.
     #[must_use]
     pub fn synced_end(&self) -> Offset {
         Offset::try_from(self.flush_queue.position()).unwrap_or(0)

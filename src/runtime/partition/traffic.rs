@@ -1,4 +1,4 @@
-//! What a partition's appends come to, for the metrics of its topic.
+//! Counts a partition's appends for the metrics of its topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,22 +7,28 @@ use crate::engine::batch::Header;
 use crate::engine::{Outcome, Producer, TopicName};
 use crate::metrics::{Metrics, TopicTraffic};
 
-/// Something appended.
+/// One appended batch.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Counted {
-    /// Records; in whose transaction, if in one.
-    Batch { within: Option<i64>, records: u64, bytes: u64 },
-    /// A marker.
-    Marker { producer_id: i64, outcome: Outcome },
+    /// `within` is the producer id if the batch is transactional.
+    Batch {
+        within: Option<i64>,
+        records: u64,
+        bytes: u64,
+    },
+    Marker {
+        producer_id: i64,
+        outcome: Outcome,
+    },
 }
 
-/// Counts of one partition, since it was opened.
+/// The counts of one partition since it was opened.
 pub(super) struct TrafficCounter {
     metrics: Arc<Metrics>,
     topic: TopicName,
     traffic: Arc<TopicTraffic>,
     generation: u64,
-    /// Batches and bytes of transactions that are open, by producer: in vain if they are aborted.
+    /// The batches and bytes of each producer's open transaction, which are reported if it aborts.
     open: BTreeMap<i64, (u64, u64)>,
 }
 

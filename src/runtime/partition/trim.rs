@@ -1,56 +1,55 @@
-//! The log start moves up, and what lies below it goes: by retention, or because a client asked.
+//! Moves the log start and deletes the segments below it, for retention and DeleteRecords.
 //!
-//! In this order, so that a crash between any two steps loses nothing and is not taken for damage: a snapshot of the
-//! producers at or above the new start is on disk, for they outlive their records (T-542); the new start is stored in
-//! `meta.db`, on disk; it is published; segments leave the log; their files are removed. Files that a crash brings back
-//! are removed by the next opening. Each step is a message of its own that nobody waits behind.
+//! The order ensures that a crash between two steps loses nothing and does not look like damage:
+//!
+//! 1. A producer snapshot at or above the new start is flushed, because producers outlive their records (T-542).
+//! 2. The coordinator stores the new start in `meta.db` and flushes it.
+//! 3. The start is published, and the segments leave the log.
+//! 4. Their files are removed. If a crash brings one back, it is removed when the log is next opened.
+//!
+//! Messages connect the steps, so appends do not wait for the whole sequence.
 
-use super::turn::TurnBuffer;
-use super::{DeferredSend, PartitionOwner, PartitionTurn};
+use super::turn::{DeferredSend, TurnBuffer};
+use super::{PartitionOwner, PartitionTurn};
 use crate::engine::log::Retention;
 use crate::engine::{Now, Offset, Refusal, ReplyTo};
 use crate::runtime::messages::{CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply, Trim};
 use crate::store::StoreError;
 use crate::store::log::{DroppedSegments, FilesLeft};
 
-/// Segments whose files are removed in one turn: a large file takes the file system a while, and others wait behind.
+/// The number of segments unlinked in one turn. Removing a large file is slow and delays the mailbox.
 const UNLINKED_AT_ONCE: usize = 4;
 
 impl PartitionOwner {
-    /// Finds what has expired, and sets its end on the way.
-    pub(super) fn retain(&mut self, now: Now, gathered: &mut TurnBuffer) -> Result<(), StoreError> {
+    /// Begins to move the log start past the expired segments.
+    pub(super) fn retain(&mut self, now: Now, buffer: &mut TurnBuffer) -> Result<(), StoreError> {
         let Some(retention) = self.source.retention else { return Ok(()) };
-        let log_start = match self.expired(&retention, now, gathered) {
+        let log_start = match self.expired(&retention, now, buffer) {
             Ok(Some(log_start)) => log_start,
             Ok(None) => return Ok(()),
             Err(error @ StoreError::Broken(_)) => return Err(error),
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
-                self.warn("retention cannot tell what has expired; tried again later", &error);
+                self.warn("retention cannot find the expired segments and will retry", &error);
                 return Ok(());
             }
         };
         let log_start = log_start.max(self.engine.log_start());
-        // One at a time: whoever asks more often than files can follow must not fill the mailbox.
+        // Skip a move that is already under way, so that frequent sweeps cannot fill the mailbox.
         if self.moving.is_none_or(|moving| moving < log_start) {
-            self.move_log_start(log_start, None, gathered)?;
+            self.move_log_start(log_start, None, buffer)?;
         }
         Ok(())
     }
 
-    /// Where the log is to start. If all of it has expired the active segment is sealed for that; not while there are
-    /// batches on their way into it.
-    fn expired(
-        &mut self,
-        retention: &Retention,
-        now: Now,
-        gathered: &TurnBuffer,
-    ) -> Result<Option<Offset>, StoreError> {
+    /// Returns the new log start. If everything has expired, it rolls the active segment, unless this turn appends to
+    /// it.
+    fn expired(&mut self, retention: &Retention, now: Now, buffer: &TurnBuffer) -> Result<Option<Offset>, StoreError> {
         let expired = self.log.expired(retention, self.stable_end(), now.wall_ms)?;
         let Some(end) = expired.filter(|end| *end == self.log.next_offset()) else {
             return Ok(expired);
         };
         let active = self.log.active_base();
-        if gathered.batches.is_empty() {
+        if buffer.batches.is_empty() {
             match self.log.roll(now.wall_ms) {
                 Ok(()) => return Ok(Some(end)),
                 Err(error @ (StoreError::Full(_) | StoreError::Busy(_))) => self.warn("no new segment", &error),
@@ -60,19 +59,19 @@ impl PartitionOwner {
         Ok(Some(active).filter(|active| self.log.drops_below(*active)))
     }
 
-    /// Below this everything is decided and shown (T-543 R): the last stable offset that readers know, for a marker
-    /// that is not on disk yet decides nothing, and what this owner knows to be open.
+    /// Returns the offset below which all transactions are complete (T-543). It uses the published last stable offset,
+    /// because a marker counts only once it is on disk.
     fn stable_end(&self) -> Offset {
-        let shown = self.shared.published().last_stable;
-        self.engine.first_unstable().map_or(shown, |first| first.min(shown))
+        let published = self.shared.published().last_stable;
+        self.engine.first_unstable().map_or(published, |first| first.min(published))
     }
 
-    /// DeleteRecords. May cut into an open transaction (T-540), never beyond the high watermark.
+    /// Handles DeleteRecords, which may cut into an open transaction (T-540) but not pass the high watermark.
     pub(super) fn delete_records(
         &mut self,
         offset: Offset,
         to: ReplyTo,
-        gathered: &mut TurnBuffer,
+        buffer: &mut TurnBuffer,
         turn: &mut PartitionTurn,
     ) -> Result<(), StoreError> {
         let high_watermark = self.shared.published().high_watermark;
@@ -82,20 +81,19 @@ impl PartitionOwner {
         } else if log_start <= self.engine.log_start() {
             turn.at_once.push(Outgoing::Reply(to, Reply::LogStart(self.engine.log_start())));
         } else {
-            self.move_log_start(log_start, Some(to), gathered)?;
+            self.move_log_start(log_start, Some(to), buffer)?;
         }
         Ok(())
     }
 
-    /// Where no segment goes the row is all there is to do. Otherwise a snapshot is written first, of the state at this
-    /// place of the mailbox. Either waits until the log is on disk up to here, this turn's bytes included, or is forgotten
-    /// with them: readers may be shown more than is on disk, and a log that ends below its stored start takes nothing any
-    /// more.
+    /// Requests the new log start, with a snapshot of the current producer state if segments will be deleted. The
+    /// request waits until this turn's data is on disk, and is dropped if the write fails. Readers may see more than is
+    /// on disk, and a log that ended below its stored start after a crash would refuse all writes.
     fn move_log_start(
         &mut self,
         log_start: Offset,
         to: Option<ReplyTo>,
-        gathered: &mut TurnBuffer,
+        buffer: &mut TurnBuffer,
     ) -> Result<(), StoreError> {
         let drops = self.log.drops_below(log_start);
         if !drops && log_start <= self.engine.log_start() {
@@ -106,7 +104,7 @@ impl PartitionOwner {
             let trim = Trim { log_start, snapshot: self.engine.snapshot(), at: self.engine.log_end(), to };
             Outgoing::Partition(self.part, PartitionMessage::Trim(Box::new(trim)))
         } else {
-            // Here the lane does not say what is on disk. What this turn is still to write lies above the start.
+            // With relaxed durability the flush queue runs ahead of the disk. This turn's batches are above the start.
             if !self.settings.is_strict() {
                 self.sync_written()?;
             }
@@ -117,9 +115,9 @@ impl PartitionOwner {
                 to,
             }))
         };
-        gathered.held.push(DeferredSend::until_synced(outgoing));
+        buffer.deferred.push(DeferredSend::until_synced(outgoing));
         let refused = Reply::Refused(Refusal::KafkaStorageError);
-        gathered.refusable.extend(to.map(|to| Outgoing::Reply(to, refused)));
+        buffer.on_failure.extend(to.map(|to| Outgoing::Reply(to, refused)));
         Ok(())
     }
 
@@ -130,7 +128,7 @@ impl PartitionOwner {
         self.next_point = None;
         self.flush_for_point()?;
         let point = match self.log.checkpoint(&snapshot, at) {
-            // It is to make room.
+            // The reserve may be used, because trimming frees disk space.
             Err(StoreError::Full(_)) if self.settings.space.spend_reserve()? => self.log.checkpoint(&snapshot, at),
             made => made,
         };
@@ -152,14 +150,14 @@ impl PartitionOwner {
         Ok(())
     }
 
-    /// Nothing below the old start was touched; the next look tries again.
+    /// Cancels the move. Nothing was deleted, and the next sweep tries again.
     pub(super) fn log_start_refused(&mut self, to: Option<ReplyTo>, turn: &mut PartitionTurn) {
         self.moving = None;
         let refused = Reply::Refused(Refusal::KafkaStorageError);
         turn.at_once.extend(to.map(|to| Outgoing::Reply(to, refused)));
     }
 
-    /// The start is stored: readers are told, then segments go.
+    /// Publishes the stored log start, then drops the segments below it.
     pub(super) fn log_start_stored(&mut self, log_start: Offset, to: Option<ReplyTo>, turn: &mut PartitionTurn) {
         self.engine.set_log_start(log_start);
         let log_start = self.engine.log_start();
@@ -167,7 +165,7 @@ impl PartitionOwner {
         self.moving = self.moving.filter(|moving| *moving > log_start);
         self.shared.move_log_start(log_start);
         turn.at_once.extend(to.map(|to| Outgoing::Reply(to, Reply::LogStart(log_start))));
-        // A segment that was begun since the start was asked for may lie below it: no snapshot stands for that one yet.
+        // After a roll since the request, a segment that no snapshot covers may be below the start. It must stay.
         let covered = self.source.row.point.map_or(0, |point| point.snapshot_at);
         let DroppedSegments { segments, bytes } = self.log.drop_below(log_start.min(covered));
         if segments > 0 {
@@ -178,8 +176,8 @@ impl PartitionOwner {
         }
     }
 
-    /// Removes some files; asks itself for more, so that messages in between have their turn. A file that cannot be
-    /// removed is left to the next opening: it is below the log start, and in nobody's way.
+    /// Removes a few files, and sends itself a message for the rest so that other messages are not delayed. A file that
+    /// cannot be removed is harmless below the log start, and is retried when the log is next opened.
     pub(super) fn unlink(&mut self, turn: &mut PartitionTurn) {
         if self.settings.backups.keeps_segments(self.part) {
             return;

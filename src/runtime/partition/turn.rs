@@ -1,10 +1,19 @@
-//! A turn of a partition's owner.
+//! A turn of a partition's owner: handle all messages, write once, and queue the replies behind the flush.
+//!
+//! A transaction reaches a partition in four messages:
+//!
+//! 1. `Grant` allows its producer to write here.
+//! 2. `Append` carries a batch, which `admit` accepts only under an open grant. Without a grant the reply is
+//!    `Unverified`, and the broker asks the coordinator, which repeats the grant or chooses the error.
+//! 3. `Seal` closes the grant. `report_seals` notifies the coordinator when the transaction's batches are on disk.
+//! 4. After the decision, `write_marker` appends the marker. `finish` notifies the coordinator when it is on disk.
 
 use bytes::Bytes;
 
-use super::room::CaughtUp;
+use super::lifecycle::{reply_damaged, reply_unopened};
+use super::published::{OldestOpen, Published};
 use super::traffic::Counted;
-use super::{DeferredSend, PartitionOwner, PartitionTurn, PendingFlush, Until};
+use super::{MemoryState, PartitionOwner, PartitionTurn, PendingFlush};
 use crate::engine::batch::check::TimestampType;
 use crate::engine::batch::{AssignedBatch, Header, Pieces, marker};
 use crate::engine::partition::{
@@ -16,49 +25,79 @@ use crate::runtime::events::Event;
 use crate::runtime::messages::{
     Append, CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealState, Sealed,
 };
-use crate::runtime::tracks::Moment;
 use crate::store::StoreError;
 use crate::store::journal::SMALL_BYTES;
 use crate::store::log::Appended;
 
-/// How a transaction stands in a partition whose files are not what they should be: nobody reads it.
+/// The interval between checks for idle producers.
+pub(super) const EXPIRY_MS: i64 = 600_000;
+/// The same interval while the partition is at its producer limit.
+const EXPIRY_AT_LIMIT_MS: i64 = 10_000;
+
+/// The seal that a damaged partition reports. Its log end is unknown, so the seal covers every offset.
 pub(super) const SEALED_DAMAGED: SealState = SealState::Durable(Offset::MAX);
 
-/// What a turn gathers before its one write.
+/// Everything that a turn collects before its one write.
 #[derive(Default)]
 pub(super) struct TurnBuffer {
     pub(super) batches: Vec<AssignedBatch>,
     aborted: Vec<Aborted>,
-    pub(super) held: Vec<DeferredSend>,
+    pub(super) deferred: Vec<DeferredSend>,
     at_once: Vec<Outgoing>,
-    /// Who must hear of it if the write fails.
-    pub(super) refusable: Vec<Outgoing>,
-    /// Debts whose markers are among the bytes, or are there already.
-    marked: Vec<u64>,
-    /// Permissions closed, each with an offset that all of its transaction lies below.
+    /// The replies to send if the write fails.
+    pub(super) on_failure: Vec<Outgoing>,
+    /// The decisions whose markers are in `batches`, or already in the log.
+    decision_ids: Vec<u64>,
+    /// The sealed grants, each with an offset above all batches of its transaction.
     seals: Vec<(Sealed, Offset)>,
-    /// The offset after the last marker among the bytes.
+    /// The offset after the last marker in `batches`.
     marker_end: Option<Offset>,
-    /// What the bytes are, for the metrics.
     counted: Vec<Counted>,
-    /// Batches of producers among the bytes, with their offsets.
+    /// The headers of the idempotent and transactional batches, with their assigned offsets.
     sequenced: Vec<Header>,
 }
 
+/// An outgoing message and the condition for sending it.
+pub(super) struct DeferredSend {
+    outgoing: Outgoing,
+    until: Until,
+}
+
+enum Until {
+    /// The turn's data is in the file, and follows no marker at which recovery could truncate the log.
+    Written,
+    /// The turn's data is on disk.
+    Synced,
+    /// The message does not depend on the turn's data.
+    Nothing,
+}
+
+impl DeferredSend {
+    pub(super) fn until_synced(outgoing: Outgoing) -> Self {
+        Self { outgoing, until: Until::Synced }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum CaughtUp {
+    Yes,
+    No,
+}
+
+/// The turn and its messages.
 impl PartitionOwner {
-    /// One turn.
+    /// Runs one turn.
     ///
     /// # Errors
-    /// `Broken`: it is not known what is on disk; the process starts over. Anything less is handled here: what could
-    /// not be written is refused, and the partition is read again from its files; if there is no room even for that, with
-    /// a later turn.
+    /// Only `Broken`, which restarts the process. After any other failure the writes are refused and the partition is
+    /// reloaded from its files, in a later turn if the disk is too full for that.
     pub fn turn(&mut self, mut messages: Vec<PartitionMessage>, now: Now) -> Result<PartitionTurn, StoreError> {
         let mut turn = PartitionTurn::default();
         if self.catch_up(&mut messages, &mut turn)? == CaughtUp::No {
             return Ok(turn);
         }
         self.log.keep_snapshots(self.settings.backups.keeps_snapshots());
-        // Messages that write nothing may be worked off by a thread that must not wait for the disk.
+        // A turn that writes nothing may run on a thread that must not wait for the disk.
         let writes = |message: &PartitionMessage| {
             matches!(
                 message,
@@ -70,20 +109,33 @@ impl PartitionOwner {
         }
         self.expire_producers(now);
         self.last_turn = now;
-        let mut gathered = TurnBuffer::default();
+        let mut buffer = TurnBuffer::default();
         for message in messages {
-            self.handle(message, now, &mut gathered, &mut turn)?;
+            self.handle(message, now, &mut buffer, &mut turn)?;
         }
-        if gathered.batches.is_empty() {
-            self.finish(gathered, &mut turn);
+        if buffer.batches.is_empty() {
+            self.finish(buffer, &mut turn);
             return Ok(turn);
         }
-        match self.write(&gathered, now) {
-            Ok(appended) => self.after_write(gathered, appended, &mut turn),
+        match self.write(&buffer, now) {
+            Ok(appended) => self.after_write(buffer, appended, &mut turn),
             Err(error @ StoreError::Broken(_)) => return Err(error),
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_) | StoreError::Damaged(_))) => {
-                self.after_failed_write(gathered, &error, &mut turn)?
+                self.after_failed_write(buffer, &error, &mut turn)?
             }
+        }
+        Ok(turn)
+    }
+
+    /// Runs a turn and flushes it at once. Recovery uses this before the partition is served.
+    pub fn turn_to_disk(&mut self, messages: Vec<PartitionMessage>, now: Now) -> Result<PartitionTurn, StoreError> {
+        let mut turn = self.turn(messages, now)?;
+        // Even with relaxed durability, a marker must be on disk before its pending row is deleted.
+        self.sync_written()?;
+        // The journal does not know a log that has not been served yet, so recovery will not truncate these markers.
+        if let Some(flush) = turn.sync.take() {
+            flush.job.run()?;
+            turn.at_once.extend(self.shared.synced(flush.view));
         }
         Ok(turn)
     }
@@ -102,32 +154,22 @@ impl PartitionOwner {
                 && self.log.can_append_inline(last, bytes as u64, now.wall_ms)
     }
 
-    /// Appends what was gathered. A marker that finds no room gets what was set aside: its decision stands already.
-    fn write(&mut self, gathered: &TurnBuffer, now: Now) -> Result<Appended, StoreError> {
-        match self.log.append(&gathered.batches, now.wall_ms) {
-            Err(StoreError::Full(_)) if !gathered.marked.is_empty() && self.settings.space.spend_reserve()? => {
-                self.log.append(&gathered.batches, now.wall_ms)
-            }
-            result => result,
-        }
-    }
-
     fn handle(
         &mut self,
         message: PartitionMessage,
         now: Now,
-        gathered: &mut TurnBuffer,
+        buffer: &mut TurnBuffer,
         turn: &mut PartitionTurn,
     ) -> Result<(), StoreError> {
         match message {
-            PartitionMessage::Append(append) => self.admit(*append, now, gathered),
+            PartitionMessage::Append(append) => self.admit(*append, now, buffer),
             PartitionMessage::Missed(header) => self.engine.pending_retries().record(&header, now),
             PartitionMessage::Grant(grant) => {
-                self.grants.retain(|have| have.producer.id != grant.producer.id);
+                self.grants.retain(|existing| existing.producer.id != grant.producer.id);
                 self.grants.push(grant.clone());
                 let (producer_id, number) = (grant.producer.id, grant.txn_no);
                 self.engine.grant(grant);
-                // A grant that had to wait for the disk may come behind the seal: it opens nothing any more.
+                // A grant that waited for the disk can arrive after its seal, and must not reopen the transaction.
                 if self.sealed.contains(&(producer_id, number)) {
                     self.engine.seal(producer_id, number);
                 }
@@ -139,57 +181,57 @@ impl PartitionOwner {
                     self.sealed.insert((producer_id, number));
                     self.engine.seal(producer_id, number)
                 };
-                let asked = Sealed { id, number, round, part: self.part, state: SealState::Requested };
+                let seal = Sealed { id, number, round, part: self.part, state: SealState::Requested };
                 // The transaction need not wait for what other producers have appended behind it.
                 let synced = self.shared.synced_end();
                 let end = if self.engine.is_transaction_below(producer_id, synced) { synced } else { end };
-                gathered.seals.push((asked, end));
+                buffer.seals.push((seal, end));
             }
             PartitionMessage::Unseal { producer_id, number } => {
                 self.sealed.remove(&(producer_id, number));
                 self.engine.unseal(producer_id, number);
             }
-            PartitionMessage::WriteMarkers(orders) => {
-                for (debt, order) in orders {
-                    self.write_marker(debt, &order, now, gathered);
+            PartitionMessage::WriteMarkers(requests) => {
+                for (decision_id, request) in requests {
+                    self.write_marker(decision_id, &request, now, buffer);
                 }
             }
-            PartitionMessage::AdminMarker { mark, to } => self.write_admin_marker(&mark, to, now, gathered),
+            PartitionMessage::AdminMarker { mark, to } => self.write_admin_marker(&mark, to, now, buffer),
             PartitionMessage::Describe(to) => {
                 let outgoing = Outgoing::Reply(to, Reply::Producers(self.engine.describe()));
-                gathered.refusable.push(Outgoing::Reply(to, Reply::Refused(Refusal::KafkaStorageError)));
-                gathered.held.push(DeferredSend::until_synced(outgoing));
+                buffer.on_failure.push(Outgoing::Reply(to, Reply::Refused(Refusal::KafkaStorageError)));
+                buffer.deferred.push(DeferredSend::until_synced(outgoing));
             }
-            PartitionMessage::Configure(keeping) => self.configure(keeping),
-            PartitionMessage::ApplyRetention => self.retain(now, gathered)?,
-            PartitionMessage::DeleteRecords { offset, to } => self.delete_records(offset, to, gathered, turn)?,
+            PartitionMessage::Configure(config) => self.configure(config),
+            PartitionMessage::ApplyRetention => self.retain(now, buffer)?,
+            PartitionMessage::DeleteRecords { offset, to } => self.delete_records(offset, to, buffer, turn)?,
             PartitionMessage::Trim(trim) => self.trim(*trim, turn)?,
             PartitionMessage::LogStartStored { log_start, to } => self.log_start_stored(log_start, to, turn),
             PartitionMessage::LogStartRefused { to } => self.log_start_refused(to, turn),
             PartitionMessage::Unlink => self.unlink(turn),
             PartitionMessage::Load => {}
-            PartitionMessage::Close => self.close(gathered, turn)?,
+            PartitionMessage::Close => self.close(buffer, turn)?,
             PartitionMessage::Drop => {}
         }
         Ok(())
     }
 
-    fn admit(&mut self, append: Append, now: Now, gathered: &mut TurnBuffer) {
-        let room = self.engine.check_limit(&append.header, self.settings.max_producer_ids);
-        if room.is_err() {
+    fn admit(&mut self, append: Append, now: Now, buffer: &mut TurnBuffer) {
+        let within_limit = self.engine.check_limit(&append.header, self.settings.max_producer_ids);
+        if within_limit.is_err() {
             self.settings.events.warnings().producer_limit_reached(self.part, append.header.producer_id, now);
         }
-        let admitted = room.and_then(|()| {
+        let admitted = within_limit.and_then(|()| {
             if self.settings.checks_ownership {
                 self.engine.check_ownership(&append.header, append.id.as_ref())?;
             }
             self.engine.admit(&append.header, append.id.as_ref(), now)
         });
-        let (answer, until) = match admitted {
+        let (reply, until) = match admitted {
             Ok(Admission::Append { base_offset, .. }) => {
-                gathered.batches.push(self.placed(&append, base_offset, now));
-                gathered.counted.push(Counted::batch(&append.header, append.batch.len()));
-                gathered.sequenced.extend(append.header.producer().map(|_| Header { base_offset, ..append.header }));
+                buffer.batches.push(self.assigned(&append, base_offset, now));
+                buffer.counted.push(Counted::batch(&append.header, append.batch.len()));
+                buffer.sequenced.extend(append.header.producer().map(|_| Header { base_offset, ..append.header }));
                 let append_time_ms =
                     if append.timestamp_type == TimestampType::LogAppendTime { now.wall_ms } else { -1 };
                 let log_start = self.engine.log_start();
@@ -212,48 +254,49 @@ impl PartitionOwner {
             Err(NotAdmitted::Deciding) => (Reply::Refused(Refusal::ConcurrentTransactions), Until::Nothing),
         };
         let Some(to) = append.to else { return };
-        // What the coordinator is asked about holds whether or not the turn's bytes reach the file; all else may rest on
-        // them, a sequence that is refused as well.
+        // Replies about the grant hold even if the write fails. Any other reply may depend on this turn's batches,
+        // including the refusal of a sequence.
         let unwritten = match admitted {
             Err(NotAdmitted::Unverified) => Reply::Unverified,
             Err(NotAdmitted::Deciding) => Reply::Refused(Refusal::ConcurrentTransactions),
             Ok(_) | Err(NotAdmitted::Refused(_)) => Reply::Refused(Refusal::KafkaStorageError),
         };
-        gathered.refusable.push(Outgoing::Reply(to, unwritten));
-        let outgoing = Outgoing::Reply(to, answer);
-        gathered.held.push(DeferredSend { outgoing, until });
+        buffer.on_failure.push(Outgoing::Reply(to, unwritten));
+        let outgoing = Outgoing::Reply(to, reply);
+        buffer.deferred.push(DeferredSend { outgoing, until });
     }
 
-    /// The batch as it is stored: with its place, and the broker's time where the topic asks for it.
-    fn placed(&self, append: &Append, base_offset: i64, now: Now) -> AssignedBatch {
-        let placed = AssignedBatch::new(&append.batch, base_offset, self.settings.incarnation);
-        if append.timestamp_type == TimestampType::LogAppendTime { placed.stamped(now.wall_ms) } else { placed }
+    /// Gives the batch its offset and leader epoch, and the broker's time if the topic uses LogAppendTime.
+    fn assigned(&self, append: &Append, base_offset: i64, now: Now) -> AssignedBatch {
+        let assigned = AssignedBatch::new(&append.batch, base_offset, self.settings.incarnation);
+        if append.timestamp_type == TimestampType::LogAppendTime { assigned.stamped(now.wall_ms) } else { assigned }
     }
 
-    fn write_marker(&mut self, debt: u64, order: &MarkerRequest, now: Now, gathered: &mut TurnBuffer) {
-        gathered.marked.push(debt);
-        self.settings.events.note(&Moment::MarkerRequested { debt, part: self.part });
-        self.grants.retain(|grant| Some(grant.txn_no) != order.txn_no);
-        self.sealed.retain(|(_, number)| Some(*number) != order.txn_no);
-        let written = match self.engine.apply_marker(order, now) {
+    fn write_marker(&mut self, decision_id: u64, request: &MarkerRequest, now: Now, buffer: &mut TurnBuffer) {
+        buffer.decision_ids.push(decision_id);
+        self.settings.events.emit(&Event::MarkerRequested { decision_id, part: self.part });
+        self.grants.retain(|grant| Some(grant.txn_no) != request.txn_no);
+        self.sealed.retain(|(_, number)| Some(*number) != request.txn_no);
+        let written = match self.engine.apply_marker(request, now) {
             MarkerStep::Write(written) => written,
             MarkerStep::AlreadyDone | MarkerStep::Fenced => return,
         };
         let marker = marker::Marker {
-            producer: order.producer,
-            outcome: order.outcome,
+            producer: request.producer,
+            outcome: request.outcome,
             coordinator_epoch: self.settings.incarnation,
         };
-        self.buffer_marker(&marker, &written, now, gathered);
+        self.buffer_marker(&marker, &written, now, buffer);
     }
 
-    /// A marker without a decision: no restart would write it again, so it is shown and answered when it is on disk.
-    fn write_admin_marker(&mut self, mark: &AdminMarker, to: ReplyTo, now: Now, gathered: &mut TurnBuffer) {
-        let answer = match self.engine.apply_admin_marker(mark, now) {
+    /// Writes a marker for WriteTxnMarkers. Recovery has no decision to repeat it from, so the reply waits for the
+    /// disk.
+    fn write_admin_marker(&mut self, mark: &AdminMarker, to: ReplyTo, now: Now, buffer: &mut TurnBuffer) {
+        let reply = match self.engine.apply_admin_marker(mark, now) {
             Ok(written) => {
                 let AdminMarker { producer, outcome, coordinator_epoch, .. } = *mark;
                 let marker = marker::Marker { producer, outcome, coordinator_epoch };
-                self.buffer_marker(&marker, &written, now, gathered);
+                self.buffer_marker(&marker, &written, now, buffer);
                 if written.closes.is_some() {
                     self.settings.events.emit(&Event::EndedByAdminMarker { producer, part: self.part });
                 }
@@ -268,63 +311,138 @@ impl PartitionOwner {
                 Reply::Refused(refusal)
             }
         };
-        gathered.refusable.push(Outgoing::Reply(to, Reply::Refused(Refusal::KafkaStorageError)));
-        gathered.held.push(DeferredSend::until_synced(Outgoing::Reply(to, answer)));
+        buffer.on_failure.push(Outgoing::Reply(to, Reply::Refused(Refusal::KafkaStorageError)));
+        buffer.deferred.push(DeferredSend::until_synced(Outgoing::Reply(to, reply)));
     }
 
-    fn buffer_marker(&self, marker: &marker::Marker, written: &AppendedMarker, now: Now, gathered: &mut TurnBuffer) {
+    fn buffer_marker(&self, marker: &marker::Marker, written: &AppendedMarker, now: Now, buffer: &mut TurnBuffer) {
         let stamped = self.source.timestamp_type == TimestampType::LogAppendTime;
         let bytes = marker::write(marker, written.offset, self.settings.incarnation, now.wall_ms, stamped);
         let bytes = Bytes::copy_from_slice(&bytes);
-        gathered.batches.push(AssignedBatch::new(&bytes, written.offset, self.settings.incarnation));
-        gathered.counted.push(Counted::marker(marker.producer, marker.outcome));
-        gathered.aborted.extend(written.aborted);
-        gathered.marker_end = Some(self.engine.log_end());
+        buffer.batches.push(AssignedBatch::new(&bytes, written.offset, self.settings.incarnation));
+        buffer.counted.push(Counted::marker(marker.producer, marker.outcome));
+        buffer.aborted.extend(written.aborted);
+        buffer.marker_end = Some(self.engine.log_end());
     }
 
-    /// The bytes are in the file: what becomes of the turn.
-    fn after_write(&mut self, mut gathered: TurnBuffer, appended: Appended, turn: &mut PartitionTurn) {
-        for aborted in std::mem::take(&mut gathered.aborted) {
+    fn expire_producers(&mut self, now: Now) {
+        let at_limit = self.engine.is_at_limit(self.settings.max_producer_ids);
+        let early_ms = if at_limit { EXPIRY_MS - EXPIRY_AT_LIMIT_MS } else { 0 };
+        if now.mono_ms.saturating_add(early_ms) >= self.next_expiry_mono_ms {
+            self.next_expiry_mono_ms = now.mono_ms.saturating_add(EXPIRY_MS);
+            self.engine.expire(now, self.settings.producer_expiration_ms);
+            self.shared.set_producers(self.engine.producer_count());
+        }
+    }
+
+    /// Writes the recovery point of a clean shutdown. If data is still unflushed, `Close` is sent again after the
+    /// flush.
+    fn close(&mut self, buffer: &mut TurnBuffer, turn: &mut PartitionTurn) -> Result<(), StoreError> {
+        if buffer.batches.is_empty() && self.shared.synced_end() >= self.engine.log_end() {
+            // After a clean shutdown, the largest timestamp is read from the indexes alone.
+            self.log.seal();
+            return self.checkpoint(&self.engine.snapshot(), self.engine.log_end(), turn);
+        }
+        buffer.deferred.push(DeferredSend::until_synced(Outgoing::Partition(self.part, PartitionMessage::Close)));
+        Ok(())
+    }
+}
+
+/// The write, and the replies and reports that wait for it.
+impl PartitionOwner {
+    /// Appends the buffered batches. On a full disk markers may use the reserve, because their decision is final.
+    fn write(&mut self, buffer: &TurnBuffer, now: Now) -> Result<Appended, StoreError> {
+        match self.log.append(&buffer.batches, now.wall_ms) {
+            Err(StoreError::Full(_)) if !buffer.decision_ids.is_empty() && self.settings.space.spend_reserve()? => {
+                self.log.append(&buffer.batches, now.wall_ms)
+            }
+            result => result,
+        }
+    }
+
+    /// Records a successful write and prepares its flush.
+    fn after_write(&mut self, mut buffer: TurnBuffer, appended: Appended, turn: &mut PartitionTurn) {
+        for aborted in std::mem::take(&mut buffer.aborted) {
             self.log.record_aborted(aborted);
         }
-        self.tally.count(&gathered.counted);
-        self.settings.events.history().inspect(|history| history.wrote(self.part, &gathered.sequenced));
+        self.traffic.count(&buffer.counted);
+        self.settings.events.emit(&Event::BatchesAppended { part: self.part, batches: &buffer.sequenced });
         self.shared.set_producers(self.engine.producer_count());
-        for debt in &gathered.marked {
-            self.settings.events.note(&Moment::MarkerAppended { debt: *debt, part: self.part });
+        for decision_id in &buffer.decision_ids {
+            self.settings.events.emit(&Event::MarkerAppended { decision_id: *decision_id, part: self.part });
         }
-        self.marker_end = gathered.marker_end.unwrap_or(self.marker_end);
-        let then = self.view();
+        self.marker_end = buffer.marker_end.unwrap_or(self.marker_end);
+        let view = self.view();
         if !self.settings.is_strict() {
-            turn.at_once.extend(self.shared.synced(then));
+            turn.at_once.extend(self.shared.synced(view));
         } else if let Some(job) = self.log.take_unsynced() {
             let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
-            let batches =
-                is_small.then(|| gathered.batches.iter().flat_map(Pieces::pieces).collect::<Vec<_>>().concat());
-            let is_transactional =
-                gathered.marker_end.is_some() || gathered.sequenced.iter().any(Header::is_transactional);
-            turn.sync = Some(PendingFlush { part: self.part, job, batches, is_transactional, view: then });
+            let batches = is_small.then(|| buffer.batches.iter().flat_map(Pieces::pieces).collect::<Vec<_>>().concat());
+            let is_transactional = buffer.marker_end.is_some() || buffer.sequenced.iter().any(Header::is_transactional);
+            turn.sync = Some(PendingFlush { part: self.part, job, batches, is_transactional, view });
         }
-        self.finish(gathered, turn);
+        self.finish(buffer, turn);
     }
 
-    /// Says what storage refuses, not more often than one can read.
-    pub(super) fn warn(&self, what: &'static str, error: &StoreError) {
-        self.settings.events.warnings().storage_error(what, self.part, error, self.last_turn);
+    fn finish(&mut self, buffer: TurnBuffer, turn: &mut PartitionTurn) {
+        turn.at_once.extend(buffer.at_once);
+        self.report_seals(buffer.seals, turn);
+        for deferred in buffer.deferred {
+            self.defer(deferred, turn);
+        }
+        if !buffer.decision_ids.is_empty() {
+            let synced = CoordinatorMessage::MarkersWritten(self.part, buffer.decision_ids, MarkerStatus::Synced);
+            self.defer(DeferredSend::until_synced(Outgoing::Coordinator(synced)), turn);
+        }
     }
 
-    /// Nothing was written: every writer of the turn is refused, and the partition is read again from its files, for
-    /// what it took into memory is not there. Should that show damage, nobody is left without an answer.
+    /// A transaction that is not on disk yet is reported twice, because an abort need not wait for the disk.
+    fn report_seals(&self, seals: Vec<(Sealed, Offset)>, turn: &mut PartitionTurn) {
+        for (seal, end) in seals {
+            if end > self.shared.synced_end() {
+                turn.at_once.push(seal_report(seal.clone(), SealState::Closed(end)));
+            }
+            let durable = seal_report(seal, SealState::Durable(end));
+            turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), durable));
+        }
+    }
+
+    /// Sends a message when the log is on disk as far as the message requires.
+    fn defer(&self, deferred: DeferredSend, turn: &mut PartitionTurn) {
+        // If memory is ahead of the file, only the file has the true end.
+        let end = if self.waits_for_space() { self.log.next_offset() } else { self.engine.log_end() };
+        let end = match deferred.until {
+            Until::Nothing => 0,
+            Until::Written => self.marker_end,
+            Until::Synced => end,
+        };
+        turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), deferred.outgoing));
+    }
+
+    /// Returns the view of the log as it is in memory. It may be published once the log is on disk.
+    pub(super) fn view(&self) -> Published {
+        let log_end = self.engine.log_end();
+        let last_stable = self.engine.first_unstable().unwrap_or(log_end).min(log_end);
+        let oldest = self.engine.open_transactions().next();
+        let oldest = oldest.map(|open| OldestOpen { producer: open.producer, started_wall_ms: open.started_wall_ms });
+        Published::open(self.engine.log_start(), log_end, last_stable, oldest)
+    }
+}
+
+/// Failed writes.
+impl PartitionOwner {
+    /// Refuses every write of the turn and reloads the partition, because memory includes batches that the file lacks.
+    /// Every request gets a reply, even if the reload finds damage.
     fn after_failed_write(
         &mut self,
-        mut gathered: TurnBuffer,
+        mut buffer: TurnBuffer,
         error: &StoreError,
         turn: &mut PartitionTurn,
     ) -> Result<(), StoreError> {
         self.warn("append refused", error);
-        turn.at_once.append(&mut gathered.refusable);
+        turn.at_once.append(&mut buffer.on_failure);
         let reloaded = self.reload();
-        for header in &gathered.sequenced {
+        for header in &buffer.sequenced {
             self.engine.pending_retries().record(header, self.last_turn);
         }
         let result = match reloaded {
@@ -335,65 +453,103 @@ impl PartitionOwner {
             }
             Err(error @ StoreError::Broken(_)) => return Err(error),
         };
-        if !gathered.marked.is_empty() {
+        if !buffer.decision_ids.is_empty() {
             turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(
                 self.part,
-                gathered.marked,
+                buffer.decision_ids,
                 result,
             )));
         }
         if turn.damaged.is_some() {
-            let seals = gathered.seals.into_iter();
+            let seals = buffer.seals.into_iter();
             turn.at_once.extend(seals.map(|(seal, _)| seal_report(seal, SEALED_DAMAGED)));
             return Ok(());
         }
         if self.waits_for_space() {
-            self.warn("the partition takes nothing until its files can be read again", error);
+            self.warn("the partition refuses writes until its files can be read again", error);
         }
-        // What a seal closed over is not there: the log ends where it did before.
+        // A seal may have covered batches of the failed write.
         let end = self.log.next_offset();
-        gathered.seals.iter_mut().for_each(|seal| seal.1 = seal.1.min(end));
-        self.report_seals(gathered.seals, turn);
+        buffer.seals.iter_mut().for_each(|seal| seal.1 = seal.1.min(end));
+        self.report_seals(buffer.seals, turn);
         Ok(())
     }
 
-    /// A transaction that is not on disk yet is reported twice, because an abort need not wait for the disk.
-    pub(super) fn report_seals(&self, seals: Vec<(Sealed, Offset)>, turn: &mut PartitionTurn) {
-        for (seal, end) in seals {
-            if end > self.shared.synced_end() {
-                turn.at_once.push(seal_report(seal.clone(), SealState::Closed(end)));
+    /// Retries a failed reload before a turn. If it fails again, the messages are handled here and the turn is over.
+    fn catch_up(
+        &mut self,
+        messages: &mut Vec<PartitionMessage>,
+        turn: &mut PartitionTurn,
+    ) -> Result<CaughtUp, StoreError> {
+        if self.memory == MemoryState::InSync {
+            return Ok(CaughtUp::Yes);
+        }
+        match self.reload() {
+            Ok(()) => Ok(CaughtUp::Yes),
+            Err(StoreError::Full(_) | StoreError::Busy(_)) => {
+                for message in std::mem::take(messages) {
+                    self.handle_on_full_disk(message, turn);
+                }
+                Ok(CaughtUp::No)
             }
-            let durable = seal_report(seal, SealState::Durable(end));
-            turn.at_once.extend(self.shared.flush_queue.wait(u64::try_from(end).unwrap_or(0), durable));
+            Err(StoreError::Damaged(why)) => {
+                let part = self.part;
+                let messages = std::mem::take(messages).into_iter();
+                turn.at_once = messages.filter_map(|message| reply_damaged(part, message)).collect();
+                turn.damaged = Some(why);
+                Ok(CaughtUp::No)
+            }
+            Err(error @ StoreError::Broken(_)) => Err(error),
         }
     }
 
-    fn finish(&mut self, gathered: TurnBuffer, turn: &mut PartitionTurn) {
-        turn.at_once.extend(gathered.at_once);
-        self.report_seals(gathered.seals, turn);
-        for held in gathered.held {
-            self.defer(held, turn);
-        }
-        if !gathered.marked.is_empty() {
-            let synced = CoordinatorMessage::MarkersWritten(self.part, gathered.marked, MarkerStatus::Synced);
-            self.defer(DeferredSend::until_synced(Outgoing::Coordinator(synced)), turn);
+    /// Remembers grants and seals for the reload. A seal can report the log end, because the failed write was undone.
+    fn handle_on_full_disk(&mut self, message: PartitionMessage, turn: &mut PartitionTurn) {
+        match message {
+            PartitionMessage::Grant(grant) => {
+                self.grants.retain(|existing| existing.producer.id != grant.producer.id);
+                self.grants.push(grant);
+            }
+            PartitionMessage::Seal { id, producer_id, number, round } => {
+                self.sealed.insert((producer_id, number));
+                let seal = Sealed { id, number, round, part: self.part, state: SealState::Requested };
+                self.report_seals(vec![(seal, self.log.next_offset())], turn);
+            }
+            PartitionMessage::Unseal { producer_id, number } => {
+                self.sealed.remove(&(producer_id, number));
+            }
+            // The new start is stored, so it can be published. The reload removes the segments below it.
+            PartitionMessage::LogStartStored { log_start, to } => {
+                self.source.row.log_start = self.source.row.log_start.max(log_start);
+                self.shared.move_log_start(log_start);
+                turn.at_once.extend(to.map(|to| Outgoing::Reply(to, Reply::LogStart(log_start))));
+            }
+            PartitionMessage::Configure(config) => self.configure(config),
+            PartitionMessage::Missed(header) => self.engine.pending_retries().record(&header, self.last_turn),
+            PartitionMessage::Append(append) => {
+                self.engine.pending_retries().record(&append.header, self.last_turn);
+                turn.at_once.extend(reply_unopened(self.part, PartitionMessage::Append(append)));
+            }
+            message @ (PartitionMessage::ApplyRetention
+            | PartitionMessage::DeleteRecords { .. }
+            | PartitionMessage::Trim(_)
+            | PartitionMessage::LogStartRefused { .. }
+            | PartitionMessage::Unlink
+            | PartitionMessage::WriteMarkers(_)
+            | PartitionMessage::AdminMarker { .. }
+            | PartitionMessage::Describe(_)
+            | PartitionMessage::Load
+            | PartitionMessage::Drop
+            | PartitionMessage::Close) => turn.at_once.extend(reply_unopened(self.part, message)),
         }
     }
 
-    /// A clean stop's recovery point, over what is on disk: while bytes are on their way there, it is asked for again
-    /// when they have arrived.
-    fn close(&mut self, gathered: &mut TurnBuffer, turn: &mut PartitionTurn) -> Result<(), StoreError> {
-        if gathered.batches.is_empty() && self.shared.synced_end() >= self.engine.log_end() {
-            // After a clean stop the indexes alone say which timestamp is the largest.
-            self.log.seal();
-            return self.checkpoint(&self.engine.snapshot(), self.engine.log_end(), turn);
-        }
-        gathered.held.push(DeferredSend::until_synced(Outgoing::Partition(self.part, PartitionMessage::Close)));
-        Ok(())
+    /// Logs a storage error, with a rate limit.
+    pub(super) fn warn(&self, what: &'static str, error: &StoreError) {
+        self.settings.events.warnings().storage_error(what, self.part, error, self.last_turn);
     }
 }
 
-/// How one transaction stands in one partition, to the coordinator.
 pub(super) fn seal_report(seal: Sealed, state: SealState) -> Outgoing {
     Outgoing::Coordinator(CoordinatorMessage::Sealed(Sealed { state, ..seal }))
 }

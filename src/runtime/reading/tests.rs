@@ -13,7 +13,7 @@ fn now(future: impl Future<Output = Reserved>) -> Option<Reserved> {
 }
 
 #[test]
-fn a_reader_gets_what_is_there_and_waits_for_the_least() {
+fn a_reader_gets_half_of_the_free_memory_and_waits_for_the_minimum() {
     let reads = Reads::of(8 * MIN_RESERVED_BYTES);
     let take = |wanted: usize| now(reads.reserve(wanted * MIN_RESERVED_BYTES));
     let held: Vec<Reserved> = [3, 3, 3, 3].into_iter().map_while(take).collect();
@@ -22,12 +22,16 @@ fn a_reader_gets_what_is_there_and_waits_for_the_least() {
     assert!(take(1).is_none(), "next to nothing is left");
     drop(held);
     assert_eq!(now(reads.reserve(10)).unwrap().bytes(), 10);
-    assert_eq!(now(reads.reserve_exact(usize::MAX)).unwrap().bytes(), 8 * MIN_RESERVED_BYTES, "a monster is alone");
+    assert_eq!(
+        now(reads.reserve_exact(usize::MAX)).unwrap().bytes(),
+        8 * MIN_RESERVED_BYTES,
+        "an oversized request runs alone"
+    );
     assert_eq!((reads.free_bytes(), reads.waiting()), (8 * MIN_RESERVED_BYTES, 0));
 }
 
 #[test]
-fn memory_goes_with_the_bytes_and_comes_back_with_the_last_slice() {
+fn memory_is_released_with_the_last_slice() {
     let reads = Reads::of(1000);
     let mut reserved = now(reads.reserve_exact(600)).unwrap();
     let bytes = reserved.bind(Bytes::from(vec![0; 100]));
@@ -41,7 +45,7 @@ fn memory_goes_with_the_bytes_and_comes_back_with_the_last_slice() {
 }
 
 #[test]
-fn a_reservation_grows_if_there_is_room() {
+fn a_reservation_grows_if_memory_is_free() {
     let reads = Reads::of(1000);
     let mut reserved = now(reads.reserve_exact(600)).unwrap();
     assert!(reserved.grow_to(1000));

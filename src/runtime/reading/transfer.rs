@@ -1,4 +1,4 @@
-//! Batches on their way from a file to a client.
+//! Sends batches from a segment file to a client's socket.
 
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ const CHUNK_BYTES: usize = 128 << 10;
 /// Batches in memory or in their file.
 #[derive(Debug)]
 pub enum Selected {
-    /// What [`Broker::read`] gives.
+    /// The result of [`Broker::read`].
     Read(Portion),
     /// Whole batches, and the offset after the last of them.
     File(Transfer, Offset),
@@ -40,30 +40,27 @@ struct TransferSource {
     readable: Readable,
     from: Offset,
     threads: Arc<Semaphore>,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
     _memory: Option<OwnedSemaphorePermit>,
 }
 
 impl Broker {
-    /// As [`read`](Self::read), but a long run of batches is left in its file and takes a small part of `reserved` along.
-    ///
-    /// # Errors
-    /// As [`read`](Self::read).
+    /// Like [`read`](Self::read), but leaves a long run of batches in its file, using only a small part of `reserved`.
     pub async fn select(
         &self,
         readable: &Readable,
-        span: ReadRange,
+        range: ReadRange,
         reserved: &mut Reserved,
     ) -> Result<Selected, Refusal> {
-        let Ok(place) = Arc::clone(&self.reads.transfers).try_acquire_owned() else {
-            return self.read(readable, span).await.map(Selected::Read);
+        let Ok(permit) = Arc::clone(&self.reads.transfers).try_acquire_owned() else {
+            return self.read(readable, range).await.map(Selected::Read);
         };
-        let from = span.from;
+        let from = range.from;
         let mut selection =
-            self.check_read(readable, from, readable.reader()?.select(&span.request(ReadMode::NoWait)))?;
+            self.check_read(readable, from, readable.reader()?.select(&range.request(ReadMode::NoWait)))?;
         if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
             selection =
-                self.blocking(readable, from, move |reader| reader.select(&span.request(ReadMode::Block))).await?;
+                self.blocking(readable, from, move |reader| reader.select(&range.request(ReadMode::Block))).await?;
         }
         let extent = match selection {
             Selection::Read(outcome) => return portion(readable, from, outcome).map(Selected::Read),
@@ -73,7 +70,7 @@ impl Broker {
         let (next_offset, threads) = (extent.next_offset, Arc::clone(&self.reads.sending));
         let memory = reserved.split(CHUNK_BYTES);
         let source =
-            TransferSource { extent, readable: readable.clone(), from, threads, _place: place, _memory: memory };
+            TransferSource { extent, readable: readable.clone(), from, threads, _permit: permit, _memory: memory };
         Ok(Selected::File(Transfer { source: Some(Arc::new(source)), sent: 0 }, next_offset))
     }
 }
@@ -91,12 +88,11 @@ impl Transfer {
         self.source.as_ref().is_some_and(|source| source.readable.has_lost(source.from))
     }
 
-    /// Has the kernel send as much as the socket takes now, which may be nothing. This runs on another thread, because
-    /// `sendfile` cannot be told not to wait for a page that has left the cache. If the future is dropped, it is not known
-    /// how much was sent.
+    /// Sends as much as the socket accepts now, which may be nothing. This runs on another thread, because `sendfile`
+    /// blocks on a page that has left the cache. If the future is dropped, the amount sent is unknown.
     ///
     /// # Errors
-    /// Nothing was sent. The cause may be the socket, the file or its file system: copying the bytes shows which.
+    /// Nothing was sent. Copying the bytes instead shows whether the socket, the file or its file system is the cause.
     pub async fn send(&mut self, socket: impl AsRef<TcpStream> + Send + 'static) -> io::Result<()> {
         let before = self.sent;
         let send = move |extent: &Extent| {
@@ -122,7 +118,7 @@ impl Transfer {
     /// The file cannot be read. The partition's records are from then on read before they are promised to a client.
     pub async fn chunk(&mut self) -> io::Result<Bytes> {
         let sent = self.sent;
-        let read = move |extent: &Extent, how| extent.read(sent, CHUNK_BYTES, how).map_err(io::Error::other);
+        let read = move |extent: &Extent, mode| extent.read(sent, CHUNK_BYTES, mode).map_err(io::Error::other);
         let mut bytes = read(&self.source()?.extent, ReadMode::NoWait)?;
         if bytes.is_empty() {
             drop(bytes);
@@ -143,10 +139,10 @@ impl Transfer {
         work: impl FnOnce(&Extent) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let source = Arc::clone(self.source()?);
-        let turn = Arc::clone(&source.threads).acquire_owned().await;
+        let permit = Arc::clone(&source.threads).acquire_owned().await;
         let done = tokio::task::spawn_blocking(move || {
             let done = work(&source.extent);
-            drop(turn);
+            drop(permit);
             done
         });
         done.await?

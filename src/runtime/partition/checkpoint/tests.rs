@@ -1,8 +1,8 @@
 use super::*;
 
-/// What is owed by each, and from where on a point is made when one alone may owe 6400.
+/// Each row holds the unverified bytes of every partition, and the threshold when `checkpoint_bytes` is 6400.
 #[test]
-fn a_point_is_due_sooner_when_all_together_owe_much() {
+fn a_recovery_point_is_due_sooner_when_the_total_is_high() {
     let table: &[(&[u64], u64)] = &[
         (&[], 6_400),
         (&[6_399; 16], 6_400),
@@ -12,15 +12,15 @@ fn a_point_is_due_sooner_when_all_together_owe_much() {
         (&[6_400, 0, 0, 0], 6_400),
         (&[100; 4_000], 100),
     ];
-    for (owed, due) in table {
+    for (unverified, due) in table {
         let all = Arc::new(UnverifiedTotal::default());
-        let mut each: Vec<UnverifiedBytes> = owed.iter().map(|_| UnverifiedBytes::none(&all)).collect();
-        for (debt, bytes) in each.iter_mut().zip(*owed) {
-            debt.set(bytes + 7);
-            debt.set(*bytes);
+        let mut each: Vec<UnverifiedBytes> = unverified.iter().map(|_| UnverifiedBytes::none(&all)).collect();
+        for (partition, bytes) in each.iter_mut().zip(*unverified) {
+            partition.set(bytes + 7);
+            partition.set(*bytes);
         }
-        assert_eq!(all.bytes(), owed.iter().sum::<u64>());
-        assert_eq!(all.threshold(6_400), *due, "2.2: {} of them", owed.len());
+        assert_eq!(all.bytes(), unverified.iter().sum::<u64>());
+        assert_eq!(all.threshold(6_400), *due, "{} of them", unverified.len());
         drop(each);
         assert_eq!((all.bytes(), all.holders.load(Ordering::Relaxed)), (0, 0));
     }

@@ -1,42 +1,42 @@
-//! A disk without room below the partitions: markers get what was set aside, debts are kept, nothing ends the process.
+//! Partitions on a full disk: markers use the reserve or stay pending, and the process keeps running.
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
-use super::store::DbMode;
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::{Outcome, PartitionId, Producer, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::store::DbMode;
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
 use crate::store::faults::{Fault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 use crate::store::space::{ReserveRenewal, SpaceLimits};
 
-/// A harness that sets aside room for markers.
-fn spared(journal_bytes: u64) -> (Harness, PartitionId, PartitionId, Producer) {
+/// Returns a harness with a disk reserve.
+fn with_reserve(journal_bytes: u64) -> (Harness, PartitionId, PartitionId, Producer) {
     let limits = SpaceLimits { reserve_bytes: 4096, ..SpaceLimits::OFF };
     ready(HarnessOptions { journal_bytes, limits, ..HarnessOptions::default() })
 }
 
 impl Harness {
-    /// The disk holds no byte more than it does.
+    /// Limits the disk to its current contents.
     fn fill_disk(&self) {
         self.disk.set_capacity(self.disk.used_bytes());
     }
 
-    fn make_room(&self) {
+    fn free_disk(&self) {
         self.disk.set_capacity(u64::MAX);
     }
 
-    fn set_aside(&self) {
+    fn renew_reserve(&self) {
         self.part_settings.space.measure().unwrap();
         assert!(matches!(self.part_settings.space.renew_reserve(), Ok(ReserveRenewal::Created)));
     }
 
-    /// Until markers are asked for, and no further.
-    fn until_marked(&mut self) {
+    /// Runs until the markers are requested.
+    fn until_markers_requested(&mut self) {
         while !self.happened("mark at") {
             self.step_anything();
         }
@@ -44,26 +44,26 @@ impl Harness {
 }
 
 #[test]
-fn a_marker_gets_what_was_set_aside_and_records_do_not_c_66() {
+fn markers_may_use_the_reserve_and_records_may_not_c_66() {
     for journal_bytes in JOURNALS {
-        let (mut harness, p, q, a) = spared(journal_bytes);
+        let (mut harness, p, q, a) = with_reserve(journal_bytes);
         harness.add("a", a, &[p, q]);
         harness.produce("a", (a, 0), p);
         harness.produce("a", (a, 0), q);
-        harness.set_aside();
+        harness.renew_reserve();
         harness.fill_disk();
         assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError), "{journal_bytes}");
-        assert_eq!(harness.part_settings.space.times_spent(), 0, "8.2: not for records");
+        assert_eq!(harness.part_settings.space.times_spent(), 0, "not for records");
         assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()), "{journal_bytes}");
         assert_eq!((harness.part_settings.space.times_spent(), harness.markers(p).len()), (1, 1));
         assert_eq!(harness.read_committed(q).len(), 1);
-        harness.make_room();
+        harness.free_disk();
         assert_eq!(harness.plain("x", p), Ok(2));
     }
 }
 
 #[test]
-fn a_marker_without_any_room_is_written_when_there_is_some_c_66() {
+fn a_marker_is_written_once_disk_space_is_free_c_66() {
     for journal_bytes in JOURNALS {
         let (mut harness, p, _, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p]);
@@ -74,7 +74,7 @@ fn a_marker_without_any_room_is_written_when_there_is_some_c_66() {
         assert_eq!(harness.status(ended), Err(Refusal::ConcurrentTransactions));
         assert_eq!(harness.described("a").state, KafkaTxnState::PrepareCommit);
         assert!(harness.read_committed(p).is_empty() && harness.broken.is_none());
-        harness.make_room();
+        harness.free_disk();
         harness.run_for(2_000);
         assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()));
         assert_eq!(harness.read_committed(p).len(), 1);
@@ -82,7 +82,7 @@ fn a_marker_without_any_room_is_written_when_there_is_some_c_66() {
 }
 
 #[test]
-fn a_start_that_has_no_room_for_a_marker_keeps_the_debt_and_serves_nobody_there_before_it_is_paid_c_66() {
+fn a_partition_is_not_served_until_the_markers_pending_at_startup_are_written_c_66() {
     for journal_bytes in JOURNALS {
         for cut in [PowerCut::LoseAll, PowerCut::LoseNothing] {
             let (mut harness, p, q, a) = ready(with(journal_bytes));
@@ -91,22 +91,26 @@ fn a_start_that_has_no_room_for_a_marker_keeps_the_debt_and_serves_nobody_there_
             harness.produce("a", (a, 0), p);
             harness.stage("a", a, "g", (q, 1));
             harness.send_end("a", a, Outcome::Commit);
-            harness.until_marked();
+            harness.until_markers_requested();
             harness.fill_disk();
             harness.cut_and_restart(cut, usize::MAX);
             let what = format!("{journal_bytes} {cut:?}");
             for _ in 0..3 {
-                assert_eq!(harness.published(p).availability, Availability::Unloaded, "storage rule O: {what}");
+                assert_eq!(
+                    harness.published(p).availability,
+                    Availability::Unloaded,
+                    "not served before its markers: {what}"
+                );
                 assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError), "{what}");
                 harness.load(p);
                 harness.run_for(3_000);
             }
             assert_eq!(harness.fake().load().pending_markers.len(), 1, "{what}");
             assert_eq!(harness.described("a").state, KafkaTxnState::PrepareCommit, "{what}");
-            // A restart over a full disk again keeps it, too.
+            // The marker stays pending through another restart on the full disk.
             harness.cut_and_restart(cut, usize::MAX);
             assert_eq!(harness.published(p).availability, Availability::Unloaded, "{what}");
-            harness.make_room();
+            harness.free_disk();
             let to = harness.send_plain("x", p);
             harness.run_until_idle();
             assert_eq!(harness.produced(to).map(|produced| produced.base_offset), Ok(2), "behind the marker: {what}");
@@ -120,14 +124,14 @@ fn a_start_that_has_no_room_for_a_marker_keeps_the_debt_and_serves_nobody_there_
 }
 
 #[test]
-fn a_start_on_a_full_disk_gives_up_what_was_set_aside_for_what_is_owed() {
+fn startup_on_a_full_disk_uses_the_reserve_for_pending_markers() {
     for journal_bytes in JOURNALS {
-        let (mut harness, p, _, a) = spared(journal_bytes);
+        let (mut harness, p, _, a) = with_reserve(journal_bytes);
         harness.add("a", a, &[p]);
         harness.produce("a", (a, 0), p);
-        harness.set_aside();
+        harness.renew_reserve();
         harness.send_end("a", a, Outcome::Abort);
-        harness.until_marked();
+        harness.until_markers_requested();
         harness.fill_disk();
         harness.cut_and_restart(PowerCut::LoseNothing, usize::MAX);
         assert_eq!(harness.published(p).availability, Availability::Open, "{journal_bytes}");
@@ -137,7 +141,7 @@ fn a_start_on_a_full_disk_gives_up_what_was_set_aside_for_what_is_owed() {
 }
 
 #[test]
-fn an_orphan_that_a_start_had_no_room_to_close_is_closed_before_anybody_is_served() {
+fn an_orphan_found_on_a_full_disk_is_aborted_before_the_partition_is_served() {
     let (mut harness, p, _, _) = ready(HarnessOptions::default());
     let b = harness.init("b");
     harness.add("b", b, &[p]);
@@ -147,11 +151,11 @@ fn an_orphan_that_a_start_had_no_room_to_close_is_closed_before_anybody_is_serve
     let c = harness.init("c");
     harness.add("c", c, &[p]);
     harness.produce("c", (c, 0), p);
-    harness.db = super::Db::Fake(older);
+    harness.db = crate::runtime::harness::Db::Fake(older);
     harness.fill_disk();
     harness.kill_and_restart();
     assert_eq!(harness.published(p).availability, Availability::Unloaded);
-    harness.make_room();
+    harness.free_disk();
     harness.load(p);
     assert_eq!(harness.published(p).availability, Availability::Open);
     assert_eq!(harness.last_stable(p), harness.high_watermark(p));
@@ -159,7 +163,7 @@ fn an_orphan_that_a_start_had_no_room_to_close_is_closed_before_anybody_is_serve
 }
 
 #[test]
-fn no_room_to_read_a_partition_again_ends_nothing_and_forgets_no_permission_c_66() {
+fn a_reload_on_a_full_disk_is_not_fatal_and_keeps_grants_c_66() {
     for outcome in [Outcome::Commit, Outcome::Abort] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         let b = harness.init("b");
@@ -170,12 +174,12 @@ fn no_room_to_read_a_partition_again_ends_nothing_and_forgets_no_permission_c_66
         harness.close(p);
         harness.plain("2", p).unwrap();
         let dir = harness.log_dir(p).display().to_string();
-        // The write fails, and so does whatever a reading again would have to write.
+        // The write fails, and so do the writes of the reload.
         harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), Fault::NoSpace));
         harness.disk.remove(&harness.log_dir(p).join("partition.metadata")).unwrap();
         assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError));
         assert!(harness.broken.is_none() && harness.parts[&p].lifecycle.waits_for_space());
-        // Messages of every kind meanwhile.
+        // Messages of every kind arrive meanwhile.
         let ended = harness.send_end("a", a, outcome);
         let produced = harness.send_produce("b", (b, 1), p);
         harness.run_for(2_000);
@@ -186,13 +190,13 @@ fn no_room_to_read_a_partition_again_ends_nothing_and_forgets_no_permission_c_66
         harness.load(p);
         harness.run_for(2_000);
         assert_eq!(harness.end("a", a, outcome), Ok(()), "{outcome:?}");
-        assert_eq!(harness.produce("b", (b, 1), p), 4, "the permission holds");
+        assert_eq!(harness.produce("b", (b, 1), p), 4, "the grant holds");
         assert_eq!(harness.end("b", b, Outcome::Commit), Ok(()));
     }
 }
 
 #[test]
-fn the_coordinator_is_no_longer_said_to_refuse_when_all_steps_found_room_one_by_one() {
+fn the_coordinator_stops_reporting_a_full_disk_when_each_step_fits_alone() {
     let (mut harness, p, q, _) = ready(HarnessOptions::default());
     harness.fake().set(DbMode::FullAbove(2));
     let commits = [harness.send_commit("g", p, 3), harness.send_commit("g", q, 4)];
@@ -210,11 +214,11 @@ fn the_coordinator_is_no_longer_said_to_refuse_when_all_steps_found_room_one_by_
         crate::runtime::messages::CoordinatorMessage::SpaceAvailable,
     ));
     harness.run_until_idle();
-    assert_eq!(harness.owner.as_ref().unwrap().disk_full_reason(), None, "there is room by measure");
+    assert_eq!(harness.owner.as_ref().unwrap().disk_full_reason(), None, "the disk has free space again");
 }
 
 #[test]
-fn an_orphan_in_a_partition_that_a_start_had_no_room_to_open_is_closed_when_it_is_opened() {
+fn an_orphan_in_a_partition_that_opens_late_is_aborted_then() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -223,19 +227,19 @@ fn an_orphan_in_a_partition_that_a_start_had_no_room_to_open_is_closed_when_it_i
     let c = harness.init("c");
     harness.add("c", c, &[p]);
     harness.produce("c", (c, 0), p);
-    harness.db = super::Db::Fake(older);
+    harness.db = crate::runtime::harness::Db::Fake(older);
     let dir = harness.log_dir(p);
     let disk = harness.disk.killed();
-    // What an opening has to write finds no room.
+    // The writes that opening the partition needs fail.
     disk.remove(&dir.join("partition.metadata")).unwrap();
     disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), Fault::NoSpace));
     harness.restart(disk, usize::MAX);
-    assert_eq!(harness.published(p).availability, Availability::Unloaded, "no room");
+    assert_eq!(harness.published(p).availability, Availability::Unloaded, "the disk is full");
     harness.disk.faults().clear();
     harness.load(p);
     assert_eq!(harness.published(p).availability, Availability::Open);
-    assert_eq!(harness.markers(p), [(c, Outcome::Abort, 2)], "and not the one that the ledger knows");
-    // Its permission is given again when it is asked for.
+    assert_eq!(harness.markers(p), [(c, Outcome::Abort, 2)], "and not the one that the coordinator knows");
+    // The coordinator repeats the grant on request.
     let verified = harness.send_verify("a", a, p);
     harness.run_until_idle();
     assert_eq!(harness.status(verified), Ok(()));
@@ -245,23 +249,23 @@ fn an_orphan_in_a_partition_that_a_start_had_no_room_to_open_is_closed_when_it_i
 }
 
 #[test]
-fn what_has_expired_goes_though_the_disk_is_full() {
+fn expired_segments_are_deleted_on_a_full_disk() {
     for reserve_bytes in [0, 4096] {
         let limits = SpaceLimits { reserve_bytes, ..SpaceLimits::OFF };
         let (mut harness, p, ..) = ready(HarnessOptions { limits, ..small() });
         harness.fill(p, 12);
         if reserve_bytes > 0 {
-            harness.set_aside();
+            harness.renew_reserve();
         }
         harness.fill_disk();
         harness.retain(p, ALL_OLD);
         harness.run_until_idle();
         let gone = harness.log_start(p) > 0;
-        assert_eq!(gone, reserve_bytes > 0, "its snapshot needs room, and is what frees some");
+        assert_eq!(gone, reserve_bytes > 0, "the snapshot uses the reserve");
         assert!(harness.broken.is_none());
-        harness.make_room();
+        harness.free_disk();
         harness.retain(p, ALL_OLD);
         harness.run_until_idle();
-        assert_eq!(harness.log_start(p), 12, "with room all of it goes");
+        assert_eq!(harness.log_start(p), 12, "with free space everything is deleted");
     }
 }

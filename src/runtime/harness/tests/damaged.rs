@@ -1,15 +1,15 @@
-//! A partition with damage in what was synced: read up to it, and nothing else happens there; all others serve.
+//! A partition with damage in flushed data is readable up to the damage, and other partitions are not affected.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::ordering::ready;
 use super::retention::small;
 use crate::engine::batch::Header;
 use crate::engine::fetch::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::engine::{Offset, Outcome, PartitionId, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::partition::published::Availability;
 use crate::runtime::readable::{Readable, bounds, bounds_at, whole_bounds};
 use crate::store::disk::Disk;
@@ -20,7 +20,7 @@ impl Harness {
         self.log_dir(part).join("00000000000000000000.log")
     }
 
-    /// Flips a bit in the length of the batch at `offset`, which any walk over the headers meets. Again: puts it right.
+    /// Flips a bit in the length of the batch at `offset`, which every header scan notices. A second call repairs it.
     fn flip(&self, part: PartitionId, offset: Offset) {
         let flip = |bytes: &mut Vec<u8>| {
             let mut at = 0;
@@ -35,7 +35,7 @@ impl Harness {
     }
 }
 
-/// One committed, one aborted and one open transaction at offsets 0-1, 2-3 and 5, with plain records between and behind.
+/// Writes a committed, an aborted and an open transaction at offsets 0-1, 2-3 and 5, among plain records.
 fn filled() -> (Harness, PartitionId, PartitionId) {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     let (b, c) = (harness.init("b"), harness.init("c"));
@@ -56,7 +56,7 @@ fn filled() -> (Harness, PartitionId, PartitionId) {
     (harness, p, q)
 }
 
-/// What readers of either isolation get: everything below their limit, and a refusal at it and above.
+/// Checks that readers of both isolation levels get everything below their limit, and a refusal from there on.
 fn check(harness: &Harness, part: PartitionId, damage: Offset, last_stable: Offset, delivered: usize) {
     let view = harness.published(part);
     assert_eq!(
@@ -76,7 +76,7 @@ fn check(harness: &Harness, part: PartitionId, damage: Offset, last_stable: Offs
 }
 
 #[test]
-fn readable_up_to_the_damage_whatever_lies_there_c_70_d() {
+fn a_partition_is_readable_up_to_the_damage_c_70_d() {
     // Where the damage is, the last stable offset there, and the records that a read_committed reader is given.
     let cases = [(1, 0, 0), (2, 2, 1), (3, 2, 1), (4, 4, 1), (5, 5, 2), (6, 5, 2), (8, 5, 2)];
     for (damage, last_stable, delivered) in cases {
@@ -99,7 +99,8 @@ fn readable_up_to_the_damage_whatever_lies_there_c_70_d() {
         harness.run_for(10_000);
         harness.take_reply(ended);
         assert_eq!(harness.last_stable(q), harness.high_watermark(q), "aborted by its new owner");
-        // Another start finds the same; and one after the file was put right serves everything, the marker too.
+        // A restart finds the same damage. After the file is repaired, a restart serves everything, including the
+        // marker.
         harness.kill_and_restart();
         check(&harness, p, damage, last_stable, delivered);
         harness.flip(p, damage);
@@ -124,7 +125,7 @@ fn a_damage_at_the_first_byte_leaves_nothing_to_read() {
 }
 
 #[test]
-fn a_damage_found_while_it_serves_takes_back_what_lies_behind_it_only() {
+fn damage_found_while_serving_hides_only_later_records() {
     use crate::store::faults::{Fault, Operation, Rule};
     let (mut harness, p, _) = filled();
     assert_eq!(harness.high_watermark(p), 9);
@@ -136,10 +137,10 @@ fn a_damage_found_while_it_serves_takes_back_what_lies_behind_it_only() {
 }
 
 #[test]
-fn rows_older_than_the_log_vouch_for_nothing_of_it() {
+fn nothing_is_salvaged_if_the_rows_are_older_than_the_log() {
     let (mut harness, p, _) = filled();
     harness.flip(p, 6);
-    // As many starts too few as make the log's own epoch one of the future.
+    // Set the incarnation back, so that the log's leader epoch is in the future.
     harness.incarnation = -2;
     harness.kill_and_restart();
     assert_eq!(harness.published(p).high_watermark, -1);
@@ -163,7 +164,7 @@ pub(super) fn aborting() -> (Harness, PartitionId) {
 }
 
 #[test]
-fn a_partition_read_again_without_room_shows_nothing_that_was_aborted_t_513() {
+fn a_reload_on_a_full_disk_exposes_no_aborted_records_t_513() {
     use crate::store::faults::{Fault, Operation, Rule};
     let (mut harness, p) = aborting();
     harness.disk.faults().add(Rule::always(Operation::Create, ".snapshot", Fault::NoSpace));
@@ -180,7 +181,7 @@ fn a_partition_read_again_without_room_shows_nothing_that_was_aborted_t_513() {
             assert_eq!(harness.committed_span(p, from, from + 2).len(), 0, "from {from}");
         }
     }
-    assert!(then.is_replaced(), "whoever still has the files of before is told to ask again");
+    assert!(then.is_replaced(), "a reader of the old files gets a retriable error");
     harness.disk.faults().clear();
     harness.advance(60_000);
     assert!(harness.plain("x", p).is_ok());
@@ -188,7 +189,7 @@ fn a_partition_read_again_without_room_shows_nothing_that_was_aborted_t_513() {
 }
 
 #[test]
-fn a_reader_that_a_quarantine_overtakes_is_told_to_ask_again_t_513() {
+fn a_read_during_a_quarantine_gets_a_retriable_error_t_513() {
     use crate::store::faults::{Fault, Operation, Rule};
     let (mut harness, p, _) = filled();
     let shared = Arc::clone(&harness.parts[&p].shared);

@@ -1,13 +1,13 @@
-//! A disk that says no, and partitions that are damaged.
+//! Failed writes, failed flushes and damaged partitions.
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use super::requests::id;
-use super::store::DbMode;
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::{Outcome, PartitionId, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::requests::id;
+use crate::runtime::harness::store::DbMode;
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
 use crate::store::faults::{Fault, Operation, Rule};
@@ -19,7 +19,7 @@ fn strike(harness: &Harness, operation: Operation, part: PartitionId, fault: Fau
 }
 
 #[test]
-fn an_append_without_room_is_refused_and_the_partition_keeps_its_permissions() {
+fn an_append_on_a_full_disk_is_refused_and_the_partition_keeps_its_grants() {
     for fault in [Fault::NoSpace, Fault::Short(40)] {
         let (mut harness, p, q, a) = ready(HarnessOptions::default());
         let b = harness.init("b");
@@ -27,7 +27,7 @@ fn an_append_without_room_is_refused_and_the_partition_keeps_its_permissions() {
         harness.add("b", b, &[p]);
         harness.produce("a", (a, 0), p);
         harness.produce("b", (b, 0), p);
-        // b's permission is sealed, and the decision is held up.
+        // b's grant is sealed, and the decision is held up.
         harness.add("b", b, &[q]);
         harness.send_produce("b", (b, 0), q);
         harness.turn_part(q);
@@ -59,7 +59,7 @@ fn an_append_without_room_is_refused_and_the_partition_keeps_its_permissions() {
 }
 
 #[test]
-fn a_seal_in_a_turn_that_found_no_room_notes_where_the_log_ends() {
+fn a_seal_in_a_failed_turn_reports_the_true_log_end() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -77,7 +77,7 @@ fn a_seal_in_a_turn_that_found_no_room_notes_where_the_log_ends() {
 }
 
 #[test]
-fn a_failed_sync_ends_the_process_and_answers_nobody() {
+fn a_failed_sync_stops_the_process_without_a_reply() {
     for journal_bytes in JOURNALS {
         let (mut harness, p, _, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p]);
@@ -120,14 +120,14 @@ fn damage(harness: &Harness, part: PartitionId) {
 }
 
 #[test]
-fn a_marker_owed_to_a_damaged_partition_is_parked_and_the_id_is_free_after_five_seconds() {
+fn a_marker_for_a_damaged_partition_is_parked_and_the_id_is_free_after_five_seconds() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p, q]);
     harness.produce("a", (a, 0), p);
     harness.produce("a", (a, 1), p);
     harness.produce("a", (a, 0), q);
     harness.stage("a", a, "g", (q, 1));
-    // Otherwise a start would repair the damage from the journal.
+    // Otherwise recovery would repair the damage from the journal.
     harness.settle();
     let ended = harness.send_end("a", a, Outcome::Commit);
     while !harness.happened("mark at") {
@@ -153,8 +153,8 @@ fn a_marker_owed_to_a_damaged_partition_is_parked_and_the_id_is_free_after_five_
     harness.produce("a", (a, 1), q);
     assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()), "the id goes on");
     harness.run_for(10_000);
-    assert_eq!(harness.fake().load().pending_markers.len(), 1, "the marker stays owed");
-    // And so over a restart: the id is busy for a while, then free again; nothing spins.
+    assert_eq!(harness.fake().load().pending_markers.len(), 1, "the marker stays pending");
+    // After a restart the id is again busy for a while and then free, and nothing spins.
     harness.disk.faults().clear();
     harness.kill_and_restart();
     assert_eq!(harness.published(p).availability, Availability::Damaged);
@@ -164,11 +164,11 @@ fn a_marker_owed_to_a_damaged_partition_is_parked_and_the_id_is_free_after_five_
     assert_eq!(harness.end("a", a, Outcome::Abort), Ok(()));
     harness.send_delete("t");
     harness.run_for(10_000);
-    assert_eq!(harness.fake().load().pending_markers.len(), 0, "a deleted partition owes nothing");
+    assert_eq!(harness.fake().load().pending_markers.len(), 0, "a deleted partition needs no marker");
 }
 
 #[test]
-fn a_damage_found_in_the_turn_of_the_seal_or_of_the_marker_leaves_nobody_waiting() {
+fn damage_found_during_a_seal_or_marker_leaves_no_request_waiting() {
     for at_marker in [false, true] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
@@ -212,7 +212,7 @@ fn a_parked_marker_and_one_that_is_tried_again_do_not_make_the_coordinator_spin(
 }
 
 #[test]
-fn a_topic_deleted_while_its_end_is_gathered_does_not_stop_the_clock_or_spin() {
+fn a_topic_deleted_during_the_seal_round_leaves_no_overdue_deadline() {
     let (mut harness, p, q, _) = ready(HarnessOptions::default());
     let gone = harness.topic("gone", 1)[0];
     let a = harness.init_with("a", 2_000);
@@ -220,7 +220,7 @@ fn a_topic_deleted_while_its_end_is_gathered_does_not_stop_the_clock_or_spin() {
     harness.stage("a", a, "g", (gone, 1));
     harness.stage("a", a, "g", (q, 1));
     harness.fake().set(DbMode::Healthy);
-    // Fenced, and the seal is not answered: the staged offset's removal touches the id meanwhile.
+    // The producer is fenced and the seal is outstanding while the removal of the staged offset changes the id.
     let taken = harness.send_init("a", 2_000);
     harness.turn_coordinator();
     harness.send_delete("gone");
@@ -236,21 +236,21 @@ fn a_topic_deleted_while_its_end_is_gathered_does_not_stop_the_clock_or_spin() {
 }
 
 #[test]
-fn a_clean_stop_asks_again_for_its_recovery_point_until_everything_is_on_disk() {
+fn a_clean_shutdown_writes_its_recovery_point_after_the_last_flush() {
     let (mut harness, p, _, _) = ready(HarnessOptions::default());
     let first = harness.send_plain("x", p);
     harness.deliver(Outgoing::Partition(p, PartitionMessage::Close));
     harness.turn_part(p);
     assert!(!harness.has_reply(first), "not on disk");
     assert_eq!(harness.high_watermark(p), 0);
-    assert!(!harness.happened("to ledger Checkpoint"));
+    assert!(!harness.happened("to coordinator Checkpoint"));
     harness.run_until_idle();
     assert!(harness.produced(first).is_ok());
-    assert!(harness.happened("to ledger Checkpoint"));
+    assert!(harness.happened("to coordinator Checkpoint"));
 }
 
 #[test]
-fn a_partition_whose_creation_found_no_room_is_durable_when_it_is_opened_later() {
+fn a_partition_whose_creation_hit_a_full_disk_is_durable_when_it_is_opened_later() {
     for after in 0..4 {
         let mut harness = Harness::new(HarnessOptions::default());
         let p = harness.topic("t", 1)[0];

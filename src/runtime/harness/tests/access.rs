@@ -1,13 +1,13 @@
-//! When a change of ACLs is published and answered, and what a crash or a full disk leaves of it.
+//! When a change of ACLs is published and acknowledged, and how a crash or a full disk affects it.
 
-use super::Harness;
-use super::build::HarnessOptions;
-use super::store::DbMode;
 use crate::engine::Refusal;
 use crate::engine::access::tests::acl;
 use crate::engine::access::{AclFilter, Principal};
 use crate::runtime::access::AccessChange;
 use crate::runtime::coordinator::FlushLevel;
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::store::DbMode;
 use crate::runtime::messages::{Command, CoordinatorMessage};
 use crate::store::mem_disk::PowerCut;
 
@@ -23,16 +23,16 @@ fn topics(harness: &Harness) -> Vec<&str> {
 #[test]
 fn a_change_is_flushed_then_published_then_answered() {
     let mut harness = Harness::new(HarnessOptions::default());
-    // The repeat writes nothing, but its answer rests on the first commit.
-    let asked = [(); 2].map(|()| {
+    // The repeat writes nothing, but its reply depends on the first commit.
+    let requested = [(); 2].map(|()| {
         let to = harness.send(create(&["t"]));
         harness.turn_coordinator();
         to
     });
-    assert!(!harness.happened("access") && !harness.happened("answer"));
+    assert!(!harness.happened("access") && !harness.happened("reply"));
     harness.write_queued();
-    for to in asked {
-        assert!(harness.when("access: 1 ACLs") < harness.when(&format!("answer {}", to.0)));
+    for to in requested {
+        assert!(harness.when("access: 1 ACLs") < harness.when(&format!("reply {}", to.0)));
     }
     harness.send(create(&["unanswered"]));
     harness.turn_coordinator();
@@ -53,7 +53,7 @@ fn a_change_needs_the_disk_whatever_the_durability() {
 }
 
 #[test]
-fn a_change_that_finds_no_room_leaves_no_trace() {
+fn a_change_on_a_full_disk_leaves_no_trace() {
     let mut harness = Harness::new(HarnessOptions::default());
     harness.fake().set(DbMode::FullAbove(1));
     let large = harness.send(create(&["a", "b"]));

@@ -1,26 +1,26 @@
-//! A producer sends two batches at once as its first in a partition, and the first is refused for now (KAFKA-14920):
-//! the second one must not get in before it.
+//! A producer sends its first two batches to a partition together, and the first gets a retriable error. The second
+//! must not be stored before it (KAFKA-14920).
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::ordering::ready;
 use crate::engine::batch::Header;
 use crate::engine::batch::samples::header;
 use crate::engine::{PartitionId, Producer, Refusal, ReplyTo};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::store::disk::Disk;
 use crate::store::faults::{Fault, Operation, Rule};
 
-const NO_ROOM: Refusal = Refusal::KafkaStorageError;
+const DISK_FULL: Refusal = Refusal::KafkaStorageError;
 
-/// Who sends.
+/// The kind of producer.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Kind {
     Transactional,
     Idempotent,
 }
 
-fn ask(harness: &mut Harness, kind: Kind, (producer, sequence): (Producer, i32), part: PartitionId) -> ReplyTo {
+fn submit(harness: &mut Harness, kind: Kind, (producer, sequence): (Producer, i32), part: PartitionId) -> ReplyTo {
     match kind {
         Kind::Transactional => harness.send_produce("a", (producer, sequence), part),
         Kind::Idempotent => {
@@ -32,12 +32,12 @@ fn ask(harness: &mut Harness, kind: Kind, (producer, sequence): (Producer, i32),
 }
 
 fn send(harness: &mut Harness, kind: Kind, batch: (Producer, i32), part: PartitionId) -> Result<i64, Refusal> {
-    let to = ask(harness, kind, batch, part);
+    let to = submit(harness, kind, batch, part);
     harness.run_until_idle();
     harness.produced(to).map(|produced| produced.base_offset)
 }
 
-/// The first one was refused and there is room again: the second one is sent back until the first one has come.
+/// Checks that the second batch is refused until the first one has been sent again.
 fn in_order(harness: &mut Harness, kind: Kind, producer: Producer, part: PartitionId) {
     let end = harness.high_watermark(part);
     assert_eq!(send(harness, kind, (producer, 1), part), Err(Refusal::OutOfOrderSequence), "{kind:?}");
@@ -46,39 +46,39 @@ fn in_order(harness: &mut Harness, kind: Kind, producer: Producer, part: Partiti
 }
 
 #[test]
-fn when_its_write_found_no_room() {
+fn when_its_write_hit_a_full_disk() {
     for kind in [Kind::Transactional, Kind::Idempotent] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
         harness.disk.set_capacity(harness.disk.used_bytes());
-        assert_eq!(send(&mut harness, kind, (a, 0), p), Err(NO_ROOM), "{kind:?}");
+        assert_eq!(send(&mut harness, kind, (a, 0), p), Err(DISK_FULL), "{kind:?}");
         harness.disk.set_capacity(u64::MAX);
         in_order(&mut harness, kind, a, p);
     }
 }
 
 #[test]
-fn when_there_is_no_room_to_reload_the_partition() {
+fn when_there_is_no_disk_space_to_reload_the_partition() {
     for kind in [Kind::Transactional, Kind::Idempotent] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
-        // It has a recovery point, and a name to be written again.
+        // The partition has a recovery point, and the reload must rewrite its metadata file.
         harness.plain("1", p).unwrap();
         harness.close(p);
         harness.plain("2", p).unwrap();
         let dir = harness.log_dir(p);
         harness.disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), Fault::NoSpace));
         harness.disk.remove(&dir.join("partition.metadata")).unwrap();
-        assert_eq!(harness.plain("x", p), Err(NO_ROOM));
+        assert_eq!(harness.plain("x", p), Err(DISK_FULL));
         assert!(harness.parts[&p].lifecycle.waits_for_space());
-        assert_eq!(send(&mut harness, kind, (a, 0), p), Err(NO_ROOM), "{kind:?}");
+        assert_eq!(send(&mut harness, kind, (a, 0), p), Err(DISK_FULL), "{kind:?}");
         harness.disk.faults().clear();
         in_order(&mut harness, kind, a, p);
     }
 }
 
 #[test]
-fn when_there_is_no_room_to_open_the_partition() {
+fn when_there_is_no_disk_space_to_open_the_partition() {
     for kind in [Kind::Transactional, Kind::Idempotent] {
         let (mut harness, _, q, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[q]);
@@ -86,7 +86,7 @@ fn when_there_is_no_room_to_open_the_partition() {
         let disk = harness.disk.killed();
         disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), Fault::NoSpace));
         harness.restart(disk, usize::MAX);
-        assert_eq!(send(&mut harness, kind, (a, 0), q), Err(NO_ROOM), "{kind:?}");
+        assert_eq!(send(&mut harness, kind, (a, 0), q), Err(DISK_FULL), "{kind:?}");
         harness.disk.faults().clear();
         if kind == Kind::Transactional {
             let verified = harness.send_verify("a", a, q);
@@ -98,7 +98,7 @@ fn when_there_is_no_room_to_open_the_partition() {
 }
 
 #[test]
-fn when_it_was_refused_on_its_way() {
+fn when_the_first_batch_was_refused_before_the_partition() {
     for kind in [Kind::Transactional, Kind::Idempotent] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);

@@ -1,15 +1,15 @@
-//! What must be stored, delivered or shown before what: one test for each rule of order.
+//! The order of storing, delivering and publishing, with one test for each rule.
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::journal::{JOURNALS, with};
-use super::requests::at;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::{Outcome, PartitionId, Producer, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::requests::at;
 
-/// A harness with a topic `t` of two partitions and an owner of the id `a`.
-pub(super) fn ready(how: HarnessOptions) -> (Harness, PartitionId, PartitionId, Producer) {
-    let mut harness = Harness::new(how);
+/// Returns a harness with a topic `t` of two partitions and a producer with the transactional id `a`.
+pub(super) fn ready(options: HarnessOptions) -> (Harness, PartitionId, PartitionId, Producer) {
+    let mut harness = Harness::new(options);
     let parts = harness.topic("t", 2);
     harness.warm(&parts);
     let producer = harness.init("a");
@@ -21,7 +21,7 @@ fn a_grant_is_delivered_before_its_add_is_answered() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     let added = harness.send_add("a", a, &[p]);
     harness.turn_coordinator();
-    assert_eq!(harness.when("grant") + 1, harness.when(&format!("answer {}", added.0)));
+    assert_eq!(harness.when("grant") + 1, harness.when(&format!("reply {}", added.0)));
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_staged_offset_is_answered_when_it_is_flushed() {
 }
 
 #[test]
-fn a_refusal_waits_for_what_it_rests_on() {
+fn a_refusal_waits_until_its_cause_is_on_disk() {
     let (mut harness, p, _, old) = ready(HarnessOptions::default());
     let taken = harness.send_init("a", 60_000);
     let fenced = harness.send_add("a", old, &[p]);
@@ -124,10 +124,10 @@ fn a_marker_waits_for_its_decisions_flush_unless_the_journal_knows_its_log() {
             harness.turn_part(q);
             harness.turn_coordinator();
             assert_eq!(harness.fake().load().pending_markers.len(), 1, "decided");
-            let asked = |harness: &Harness| [p, q].map(|part| harness.happened(&format!("mark at {}", part.0)));
-            assert_eq!(asked(&harness), [journal_bytes > 0, false]);
+            let requested = |harness: &Harness| [p, q].map(|part| harness.happened(&format!("mark at {}", part.0)));
+            assert_eq!(requested(&harness), [journal_bytes > 0, false]);
             harness.write_queued();
-            assert_eq!(asked(&harness), [true; 2]);
+            assert_eq!(requested(&harness), [true; 2]);
         }
     }
 }
@@ -159,7 +159,7 @@ fn readers_see_what_is_synced_and_see_it_before_the_answer() {
     }
 }
 
-/// Runs until the markers' messages are out.
+/// Runs until the marker requests are sent.
 pub(super) fn to_markers(harness: &mut Harness) {
     while !harness.happened("mark at") {
         assert!(harness.step_anything());
@@ -199,7 +199,7 @@ fn offsets_of_a_commit_are_seen_when_its_markers_are_written_and_before_end_txn_
     to_markers(&mut harness);
     let command = |harness: &mut Harness| {
         let to = harness.send(crate::runtime::messages::Command::FetchOffsets {
-            group: super::requests::group("g"),
+            group: crate::runtime::harness::requests::group("g"),
             parts: Some(vec![q]),
             require_stable: false,
         });
@@ -211,14 +211,14 @@ fn offsets_of_a_commit_are_seen_when_its_markers_are_written_and_before_end_txn_
     assert_eq!(command(&mut harness), OffsetLookup::Absent, "decided and stored, its marker is not written");
     harness.turn_part(p);
     harness.flush(p);
-    // In the very turn that answers EndTxn the offset is there.
+    // The offset is visible in the same turn that replies to EndTxn.
     assert_eq!(command(&mut harness), OffsetLookup::At(at(9)));
     assert_eq!(harness.status(ended), Ok(()));
     assert_eq!(harness.offset("g", q, true), OffsetLookup::At(at(9)));
 }
 
 #[test]
-fn a_debt_is_forgotten_when_every_partition_is_synced_beyond_its_marker() {
+fn pending_markers_are_deleted_when_all_are_flushed() {
     for journal_bytes in JOURNALS {
         let (mut harness, p, q, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p, q]);
@@ -245,25 +245,25 @@ fn a_debt_is_forgotten_when_every_partition_is_synced_beyond_its_marker() {
 fn transactions_back_to_back_never_meet_concurrent_transactions() {
     for journal_bytes in JOURNALS {
         let (mut harness, p, q, a) = ready(with(journal_bytes));
-        let mut answers = Vec::new();
+        let mut replies = Vec::new();
         for n in 0..20 {
-            // Each request leaves when the one before is answered, and nothing else has come to rest by then.
+            // Each request is sent as soon as the previous one has its reply, while other work is still pending.
             let added = harness.send_add("a", a, &[p, q]);
-            answers.push(harness.run_until_reply(added));
+            replies.push(harness.run_until_reply(added));
             let produced = harness.send_produce("a", (a, n), p);
             while !harness.has_reply(produced) {
                 harness.step_anything();
             }
             assert!(harness.produced(produced).is_ok(), "{n}");
             let ended = harness.send_end("a", a, if n % 3 == 0 { Outcome::Abort } else { Outcome::Commit });
-            answers.push(harness.run_until_reply(ended));
+            replies.push(harness.run_until_reply(ended));
         }
-        assert!(answers.iter().all(Result::is_ok), "{journal_bytes}: {answers:?}");
+        assert!(replies.iter().all(Result::is_ok), "{journal_bytes}: {replies:?}");
     }
 }
 
 #[test]
-fn a_topic_is_made_known_when_it_is_on_disk() {
+fn a_topic_is_published_when_it_is_on_disk() {
     let (mut harness, _, _, _) = ready(HarnessOptions::default());
     let spec = crate::engine::catalog::CreateTopic::by_defaults("later");
     harness.send(crate::runtime::messages::Command::CreateTopics(vec![(spec, crate::engine::TopicId([9; 16]))]));
@@ -274,7 +274,7 @@ fn a_topic_is_made_known_when_it_is_on_disk() {
 }
 
 #[test]
-fn topics_of_one_turn_are_made_known_with_all_their_partitions() {
+fn topics_of_one_turn_are_published_with_all_their_partitions() {
     use crate::engine::catalog::CreateTopic;
     use crate::runtime::messages::{Command, TopicKey};
     let (mut harness, _, _, _) = ready(HarnessOptions::default());
@@ -289,19 +289,19 @@ fn topics_of_one_turn_are_made_known_with_all_their_partitions() {
     let ids = ["one", "two"].map(|name| harness.catalog.topic(name).map(|topic| topic.id.0[0]));
     assert_eq!((ids, harness.catalog.topic("gone")), ([Some(4), Some(2)], None));
     harness.run_until_idle();
-    let part = harness.catalog.topic("one").expect("made anew").parts[0];
+    let part = harness.catalog.topic("one").expect("made again").parts[0];
     assert!(harness.plain("x", part).is_ok());
 }
 
 #[test]
-fn an_add_that_is_repeated_is_answered_behind_the_permission_it_repeats() {
+fn an_add_that_is_repeated_is_answered_behind_the_grant_it_repeats() {
     let (mut harness, _, _, a) = ready(HarnessOptions::default());
     let p = harness.topic("unused", 1)[0];
     let first = harness.send_add("a", a, &[p]);
     harness.turn_coordinator();
     let again = harness.send_add("a", a, &[p]);
     harness.turn_coordinator();
-    assert!(!harness.has_reply(again), "the permission is not in the partition's hands");
+    assert!(!harness.has_reply(again), "the grant has not reached the partition");
     harness.write_queued();
     assert!(harness.has_reply(first) && harness.has_reply(again));
     assert!(

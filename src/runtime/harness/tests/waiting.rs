@@ -1,14 +1,14 @@
-//! Requests that meet a decision that is being carried out, and timeouts.
+//! Requests that arrive while markers are pending, and transaction timeouts.
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::ordering::ready;
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::{Outcome, PartitionId, Producer, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing};
 
-/// A transaction of `a` on `p` whose decision is stored and whose marker is asked for and not written.
-fn owing(outcome: Outcome) -> (Harness, PartitionId, Producer, crate::engine::ReplyTo) {
+/// Returns a transaction of `a` on `p` whose decision is stored and whose marker is requested but not written.
+fn with_pending_marker(outcome: Outcome) -> (Harness, PartitionId, Producer, crate::engine::ReplyTo) {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -19,7 +19,7 @@ fn owing(outcome: Outcome) -> (Harness, PartitionId, Producer, crate::engine::Re
     (harness, p, a, ended)
 }
 
-/// The coordinator alone goes on: partitions do nothing.
+/// Runs only the coordinator.
 fn coordinator_for(harness: &mut Harness, ms: i64) {
     for _ in 0..ms {
         harness.advance(1);
@@ -30,7 +30,7 @@ fn coordinator_for(harness: &mut Harness, ms: i64) {
 
 #[test]
 fn waiting_is_bounded() {
-    let (mut harness, p, a, ended) = owing(Outcome::Commit);
+    let (mut harness, p, a, ended) = with_pending_marker(Outcome::Commit);
     let waiting = [
         harness.send_add("a", a, &[p]),
         harness.send_add_group("a", a, "g"),
@@ -44,16 +44,16 @@ fn waiting_is_bounded() {
     assert!(waiting.iter().all(|to| !harness.has_reply(*to)), "they wait");
     coordinator_for(&mut harness, 1);
     for to in waiting {
-        let answer = harness.status(to);
-        assert_eq!(answer, Err(Refusal::ConcurrentTransactions), "{to:?}");
+        let reply = harness.status(to);
+        assert_eq!(reply, Err(Refusal::ConcurrentTransactions), "{to:?}");
     }
     harness.run_until_idle();
     assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()), "it completes all the same");
 }
 
 #[test]
-fn who_waits_is_judged_again_when_it_is_over() {
-    let (mut harness, p, a, ended) = owing(Outcome::Commit);
+fn waiting_requests_are_validated_again_after_the_markers() {
+    let (mut harness, p, a, ended) = with_pending_marker(Outcome::Commit);
     let added = harness.send_add("a", a, &[p]);
     let taken = harness.send_init("a", 60_000);
     harness.run_until_idle();
@@ -63,17 +63,17 @@ fn who_waits_is_judged_again_when_it_is_over() {
 }
 
 #[test]
-fn a_new_owner_that_comes_while_markers_are_written_waits_for_them() {
-    let (mut harness, _, a, _) = owing(Outcome::Abort);
+fn a_new_producer_that_comes_while_markers_are_written_waits_for_them() {
+    let (mut harness, _, a, _) = with_pending_marker(Outcome::Abort);
     let taken = harness.send_init("a", 60_000);
     harness.run_until_idle();
     assert_eq!(harness.producer_reply(taken), Ok(Producer { epoch: a.epoch + 1, ..a }));
 }
 
 #[test]
-fn the_other_decision_is_concurrent_while_one_is_carried_out_and_invalid_when_it_is_over() {
+fn the_opposite_outcome_is_concurrent_while_markers_are_pending_and_invalid_afterwards() {
     for (outcome, other) in [(Outcome::Commit, Outcome::Abort), (Outcome::Abort, Outcome::Commit)] {
-        let (mut harness, _, a, ended) = owing(outcome);
+        let (mut harness, _, a, ended) = with_pending_marker(outcome);
         let wrong = harness.send_end("a", a, other);
         let right = harness.send_end("a", a, outcome);
         harness.turn_coordinator();
@@ -87,7 +87,7 @@ fn the_other_decision_is_concurrent_while_one_is_carried_out_and_invalid_when_it
 }
 
 #[test]
-fn a_new_owner_that_meets_an_open_transaction_is_told_at_once_and_raises_the_epoch_by_two() {
+fn a_new_producer_that_finds_an_open_transaction_gets_a_reply_at_once_and_raises_the_epoch_by_two() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -104,12 +104,16 @@ fn a_new_owner_that_meets_an_open_transaction_is_told_at_once_and_raises_the_epo
 }
 
 #[test]
-fn a_wrong_pair_disturbs_nothing() {
+fn a_wrong_producer_id_or_epoch_changes_nothing() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     let expected = Some(Producer { epoch: a.epoch + 3, ..a });
-    let command =
-        Command::InitProducer { id: Some(super::requests::id("a")), timeout_ms: 60_000, expected, client: None };
+    let command = Command::InitProducer {
+        id: Some(crate::runtime::harness::requests::id("a")),
+        timeout_ms: 60_000,
+        expected,
+        client: None,
+    };
     let to = harness.send(command);
     harness.run_until_idle();
     assert_eq!(harness.producer_reply(to), Err(Refusal::ProducerFenced), "T-145 R");
@@ -129,20 +133,20 @@ fn a_timeout_aborts_and_fences() {
     harness.run_for(2);
     assert_eq!(harness.described("a").state, KafkaTxnState::CompleteAbort);
     assert_eq!(harness.markers(p), [(Producer { epoch: a.epoch + 1, ..a }, Outcome::Abort, 1)], "T-603");
-    for (what, answer) in [
+    for (what, reply) in [
         ("EndTxn", harness.send_end("a", a, Outcome::Commit)),
         ("AddPartitionsToTxn", harness.send_add("a", a, &[p])),
         ("AddOffsetsToTxn", harness.send_add_group("a", a, "g")),
         ("TxnOffsetCommit", harness.send_stage("a", a, "g", (p, 1))),
     ] {
         harness.run_until_idle();
-        assert_eq!(harness.status(answer), Err(Refusal::ProducerFenced), "T-607 {what}");
+        assert_eq!(harness.status(reply), Err(Refusal::ProducerFenced), "T-607 {what}");
     }
 }
 
 #[test]
 fn states_are_shown_by_kafkas_names() {
-    let (mut harness, p, a, _) = owing(Outcome::Commit);
+    let (mut harness, p, a, _) = with_pending_marker(Outcome::Commit);
     let to = harness.send(crate::runtime::messages::Command::Query(crate::runtime::messages::StateQuery::AllTxns));
     harness.turn_coordinator();
     harness.write_queued();
@@ -163,7 +167,7 @@ fn states_are_shown_by_kafkas_names() {
 }
 
 #[test]
-fn nobody_waits_for_a_process_that_stops_g_484() {
+fn shutdown_releases_waiting_requests_g_484() {
     let (mut harness, _, _, _) = ready(HarnessOptions::default());
     harness.member("g", "first");
     let before = harness.send_join("g", "second");

@@ -1,11 +1,11 @@
-//! Readers who took a view, and come to the files when these have changed behind it.
+//! Reads during which the files change after the view was taken.
 
 use std::sync::Arc;
 
-use super::Harness;
 use super::damaged::aborting;
 use super::retention::small;
 use crate::engine::{Offset, PartitionId, Refusal, TopicId};
+use crate::runtime::harness::Harness;
 use crate::runtime::readable::{ReadFailure, Readable};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
@@ -27,7 +27,7 @@ impl Readable {
 }
 
 #[test]
-fn whoever_reads_what_retention_takes_finds_nothing_wrong_with_the_partition_t_526() {
+fn a_read_during_retention_reports_no_damage_t_526() {
     let (mut harness, p) = aborting();
     let then = harness.readable(p);
     let (from, end) = (then.published.log_start, then.published.high_watermark);
@@ -42,15 +42,21 @@ fn whoever_reads_what_retention_takes_finds_nothing_wrong_with_the_partition_t_5
     let first = aborted();
     assert!(matches!(first, Err(StoreError::Damaged(_))), "the index is gone: {first:?}");
     let second = aborted();
-    assert!(matches!(then.validate_read(from, first), Err(ReadFailure::Failed(_))), "and nobody has said that it goes");
+    assert!(
+        matches!(then.validate_read(from, first), Err(ReadFailure::Failed(_))),
+        "the new log start is not published yet"
+    );
     assert_eq!(harness.delete_records(p, end - 1), Ok(end - 1));
     assert_eq!(then.refused(from, second), Refusal::OffsetOutOfRange);
     let here: Result<(), _> = Err(StoreError::Damaged("bits".to_owned()));
-    assert!(matches!(then.validate_read(end - 1, here), Err(ReadFailure::Failed(_))), "what still is to be there");
+    assert!(
+        matches!(then.validate_read(end - 1, here), Err(ReadFailure::Failed(_))),
+        "a missing file above the log start"
+    );
 }
 
 #[test]
-fn whoever_reads_a_deleted_topic_is_shown_nothing_of_its_successor() {
+fn a_reader_of_a_deleted_topic_sees_nothing_of_its_successor() {
     let mut harness = Harness::new(small());
     let p = harness.topic("t", 1)[0];
     for value in ["a", "b", "c", "d"] {
@@ -64,7 +70,7 @@ fn whoever_reads_a_deleted_topic_is_shown_nothing_of_its_successor() {
     for value in ["A", "B", "C", "D"] {
         assert!(harness.plain(value, successor).is_ok());
     }
-    let wish = LogRead {
+    let request = LogRead {
         from: 0,
         limit: then.published.high_watermark,
         max_bytes: 10_000,
@@ -72,7 +78,7 @@ fn whoever_reads_a_deleted_topic_is_shown_nothing_of_its_successor() {
         memory_bytes: usize::MAX,
         mode: ReadMode::Block,
     };
-    let read = then.reader().unwrap().read(&wish);
-    assert!(matches!(read, Ok(ReadOutcome::Bytes { .. })), "the place is taken: {read:?}");
+    let read = then.reader().unwrap().read(&request);
+    assert!(matches!(read, Ok(ReadOutcome::Bytes { .. })), "the directory is reused: {read:?}");
     assert_eq!(then.refused(0, read), Refusal::UnknownTopicOrPartition);
 }

@@ -1,20 +1,20 @@
-//! Starts: what is owed is written first, what logs hold open is taken up again or closed, timeouts count again.
+//! Recovery: pending markers are written first, open transactions are adopted or aborted, and timeouts restart.
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use super::requests::{at, group};
 use crate::config::Durability;
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::group::GroupReply;
 use crate::engine::{MemberClaim, Outcome, Producer, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::requests::{at, group};
 use crate::runtime::messages::{Command, CommitOffsets};
 use crate::store::mem_disk::PowerCut;
 
 #[test]
-fn owed_markers_are_there_before_anybody_is_served() {
+fn pending_markers_are_written_before_clients_are_served() {
     for journal_bytes in JOURNALS {
         let (mut harness, p, q, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p, q]);
@@ -37,10 +37,10 @@ fn owed_markers_are_there_before_anybody_is_served() {
 }
 
 #[test]
-fn the_trap_of_the_equal_epoch() {
+fn a_repeated_marker_does_not_end_the_next_transaction_of_the_same_epoch() {
     for journal_bytes in JOURNALS {
-        // Transaction n is decided and its marker written; n+1, of the same epoch, has data; n's debt is not yet
-        // forgotten. n's marker must not close n+1 (storage 4.3).
+        // Transaction n has its marker, but its pending row is not deleted yet. Transaction n+1 has the same epoch and
+        // has written data. Recovery must not end n+1 with a repeat of n's marker.
         for first in [Outcome::Commit, Outcome::Abort] {
             let (mut harness, p, _, a) = ready(with(journal_bytes));
             harness.add("a", a, &[p]);
@@ -53,10 +53,10 @@ fn the_trap_of_the_equal_epoch() {
             let produced = harness.send_produce("a", (a, 1), p);
             harness.turn_part(p);
             harness.sync_part(p);
-            let owed = harness.fake().load().pending_markers.len();
-            // Of the rows nothing more than what was flushed at the first answer.
+            let pending = harness.fake().load().pending_markers.len();
+            // Only the rows that were flushed at the first reply survive.
             harness.cut_and_restart(PowerCut::LoseNothing, 0);
-            assert_eq!(owed, 0, "the add took the debt along, unflushed");
+            assert_eq!(pending, 0, "the add deleted the pending row, unflushed");
             let _ = produced;
             assert_eq!(harness.markers(p).len(), 1, "{first:?}");
             assert_eq!(harness.last_stable(p), 2, "n+1 is open");
@@ -69,7 +69,7 @@ fn the_trap_of_the_equal_epoch() {
 }
 
 #[test]
-fn a_transaction_whose_row_was_lost_is_taken_up_again() {
+fn a_transaction_whose_row_was_lost_is_adopted() {
     for journal_bytes in JOURNALS {
         let (mut harness, p, q, a) = ready(with(journal_bytes));
         let added = harness.send_add("a", a, &[p, q]);
@@ -91,7 +91,7 @@ fn a_transaction_whose_row_was_lost_is_taken_up_again() {
 }
 
 #[test]
-fn the_first_permission_ever_of_a_partition_waits_until_a_start_would_look_there() {
+fn the_first_grant_waits_until_the_partition_is_stored_as_transactional() {
     let (mut harness, _, _, a) = ready(HarnessOptions::default());
     let p = harness.topic("new", 1)[0];
     let added = harness.send_add("a", a, &[p]);
@@ -109,7 +109,7 @@ fn the_first_permission_ever_of_a_partition_waits_until_a_start_would_look_there
 }
 
 #[test]
-fn nobody_writes_to_a_partition_before_its_first_permission_is_on_disk() {
+fn no_producer_writes_before_the_first_grant_is_on_disk() {
     for same_turn in [false, true] {
         let (mut harness, _, _, a) = ready(HarnessOptions::default());
         let (b, c) = (harness.init("b"), harness.init("c"));
@@ -148,8 +148,8 @@ fn timeouts_count_again_after_a_restart() {
 #[test]
 fn an_open_transaction_goes_on_after_a_restart() {
     for sqlite in [false, true] {
-        let how = HarnessOptions::default();
-        let mut harness = if sqlite { Harness::on_sqlite(how) } else { Harness::new(how) };
+        let options = HarnessOptions::default();
+        let mut harness = if sqlite { Harness::on_sqlite(options) } else { Harness::new(options) };
         let p = harness.topic("t", 1)[0];
         let a = harness.init("a");
         harness.add("a", a, &[p]);
@@ -171,7 +171,7 @@ fn an_open_transaction_goes_on_after_a_restart() {
 }
 
 #[test]
-fn who_was_fenced_stays_fenced_over_a_restart() {
+fn a_fenced_producer_stays_fenced_after_a_restart() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -190,7 +190,7 @@ fn who_was_fenced_stays_fenced_over_a_restart() {
 
 #[test]
 fn an_orphan_is_closed_so_that_no_last_stable_offset_hangs_on_it() {
-    // A log with an open transaction of which the rows know nothing: rows older than the log.
+    // The rows are older than the log, so they lack a transaction that is open in it.
     let (mut harness, p, _, _) = ready(HarnessOptions::default());
     let b = harness.init("b");
     harness.add("b", b, &[p]);
@@ -200,7 +200,7 @@ fn an_orphan_is_closed_so_that_no_last_stable_offset_hangs_on_it() {
     let c = harness.init("c");
     harness.add("c", c, &[p]);
     harness.produce("c", (c, 0), p);
-    harness.db = super::Db::Fake(older);
+    harness.db = crate::runtime::harness::Db::Fake(older);
     harness.kill_and_restart();
     assert_eq!(harness.last_stable(p), harness.high_watermark(p));
     let closed = *harness.markers(p).last().unwrap();
@@ -221,8 +221,8 @@ fn a_relaxed_broker_survives_a_kill() {
 #[test]
 fn a_group_is_as_it_was_after_a_restart_c_75() {
     for sqlite in [false, true] {
-        let how = HarnessOptions::default();
-        let mut harness = if sqlite { Harness::on_sqlite(how) } else { Harness::new(how) };
+        let options = HarnessOptions::default();
+        let mut harness = if sqlite { Harness::on_sqlite(options) } else { Harness::new(options) };
         let p = harness.topic("t", 1)[0];
         let claim = harness.member("g", "m-1");
         let old = MemberClaim { generation: claim.generation - 1, ..claim.clone() };

@@ -1,12 +1,12 @@
-//! The journal between the owners and the disk: what shares a flush, who waits for it, and what a start makes of it.
+//! The journal: which writes share a flush, which replies wait for it, and how it is replayed.
 
 use std::path::{Path, PathBuf};
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::ordering::{ready, to_markers};
 use crate::config::Durability;
 use crate::engine::{Outcome, PartitionId, Refusal, ReplyTo, TopicId};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::PartitionMessage;
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
@@ -94,25 +94,28 @@ fn end_txn_takes_exactly_one_group_and_no_other_flush() {
 
 /// Every sequence of five steps out of: a small append, a large one, a flush of the file, a group.
 #[test]
-fn small_and_large_appends_are_answered_in_order_and_nobody_is_left_waiting() {
+fn small_and_large_appends_are_all_acknowledged_in_order() {
     for steps in 0..4_u32.pow(5) {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.load(p);
-        let mut asked = Vec::new();
+        let mut requested = Vec::new();
         for step in (0..5).map(|n| steps >> (2 * n) & 3) {
             match step {
-                0 => asked.push(harness.send_plain("small", p)),
-                1 => asked.push(harness.send_plain(&"L".repeat(SMALL_BYTES), p)),
+                0 => requested.push(harness.send_plain("small", p)),
+                1 => requested.push(harness.send_plain(&"L".repeat(SMALL_BYTES), p)),
                 2 => harness.sync_part(p),
                 _ => harness.write_group(),
             }
             harness.turn_part(p);
             let shown = harness.high_watermark(p);
-            assert!(asked.iter().zip(0..).all(|(to, offset)| harness.has_reply(*to) == (offset < shown)), "{steps}");
+            assert!(
+                requested.iter().zip(0..).all(|(to, offset)| harness.has_reply(*to) == (offset < shown)),
+                "{steps}"
+            );
         }
         let (shown, disk) = (harness.read(p, false), harness.disk.crash(PowerCut::LoseAll));
         harness.run_until_idle();
-        assert!(asked.iter().all(|to| harness.produced(*to).is_ok()), "{steps}");
+        assert!(requested.iter().all(|to| harness.produced(*to).is_ok()), "{steps}");
         harness.restart(disk, 0);
         harness.load(p);
         assert_eq!(harness.published(p).availability, Availability::Open, "{steps}");
@@ -121,7 +124,7 @@ fn small_and_large_appends_are_answered_in_order_and_nobody_is_left_waiting() {
 }
 
 #[test]
-fn acks_1_waits_only_behind_a_marker_that_a_start_would_cut() {
+fn acks_1_waits_only_behind_a_marker_that_startup_would_cut() {
     for is_proven in [false, true] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
@@ -213,12 +216,12 @@ fn a_recreated_topic_gets_no_entry_of_the_deleted_one() {
 }
 
 #[test]
-fn a_start_without_a_journal_replays_the_last_one_and_removes_it() {
-    for how in [HarnessOptions { durability: Durability::Relaxed, ..HarnessOptions::default() }, with(0)] {
+fn startup_without_a_journal_replays_the_last_one_and_removes_it() {
+    for options in [HarnessOptions { durability: Durability::Relaxed, ..HarnessOptions::default() }, with(0)] {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.fill(p, 3);
         assert_eq!(harness.disk.crash(PowerCut::LoseAll).size(&harness.first_segment(p)).unwrap(), 0);
-        harness.options = how;
+        harness.options = options;
         for _ in 0..2 {
             harness.cut_and_load(p);
             assert_eq!(harness.high_watermark(p), 3);

@@ -1,27 +1,27 @@
-//! Records leave, and something goes wrong on the way: the power, the disk, the topic.
+//! Power cuts, disk errors and topic deletion while the log start moves.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
-use super::store::DbMode;
 use crate::config::Durability;
 use crate::engine::log::segments::FileKind;
 use crate::engine::{Outcome, PartitionId, Refusal, TopicId};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::store::DbMode;
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
 use crate::store::faults::{Fault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
-/// What holds after any crash: one start or the other, all records from there on, the producer's sequence.
+/// Checks that the log has the old start or the new one, all records from there on, and the producer's sequence.
 fn check_after_a_crash(harness: &mut Harness, p: PartitionId, what: &str) {
     harness.load(p);
     assert_eq!(harness.published(p).availability, Availability::Open, "C-76 {what}: no damage: {:#?}", harness.tail());
     let log_start = harness.log_start(p);
-    // 8 begins the active segment, which stays where there is no room for a new one.
+    // The active segment begins at 8. It stays if the disk is too full for a new one.
     assert!([0, 8, 10].contains(&log_start), "{what}: {log_start}");
     assert_eq!(harness.offsets(p), (log_start..10).collect::<Vec<_>>(), "{what}");
     harness.check_files(p, &format!("C-76 {what}"));
@@ -88,7 +88,7 @@ fn a_fault_at_any_write_of_it_loses_nothing_and_damages_nothing() {
 }
 
 #[test]
-fn whoever_asks_too_often_is_not_heard_twice() {
+fn repeated_sweeps_move_the_log_start_once() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 10);
     for _ in 0..5 {
@@ -97,14 +97,14 @@ fn whoever_asks_too_often_is_not_heard_twice() {
         harness.retain(p, ALL_OLD);
     }
     harness.run_until_idle();
-    let moves = harness.trace.iter().filter(|line| line.starts_with("to ledger MoveLogStart")).count();
+    let moves = harness.trace.iter().filter(|line| line.starts_with("to coordinator MoveLogStart")).count();
     assert_eq!((moves, harness.log_start(p)), (1, 10));
     assert_eq!(harness.idempotent(10, p), Ok(10));
     harness.advance(1_000);
     harness.retain(p, ALL_OLD);
     harness.run_until_idle();
-    assert_eq!(harness.log_start(p), 11, "and heard again afterwards");
-    // A log start at the end of the active segment, which is to go only now.
+    assert_eq!(harness.log_start(p), 11, "a later sweep works again");
+    // The log start is at the end of the active segment, which is deleted only now.
     assert_eq!(harness.idempotent(11, p), Ok(11));
     assert_eq!(harness.delete_records(p, -1), Ok(12));
     harness.advance(1_000);
@@ -115,7 +115,7 @@ fn whoever_asks_too_often_is_not_heard_twice() {
 }
 
 #[test]
-fn a_row_that_finds_no_room_moves_nothing() {
+fn a_row_that_hits_a_full_disk_moves_nothing() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 10);
     let files = harness.bases(p, |kind| kind == FileKind::Log);
@@ -130,20 +130,20 @@ fn a_row_that_finds_no_room_moves_nothing() {
     harness.retain(p, ALL_OLD);
     harness.run_until_idle();
     assert_eq!(harness.log_start(p), 10);
-    harness.check_files(p, "with room");
+    harness.check_files(p, "with free space");
 }
 
 #[test]
-fn a_turn_that_finds_no_room_moves_nothing() {
+fn a_turn_that_hits_a_full_disk_moves_nothing() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 10);
-    let asked = harness.ask_delete_records(p, 8);
-    let refused = harness.ask_idempotent(10, p);
+    let requested = harness.send_delete_records(p, 8);
+    let refused = harness.send_idempotent(10, p);
     let dir = harness.log_dir(p).display().to_string();
     harness.disk.faults().add(Rule::once(Operation::Write, &dir, Fault::NoSpace));
     harness.run_until_idle();
     assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError));
-    assert_eq!(harness.log_started(asked), Err(Refusal::KafkaStorageError), "its snapshot spoke of the batch");
+    assert_eq!(harness.log_started(requested), Err(Refusal::KafkaStorageError), "its snapshot included the batch");
     assert_eq!((harness.log_start(p), harness.offsets(p).len()), (0, 10));
     assert_eq!(harness.idempotent(10, p), Ok(10), "the sequence is free");
     assert_eq!(harness.delete_records(p, 8), Ok(8));
@@ -151,23 +151,23 @@ fn a_turn_that_finds_no_room_moves_nothing() {
 }
 
 #[test]
-fn a_topic_deleted_on_the_way_takes_everything_along() {
+fn a_topic_deleted_during_a_trim_leaves_no_files() {
     for steps in 0..9 {
         let mut harness = Harness::new(small());
         let p = harness.topic("t", 1)[0];
         harness.fill(p, 10);
         harness.retain(p, ALL_OLD);
-        let asked = harness.ask_delete_records(p, 9);
+        let requested = harness.send_delete_records(p, 9);
         for _ in 0..steps {
             harness.step_anything();
         }
         harness.send_delete("t");
-        // A topic that is made again at once has the directory's name, and nothing of the old one's steps touches it.
+        // A recreated topic reuses the directory, and the old topic's remaining steps must not touch it.
         let again = harness.topic_as(TopicId([9; 16]), "t", 1)[0];
         harness.fill(again, 10);
         harness.run_until_idle();
         assert!(harness.broken.is_none(), "C-76 after {steps} steps: {:?}", harness.broken);
-        let answered = harness.log_started(asked);
+        let answered = harness.log_started(requested);
         assert!([Ok(9), Ok(10), Err(Refusal::UnknownTopicOrPartition)].contains(&answered), "{steps}: {answered:?}");
         assert_eq!(harness.offsets(again), (0..10).collect::<Vec<_>>(), "C-76 after {steps} steps");
         harness.kill_and_restart();
@@ -178,16 +178,16 @@ fn a_topic_deleted_on_the_way_takes_everything_along() {
     }
 }
 
-/// A log start inside the last segment needs no snapshot. When more follows, that segment lies wholly below it, and its
-/// producers are still in no snapshot: it stays until there is one.
+/// A log start inside the last segment needs no snapshot. After a roll that segment can be wholly below the start, but
+/// it must stay until a snapshot covers its producers.
 #[test]
-fn a_segment_below_the_log_start_stays_until_a_snapshot_stands_for_its_producers() {
+fn a_segment_below_the_log_start_stays_until_a_snapshot_covers_its_producers() {
     for early in [false, true] {
         let (mut harness, p, ..) = ready(small());
         assert_eq!(harness.idempotent(0, p), Ok(0));
         harness.send_plain("fills the segment", p);
         harness.run_until_idle();
-        let to = harness.ask_delete_records(p, 2);
+        let to = harness.send_delete_records(p, 2);
         if early {
             harness.turn_part(p);
         } else {
@@ -212,8 +212,8 @@ fn a_segment_below_the_log_start_stays_until_a_snapshot_stands_for_its_producers
     }
 }
 
-/// Readers are shown more than the log's file has on disk. A log start stored above that would be above the log's end
-/// after a power cut: damage, or a log that takes nothing any more.
+/// Readers can see more than is flushed in the log's file. A log start stored above the flushed end would exceed the
+/// log end after a power cut, and the log would count as damaged or refuse all writes.
 #[test]
 fn a_log_start_is_not_stored_above_what_is_on_disk() {
     let (mut harness, p, ..) = ready(HarnessOptions { durability: Durability::Relaxed, ..HarnessOptions::default() });

@@ -1,17 +1,17 @@
-//! Records that leave: by age, by size, because a client asked; and what must outlive them.
+//! Deletion of records by age, by size and by DeleteRecords, and the state that must outlive them.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "any other answer fails the test")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "any other reply fails the test")]
 
 use std::collections::BTreeSet;
 
-use super::Harness;
-use super::build::{HarnessOptions, log_config};
 use super::ordering::ready;
 use crate::engine::batch::Header;
 use crate::engine::batch::samples::header;
 use crate::engine::log::Retention;
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::{HarnessOptions, log_config};
 use crate::runtime::messages::{Outgoing, PartitionMessage, Reply};
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
@@ -19,30 +19,30 @@ use crate::store::mem_disk::PowerCut;
 
 /// A producer without a transactional id.
 const PLAIN: Producer = Producer { id: 4_000, epoch: 0 };
-/// Every record is older.
+/// Expires every record by age.
 pub(super) const ALL_OLD: Retention = Retention { age_ms: Some(10), bytes: None };
-/// Nothing is kept for its size.
+/// Expires every record by size.
 const NO_BYTES: Retention = Retention { age_ms: None, bytes: Some(0) };
 
-/// Two batches a segment, or three.
+/// Returns options with two or three batches per segment.
 pub(super) fn small() -> HarnessOptions {
     HarnessOptions { segment_bytes: 200, ..HarnessOptions::default() }
 }
 
 impl Harness {
-    pub(super) fn ask_idempotent(&mut self, sequence: i32, part: PartitionId) -> ReplyTo {
+    pub(super) fn send_idempotent(&mut self, sequence: i32, part: PartitionId) -> ReplyTo {
         let Producer { id, epoch } = PLAIN;
         let header = Header { producer_id: id, producer_epoch: epoch, base_sequence: sequence, ..header(1) };
         self.send_append(header, None, &format!("plain {sequence}"), part)
     }
 
     pub(super) fn idempotent(&mut self, sequence: i32, part: PartitionId) -> Result<Offset, Refusal> {
-        let to = self.ask_idempotent(sequence, part);
+        let to = self.send_idempotent(sequence, part);
         self.run_until_idle();
         self.produced(to).map(|produced| produced.base_offset)
     }
 
-    /// Sequences and offsets from 0 to `count`, and then they are old.
+    /// Writes `count` batches from sequence and offset 0, and lets them age.
     pub(super) fn fill(&mut self, part: PartitionId, count: i32) {
         for sequence in 0..count {
             assert_eq!(self.idempotent(sequence, part), Ok(Offset::from(sequence)));
@@ -50,16 +50,16 @@ impl Harness {
         self.advance(1_000);
     }
 
-    /// A sweep has found something expired; before it is told, the topic is set otherwise.
+    /// Changes the topic's retention between a sweep and the arrival of its message.
     fn retain_behind(&mut self, part: PartitionId, retention: Option<Retention>) {
-        let keeping = log_config(&self.options, retention);
-        self.deliver(Outgoing::Partition(part, PartitionMessage::Configure(keeping)));
+        let config = log_config(&self.options, retention);
+        self.deliver(Outgoing::Partition(part, PartitionMessage::Configure(config)));
         self.deliver(Outgoing::Partition(part, PartitionMessage::ApplyRetention));
         self.run_until_idle();
         self.load(part);
     }
 
-    pub(super) fn ask_delete_records(&mut self, part: PartitionId, offset: Offset) -> ReplyTo {
+    pub(super) fn send_delete_records(&mut self, part: PartitionId, offset: Offset) -> ReplyTo {
         let to = self.next_reply_to();
         self.deliver(Outgoing::Partition(part, PartitionMessage::DeleteRecords { offset, to }));
         to
@@ -74,7 +74,7 @@ impl Harness {
     }
 
     pub(super) fn delete_records(&mut self, part: PartitionId, offset: Offset) -> Result<Offset, Refusal> {
-        let to = self.ask_delete_records(part, offset);
+        let to = self.send_delete_records(part, offset);
         self.run_until_idle();
         self.log_started(to)
     }
@@ -99,7 +99,7 @@ impl Harness {
         loaded.parts.iter().find(|(id, _)| *id == part).map(|(_, row)| row.log_start).expect("a row")
     }
 
-    /// Nothing is left of segments below the log start, and the log has one that holds it.
+    /// Checks that no files remain below the log start, and that a segment contains it.
     pub(super) fn check_files(&self, part: PartitionId, what: &str) {
         let logs = self.bases(part, |kind| kind == FileKind::Log);
         let indexes = self.bases(part, |kind| !matches!(kind, FileKind::Log | FileKind::Snapshot));
@@ -113,7 +113,7 @@ impl Harness {
 }
 
 #[test]
-fn nothing_goes_before_the_new_log_start_is_on_disk() {
+fn nothing_is_deleted_before_the_new_log_start_is_on_disk() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 10);
     let before = harness.bases(p, |_| true);
@@ -146,7 +146,7 @@ fn nothing_goes_before_the_new_log_start_is_on_disk() {
 }
 
 #[test]
-fn what_goes_is_decided_by_age_and_size() {
+fn segments_expire_by_age_and_size() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 9);
     let young = Retention { age_ms: Some(1_000), bytes: None };
@@ -178,21 +178,21 @@ fn what_goes_is_decided_by_age_and_size() {
 }
 
 #[test]
-fn batches_on_their_way_keep_their_segment() {
+fn unflushed_batches_keep_their_segment() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 7);
-    let produced = harness.ask_idempotent(7, p);
+    let produced = harness.send_idempotent(7, p);
     harness.retain(p, NO_BYTES);
     harness.run_until_idle();
     assert_eq!(harness.produced(produced).map(|produced| produced.base_offset), Ok(7));
     let kept = harness.log_start(p);
     assert!(kept > 0 && kept < 7, "T-543: the active one is not rolled under a batch: {kept}");
     harness.check_files(p, "beside a batch");
-    // And between the decision and the row.
+    // A batch also arrives between the decision to trim and the storing of the row.
     harness.advance(1_000);
     harness.retain(p, NO_BYTES);
     harness.turn_part(p);
-    let produced = harness.ask_idempotent(8, p);
+    let produced = harness.send_idempotent(8, p);
     harness.run_until_idle();
     assert_eq!(harness.produced(produced).map(|produced| produced.base_offset), Ok(8));
     assert_eq!((harness.log_start(p), harness.offsets(p)), (8, vec![8]));
@@ -212,11 +212,11 @@ fn an_open_transaction_holds_its_segments() {
     for retention in [ALL_OLD, NO_BYTES] {
         harness.retain(p, retention);
         harness.run_until_idle();
-        assert!(harness.log_start(p) > 0 && harness.log_start(p) <= first, "T-543 R: {}", harness.log_start(p));
+        assert!(harness.log_start(p) > 0 && harness.log_start(p) <= first, "T-543: {}", harness.log_start(p));
         assert!(harness.offsets(p).contains(&first));
         harness.check_files(p, "open");
     }
-    // Over a restart, too: it is not known from the files alone.
+    // This also holds after a restart, although the file names do not show the open transaction.
     harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
     harness.retain(p, NO_BYTES);
     harness.run_until_idle();
@@ -230,7 +230,9 @@ fn an_open_transaction_holds_its_segments() {
     harness.retain(p, NO_BYTES);
     harness.turn_part(p);
     harness.turn_part(p);
-    assert!(harness.log_start(p) <= first && !harness.happened("to ledger MoveLogStart(MoveLogStart { log_start: 1"));
+    assert!(
+        harness.log_start(p) <= first && !harness.happened("to coordinator MoveLogStart(MoveLogStart { log_start: 1")
+    );
     harness.run_until_idle();
     assert_eq!(harness.status(ended), Ok(()));
     assert_eq!(harness.read_committed(p).iter().filter(|found| found.header.is_transactional()).count(), 1);
@@ -274,7 +276,7 @@ fn a_resend_of_records_that_are_gone_is_a_duplicate() {
         harness.run_until_idle();
         harness.start(true);
         harness.load(p);
-        check(&mut harness, "after a stop in order");
+        check(&mut harness, "after a clean shutdown");
         assert_eq!(harness.idempotent(10, p), Ok(10), "C-64: and then it goes on");
         assert_eq!(harness.offsets(p), [10]);
     }
@@ -324,7 +326,7 @@ fn a_fence_holds_when_nothing_but_its_marker_is_left() {
         harness.run_until_idle();
         assert_eq!(harness.produced(old), Err(Refusal::InvalidProducerEpoch), "C-73: the fence holds");
         assert_eq!(harness.end("a", next, Outcome::Commit), Ok(()));
-        // And when the marker is gone as well.
+        // The marker is deleted as well.
         harness.advance(1_000);
         harness.retain(p, ALL_OLD);
         harness.run_until_idle();
@@ -338,7 +340,7 @@ fn a_fence_holds_when_nothing_but_its_marker_is_left() {
 }
 
 #[test]
-fn a_client_says_where_the_log_starts() {
+fn delete_records_moves_the_log_start() {
     let (mut harness, p, _, a) = ready(small());
     harness.fill(p, 10);
     assert_eq!(harness.delete_records(p, 11), Err(Refusal::OffsetOutOfRange), "T-540");
@@ -353,7 +355,7 @@ fn a_client_says_where_the_log_starts() {
     harness.cut_and_restart(PowerCut::LoseAll, 0);
     harness.load(p);
     assert_eq!((harness.log_start(p), harness.offsets(p)), (7, (7..10).collect()));
-    // Into an open transaction.
+    // The log start moves into an open transaction.
     harness.add("a", a, &[p]);
     let first = harness.produce("a", (a, 0), p);
     for sequence in 10..16 {
@@ -362,7 +364,7 @@ fn a_client_says_where_the_log_starts() {
     assert_eq!(harness.last_stable(p), first);
     let into = first + 4;
     assert_eq!(harness.delete_records(p, into), Ok(into), "T-540");
-    assert_eq!((harness.log_start(p), harness.last_stable(p)), (into, into), "T-541 R: never below the log start");
+    assert_eq!((harness.log_start(p), harness.last_stable(p)), (into, into), "T-541: never below the log start");
     assert_eq!(harness.read(p, true).len(), 0);
     harness.check_files(p, "into a transaction");
     harness.cut_and_restart(PowerCut::LoseAll, 0);
@@ -381,11 +383,11 @@ fn a_checkpoint_from_before_does_not_take_the_log_start_back() {
     harness.retain(p, ALL_OLD);
     harness.turn_part(p);
     harness.turn_part(p);
-    // The move is on its way to the coordinator; a point of the old start comes behind it, in the same turn and in a later one.
+    // A checkpoint with the old log start reaches the coordinator after the move, in the same turn and in a later one.
     harness.deliver(Outgoing::Partition(p, PartitionMessage::Close));
     harness.turn_part(p);
     harness.run_until_idle();
-    assert!(harness.happened("to ledger Checkpoint"));
+    assert!(harness.happened("to coordinator Checkpoint"));
     assert_eq!((harness.stored_log_start(p), harness.log_start(p)), (10, 10));
     harness.cut_and_restart(PowerCut::LoseAll, usize::MAX);
     harness.load(p);
@@ -393,7 +395,7 @@ fn a_checkpoint_from_before_does_not_take_the_log_start_back() {
 }
 
 #[test]
-fn many_segments_go_a_few_at_a_time() {
+fn segments_are_unlinked_a_few_at_a_time() {
     let (mut harness, p, ..) = ready(HarnessOptions { segment_bytes: 100, ..HarnessOptions::default() });
     harness.fill(p, 30);
     assert!(harness.bases(p, |kind| kind == FileKind::Log).len() > 20);
@@ -402,7 +404,7 @@ fn many_segments_go_a_few_at_a_time() {
         assert!(harness.step_anything());
     }
     assert!(harness.bases(p, |kind| kind == FileKind::Log).len() > 20, "files go after the new start is shown");
-    let produced = harness.ask_idempotent(30, p);
+    let produced = harness.send_idempotent(30, p);
     harness.turn_part(p);
     harness.flush(p);
     assert!(harness.produced(produced).is_ok());
@@ -412,7 +414,7 @@ fn many_segments_go_a_few_at_a_time() {
 }
 
 #[test]
-fn a_sweep_that_looked_before_a_change_takes_by_what_is_wanted_now() {
+fn retention_uses_settings_that_changed_after_the_sweep() {
     for is_open in [true, false] {
         let (mut harness, p, ..) = ready(small());
         harness.fill(p, 10);

@@ -1,14 +1,14 @@
-//! The gather before a decision: seals, and what may come between them and the decision.
+//! The seal round, and the events that can come between the seals and the decision.
 
-use super::build::HarnessOptions;
-use super::invariants::nothing_hangs;
 use super::ordering::ready;
-use super::store::DbMode;
 use crate::engine::{Outcome, Refusal};
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::invariants::nothing_hangs;
+use crate::runtime::harness::store::DbMode;
 
 #[test]
-fn a_seal_closes_at_its_place_of_the_mailbox_also_where_the_partition_is_open_already() {
-    // what is ahead of the seal belongs to the transaction, what is behind does not.
+fn a_seal_takes_effect_in_mailbox_order() {
+    // batches before the seal belong to the transaction, and batches after it do not.
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -26,7 +26,7 @@ fn a_seal_closes_at_its_place_of_the_mailbox_also_where_the_partition_is_open_al
 }
 
 #[test]
-fn an_add_behind_an_end_in_the_same_turn_is_not_let_into_the_transaction_that_ends() {
+fn an_add_after_end_txn_in_the_same_turn_does_not_join_the_ending_transaction() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -39,7 +39,7 @@ fn an_add_behind_an_end_in_the_same_turn_is_not_let_into_the_transaction_that_en
     harness.run_until_idle();
     assert_eq!(harness.status(ended), Ok(()));
     assert_eq!(harness.status(verified), Err(Refusal::ConcurrentTransactions));
-    assert_eq!(harness.status(added), Ok(()), "judged anew: it begins the next one");
+    assert_eq!(harness.status(added), Ok(()), "validated again: it begins the next one");
     assert_eq!(harness.status(staged), Err(Refusal::InvalidTxnState), "the group is not in the next one");
     harness.produce("a", (a, 0), q);
     assert_eq!(harness.last_stable(q), 0, "the next transaction is open");
@@ -48,7 +48,7 @@ fn an_add_behind_an_end_in_the_same_turn_is_not_let_into_the_transaction_that_en
 }
 
 #[test]
-fn an_add_behind_a_new_owner_in_the_same_turn_is_not_let_in() {
+fn an_add_after_a_new_producer_in_the_same_turn_is_refused() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     let taken = harness.send_init("a", 60_000);
@@ -94,7 +94,7 @@ fn the_earlier_message_of_a_seal_takes_nothing_back_when_it_comes_later() {
 }
 
 #[test]
-fn a_gather_does_not_stop_the_clock() {
+fn a_transaction_can_time_out_during_the_seal_round() {
     let (mut harness, p, _, _) = ready(HarnessOptions::default());
     let a = harness.init_with("a", 10_000);
     harness.add("a", a, &[p]);
@@ -116,7 +116,7 @@ fn a_gather_does_not_stop_the_clock() {
 }
 
 #[test]
-fn a_new_owner_during_a_gather_wins() {
+fn a_new_producer_during_a_seal_round_wins() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.send_produce("a", (a, 0), p);
@@ -134,7 +134,7 @@ fn a_new_owner_during_a_gather_wins() {
 }
 
 #[test]
-fn a_decision_stored_first_wins_over_a_new_owner_of_the_same_turn() {
+fn a_decision_stored_first_wins_over_a_new_producer_of_the_same_turn() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -142,16 +142,16 @@ fn a_decision_stored_first_wins_over_a_new_owner_of_the_same_turn() {
     harness.turn_coordinator();
     let taken = harness.send_init("a", 60_000);
     harness.turn_part(p);
-    // Read in this order: the new owner's wish, then the seals that make the commit possible.
+    // The coordinator reads the new producer's request first, then the seals that allow the commit.
     harness.run_until_idle();
     assert_eq!(harness.producer_reply(taken), Err(Refusal::ConcurrentTransactions));
     let ended = harness.status(ended);
     let committed = harness.markers(p)[0].1 == Outcome::Commit;
-    assert_eq!(ended.is_ok(), committed, "told and done agree: {ended:?}");
+    assert_eq!(ended.is_ok(), committed, "the reply matches the outcome: {ended:?}");
 }
 
 #[test]
-fn the_other_decision_during_a_gather_is_concurrent_and_the_same_one_joins() {
+fn the_other_decision_during_a_seal_round_is_concurrent_and_the_same_one_joins() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
@@ -167,8 +167,8 @@ fn the_other_decision_during_a_gather_is_concurrent_and_the_same_one_joins() {
 }
 
 #[test]
-fn deleted_partitions_count_as_sealed_and_owe_no_marker() {
-    // Before the end, and between the seal and the marker.
+fn deleted_partitions_count_as_sealed_and_need_no_marker() {
+    // The topic is deleted before EndTxn, or between the seal and the marker.
     for before_end in [true, false] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         let gone = harness.topic("gone", 1)[0];
@@ -201,7 +201,7 @@ fn a_transaction_of_offsets_alone_needs_no_seal_and_no_marker() {
         let (mut harness, _, q, a) = ready(HarnessOptions::default());
         harness.stage("a", a, "g", (q, 3));
         let ended = harness.send_end("a", a, outcome);
-        // Reads its end and the next begin in one turn.
+        // The coordinator reads EndTxn and the beginning of the next transaction in one turn.
         harness.turn_coordinator();
         let added = harness.send_add("a", a, &[q]);
         harness.run_until_idle();
@@ -213,14 +213,14 @@ fn a_transaction_of_offsets_alone_needs_no_seal_and_no_marker() {
 }
 
 #[test]
-fn a_permission_that_is_given_back_is_not_opened_behind_the_next_seal() {
+fn an_unseal_does_not_reopen_a_grant_after_the_next_seal() {
     use crate::runtime::messages::PartitionMessage;
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.fake().set(DbMode::Full);
     harness.send_end("a", a, Outcome::Commit);
     harness.turn_coordinator();
-    // It asks again while the seal is on its way back: both are judged in one turn, and there is room for neither.
+    // The client retries while the seal's report is under way. One turn handles both, and can store neither.
     harness.send_end("a", a, Outcome::Commit);
     harness.turn_part(p);
     harness.turn_coordinator();

@@ -1,16 +1,16 @@
-//! A coordinator store without room: nothing changes, everyone is told to ask again, and nothing spins.
+//! The coordinator's store on a full disk: nothing changes, clients get retriable errors, and nothing spins.
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::ordering::ready;
-use super::store::DbMode;
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::{Outcome, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::store::DbMode;
 use crate::runtime::messages::Reply;
 
 #[test]
-fn without_room_every_request_is_refused_and_repeats_as_if_never_asked() {
+fn a_full_disk_refuses_every_request_without_side_effects() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p]);
     harness.fake().set(DbMode::Full);
@@ -26,8 +26,8 @@ fn without_room_every_request_is_refused_and_repeats_as_if_never_asked() {
     harness.run_until_idle();
     assert_eq!(harness.fake().tried() - tried, 1 + refused.len(), "together, then each once alone");
     for (what, to) in refused {
-        let answer = harness.take_reply(to);
-        assert!(matches!(answer, Reply::Refused(Refusal::NotCoordinator)), "{what}: {answer:?}");
+        let reply = harness.take_reply(to);
+        assert!(matches!(reply, Reply::Refused(Refusal::NotCoordinator)), "{what}: {reply:?}");
     }
     assert!(harness.owner.as_ref().unwrap().disk_full_reason().is_some());
     harness.fake().set(DbMode::Healthy);
@@ -44,7 +44,7 @@ fn without_room_every_request_is_refused_and_repeats_as_if_never_asked() {
 }
 
 #[test]
-fn what_fits_alone_is_stored_and_what_does_not_is_refused() {
+fn only_steps_that_do_not_fit_alone_are_refused() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     harness.add("a", a, &[p, q]);
     harness.fake().set(DbMode::FullAbove(2));
@@ -56,7 +56,7 @@ fn what_fits_alone_is_stored_and_what_does_not_is_refused() {
 }
 
 #[test]
-fn a_decision_without_room_leaves_the_transaction_open_and_writable() {
+fn a_decision_on_a_full_disk_leaves_the_transaction_open_and_writable() {
     for outcome in [Outcome::Commit, Outcome::Abort] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
@@ -67,7 +67,7 @@ fn a_decision_without_room_leaves_the_transaction_open_and_writable() {
         let waits = harness.send_add("a", a, &[p]);
         harness.run_until_idle();
         assert_eq!(harness.status(ended), Err(Refusal::NotCoordinator));
-        assert_eq!(harness.status(waits), Ok(()), "judged anew at once: it is in already");
+        assert_eq!(harness.status(waits), Ok(()), "validated again at once: it is in already");
         assert!(harness.happened("unseal"));
         assert_eq!(harness.described("a").state, KafkaTxnState::Ongoing);
         harness.produce("a", (a, 1), p);
@@ -80,7 +80,7 @@ fn a_decision_without_room_leaves_the_transaction_open_and_writable() {
 }
 
 #[test]
-fn a_transaction_whose_end_found_no_room_still_times_out() {
+fn a_transaction_whose_end_hit_a_full_disk_still_times_out() {
     let (mut harness, p, _, _) = ready(HarnessOptions::default());
     let a = harness.init_with("a", 5_000);
     harness.add("a", a, &[p]);
@@ -94,7 +94,7 @@ fn a_transaction_whose_end_found_no_room_still_times_out() {
     assert_eq!(harness.described("a").state, KafkaTxnState::Ongoing);
     let late = harness.send_produce("a", (a, 1), p);
     harness.run_until_idle();
-    assert_eq!(harness.produced(late), Err(Refusal::ConcurrentTransactions), "who fences keeps its seal");
+    assert_eq!(harness.produced(late), Err(Refusal::ConcurrentTransactions), "a fencing abort keeps its seal");
     harness.fake().set(DbMode::Healthy);
     harness.run_for(1_001);
     assert_eq!(harness.described("a").state, KafkaTxnState::CompleteAbort);
@@ -102,7 +102,7 @@ fn a_transaction_whose_end_found_no_room_still_times_out() {
 }
 
 #[test]
-fn a_groups_timer_without_room_does_not_spin() {
+fn a_groups_timer_on_a_full_disk_does_not_spin() {
     let mut harness = Harness::new(HarnessOptions::default());
     harness.member("g", "m-1");
     harness.fake().set(DbMode::Full);
@@ -112,7 +112,7 @@ fn a_groups_timer_without_room_does_not_spin() {
 }
 
 #[test]
-fn a_broken_store_ends_the_process_and_answers_nobody() {
+fn a_broken_store_stops_the_process_without_a_reply() {
     let (mut harness, p, _, a) = ready(HarnessOptions::default());
     harness.fake().set(DbMode::Broken);
     let to = harness.send_add("a", a, &[p]);

@@ -1,12 +1,12 @@
-//! How much a start would have to verify: little, however busy a partition is, and however many there are.
+//! Recovery points keep the unverified bytes low, even with busy partitions or many of them.
 
-use super::Harness;
-use super::build::HarnessOptions;
-use super::requests::id;
 use crate::engine::{Outcome, PartitionId};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::requests::id;
 use crate::store::mem_disk::PowerCut;
 
-/// What one partition may owe, in bytes; a batch here has about eighty.
+/// The value of `checkpoint_bytes`. A batch here has about eighty bytes.
 const ONE_MAY: u64 = 800;
 const A_BATCH: u64 = 100;
 
@@ -27,25 +27,25 @@ impl Harness {
     }
 }
 
-fn owed(harness: &Harness) -> u64 {
+fn unverified(harness: &Harness) -> u64 {
     harness.part_settings.unverified.bytes()
 }
 
 #[test]
-fn a_partition_that_is_never_at_rest_makes_recovery_points() {
+fn a_busy_partition_writes_recovery_points() {
     let mut harness = harness();
     let p = harness.topic("t", 1)[0];
     harness.warm(&[p]);
-    let mut asked = Vec::new();
+    let mut requested = Vec::new();
     for n in 0..100 {
-        asked.push((n, harness.send_plain(&format!("v{n}"), p)));
+        requested.push((n, harness.send_plain(&format!("v{n}"), p)));
         harness.turn_behind_a_group(p);
-        assert!(owed(&harness) <= 2 * ONE_MAY + A_BATCH, "2.2: {} owed after {n}", owed(&harness));
+        assert!(unverified(&harness) <= 2 * ONE_MAY + A_BATCH, "{} unverified after {n}", unverified(&harness));
     }
     let synced = harness.high_watermark(p);
     assert!(synced > 50, "what a recovery point covers is on disk, and shown: {synced}");
     let mut acknowledged = Vec::new();
-    for (n, to) in asked {
+    for (n, to) in requested {
         if harness.has_reply(to) {
             acknowledged.push((n, harness.produced(to).expect("produced").base_offset));
         }
@@ -55,7 +55,11 @@ fn a_partition_that_is_never_at_rest_makes_recovery_points() {
     harness.cut_and_restart(PowerCut::LoseAll, 0);
     harness.load(p);
     assert!(harness.high_watermark(p) >= synced, "P1");
-    assert_eq!(owed(&harness), owed(&harness).min(2 * ONE_MAY + A_BATCH), "what was verified is still owed");
+    assert_eq!(
+        unverified(&harness),
+        unverified(&harness).min(2 * ONE_MAY + A_BATCH),
+        "verified bytes count until the next recovery point"
+    );
 }
 
 #[test]
@@ -68,9 +72,9 @@ fn many_partitions_make_recovery_points_sooner() {
             harness.plain(&format!("v{n}"), *part).expect("produced");
         }
         let slack = u64::try_from(parts.len()).unwrap() * A_BATCH;
-        assert!(owed(&harness) <= all_may + slack, "2.2: {} owed in round {n}", owed(&harness));
+        assert!(unverified(&harness) <= all_may + slack, "{} unverified in round {n}", unverified(&harness));
     }
-    assert!(owed(&harness) > all_may / 4, "and not all the time: {}", owed(&harness));
+    assert!(unverified(&harness) > all_may / 4, "and not all the time: {}", unverified(&harness));
 }
 
 #[test]
@@ -85,7 +89,7 @@ fn a_transaction_outlives_a_recovery_point_in_the_middle_of_syncs() {
             harness.send_produce("a", (a, n), p);
             harness.turn_behind_a_group(p);
         }
-        assert!(harness.happened("to ledger Checkpoint"), "a point was made");
+        assert!(harness.happened("to coordinator Checkpoint"), "a point was made");
         harness.run_until_idle();
         harness.cut_and_restart(PowerCut::LoseAll, 0);
         assert_eq!(harness.end("a", a, outcome), Ok(()));

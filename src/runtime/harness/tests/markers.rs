@@ -1,28 +1,28 @@
-//! Markers that cannot be written: the decision stands, the tries grow rarer, and it completes by itself.
+//! Markers that cannot be written are retried with backoff until the transaction completes. The decision is final.
 
-use super::Harness;
-use super::build::HarnessOptions;
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
-use super::requests::at;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::{Outcome, PartitionId, Refusal};
+use crate::runtime::harness::Harness;
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::requests::at;
 use crate::store::faults::{Fault, Operation, Rule};
 
-fn no_room(harness: &Harness, part: PartitionId) {
+fn fail_writes(harness: &Harness, part: PartitionId) {
     let dir = harness.log_dir(part).display().to_string();
     harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), Fault::NoSpace));
 }
 
 #[test]
-fn a_marker_without_room_is_tried_again_with_doubling_pauses_and_completes_by_itself() {
+fn a_marker_on_a_full_disk_is_tried_again_with_doubling_pauses_and_completes_by_itself() {
     for journal_bytes in JOURNALS {
         let (mut harness, p, q, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p, q]);
         harness.produce("a", (a, 0), p);
         harness.produce("a", (a, 0), q);
         harness.stage("a", a, "g", (q, 4));
-        no_room(&harness, p);
+        fail_writes(&harness, p);
         let ended = harness.send_end("a", a, Outcome::Commit);
         harness.run_until_idle();
         assert!(!harness.has_reply(ended), "it waits a bounded time");
@@ -53,34 +53,34 @@ fn a_marker_without_room_is_tried_again_with_doubling_pauses_and_completes_by_it
 }
 
 #[test]
-fn a_decision_without_its_marker_survives_the_power_and_is_carried_out_by_the_next_start() {
+fn recovery_writes_the_marker_of_a_decision_after_a_power_cut() {
     for outcome in [Outcome::Commit, Outcome::Abort] {
         let (mut harness, p, q, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p, q]);
         harness.produce("a", (a, 0), p);
         harness.produce("a", (a, 0), q);
-        no_room(&harness, p);
+        fail_writes(&harness, p);
         harness.send_end("a", a, outcome);
         harness.run_until_idle();
         harness.write_queued();
         harness.cut_and_restart(crate::store::mem_disk::PowerCut::LoseAll, 0);
         assert_eq!(harness.markers(p).len(), 1);
         assert_eq!(harness.markers(q).len(), 1);
-        assert_eq!(harness.end("a", a, outcome), Ok(()), "told again");
+        assert_eq!(harness.end("a", a, outcome), Ok(()), "a retry succeeds");
         let committed = usize::from(outcome == Outcome::Commit);
         assert_eq!((harness.read_committed(p).len(), harness.read_committed(q).len()), (committed, committed));
     }
 }
 
 #[test]
-fn one_partition_without_room_holds_up_no_other_id() {
+fn one_partition_on_a_full_disk_holds_up_no_other_id() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     let b = harness.init("b");
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
     harness.add("b", b, &[q]);
     harness.produce("b", (b, 0), q);
-    no_room(&harness, p);
+    fail_writes(&harness, p);
     let stuck = harness.send_end("a", a, Outcome::Commit);
     assert_eq!(harness.end("b", b, Outcome::Commit), Ok(()));
     assert!(!harness.has_reply(stuck));

@@ -1,15 +1,15 @@
-//! Files and the rows that speak of them: names that are given again, directories left behind, points that are old.
+//! Files that disagree with `meta.db`: reused topic names, leftover directories and old recovery points.
 
 use std::path::{Path, PathBuf};
 
-use super::build::{HarnessOptions, part_settings, source};
-use super::store::FakeDb;
-use super::{Db, Harness};
 use crate::clock::Clock;
 use crate::engine::batch::CodecBudget;
 use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::partition_metadata;
 use crate::engine::{PartitionId, Refusal, TopicId};
+use crate::runtime::harness::build::{HarnessOptions, part_settings, source};
+use crate::runtime::harness::store::FakeDb;
+use crate::runtime::harness::{Db, Harness};
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
 use crate::runtime::partitions::Partitions;
@@ -18,7 +18,7 @@ use crate::store::faults::{Fault, Operation, Rule};
 use crate::store::journal::FILES;
 use crate::store::mem_disk::PowerCut;
 
-/// Not the id that a harness gives a topic of its own accord.
+/// Differs from the topic ids that the harness generates.
 const AGAIN: TopicId = TopicId([9; 16]);
 
 fn harness_with(topics: &[&str]) -> (Harness, Vec<PartitionId>) {
@@ -71,7 +71,7 @@ impl Harness {
 }
 
 #[test]
-fn a_topic_made_again_does_not_get_the_old_ones_records() {
+fn a_recreated_topic_does_not_get_the_old_records() {
     for restart in [false, true] {
         let (mut harness, parts) = harness_with(&["t"]);
         assert_eq!(harness.plain("old", parts[0]), Ok(0));
@@ -144,12 +144,12 @@ fn a_log_with_a_point_that_names_another_topic_is_damaged_and_left_alone() {
         let wanted = if lost { Availability::Open } else { Availability::Damaged };
         assert_eq!(harness.availability(parts[0]), wanted, "lost {lost}");
     }
-    assert_ne!(harness.metadata("t-0"), Some(partition_metadata(AGAIN)), "written anew");
+    assert_ne!(harness.metadata("t-0"), Some(partition_metadata(AGAIN)), "written again");
     assert_eq!(harness.read(parts[0], false).len(), 1);
 }
 
 #[test]
-fn a_start_removes_what_deleted_topics_left() {
+fn startup_removes_the_files_of_deleted_topics() {
     let (mut harness, parts) = harness_with(&["t", "u"]);
     for part in &parts {
         assert_eq!(harness.plain("a", *part), Ok(0));
@@ -185,22 +185,22 @@ fn rows_that_were_lost_take_no_logs_with_them() {
 }
 
 #[test]
-fn rows_older_than_the_log_are_told() {
+fn rows_older_than_the_log_are_reported() {
     let (mut harness, parts) = harness_with(&["t"]);
     let older = harness.fake().after_cut(harness.fake().may_keep().1);
     harness.kill_and_restart();
     assert_eq!(harness.plain("a", parts[0]), Ok(0));
-    (harness.db, harness.incarnation) = (super::Db::Fake(older), -1);
+    (harness.db, harness.incarnation) = (crate::runtime::harness::Db::Fake(older), -1);
     harness.kill_and_restart();
     assert_eq!(harness.availability(parts[0]), Availability::Damaged);
-    let place = &harness.parts.get(&parts[0]).unwrap().lifecycle;
+    let lifecycle = &harness.parts.get(&parts[0]).unwrap().lifecycle;
     let why = "t-0: written by start 1, which meta.db does not know: meta.db is older than the logs; restore the newer \
                one; nothing of it is served";
-    assert_eq!(place.why_damaged(), Some(why));
+    assert_eq!(lifecycle.why_damaged(), Some(why));
 }
 
 #[test]
-fn the_largest_timestamp_is_known_after_a_stop_in_order() {
+fn the_largest_timestamp_is_known_after_a_clean_shutdown() {
     let (mut harness, parts) = harness_with(&["t"]);
     let p = parts[0];
     for _ in 0..3 {
@@ -224,7 +224,7 @@ fn a_reload_begins_at_the_latest_recovery_point() {
     let p = parts[0];
     assert_eq!(harness.plain("a", p), Ok(0));
     harness.close(p);
-    // Below the point nothing is verified again: a sum that is wrong there is not met.
+    // Batches below the recovery point are not verified again, so a wrong checksum there goes unnoticed.
     harness.disk.damage(Path::new("t-0/00000000000000000000.log"), |bytes| bytes[20] ^= 0xff).unwrap();
     harness.disk.faults().add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
     assert_eq!(harness.plain("b", p), Err(Refusal::KafkaStorageError));
@@ -233,7 +233,7 @@ fn a_reload_begins_at_the_latest_recovery_point() {
 }
 
 #[test]
-fn reasons_are_listed_without_a_look_at_the_partitions() {
+fn damage_is_listed_without_locking_the_partitions() {
     let (harness, parts) = harness_with(&["t"]);
     let partitions =
         Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
@@ -247,7 +247,7 @@ fn reasons_are_listed_without_a_look_at_the_partitions() {
 }
 
 #[test]
-fn a_partition_on_its_way_out_is_away_before_another_is_opened() {
+fn a_deleted_partition_is_removed_before_its_directory_is_reused() {
     let (mut harness, parts) = harness_with(&["t"]);
     assert_eq!(harness.plain("a", parts[0]), Ok(0));
     let partitions =
@@ -259,7 +259,7 @@ fn a_partition_on_its_way_out_is_away_before_another_is_opened() {
     // The message waits: there are no threads here.
     partitions.remove(&parts);
     partitions.finish_drops(Path::new("t-1")).unwrap();
-    assert!(harness.has("t-0"), "nobody waits for it who does not want its place");
+    assert!(harness.has("t-0"), "only a partition with the same directory waits for it");
     partitions.finish_drops(Path::new("t-0")).unwrap();
     assert!(!harness.has("t-0"));
 }

@@ -1,0 +1,516 @@
+//! Group commit: everything that waits for the disk waits here, in the order of the journal's entries.
+//!
+//! * The coordinator queues a commit before it sends anything that depends on it. So a transaction's records follow the
+//!   row that allowed them, its markers follow its decision, and one flush covers both.
+//! * A partition queues a copy of a small append. It flushes a large one in its own file, and then queues only the new
+//!   log end.
+//! * Readers see an append, and its producer gets a response, when the entry is on disk.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+
+use crate::clock::Clock;
+use crate::config::Durability;
+use crate::engine::PartitionId;
+use crate::known_bugs::{Bug, is_in};
+use crate::metrics::{Metrics, SyncedFile};
+use crate::runtime::coordinator::{CoordinatorTurn, FlushLevel};
+use crate::runtime::messages::{Outgoing, PartitionMessage};
+use crate::runtime::partition::PendingFlush;
+use crate::runtime::partition::published::{Availability, Published, SharedPartition};
+use crate::runtime::router::Router;
+use crate::store::StoreError;
+use crate::store::disk::Disk;
+use crate::store::journal::{Group, Journal};
+use crate::store::space::{Space, SpaceLevel};
+
+/// Entries without a waiter are written with the next group, or after this long.
+const LAZY: Duration = Duration::from_millis(100);
+/// Files are settled after this long even if little was written.
+const SETTLE: Duration = Duration::from_secs(5);
+/// The longest wait for a group to fill.
+const LINGER: Duration = Duration::from_millis(4);
+/// With fewer transactions under way no group waits to fill.
+const LINGER_TRANSACTIONS: usize = 8;
+/// From this many files on, one flush of the whole file system is cheaper than one for each.
+const SYNC_ALL_FILES: usize = 32;
+
+/// Flushes every commit that `meta.db` has written so far.
+pub type FlushRows = Box<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
+
+/// The storage that group commit uses besides the journal.
+pub struct CommitStorage {
+    pub disk: Arc<dyn Disk>,
+    pub space: Arc<Space>,
+    pub flush_rows: FlushRows,
+    pub durability: Durability,
+}
+
+/// The journal and its waiters. The methods form three groups, in the order in which an entry passes them:
+///
+/// 1. Queueing, called after an owner's turn: [`commit`](Self::commit), [`append`](Self::append) and
+///    [`flushed`](Self::flushed).
+/// 2. Writing, on the writer's thread: [`run_writer`](Self::run_writer) calls [`write`](Self::write).
+/// 3. Settling, on the settler's thread: [`run_settler`](Self::run_settler) calls [`settle`](Self::settle) and
+///    [`extend`](Self::extend).
+///
+/// Tests and the simulator run no threads, and call the single steps in any order. Every error is fatal.
+pub struct GroupCommit {
+    storage: CommitStorage,
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    state: Mutex<State>,
+    waiters: FlushQueue<Waiter>,
+    writer: Condvar,
+    settler: Condvar,
+    transactions: AtomicUsize,
+}
+
+struct State {
+    journal: Journal,
+    /// The entry of the coordinator's last commit.
+    rows_entry: u64,
+    demand: Demand,
+}
+
+impl State {
+    fn is_awaited(&self) -> bool {
+        self.demand.entry > self.journal.last_taken()
+    }
+}
+
+/// The state that decides when the writer wakes.
+#[derive(Default)]
+struct Demand {
+    /// The highest entry that has a waiter.
+    entry: u64,
+    /// The number of [`Batching`] guards that exist.
+    batching: usize,
+    /// The number of waiters added since the last group was taken.
+    waiters: usize,
+    /// While the writer lingers, the number of waiters that wakes it.
+    enough: usize,
+    is_closed: bool,
+}
+
+enum Waiter {
+    Outgoing(Outgoing),
+    /// A partition, and what its readers may see.
+    View(Arc<SharedPartition>, Published),
+}
+
+impl Waiter {
+    fn release(self, outbox: &mut Vec<Outgoing>) {
+        match self {
+            Self::Outgoing(outgoing) => outbox.push(outgoing),
+            Self::View(shared, view) => outbox.append(&mut shared.synced(view)),
+        }
+    }
+}
+
+/// While it exists the writer is not woken, so that all entries of one request or turn get into the same group.
+pub struct Batching<'a>(&'a GroupCommit);
+
+impl Drop for Batching<'_> {
+    /// The end of any guard wakes the writer, so guards that overlap cannot keep it asleep.
+    fn drop(&mut self) {
+        let mut state = self.0.state.lock();
+        state.demand.batching -= 1;
+        if state.is_awaited() && state.demand.waiters >= state.demand.enough {
+            drop(state);
+            self.0.writer.notify_one();
+        }
+    }
+}
+
+/// Queueing.
+impl GroupCommit {
+    /// The journal must be empty.
+    #[must_use]
+    pub fn new(journal: Journal, storage: CommitStorage, clock: Clock, metrics: Arc<Metrics>) -> Self {
+        let state = Mutex::new(State { journal, rows_entry: 0, demand: Demand::default() });
+        Self {
+            storage,
+            clock,
+            metrics,
+            state,
+            waiters: FlushQueue::new(0),
+            writer: Condvar::new(),
+            settler: Condvar::new(),
+            transactions: AtomicUsize::new(0),
+        }
+    }
+
+    /// See [`Batching`]. It must not be held across anything that waits.
+    #[must_use]
+    pub fn batching(&self) -> Batching<'_> {
+        self.state.lock().demand.batching += 1;
+        Batching(self)
+    }
+
+    /// Queues the commits of a coordinator's turn, and returns the messages that may be sent now.
+    #[must_use]
+    pub fn commit(&self, turn: CoordinatorTurn) -> Vec<Outgoing> {
+        let CoordinatorTurn { mut at_once, mut held, markers, commits, redo, needs } = turn;
+        let mut state = self.state.lock();
+        if commits > 0 && (self.storage.durability == Durability::Strict || needs == FlushLevel::Disk) {
+            state.rows_entry = state.journal.add_rows(redo.filter(|_| commits == 1 && needs == FlushLevel::Configured));
+        }
+        for (part, requests) in markers {
+            // A marker may be written before its decision is on disk only if recovery could truncate it again.
+            let is_safe = state.journal.tracks_end(part) || is_in(Bug::MarkerIntoUnknownLog);
+            if is_safe { &mut at_once } else { &mut held }
+                .push(Outgoing::Partition(part, PartitionMessage::WriteMarkers(requests)));
+        }
+        let (entry, mut outbox) = (state.rows_entry, Vec::new());
+        drop(state);
+        held.into_iter().for_each(|outgoing| self.wait(entry, Waiter::Outgoing(outgoing), &mut outbox));
+        outbox.append(&mut at_once);
+        outbox
+    }
+
+    /// Queues what a partition's turn wrote. Call it before the next turn begins. Messages that may be sent now are
+    /// added to `outbox`. If a flush is returned, the caller runs it and then calls [`flushed`](Self::flushed).
+    #[must_use]
+    pub fn append(
+        &self,
+        shared: &Arc<SharedPartition>,
+        written: PendingFlush,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        let mut flushes = shared.flushes.lock();
+        if flushes.is_in_flight && !(is_in(Bug::SmallOvertakesLarge) && written.batches.is_some()) {
+            // An entry implies that the log before it is on disk, so this append waits for the running flush.
+            flushes.waiting = Some(match flushes.waiting.take() {
+                Some(before) => before.merge(written),
+                None => written,
+            });
+            return None;
+        }
+        let flush = self.queue_if_small(shared, written, &mut flushes.last_entry, outbox);
+        flushes.is_in_flight |= flush.is_some();
+        flush
+    }
+
+    /// Records a successful flush, and returns the partition's next one.
+    #[must_use]
+    pub fn flushed(
+        &self,
+        shared: &Arc<SharedPartition>,
+        done: &PendingFlush,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        let mut flushes = shared.flushes.lock();
+        if shared.published().availability != Availability::Gone {
+            let entry = self.state.lock().journal.add_end(done.part, done.job.position());
+            // Other batches depend on no row, and recovery keeps them unless they follow a marker that it truncates.
+            if done.is_transactional {
+                flushes.last_entry = entry;
+            }
+        }
+        self.wait(flushes.last_entry, Waiter::View(Arc::clone(shared), done.view), outbox);
+        let next = flushes.waiting.take();
+        let next = next.and_then(|next| self.queue_if_small(shared, next, &mut flushes.last_entry, outbox));
+        flushes.is_in_flight = next.is_some();
+        next
+    }
+
+    fn queue_if_small(
+        &self,
+        shared: &Arc<SharedPartition>,
+        mut written: PendingFlush,
+        last_entry: &mut u64,
+        outbox: &mut Vec<Outgoing>,
+    ) -> Option<PendingFlush> {
+        let is_gone = shared.published().availability == Availability::Gone;
+        let mut state = self.state.lock();
+        let Some(batches) = written.batches.take().filter(|batches| !is_gone && state.journal.accepts(batches.len()))
+        else {
+            return Some(written);
+        };
+        *last_entry = state.journal.add_batches(written.part, written.job, batches);
+        drop(state);
+        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
+        None
+    }
+
+    fn wait(&self, entry: u64, waiter: Waiter, outbox: &mut Vec<Outgoing>) {
+        match self.waiters.wait(entry, waiter) {
+            Some(waiter) => waiter.release(outbox),
+            None => self.demand(entry),
+        }
+    }
+
+    fn demand(&self, entry: u64) {
+        let mut state = self.state.lock();
+        state.demand.entry = state.demand.entry.max(entry);
+        state.demand.waiters += 1;
+        if state.demand.batching == 0 && state.demand.waiters >= state.demand.enough {
+            drop(state);
+            self.writer.notify_one();
+        }
+    }
+
+    /// Releases a deleted partition's file.
+    pub fn forget(&self, part: PartitionId) {
+        let file = self.state.lock().journal.forget(part);
+        drop(file);
+    }
+
+    /// Whether entries are queued, with or without waiters.
+    #[must_use]
+    pub fn has_queued(&self) -> bool {
+        let state = self.state.lock();
+        state.journal.last_taken() < state.journal.last_entry()
+    }
+
+    /// Returns the last awaited entry, or `None` if it is not on disk yet.
+    #[must_use]
+    pub fn idle_at(&self) -> Option<u64> {
+        let entry = self.state.lock().demand.entry;
+        (self.waiters.position() >= entry).then_some(entry)
+    }
+
+    /// How many transactions were under way after the coordinator's last turn.
+    pub(super) fn transactions(&self) -> usize {
+        self.transactions.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_transactions(&self, count: usize) {
+        self.transactions.store(count, Ordering::Relaxed);
+    }
+}
+
+/// Writing.
+impl GroupCommit {
+    /// Writes groups until [`close`](Self::close).
+    pub fn run_writer(&self, router: &Router) -> Result<(), StoreError> {
+        let mut buffer = Vec::new();
+        while let Some(group) = self.await_group()
+            && router.failure().is_none()
+        {
+            let began = self.clock.exact();
+            self.write(&group, &mut buffer, |outbox| router.deliver_all(outbox))?;
+            self.linger(self.clock.exact().saturating_sub(began));
+        }
+        Ok(())
+    }
+
+    fn await_group(&self) -> Option<Group> {
+        let mut state = self.state.lock();
+        let (mut is_overdue, mut has_stalled) = (false, false);
+        loop {
+            if state.journal.is_settlement_due() {
+                self.settler.notify_one();
+            }
+            if state.is_awaited() || is_overdue || state.demand.is_closed {
+                let group = state.journal.next_group();
+                if group.is_some() || state.demand.is_closed {
+                    state.demand.waiters = 0;
+                    return group;
+                }
+                if state.is_awaited() && !std::mem::replace(&mut has_stalled, true) {
+                    self.metrics.journal_stalled();
+                }
+            }
+            is_overdue = self.writer.wait_for(&mut state, LAZY).timed_out();
+        }
+    }
+
+    /// See [`Journal::next_group`].
+    #[must_use]
+    pub fn next_group(&self) -> Option<Group> {
+        self.state.lock().journal.next_group()
+    }
+
+    /// Writes a group, publishes the views of all its partitions, and then delivers the messages that waited for it.
+    pub fn write(
+        &self,
+        group: &Group,
+        buffer: &mut Vec<u8>,
+        mut deliver: impl FnMut(Vec<Outgoing>),
+    ) -> Result<(), StoreError> {
+        if group.flushes_rows {
+            self.timed(SyncedFile::MetaDb, &self.storage.flush_rows)?;
+        }
+        if group.has_file() {
+            let written = match self.timed(SyncedFile::Journal, || group.write(buffer)) {
+                Err(StoreError::Full(_)) if self.storage.space.spend_reserve()? => group.write(buffer),
+                written => written,
+            };
+            // The entries are in their files and cannot be refused any more.
+            written.map_err(|error| match error {
+                StoreError::Full(why) | StoreError::Busy(why) | StoreError::Damaged(why) | StoreError::Broken(why) => {
+                    StoreError::Broken(why)
+                }
+            })?;
+        }
+        self.state.lock().journal.written(group);
+        self.waiters.advance_with(group.last_entry, |waiters| {
+            let mut outbox = Vec::with_capacity(waiters.len());
+            waiters.into_iter().for_each(|waiter| waiter.release(&mut outbox));
+            deliver(outbox);
+        });
+        Ok(())
+    }
+
+    /// A flush costs as much CPU as a transaction. So when groups follow each other without a pause and most
+    /// transactions are not waiting yet, the next group waits briefly for them. Idle open transactions count too.
+    fn linger(&self, last_write: Duration) {
+        let (transactions, mut state) = (self.transactions(), self.state.lock());
+        let enough = transactions * 2 / 3;
+        if transactions >= LINGER_TRANSACTIONS && state.is_awaited() && state.demand.waiters < enough {
+            state.demand.enough = enough;
+            self.writer.wait_for(&mut state, LINGER.min(last_write * 8));
+            state.demand.enough = 0;
+        }
+    }
+
+    /// Runs a flush and counts it.
+    pub(super) fn timed(
+        &self,
+        file: SyncedFile,
+        flush: impl FnOnce() -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let began = self.clock.exact();
+        flush()?;
+        self.metrics.synced(file, self.clock.exact().saturating_sub(began));
+        Ok(())
+    }
+}
+
+/// Settling and shutdown.
+impl GroupCommit {
+    /// Settles the journal and grows its files until [`close`](Self::close).
+    pub fn run_settler(&self) -> Result<(), StoreError> {
+        let mut is_growing = false;
+        loop {
+            let mut state = self.state.lock();
+            let is_idle = !(is_growing || state.demand.is_closed || state.journal.is_settlement_due());
+            let is_overdue = is_idle && self.settler.wait_for(&mut state, SETTLE).timed_out();
+            if state.demand.is_closed {
+                return Ok(());
+            }
+            let settles = (is_overdue || state.journal.is_settlement_due()) && !state.journal.must_grow();
+            drop(state);
+            if settles {
+                self.settle()?;
+            }
+            is_growing = self.extend()?;
+            self.writer.notify_one();
+        }
+    }
+
+    /// See [`Journal::is_settlement_due`].
+    #[must_use]
+    pub fn is_settlement_due(&self) -> bool {
+        self.state.lock().journal.is_settlement_due()
+    }
+
+    /// Flushes the files of all groups written so far. Only one thread may do so at a time.
+    pub fn settle(&self) -> Result<(), StoreError> {
+        let Some(settlement) = self.state.lock().journal.next_settlement() else { return Ok(()) };
+        let disk = &self.storage.disk;
+        let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));
+        let has_many = settlement.logs.len() >= SYNC_ALL_FILES && disk.trusts_sync_all();
+        // The failure may concern another program's file. Each of our descriptors still reports its own.
+        if !has_many || self.timed(SyncedFile::Log, sync_all).is_err() {
+            settlement.logs.iter().try_for_each(|job| self.timed(SyncedFile::Log, || job.run()))?;
+        }
+        if settlement.flushes_rows {
+            self.timed(SyncedFile::MetaDb, &self.storage.flush_rows)?;
+        }
+        self.state.lock().journal.settled(&settlement);
+        Ok(())
+    }
+
+    /// Grows the idle half by one step if it should grow, and returns whether it tried. A full disk is not an error.
+    pub fn extend(&self) -> Result<bool, StoreError> {
+        let Some(extension) = self.state.lock().journal.next_extension() else { return Ok(false) };
+        let written = match (self.storage.space.level() == SpaceLevel::Ample).then(|| extension.write()) {
+            Some(Ok(())) => Some(&extension),
+            None | Some(Err(StoreError::Full(_) | StoreError::Busy(_))) => None,
+            Some(Err(error)) => return Err(error),
+        };
+        self.state.lock().journal.extended(written);
+        Ok(true)
+    }
+
+    /// Ends both threads. The writer first writes what it can.
+    pub fn close(&self) {
+        self.state.lock().demand.is_closed = true;
+        self.writer.notify_one();
+        self.settler.notify_one();
+    }
+}
+
+/// The flushed position of a log or of the journal, and the waiters for later positions. No thread blocks here: a
+/// waiter is a value that is handed to the thread that advances the queue past its position.
+pub struct FlushQueue<W> {
+    state: Mutex<QueueState<W>>,
+}
+
+struct QueueState<W> {
+    flushed: u64,
+    /// Sorted by position, then by arrival.
+    waiting: VecDeque<(u64, W)>,
+}
+
+impl<W> QueueState<W> {
+    fn take(&mut self, upto: u64) -> Vec<W> {
+        let count = self.waiting.partition_point(|(position, _)| *position <= upto);
+        self.waiting.drain(..count).map(|(_, waiter)| waiter).collect()
+    }
+}
+
+impl<W> FlushQueue<W> {
+    #[must_use]
+    pub fn new(flushed: u64) -> Self {
+        Self { state: Mutex::new(QueueState { flushed, waiting: VecDeque::new() }) }
+    }
+
+    /// Waits for `upto`. If that is on disk already, the waiter is handed back at once.
+    pub fn wait(&self, upto: u64, waiter: W) -> Option<W> {
+        let mut state = self.state.lock();
+        if state.flushed >= upto {
+            return Some(waiter);
+        }
+        let at = state.waiting.partition_point(|(position, _)| *position <= upto);
+        state.waiting.insert(at, (upto, waiter));
+        None
+    }
+
+    /// Records that everything up to `upto` is on disk, and returns the released waiters in order.
+    pub fn advance(&self, upto: u64) -> Vec<W> {
+        let mut state = self.state.lock();
+        state.flushed = state.flushed.max(upto);
+        state.take(upto)
+    }
+
+    /// Like [`advance`](Self::advance), but the position moves only after `release` has handled all waiters. A waiter
+    /// that arrives meanwhile is released after them, so no reply overtakes the update that it depends on.
+    pub fn advance_with(&self, upto: u64, mut release: impl FnMut(Vec<W>)) {
+        loop {
+            let mut state = self.state.lock();
+            let done = state.take(upto);
+            if done.is_empty() {
+                state.flushed = state.flushed.max(upto);
+                return;
+            }
+            drop(state);
+            release(done);
+        }
+    }
+
+    #[must_use]
+    pub fn position(&self) -> u64 {
+        self.state.lock().flushed
+    }
+}
+
+#[cfg(test)]
+mod tests;

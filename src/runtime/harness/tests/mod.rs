@@ -1,0 +1,20 @@
+//! Tests of the coordinator, the partitions and group commit together, driven step by step through the harness.
+
+mod access;
+mod admin_aborts;
+mod coordinator_full_disk;
+mod damaged;
+mod failures;
+mod first_batches;
+mod full_disk;
+mod journal;
+mod leftovers;
+mod markers;
+mod ordering;
+mod readers;
+mod recovery_points;
+mod restarts;
+mod retention;
+mod seal_rounds;
+mod trims;
+mod waiting;
