@@ -1,4 +1,4 @@
-//! DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), by S-868 to S-875. `rights` has checked the caller.
+//! DescribeAcls (29), CreateAcls (30) and DeleteAcls (31) (S-868 to S-875). `rights` has authorized the caller.
 
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_acls_response::AclCreationResult;
@@ -11,13 +11,12 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::{ANY, Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
 
-/// The most changes in one request, which is Kafka's bound too. Transactions wait while they are stored.
+/// The maximum number of changes in one request, as in Kafka. Transactions wait while the changes are stored.
 const MAX_CHANGES: usize = 10_000;
 
 /// A refusal and its message.
@@ -28,7 +27,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let asked = DeleteAclsFilter::default()
+    let requested = DeleteAclsFilter::default()
         .with_resource_type_filter(request.resource_type_filter)
         .with_pattern_type_filter(request.pattern_type_filter)
         .with_resource_name_filter(request.resource_name_filter)
@@ -36,7 +35,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
         .with_host_filter(request.host_filter)
         .with_operation(request.operation)
         .with_permission_type(request.permission_type);
-    let found = check_enabled(ctx).and_then(|()| filter(&asked)).map(|filter| {
+    let found = check_enabled(ctx).and_then(|()| filter(&requested)).map(|filter| {
         let access = ctx.broker.access();
         let acls: Vec<&Acl> = access.matching(&filter).collect();
         acls.chunk_by(|one, next| one.resource() == next.resource()).filter_map(described).collect()
@@ -78,8 +77,8 @@ pub(super) async fn delete(ctx: &Ctx, call: &Call) -> Reply {
     };
     let admitted = check_enabled(ctx).and_then(|()| check_size(request.filters.len()));
     let mut filters = Vec::new();
-    let read = |asked| {
-        filters.push(admitted.clone().and_then(|()| filter(asked))?);
+    let read = |requested| {
+        filters.push(admitted.clone().and_then(|()| filter(requested))?);
         Ok(Vec::new())
     };
     let mut results: Vec<Result<Vec<Acl>, EntryError>> = request.filters.iter().map(read).collect();
@@ -125,7 +124,7 @@ pub(super) fn explained((refusal, why): (Refusal, String)) -> EntryError {
     (refusal, why.into())
 }
 
-/// The content, the error code and the error message of a result.
+/// Splits a result into its content, error code and error message.
 pub(super) fn split<T: Default>(result: Result<T, EntryError>, codes: &mut Codes<'_>) -> (T, i16, Option<StrBytes>) {
     match result {
         Ok(content) => (content, codes.of(None), None),
@@ -133,40 +132,40 @@ pub(super) fn split<T: Default>(result: Result<T, EntryError>, codes: &mut Codes
     }
 }
 
-fn known<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<T, EntryError> {
+fn parse<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<T, EntryError> {
     from_code(code).ok_or_else(|| (Refusal::InvalidRequest, format!("The {field} {code} is not valid here.").into()))
 }
 
 /// An unknown code is refused, because reading it as ANY would delete more than was asked for (S-873, C-102).
-fn known_or_any<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<Option<T>, EntryError> {
-    (code != ANY).then(|| known(field, code, from_code)).transpose()
+fn parse_or_any<T>(field: &str, code: i8, from_code: fn(i8) -> Option<T>) -> Result<Option<T>, EntryError> {
+    (code != ANY).then(|| parse(field, code, from_code)).transpose()
 }
 
 fn acl(creation: &AclCreation) -> Result<Acl, EntryError> {
     Ok(Acl {
-        resource_type: known("resource type", creation.resource_type, ResourceType::from_code)?,
-        pattern: known("pattern type", creation.resource_pattern_type, PatternType::from_code)?,
+        resource_type: parse("resource type", creation.resource_type, ResourceType::from_code)?,
+        pattern: parse("pattern type", creation.resource_pattern_type, PatternType::from_code)?,
         name: creation.resource_name.to_string(),
         principal: creation.principal.to_string(),
         host: creation.host.to_string(),
-        operation: known("operation", creation.operation, Operation::from_code)?,
-        permission: known("permission type", creation.permission_type, Permission::from_code)?,
+        operation: parse("operation", creation.operation, Operation::from_code)?,
+        permission: parse("permission type", creation.permission_type, Permission::from_code)?,
     })
 }
 
-fn filter(asked: &DeleteAclsFilter) -> Result<AclFilter, EntryError> {
+fn filter(requested: &DeleteAclsFilter) -> Result<AclFilter, EntryError> {
     Ok(AclFilter {
-        resource_type: known_or_any("resource type", asked.resource_type_filter, ResourceType::from_code)?,
-        pattern: known("pattern type", asked.pattern_type_filter, PatternFilter::from_code)?,
-        name: asked.resource_name_filter.as_deref().map(str::to_owned),
-        principal: asked.principal_filter.as_deref().map(str::to_owned),
-        host: asked.host_filter.as_deref().map(str::to_owned),
-        operation: known_or_any("operation", asked.operation, Operation::from_code)?,
-        permission: known_or_any("permission type", asked.permission_type, Permission::from_code)?,
+        resource_type: parse_or_any("resource type", requested.resource_type_filter, ResourceType::from_code)?,
+        pattern: parse("pattern type", requested.pattern_type_filter, PatternFilter::from_code)?,
+        name: requested.resource_name_filter.as_deref().map(str::to_owned),
+        principal: requested.principal_filter.as_deref().map(str::to_owned),
+        host: requested.host_filter.as_deref().map(str::to_owned),
+        operation: parse_or_any("operation", requested.operation, Operation::from_code)?,
+        permission: parse_or_any("permission type", requested.permission_type, Permission::from_code)?,
     })
 }
 
-/// The ACLs of one resource.
+/// Describes the ACLs of one resource.
 fn described(acls: &[&Acl]) -> Option<DescribeAclsResource> {
     let (resource_type, pattern, name) = acls.first()?.resource();
     let entry = |acl: &&Acl| {

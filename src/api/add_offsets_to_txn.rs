@@ -1,22 +1,21 @@
-//! AddOffsetsToTxn (T-231, T-232). The group is not looked up: any name will do.
+//! AddOffsetsToTxn (T-231, T-232). The group does not have to exist.
 
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
 use super::traces::TraceFact;
-use super::words;
 use crate::engine::txn::Addition;
 use crate::engine::{GroupId, TransactionalId};
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: AddOffsetsToTxnRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
     let id = TransactionalId::from(request.transactional_id.as_str());
-    let producer = words::producer(request.producer_id, request.producer_epoch);
+    let producer = convert::producer(request.producer_id, request.producer_epoch);
     let group = GroupId::from(request.group_id.as_str());
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(producer));

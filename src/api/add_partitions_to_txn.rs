@@ -8,30 +8,29 @@ use kafka_protocol::messages::add_partitions_to_txn_response::{
 };
 use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::Verdict;
 use super::service::Reply;
 use super::traces::TraceFact;
-use super::words;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::txn::Addition;
 use crate::engine::{PartitionId, Refusal, TransactionalId};
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: AddPartitionsToTxnRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
     let topics = request.v3_and_below_topics;
     let id = TransactionalId::from(request.v3_and_below_transactional_id.as_str());
-    let producer = words::producer(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
+    let producer = convert::producer(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
     call.trace(TraceFact::Transaction(id.as_str()));
     call.trace(TraceFact::Producer(producer));
     call.trace_partitions(named(&topics));
     let authorize = call.rights(ctx).topics(Operation::Write);
-    let verdicts = match sort_out(&ctx.broker.catalog(), named(&topics), authorize) {
+    let verdicts = match resolve_all(&ctx.broker.catalog(), named(&topics), authorize) {
         Err(verdicts) => verdicts,
         Ok(found) => {
             let parts = found.iter().copied().collect();
@@ -54,9 +53,9 @@ fn named(topics: &[AddPartitionsToTxnTopic]) -> impl Iterator<Item = (&str, i32)
     topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.name.as_str(), *index)))
 }
 
-/// All partitions, or why each is not added: one that cannot be keeps all others out (T-211). The broker's own topics
-/// are closed to producers, whether they exist or not.
-fn sort_out<'a>(
+/// Resolves all partitions, or returns an error for each, because one failure prevents adding any (T-211). Internal
+/// topics are denied whether they exist or not.
+fn resolve_all<'a>(
     catalog: &Catalog,
     named: impl Iterator<Item = (&'a str, i32)>,
     mut authorize: impl FnMut(&'a str) -> Verdict,

@@ -1,4 +1,4 @@
-//! AlterPartitionReassignments (45): every partition has its one replica on the one broker, and stays there (M-241).
+//! AlterPartitionReassignments (45). The only valid assignment is a single replica on this broker (M-241).
 
 use kafka_protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
@@ -7,20 +7,19 @@ use kafka_protocol::messages::alter_partition_reassignments_response::{
 use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: AlterPartitionReassignmentsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let mut codes = Codes::new(ctx, call);
     let (catalog, node) = (ctx.broker.catalog(), BrokerId(ctx.broker.identity().node_id));
-    let responses = request.topics.into_iter().map(|asked| {
-        let topic = catalog.topic(&asked.name);
+    let responses = request.topics.into_iter().map(|requested| {
+        let topic = catalog.topic(&requested.name);
         let partition = |partition: &ReassignablePartition| {
             let exists = topic.is_some_and(|topic| topic.part(partition.partition_index).is_some());
             let refused = check(exists, partition.replicas.as_deref(), node).err();
@@ -29,20 +28,20 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
                 .with_error_code(codes.of(refused.map(|(refusal, _)| refusal)))
                 .with_error_message(refused.map(|(_, message)| StrBytes::from_static_str(message)))
         };
-        let partitions = asked.partitions.iter().map(partition).collect();
-        ReassignableTopicResponse::default().with_name(asked.name.clone()).with_partitions(partitions)
+        let partitions = requested.partitions.iter().map(partition).collect();
+        ReassignableTopicResponse::default().with_name(requested.name.clone()).with_partitions(partitions)
     });
     let responses = responses.collect();
     let response = AlterPartitionReassignmentsResponse::default().with_responses(responses);
     call.encode(&response.with_allow_replication_factor_change(request.allow_replication_factor_change))
 }
 
-/// No replicas stand for the end of a move that is under way.
+/// A null replica list cancels a reassignment in progress.
 fn check(exists: bool, replicas: Option<&[BrokerId]>, node: BrokerId) -> Result<(), (Refusal, &'static str)> {
     match replicas {
         _ if !exists => Err((Refusal::UnknownTopicOrPartition, "There is no such partition.")),
         None => Err((Refusal::NoReassignmentInProgress, "The partition is not being moved.")),
         Some([only]) if *only == node => Ok(()),
-        Some(_) => Err((Refusal::InvalidReplicaAssignment, "There is one broker, which has the one replica.")),
+        Some(_) => Err((Refusal::InvalidReplicaAssignment, "The only replica must be on this broker.")),
     }
 }

@@ -5,36 +5,37 @@ use kafka_protocol::messages::alter_replica_log_dirs_response::{
 };
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: AlterReplicaLogDirsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let mut codes = Codes::new(ctx, call);
-    let (catalog, own) = (ctx.broker.catalog(), ctx.config.data_dir.display().to_string());
+    let (catalog, data_dir) = (ctx.broker.catalog(), ctx.config.data_dir.display().to_string());
     let mut results = Vec::new();
-    for (dir, asked) in request.dirs.iter().flat_map(|dir| dir.topics.iter().map(move |topic| (dir, topic))) {
-        let topic = catalog.topic(&asked.name);
+    for (dir, requested) in request.dirs.iter().flat_map(|dir| dir.topics.iter().map(move |topic| (dir, topic))) {
+        let topic = catalog.topic(&requested.name);
         let partition = |index: &i32| {
             let exists = topic.is_some_and(|topic| topic.part(*index).is_some());
-            let code = codes.of(check(dir.path.as_str() == own, exists).err());
+            let code = codes.of(check(dir.path.as_str() == data_dir, exists).err());
             AlterReplicaLogDirPartitionResult::default().with_partition_index(*index).with_error_code(code)
         };
-        let partitions = asked.partitions.iter().map(partition).collect();
+        let partitions = requested.partitions.iter().map(partition).collect();
         results.push(
-            AlterReplicaLogDirTopicResult::default().with_topic_name(asked.name.clone()).with_partitions(partitions),
+            AlterReplicaLogDirTopicResult::default()
+                .with_topic_name(requested.name.clone())
+                .with_partitions(partitions),
         );
     }
     call.encode(&AlterReplicaLogDirsResponse::default().with_results(results))
 }
 
-fn check(is_own_dir: bool, exists: bool) -> Result<(), Refusal> {
-    match (is_own_dir, exists) {
+fn check(is_data_dir: bool, exists: bool) -> Result<(), Refusal> {
+    match (is_data_dir, exists) {
         (false, _) => Err(Refusal::LogDirNotFound),
         (true, false) => Err(Refusal::UnknownTopicOrPartition),
         (true, true) => Ok(()),

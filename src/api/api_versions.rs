@@ -1,28 +1,26 @@
-//! ApiVersions (18): what is offered, in which versions.
+//! ApiVersions (18) lists the supported APIs, versions and features.
 
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::features::{FEATURES, Feature};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::wire::Api;
 
 #[cfg(test)]
 mod tests;
 
-/// The first version in which a client says which software it is (KIP-511).
+/// The first version with the client's software name and version (KIP-511).
 const NAMES_SOFTWARE_SINCE: i16 = 3;
 
-/// The first version that says features may start at 0; before, they are left out, for older clients take them for an
-/// error (V-125).
+/// The first version that lists features with a minimum level of 0. Older clients treat those as an error (V-125).
 const FEATURES_FROM_0_SINCE: i16 = 4;
 
-/// The list is the same for everyone (V-123).
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// Every client gets the same list (V-123).
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ApiVersionsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
@@ -37,19 +35,19 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     if call.version < NAMES_SOFTWARE_SINCE {
         return call.encode(&response);
     }
-    // Levels change with the program, hence only between two starts.
+    // Feature levels change only with the binary, and so only across a restart.
     let epoch = i64::from(ctx.broker.identity().incarnation);
     let response = response.with_supported_features(supported(call.version)).with_finalized_features(finalized());
     call.encode(&response.with_finalized_features_epoch(epoch))
 }
 
 fn supported(version: i16) -> Vec<SupportedFeatureKey> {
-    let told = FEATURES.iter().filter(|feature| version >= FEATURES_FROM_0_SINCE || feature.lowest > 0);
+    let listed = FEATURES.iter().filter(|feature| version >= FEATURES_FROM_0_SINCE || feature.lowest > 0);
     let key = |feature: &Feature| {
         let key = SupportedFeatureKey::default().with_name(StrBytes::from_static_str(feature.name));
         key.with_min_version(feature.lowest).with_max_version(feature.highest)
     };
-    told.map(key).collect()
+    listed.map(key).collect()
 }
 
 fn finalized() -> Vec<FinalizedFeatureKey> {
@@ -69,11 +67,11 @@ fn offered() -> Vec<ApiVersion> {
     Api::ALL.iter().map(row).collect()
 }
 
-/// Letters and digits, with '.' and '-' between them (V-121). Such a text is safe in a log as it stands.
+/// Accepts alphanumeric ASCII with '.' and '-' inside (V-121). Such text is safe to log unescaped.
 fn is_software_name(text: &str) -> bool {
     let (Some(first), Some(last)) = (text.bytes().next(), text.bytes().next_back()) else {
         return false;
     };
-    let ends_well = first.is_ascii_alphanumeric() && last.is_ascii_alphanumeric();
-    ends_well && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'))
+    let has_valid_ends = first.is_ascii_alphanumeric() && last.is_ascii_alphanumeric();
+    has_valid_ends && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'))
 }

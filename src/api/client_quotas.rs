@@ -1,28 +1,29 @@
-//! DescribeClientQuotas (48) and AlterClientQuotas (49): nobody is held to a quota here.
+//! DescribeClientQuotas (48) and AlterClientQuotas (49). This broker does not enforce quotas.
 //!
-//! One that was accepted would be believed in, so setting one is refused. Taking one away succeeds, as in Kafka.
+//! Setting a quota is refused, because an operator would rely on it. Removing one succeeds, as in Kafka.
 
 use std::collections::BTreeSet;
 
 use kafka_protocol::messages::alter_client_quotas_request::EntryData;
-use kafka_protocol::messages::alter_client_quotas_response::{EntityData as ShownEntity, EntryData as ShownEntry};
+use kafka_protocol::messages::alter_client_quotas_response::{
+    EntityData as ResponseEntity, EntryData as ResponseEntry,
+};
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
 use kafka_protocol::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
 type QuotaError = (Refusal, &'static str);
 
-/// What a quota may be for.
+/// The entity types that can have a quota.
 const ENTITY_TYPES: [&str; 3] = ["user", "client-id", "ip"];
 
-/// Ways to match a name: this one, the default entity, any.
+/// The match types are 0 (exact name), 1 (default entity) and 2 (any).
 const EXACT: i8 = 0;
 const ANY: i8 = 2;
 
@@ -41,19 +42,22 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-///
+/// Validates the filter of a DescribeClientQuotas request.
 fn check_filter(components: &[ComponentData]) -> Result<(), QuotaError> {
     let mut seen = BTreeSet::new();
     for component in components {
         if !ENTITY_TYPES.contains(&component.entity_type.as_str()) {
-            return Err((Refusal::UnsupportedVersion, "There are quotas for user, client-id and ip."));
+            return Err((Refusal::UnsupportedVersion, "The entity type must be user, client-id or ip."));
         }
         if !seen.insert(component.entity_type.as_str()) {
             return Err((Refusal::InvalidRequest, "A type of entity is named twice."));
         }
         let has_name = component._match.is_some();
         if !(EXACT..=ANY).contains(&component.match_type) || has_name != (component.match_type == EXACT) {
-            return Err((Refusal::InvalidRequest, "An exact match has a name, and no other has one."));
+            return Err((
+                Refusal::InvalidRequest,
+                "An exact match needs a name, and other match types must have none.",
+            ));
         }
     }
     Ok(())
@@ -68,9 +72,9 @@ pub(super) fn alter(ctx: &Ctx, call: &Call) -> Reply {
     let entries = request.entries.into_iter().map(|entry| {
         let refused = check_change(&entry).err();
         let entity = entry.entity.into_iter().map(|entity| {
-            ShownEntity::default().with_entity_type(entity.entity_type).with_entity_name(entity.entity_name)
+            ResponseEntity::default().with_entity_type(entity.entity_type).with_entity_name(entity.entity_name)
         });
-        ShownEntry::default()
+        ResponseEntry::default()
             .with_error_code(codes.of(refused.map(|(refusal, _)| refusal)))
             .with_error_message(refused.map(|(_, message)| StrBytes::from_static_str(message)))
             .with_entity(entity.collect())
@@ -79,7 +83,7 @@ pub(super) fn alter(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&AlterClientQuotasResponse::default().with_entries(entries))
 }
 
-/// A-362, as far as an entry says whose quota it is.
+/// Validates the entity of an entry, and accepts only removals.
 fn check_change(entry: &EntryData) -> Result<(), QuotaError> {
     let types: BTreeSet<&str> = entry.entity.iter().map(|entity| entity.entity_type.as_str()).collect();
     let is_known = types.iter().all(|kind| ENTITY_TYPES.contains(kind));
@@ -88,7 +92,7 @@ fn check_change(entry: &EntryData) -> Result<(), QuotaError> {
         return Err((Refusal::InvalidRequest, "A quota is for a user, a client-id, both, or an ip."));
     }
     if entry.ops.iter().any(|op| !op.remove) {
-        return Err((Refusal::UnsupportedVersion, "This broker does not enforce quotas, so it takes none."));
+        return Err((Refusal::UnsupportedVersion, "This broker does not enforce quotas, so none can be set."));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
-//! ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69): the newer group protocol (KIP-848) is off.
+//! ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69). The newer group protocol (KIP-848) is not supported.
 //!
-//! They are listed in ApiVersions all the same, as a Kafka with `group.version=0` lists them: librdkafka waits for ever
-//! for a broker that has them, and ends with a clear error when one refuses. Tools then ask for classic groups.
+//! ApiVersions still lists both, as Kafka does with `group.version=0`. librdkafka waits forever for a broker that lists
+//! them, but fails with a clear error when they are refused. Admin tools fall back to classic groups.
 
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup;
 use kafka_protocol::messages::{
@@ -9,9 +9,8 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatResponse,
 };
 
-use super::codes::refuse;
+use super::ctx::{Call, Ctx, refuse};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
 pub(super) fn heartbeat(ctx: &Ctx, call: &Call) -> Reply {

@@ -5,11 +5,10 @@ use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicR
 use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
 use super::create_topics::denied_once;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::split;
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::GrowTopic;
@@ -17,33 +16,33 @@ use crate::engine::catalog::GrowTopic;
 #[cfg(test)]
 mod tests;
 
-/// The request's time-out plays no part: what is answered is there.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// The request's timeout is ignored, because the partitions exist before the response is sent.
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: CreatePartitionsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let (asked, denied) = split(request.topics, |topic| call.rights(ctx).topic(Operation::Alter, &topic.name));
+    let (requested, denied) = split(request.topics, |topic| call.rights(ctx).topic(Operation::Alter, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
-    let specs: Vec<GrowTopic> = asked.iter().map(spec).collect();
+    let specs: Vec<GrowTopic> = requested.iter().map(spec).collect();
     let grown =
         if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.grow_topics(specs, request.validate_only).await };
     let grown = match grown {
         Ok(grown) => {
-            let said = |(name, result): (String, Result<_, _>)| (name, result.map_err(reason));
-            grown.into_iter().map(said).collect()
+            let to_result = |(name, result): (String, Result<_, _>)| (name, result.map_err(reason));
+            grown.into_iter().map(to_result).collect()
         }
         Err(refusal) => {
-            let said = |topic: CreatePartitionsTopic| (topic.name.to_string(), Err(not_now(refusal)));
-            asked.into_iter().map(said).collect::<Vec<_>>()
+            let to_result = |topic: CreatePartitionsTopic| (topic.name.to_string(), Err(unavailable(refusal)));
+            requested.into_iter().map(to_result).collect::<Vec<_>>()
         }
     };
     let mut codes = Codes::new(ctx, call);
     let results = grown.into_iter().chain(denied).map(|(name, grown)| match grown {
-        Ok(()) => shown(name),
+        Ok(()) => topic_result(name),
         Err((refusal, message)) => {
             let message = Some(StrBytes::from_string(message));
-            shown(name).with_error_code(codes.of(Some(refusal))).with_error_message(message)
+            topic_result(name).with_error_code(codes.of(Some(refusal))).with_error_message(message)
         }
     });
     call.encode(&CreatePartitionsResponse::default().with_results(results.collect()))
@@ -53,11 +52,11 @@ fn reason(refused: crate::engine::catalog::CatalogError) -> (Refusal, String) {
     (refused.refusal, refused.message)
 }
 
-fn not_now(refusal: Refusal) -> (Refusal, String) {
+fn unavailable(refusal: Refusal) -> (Refusal, String) {
     if refusal == Refusal::KafkaStorageError {
-        return (refusal, "The disk is nearly full: delete topics, or make room.".to_owned());
+        return (refusal, "The disk is nearly full: delete topics or free disk space.".to_owned());
     }
-    // Coordinators mean nothing to an admin client; this code it knows, and it may ask again.
+    // Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
     (Refusal::RequestTimedOut, "The broker cannot create partitions at present.".to_owned())
 }
 
@@ -69,6 +68,6 @@ fn spec(topic: &CreatePartitionsTopic) -> GrowTopic {
     GrowTopic { name: topic.name.to_string(), count: topic.count, assignments }
 }
 
-fn shown(name: String) -> CreatePartitionsTopicResult {
+fn topic_result(name: String) -> CreatePartitionsTopicResult {
     CreatePartitionsTopicResult::default().with_name(StrBytes::from_string(name).into()).with_error_message(None)
 }

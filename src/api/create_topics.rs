@@ -7,10 +7,9 @@ use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, Cr
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::{DENIED, split};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, TopicSettings, check_name};
@@ -19,33 +18,33 @@ use crate::runtime::messages::CreatedTopic;
 #[cfg(test)]
 mod tests;
 
-/// The first version whose answer says what became of the settings and counts (M-226).
-const SHOWS_SETTINGS_SINCE: i16 = 5;
+/// The first version whose response has the settings, partition count and replication factor (M-226).
+const SETTINGS_SINCE: i16 = 5;
 
-/// The only factor there is on one node, whatever was asked for (M-230).
+/// A single node always reports this factor, whichever was requested (M-230).
 const REPLICATION_FACTOR: i16 = 1;
 
-/// The request's time-out plays no part: what is answered is there (M-228).
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// The request's timeout is ignored, because the topics exist before the response is sent (M-228).
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: CreateTopicsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let rights = call.rights(ctx);
-    let (asked, denied) = split(request.topics, |topic| rights.cluster_or_topic(Operation::Create, &topic.name));
+    let (requested, denied) = split(request.topics, |topic| rights.cluster_or_topic(Operation::Create, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
-    let specs: Vec<CreateTopic> = asked.iter().map(|topic| spec(topic, request.validate_only)).collect();
-    let given = if call.version >= SHOWS_SETTINGS_SINCE { given(&specs) } else { BTreeMap::new() };
-    let made = if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(specs).await };
-    let made = match made {
-        Ok(made) => made,
-        Err(_stopping) => asked.iter().map(|topic| (topic.name.to_string(), Err(not_now()))).collect(),
+    let specs: Vec<CreateTopic> = requested.iter().map(|topic| spec(topic, request.validate_only)).collect();
+    let given = if call.version >= SETTINGS_SINCE { given(&specs) } else { BTreeMap::new() };
+    let results = if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(specs).await };
+    let results = match results {
+        Ok(results) => results,
+        Err(_stopping) => requested.iter().map(|topic| (topic.name.to_string(), Err(unavailable()))).collect(),
     };
     let mut codes = Codes::new(ctx, call);
     let hides_settings = |name: &str| {
-        call.version >= SHOWS_SETTINGS_SINCE && !rights.allow(Operation::DescribeConfigs, ResourceType::Topic, name)
+        call.version >= SETTINGS_SINCE && !rights.allow(Operation::DescribeConfigs, ResourceType::Topic, name)
     };
-    let topics = made.into_iter().chain(denied).map(|(name, result)| match result {
+    let topics = results.into_iter().chain(denied).map(|(name, result)| match result {
         Ok(created) if hides_settings(&name) => {
             bare(&created).with_topic_config_error_code(call.code(Refusal::TopicAuthorizationFailed))
         }
@@ -61,7 +60,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-/// One result for each denied name. As in Kafka, a repeated name is invalid before it is denied (M-221).
+/// Returns one result for each denied name. As in Kafka, a duplicate is reported as invalid, not as denied (M-221).
 pub(super) fn denied_once<T>(
     denied: impl Iterator<Item = (String, Refusal)>,
 ) -> BTreeMap<String, Result<T, (Refusal, String)>> {
@@ -77,8 +76,8 @@ pub(super) fn denied_once<T>(
     results
 }
 
-fn not_now() -> (Refusal, String) {
-    // Coordinators mean nothing to an admin client; this code it knows, and it may ask again.
+fn unavailable() -> (Refusal, String) {
+    // Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
     (Refusal::RequestTimedOut, "The broker cannot create topics at present.".to_owned())
 }
 
@@ -97,15 +96,14 @@ fn spec(topic: &CreatableTopic, validate_only: bool) -> CreateTopic {
     }
 }
 
-type Given = Vec<(String, Option<String>)>;
+type RequestedConfigs = Vec<(String, Option<String>)>;
 
-/// The settings asked for, by topic: those of a topic that is made are what it was given. No name that is made was
-/// there twice.
-fn given(specs: &[CreateTopic]) -> BTreeMap<String, Given> {
+/// Returns the requested settings by topic name. Duplicate names do not matter, because they are never created.
+fn given(specs: &[CreateTopic]) -> BTreeMap<String, RequestedConfigs> {
     specs.iter().map(|spec| (spec.name.clone(), spec.configs.clone())).collect()
 }
 
-/// M-226, M-227.
+/// Builds the result for a created topic, with its settings (M-226, M-227).
 fn success(created: CreatedTopic, given: &[(String, Option<String>)], defaults: &Defaults) -> CreatableTopicResult {
     let settings = TopicSettings::of(given, &defaults.levels).unwrap_or_default();
     let configs = settings.describe(None, defaults).into_iter().map(config).collect();

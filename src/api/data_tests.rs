@@ -1,4 +1,4 @@
-//! Produce, Fetch, ListOffsets and OffsetForLeaderEpoch, from message to message, over a whole broker.
+//! Tests the Produce, Fetch, ListOffsets and OffsetForLeaderEpoch handlers against a running broker.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -85,32 +85,32 @@ impl Bench {
         self.handlers.call(&self.peer, incoming).await
     }
 
-    pub(super) async fn ask<Q: Encodable, A: Decodable>(&self, api: Api, version: i16, request: &Q) -> A {
-        let Reply::Response(pieces) = self.reply(api, version, request).await else { panic!("no answer") };
+    pub(super) async fn send<Q: Encodable, A: Decodable>(&self, api: Api, version: i16, request: &Q) -> A {
+        let Reply::Response(pieces) = self.reply(api, version, request).await else { panic!("no response") };
         let mut whole = BytesMut::new();
         pieces.iter().for_each(|piece| whole.extend_from_slice(piece));
         let mut whole = whole.freeze();
-        let answer = A::decode(&mut whole, version).unwrap();
+        let response = A::decode(&mut whole, version).unwrap();
         assert!(whole.is_empty(), "{api} v{version}: {} bytes too many", whole.len());
-        answer
+        response
     }
 
     async fn produce(&self, version: i16, request: &ProduceRequest) -> Vec<PartitionProduceResponse> {
-        let answer: ProduceResponse = self.ask(Api::Produce, version, request).await;
-        answer.responses.into_iter().flat_map(|topic| topic.partition_responses).collect()
+        let response: ProduceResponse = self.send(Api::Produce, version, request).await;
+        response.responses.into_iter().flat_map(|topic| topic.partition_responses).collect()
     }
 
-    /// Stores one batch and gives its first offset.
+    /// Stores one batch and returns its base offset.
     async fn store(&self, index: i32, batch: Bytes) -> i64 {
-        let answer = self.produce(9, &produce(-1, None, vec![("t", index, batch)])).await;
-        assert_eq!(answer[0].error_code, 0, "{answer:?}");
-        answer[0].base_offset
+        let response = self.produce(9, &produce(-1, None, vec![("t", index, batch)])).await;
+        assert_eq!(response[0].error_code, 0, "{response:?}");
+        response[0].base_offset
     }
 
     async fn fetch(&self, version: i16, request: &FetchRequest) -> Vec<PartitionData> {
-        let answer: FetchResponse = self.ask(Api::Fetch, version, request).await;
-        assert_eq!((answer.error_code, answer.session_id), (0, 0));
-        answer.responses.into_iter().flat_map(|topic| topic.partitions).collect()
+        let response: FetchResponse = self.send(Api::Fetch, version, request).await;
+        assert_eq!((response.error_code, response.session_id), (0, 0));
+        response.responses.into_iter().flat_map(|topic| topic.partitions).collect()
     }
 
     /// Offset, timestamp and error of the first partition of `t`.
@@ -121,8 +121,8 @@ impl Bench {
             .with_replica_id(BrokerId(-1))
             .with_isolation_level(if version >= 2 { level } else { 0 })
             .with_topics(vec![topic]);
-        let answer: ListOffsetsResponse = self.ask(Api::ListOffsets, version, &request).await;
-        let found = &answer.topics[0].partitions[0];
+        let response: ListOffsetsResponse = self.send(Api::ListOffsets, version, &request).await;
+        let found = &response.topics[0].partitions[0];
         (found.offset, found.timestamp, found.error_code)
     }
 
@@ -157,7 +157,7 @@ fn transactional(producer: Producer, base_sequence: i32) -> Bytes {
     of(Header { attributes: 1 << 4, producer_id, producer_epoch, base_sequence, ..fresh() })
 }
 
-/// One record of this moment, so that a marker behind it begins no new segment.
+/// One record with the current time, so that the marker after it does not roll the segment.
 fn fresh() -> Header {
     Header { base_timestamp: Clock::system().now().wall_ms, ..header(1) }
 }
@@ -205,14 +205,14 @@ fn offsets(partition: &PartitionData) -> Vec<i64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_produced_is_fetched_in_every_version() {
+async fn produced_records_are_fetched_in_every_version() {
     let bench = Bench::new().await;
     let mut next = 0;
     for version in 3..=9 {
         for acks in [1, -1] {
             let request = produce(acks, None, vec![("t", 1, batch(2)), ("t", 0, batch(3))]);
-            let answer = bench.produce(version, &request).await;
-            let found = answer.iter().map(|part| (part.index, part.error_code, part.base_offset)).collect::<Vec<_>>();
+            let response = bench.produce(version, &request).await;
+            let found = response.iter().map(|part| (part.index, part.error_code, part.base_offset)).collect::<Vec<_>>();
             assert_eq!(found, [(1, 0, next * 2), (0, 0, next * 3)], "v{version}");
             next += 1;
         }
@@ -220,12 +220,12 @@ async fn what_is_produced_is_fetched_in_every_version() {
     for version in 4..=12 {
         let mut request = fetch(&[(0, 4), (1, 0), (7, 0)]);
         request.session_epoch = if version >= 7 { -1 } else { request.session_epoch };
-        let answer = bench.fetch(version, &request).await;
-        assert_eq!(offsets(&answer[0]), (1..14).map(|at| at * 3).collect::<Vec<_>>(), "F-726 v{version}");
-        assert_eq!(offsets(&answer[1]), (0..14).map(|at| at * 2).collect::<Vec<_>>(), "v{version}");
-        assert_eq!((answer[0].high_watermark, answer[0].last_stable_offset), (42, 42), "T-511");
-        assert_eq!(answer[0].aborted_transactions, None, "T-513");
-        assert_eq!((answer[2].error_code, answer[2].high_watermark), (3, -1), "F-733");
+        let response = bench.fetch(version, &request).await;
+        assert_eq!(offsets(&response[0]), (1..14).map(|at| at * 3).collect::<Vec<_>>(), "F-726 v{version}");
+        assert_eq!(offsets(&response[1]), (0..14).map(|at| at * 2).collect::<Vec<_>>(), "v{version}");
+        assert_eq!((response[0].high_watermark, response[0].last_stable_offset), (42, 42), "T-511");
+        assert_eq!(response[0].aborted_transactions, None, "T-513");
+        assert_eq!((response[2].error_code, response[2].high_watermark), (3, -1), "F-733");
     }
     bench.running.stop().await.unwrap();
 }
@@ -233,15 +233,20 @@ async fn what_is_produced_is_fetched_in_every_version() {
 #[tokio::test(flavor = "multi_thread")]
 async fn produce_refuses_as_kafka_does() {
     let bench = Bench::new().await;
-    let someone = Producer { id: 77, epoch: 0 };
-    let codes = |answer: Vec<PartitionProduceResponse>| answer.iter().map(|part| part.error_code).collect::<Vec<_>>();
+    let unknown_producer = Producer { id: 77, epoch: 0 };
+    let codes =
+        |response: Vec<PartitionProduceResponse>| response.iter().map(|part| part.error_code).collect::<Vec<_>>();
     for (rule, request, expected) in [
-        ("T-301", produce(-1, None, vec![("t", 0, batch(1)), ("t", 1, transactional(someone, 0))]), vec![53, 53]),
+        (
+            "T-301",
+            produce(-1, None, vec![("t", 0, batch(1)), ("t", 1, transactional(unknown_producer, 0))]),
+            vec![53, 53],
+        ),
         ("T-304", produce(-1, None, vec![("t", 2, batch(1)), ("u", 0, batch(1)), ("t", 0, batch(1))]), vec![3, 3, 0]),
         ("T-308", produce(2, None, vec![("t", 0, batch(1))]), vec![21]),
         ("T-317", produce(-1, None, vec![("t", 0, batch(1)), ("t", 1, batch(1)), ("t", 0, batch(1))]), vec![42, 0, 42]),
         ("T-321", produce(-1, None, vec![("t", 0, Bytes::new())]), vec![87]),
-        ("T-385", produce(-1, Some("x"), vec![("t", 0, transactional(someone, 0))]), vec![49]),
+        ("T-385", produce(-1, Some("x"), vec![("t", 0, transactional(unknown_producer, 0))]), vec![49]),
     ] {
         assert_eq!(codes(bench.produce(9, &request).await), expected, "{rule}");
     }
@@ -260,25 +265,25 @@ async fn committed_readers_wait_for_the_end_of_a_transaction() {
     assert_eq!(bench.produce(9, &request).await[0].base_offset, 1);
     bench.store(0, of(fresh())).await;
     let committed = |from, max_wait| fetch(&[(0, from)]).with_isolation_level(1).with_max_wait_ms(max_wait);
-    let answer = bench.fetch(12, &committed(0, 0)).await;
-    assert_eq!(offsets(&answer[0]), [0], "T-510");
-    assert_eq!((answer[0].high_watermark, answer[0].last_stable_offset), (3, 1), "T-511");
-    let answer = bench.fetch(12, &committed(1, 0)).await;
-    assert_eq!(answer[0].records.as_deref(), Some(&[][..]), "T-512");
-    assert_eq!(answer[0].aborted_transactions, Some(Vec::new()), "T-515");
+    let response = bench.fetch(12, &committed(0, 0)).await;
+    assert_eq!(offsets(&response[0]), [0], "T-510");
+    assert_eq!((response[0].high_watermark, response[0].last_stable_offset), (3, 1), "T-511");
+    let response = bench.fetch(12, &committed(1, 0)).await;
+    assert_eq!(response[0].records.as_deref(), Some(&[][..]), "T-512");
+    assert_eq!(response[0].aborted_transactions, Some(Vec::new()), "T-515");
     assert_eq!(bench.list(8, 1, -1).await, (1, -1, 0), "T-531");
     assert_eq!(bench.list(8, 0, -1).await, (3, -1, 0), "T-520");
-    // The marker wakes the reader, not the end of its patience.
+    // The marker wakes the reader before its timeout.
     let waiting = committed(1, 600_000);
     let end = bench.running.broker.end_txn(id, producer, Outcome::Abort, None);
-    let (answer, ended) = tokio::join!(bench.fetch(12, &waiting), end);
+    let (response, ended) = tokio::join!(bench.fetch(12, &waiting), end);
     ended.unwrap();
-    assert_eq!(offsets(&answer[0]), [1, 2, 3], "T-516, T-504");
-    let aborted = answer[0].aborted_transactions.as_ref().unwrap();
+    assert_eq!(offsets(&response[0]), [1, 2, 3], "T-516, T-504");
+    let aborted = response[0].aborted_transactions.as_ref().unwrap();
     let aborted = aborted.iter().map(|one| (*one.producer_id, one.first_offset)).collect::<Vec<_>>();
     assert_eq!(aborted, [(producer.id, 1)], "T-513");
-    let answer = bench.fetch(12, &committed(0, 0).with_max_bytes(1)).await;
-    assert_eq!((offsets(&answer[0]), answer[0].aborted_transactions.as_ref().unwrap().len()), (vec![0], 0), "C-06");
+    let response = bench.fetch(12, &committed(0, 0).with_max_bytes(1)).await;
+    assert_eq!((offsets(&response[0]), response[0].aborted_transactions.as_ref().unwrap().len()), (vec![0], 0), "C-06");
     bench.running.stop().await.unwrap();
 }
 
@@ -299,16 +304,16 @@ async fn limits_and_long_polls() {
     ] {
         let mut request = fetch(&[(0, 0), (1, 0)]).with_max_bytes(max_bytes);
         request.topics[0].partitions.iter_mut().for_each(|part| part.partition_max_bytes = partition_max);
-        let answer = bench.fetch(12, &request).await;
-        assert_eq!([offsets(&answer[0]).len(), offsets(&answer[1]).len()], expected, "{rule}");
+        let response = bench.fetch(12, &request).await;
+        assert_eq!([offsets(&response[0]).len(), offsets(&response[1]).len()], expected, "{rule}");
     }
     let free = bench.running.broker.reads().free_bytes();
-    // Four batches are asked for; the fourth comes while the reader waits.
+    // The reader waits for four batches, and the fourth arrives during the wait.
     let waiting = fetch(&[(0, 0)]).with_min_bytes(4 * size).with_max_wait_ms(600_000);
-    let (answer, _) = tokio::join!(bench.fetch(12, &waiting), bench.store(0, batch(1)));
-    assert_eq!(offsets(&answer[0]), [0, 1, 2, 3], "T-516");
-    let answer = bench.fetch(12, &fetch(&[(0, 4)]).with_max_wait_ms(1)).await;
-    assert_eq!((offsets(&answer[0]), answer[0].error_code), (vec![], 0), "T-512");
+    let (response, _) = tokio::join!(bench.fetch(12, &waiting), bench.store(0, batch(1)));
+    assert_eq!(offsets(&response[0]), [0, 1, 2, 3], "T-516");
+    let response = bench.fetch(12, &fetch(&[(0, 4)]).with_max_wait_ms(1)).await;
+    assert_eq!((offsets(&response[0]), response[0].error_code), (vec![], 0), "T-512");
     assert_eq!(bench.running.broker.reads().free_bytes(), free, "memory comes back with the bytes");
     bench.running.stop().await.unwrap();
 }
@@ -329,20 +334,20 @@ async fn positions_epochs_and_sessions() {
         request.topics[0].partitions[0].current_leader_epoch = leader_epoch;
         assert_eq!(bench.fetch(12, &request).await[0].error_code, error_code, "{rule}");
     }
-    let session: FetchResponse = bench.ask(Api::Fetch, 12, &fetch(&[(0, 0)]).with_session_epoch(1)).await;
+    let session: FetchResponse = bench.send(Api::Fetch, 12, &fetch(&[(0, 0)]).with_session_epoch(1)).await;
     assert_eq!((session.error_code, session.responses.len()), (70, 0), "F-715");
     let odd = bench.fetch(12, &fetch(&[(0, 0)]).with_isolation_level(2)).await;
     assert_eq!(odd[0].error_code, 42);
     let partition = OffsetForLeaderPartition::default().with_current_leader_epoch(-1);
-    for (rule, asked, expected) in [("F-752", ours, (ours, 2)), ("F-752", ours + 1, (-1, -1))] {
+    for (rule, requested, expected) in [("F-752", ours, (ours, 2)), ("F-752", ours + 1, (-1, -1))] {
         let topic = OffsetForLeaderTopic::default()
             .with_topic(name("t"))
-            .with_partitions(vec![partition.clone().with_leader_epoch(asked)]);
+            .with_partitions(vec![partition.clone().with_leader_epoch(requested)]);
         let request =
             OffsetForLeaderEpochRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic.clone()]);
         for version in 3..=4 {
-            let answer: OffsetForLeaderEpochResponse = bench.ask(Api::OffsetForLeaderEpoch, version, &request).await;
-            let found = &answer.topics[0].partitions[0];
+            let response: OffsetForLeaderEpochResponse = bench.send(Api::OffsetForLeaderEpoch, version, &request).await;
+            let found = &response.topics[0].partitions[0];
             assert_eq!((found.error_code, (found.leader_epoch, found.end_offset)), (0, expected), "{rule}");
         }
     }

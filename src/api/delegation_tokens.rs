@@ -1,5 +1,4 @@
-//! CreateDelegationToken (38), RenewDelegationToken (39), ExpireDelegationToken (40) and DescribeDelegationToken (41):
-//! there are no tokens.
+//! The delegation token APIs (38 to 41). Tokens are not supported, so every request is refused.
 
 use kafka_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, DescribeDelegationTokenRequest,
@@ -8,21 +7,20 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::refuse;
+use super::convert::text;
+use super::ctx::{Call, Ctx, refuse};
 use super::service::Reply;
-use super::words::text;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::Principal;
 
-/// The first version that tells the owner of a token from who asked for it.
+/// The first version that distinguishes a token's requester from its owner.
 const NAMES_REQUESTER_SINCE: i16 = 3;
 
 pub(super) fn create(ctx: &Ctx, call: &Call) -> Reply {
     let version = call.version;
     refuse(ctx, call, refusal(call), |_: CreateDelegationTokenRequest, code| {
         let (kind, name) = (StrBytes::from_static_str("User"), text(call.peer.principal().name()));
-        let answer = CreateDelegationTokenResponse::default()
+        let response = CreateDelegationTokenResponse::default()
             .with_error_code(code)
             .with_principal_type(kind.clone())
             .with_principal_name(name.clone())
@@ -30,9 +28,9 @@ pub(super) fn create(ctx: &Ctx, call: &Call) -> Reply {
             .with_expiry_timestamp_ms(no_time(call))
             .with_max_timestamp_ms(no_time(call));
         if version < NAMES_REQUESTER_SINCE {
-            return answer;
+            return response;
         }
-        answer.with_token_requester_principal_type(kind).with_token_requester_principal_name(name)
+        response.with_token_requester_principal_type(kind).with_token_requester_principal_name(name)
     })
 }
 
@@ -54,7 +52,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
     })
 }
 
-/// An anonymous client may not ask at all. Any other is told that tokens are off.
+/// An anonymous client may not use these APIs at all. Any other client learns that tokens are disabled.
 fn refusal(call: &Call) -> Refusal {
     if *call.peer.principal() == Principal::anonymous() {
         Refusal::DelegationTokenRequestNotAllowed
@@ -63,7 +61,7 @@ fn refusal(call: &Call) -> Refusal {
     }
 }
 
-/// Kafka fills the times of the two refusals differently.
+/// Kafka fills the timestamps differently for the two refusals.
 fn no_time(call: &Call) -> i64 {
     if refusal(call) == Refusal::DelegationTokenAuthDisabled { 0 } else { -1 }
 }

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId as WireGroup};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::split;
 use super::service::Reply;
 use crate::engine::GroupId;
@@ -15,7 +14,7 @@ use crate::engine::access::Operation;
 #[cfg(test)]
 mod tests;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DeleteGroupsRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -32,7 +31,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&DeleteGroupsResponse::default().with_results(results.collect()))
 }
 
-/// Each group once, in the order they first appear: who is named twice is deleted and answered once (G-465).
+/// Removes duplicates and keeps the order, so a repeated group is deleted and reported once (G-465).
 fn distinct(names: Vec<WireGroup>) -> Vec<WireGroup> {
     let mut seen = BTreeSet::new();
     names.into_iter().filter(|name| seen.insert(name.clone())).collect()

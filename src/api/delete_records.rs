@@ -1,4 +1,4 @@
-//! DeleteRecords (21): a partition's log start moves up (T-540 to T-542, M-246).
+//! DeleteRecords (21) advances a partition's log start offset (T-540 to T-542, M-246).
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,9 @@ use kafka_protocol::messages::delete_records_request::DeleteRecordsTopic;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::join::join_all;
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
 use crate::engine::{Offset, PartitionId, Refusal};
@@ -17,15 +16,14 @@ use crate::engine::{Offset, PartitionId, Refusal};
 #[cfg(test)]
 mod tests;
 
-/// Every partition is answered, whatever becomes of the others. The request's time-out plays no part: what is answered
-/// is stored.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// Partitions succeed or fail independently. The timeout is ignored, and the response waits until they are stored.
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DeleteRecordsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let (catalog, asked) = (ctx.broker.catalog(), once(&request.topics));
-    let partitions = asked.iter().flat_map(|(topic, partitions)| {
+    let (catalog, requested) = (ctx.broker.catalog(), distinct(&request.topics));
+    let partitions = requested.iter().flat_map(|(topic, partitions)| {
         let topic = call.rights(ctx).topic(Operation::Delete, topic).map(|()| *topic);
         partitions.iter().map(move |(at, offset)| (topic, *at, *offset))
     });
@@ -35,31 +33,31 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     };
     let mut deleted = join_all(partitions.map(delete).collect()).await.into_iter();
     let mut codes = Codes::new(ctx, call);
-    let mut shown = |index: &i32| {
+    let mut partition_result = |index: &i32| {
         let deleted = deleted.next().unwrap_or(Err(Refusal::NotLeaderOrFollower));
         DeleteRecordsPartitionResult::default()
             .with_partition_index(*index)
             .with_low_watermark(deleted.unwrap_or(-1))
             .with_error_code(codes.of(deleted.err()))
     };
-    let topics = asked.iter().map(|(topic, partitions)| {
-        let partitions = partitions.keys().map(&mut shown).collect();
+    let topics = requested.iter().map(|(topic, partitions)| {
+        let partitions = partitions.keys().map(&mut partition_result).collect();
         DeleteRecordsTopicResult::default().with_name((*topic).clone()).with_partitions(partitions)
     });
     call.encode(&DeleteRecordsResponse::default().with_topics(topics.collect()))
 }
 
-/// Each partition once, with the offset that was named last.
-fn once(topics: &[DeleteRecordsTopic]) -> BTreeMap<&TopicName, BTreeMap<i32, Offset>> {
-    let mut asked: BTreeMap<&TopicName, BTreeMap<i32, Offset>> = BTreeMap::new();
+/// Removes duplicate partitions. The last offset in the request wins.
+fn distinct(topics: &[DeleteRecordsTopic]) -> BTreeMap<&TopicName, BTreeMap<i32, Offset>> {
+    let mut requested: BTreeMap<&TopicName, BTreeMap<i32, Offset>> = BTreeMap::new();
     for topic in topics {
         let partitions = topic.partitions.iter().map(|partition| (partition.partition_index, partition.offset));
-        asked.entry(&topic.name).or_default().extend(partitions);
+        requested.entry(&topic.name).or_default().extend(partitions);
     }
-    asked
+    requested
 }
 
-/// The partition, if a client may cut its log.
+/// Resolves the partition and checks that clients may delete its records.
 fn deletable(ctx: &Ctx, catalog: &Catalog, topic: &str, index: i32) -> Result<PartitionId, Refusal> {
     if is_internal(topic) {
         return Err(Refusal::InvalidTopic);

@@ -7,11 +7,10 @@ use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, TopicN
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use super::codes::Codes;
+use super::convert::topic as wire_name;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::{DENIED, Rights, Verdict, split};
 use super::service::Reply;
-use super::words::topic as wire_name;
-use super::{Call, Ctx};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::{Refusal, TopicId, TopicName};
@@ -27,27 +26,27 @@ const DUPLICATE: &str = "Duplicate topic.";
 enum DeleteTarget {
     Name(WireName),
     Id(TopicId),
-    /// By both, or by neither.
+    /// The entry has both a name and an id, or neither.
     Invalid(Option<WireName>, TopicId),
 }
 
-/// The request's time-out plays no part: what is answered is gone.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// The request's timeout is ignored, because the topics are deleted before the response is sent.
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DeleteTopicsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let (catalog, rights) = (ctx.broker.catalog(), call.rights(ctx));
-    // Denied entries go first: finding duplicates among them would reveal which name belongs to which id.
+    // Denied entries are removed first. Finding duplicates among them would reveal which name belongs to which id.
     let (allowed, denied) = split(named(request), |named| authorize(rights, &catalog, named));
-    let (once, mut refused) = sort_out(allowed, &catalog);
-    let results = delete(ctx, call, once.iter().map(|(key, _)| key.clone()).collect()).await;
+    let (valid, mut refused) = split_invalid(allowed, &catalog);
+    let results = delete(ctx, call, valid.iter().map(|(key, _)| key.clone()).collect()).await;
     let mut codes = Codes::new(ctx, call);
-    let mut responses = Vec::with_capacity(once.len() + refused.len());
-    for ((_, named), result) in once.into_iter().zip(results) {
+    let mut responses = Vec::with_capacity(valid.len() + refused.len());
+    for ((_, named), result) in valid.into_iter().zip(results) {
         responses.push(match result {
-            Ok((id, name)) => shown(Some(wire_name(&name)), id),
-            Err(refusal) => no(named, codes.of(Some(refusal)), reason(refusal, ctx.broker.is_disk_full())),
+            Ok((id, name)) => topic_result(Some(wire_name(&name)), id),
+            Err(refusal) => error_result(named, codes.of(Some(refusal)), reason(refusal, ctx.broker.is_disk_full())),
         });
     }
     let mut denied_once = BTreeMap::new();
@@ -57,17 +56,17 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         }
     }
     for (named, (refusal, name)) in denied_once.into_iter().filter(|(named, _)| !refused.contains_key(named)) {
-        let mut result = no(named, codes.of(Some(refusal)), reason(refusal, false));
+        let mut result = error_result(named, codes.of(Some(refusal)), reason(refusal, false));
         result.name = result.name.or(name);
         responses.push(result);
     }
     for (named, message) in refused {
-        responses.push(no(named, codes.of(Some(Refusal::InvalidRequest)), message));
+        responses.push(error_result(named, codes.of(Some(Refusal::InvalidRequest)), message));
     }
     call.encode(&DeleteTopicsResponse::default().with_responses(responses))
 }
 
-/// S-905. A principal with Describe alone learns whether the topic exists, and the name that belongs to an id.
+/// Authorizes one entry (S-905). Describe alone reveals whether the topic exists, and the name of a topic id.
 fn authorize(rights: Rights<'_>, catalog: &Catalog, named: &DeleteTarget) -> Result<(), (Refusal, Option<WireName>)> {
     if rights.allow_on_cluster(Operation::Delete) {
         return Ok(());
@@ -82,8 +81,8 @@ fn authorize(rights: Rights<'_>, catalog: &Catalog, named: &DeleteTarget) -> Res
         DeleteTarget::Id(id) => {
             rights.topic_ids().map_err(nameless)?;
             let name = &catalog.topic_by_id(*id).ok_or((Refusal::UnknownTopicId, None))?.name;
-            let shown = || rights.may_describe(ResourceType::Topic, name.as_str()).then(|| wire_name(name));
-            rights.topic(Operation::Delete, name.as_str()).map_err(|refusal| (refusal, shown()))
+            let visible_name = || rights.may_describe(ResourceType::Topic, name.as_str()).then(|| wire_name(name));
+            rights.topic(Operation::Delete, name.as_str()).map_err(|refusal| (refusal, visible_name()))
         }
         DeleteTarget::Invalid(..) => Ok(()),
     }
@@ -103,15 +102,15 @@ async fn delete(ctx: &Ctx, call: &Call, keys: Vec<TopicKey>) -> Vec<Deleted> {
         return Vec::new();
     }
     if !ctx.config.topics.allow_delete {
-        // The older versions do not know the code that says so.
+        // Older versions do not know TOPIC_DELETION_DISABLED.
         let refusal = if call.version < 3 { Refusal::InvalidRequest } else { Refusal::TopicDeletionDisabled };
         return vec![Err(refusal); count];
     }
-    // Coordinators mean nothing to an admin client; this code it knows, and it may ask again.
+    // Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
     ctx.broker.delete_topics(keys).await.unwrap_or_else(|_stopping| vec![Err(Refusal::RequestTimedOut); count])
 }
 
-/// Versions below 6 have a list of names, the others one of names or ids.
+/// Versions below 6 list names. Later versions list names or ids.
 fn named(request: DeleteTopicsRequest) -> Vec<DeleteTarget> {
     let by_name = request.topic_names.into_iter().map(DeleteTarget::Name);
     let by_either = request.topics.into_iter().map(|topic| {
@@ -127,9 +126,9 @@ fn named(request: DeleteTopicsRequest) -> Vec<DeleteTarget> {
 
 type InvalidTargets = BTreeMap<DeleteTarget, &'static str>;
 
-/// What is asked for once, in its order, and what is refused: a topic that stands there twice, by name or by id, is
-/// deleted not even once, and each way it was named is answered once (M-231).
-fn sort_out(all: Vec<DeleteTarget>, catalog: &Catalog) -> (Vec<(TopicKey, DeleteTarget)>, InvalidTargets) {
+/// Separates the topics to delete, in request order, from the invalid entries. A topic that appears twice, by name or
+/// by id, is not deleted, and each distinct entry for it gets one error (M-231).
+fn split_invalid(all: Vec<DeleteTarget>, catalog: &Catalog) -> (Vec<(TopicKey, DeleteTarget)>, InvalidTargets) {
     let same = |named: &DeleteTarget| match named {
         DeleteTarget::Name(name) => {
             catalog.topic(name).map_or_else(|| named.clone(), |topic| DeleteTarget::Id(topic.id))
@@ -140,48 +139,48 @@ fn sort_out(all: Vec<DeleteTarget>, catalog: &Catalog) -> (Vec<(TopicKey, Delete
     for named in &all {
         *times.entry(same(named)).or_default() += 1;
     }
-    let (mut once, mut refused) = (Vec::new(), InvalidTargets::new());
+    let (mut valid, mut refused) = (Vec::new(), InvalidTargets::new());
     for named in all {
         let key = match &named {
-            DeleteTarget::Invalid(..) => Err("A topic is named by its name or by its id."),
+            DeleteTarget::Invalid(..) => Err("Specify either the topic name or the topic id."),
             DeleteTarget::Name(_) | DeleteTarget::Id(_) if times.get(&same(&named)) != Some(&1) => Err(DUPLICATE),
             DeleteTarget::Name(name) => Ok(TopicKey::Name(TopicName::from(name.as_str()))),
             DeleteTarget::Id(id) => Ok(TopicKey::Id(*id)),
         };
         match key {
-            Ok(key) => once.push((key, named)),
+            Ok(key) => valid.push((key, named)),
             Err(message) => drop(refused.insert(named, message)),
         }
     }
-    (once, refused)
+    (valid, refused)
 }
 
 fn reason(refusal: Refusal, full: bool) -> &'static str {
     if refusal == Refusal::UnknownTopicOrPartition || refusal == Refusal::UnknownTopicId {
         "There is no such topic."
     } else if refusal == Refusal::InvalidRequest {
-        "The topic is the broker's own."
+        "Internal topics cannot be deleted."
     } else if refusal == Refusal::TopicDeletionDisabled {
         "Topic deletion is disabled."
     } else if refusal == Refusal::TopicAuthorizationFailed {
         DENIED
     } else if full {
-        "The disk is full: there is no room to store that the topic is deleted."
+        "The disk is full, so the deletion cannot be stored."
     } else {
         "The broker cannot delete topics at present."
     }
 }
 
-fn shown(name: Option<WireName>, id: TopicId) -> DeletableTopicResult {
+fn topic_result(name: Option<WireName>, id: TopicId) -> DeletableTopicResult {
     DeletableTopicResult::default().with_name(name).with_topic_id(Uuid::from_bytes(id.0))
 }
 
-fn no(named: DeleteTarget, code: i16, message: &'static str) -> DeletableTopicResult {
+fn error_result(named: DeleteTarget, code: i16, message: &'static str) -> DeletableTopicResult {
     let nil = TopicId([0; 16]);
-    let shown = match named {
-        DeleteTarget::Name(name) => shown(Some(name), nil),
-        DeleteTarget::Id(id) => shown(None, id),
-        DeleteTarget::Invalid(name, id) => shown(name, id),
+    let topic_result = match named {
+        DeleteTarget::Name(name) => topic_result(Some(name), nil),
+        DeleteTarget::Id(id) => topic_result(None, id),
+        DeleteTarget::Invalid(name, id) => topic_result(name, id),
     };
-    shown.with_error_code(code).with_error_message(Some(StrBytes::from_static_str(message)))
+    topic_result.with_error_code(code).with_error_message(Some(StrBytes::from_static_str(message)))
 }

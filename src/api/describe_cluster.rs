@@ -1,16 +1,15 @@
-//! DescribeCluster (60): the one broker there is.
+//! DescribeCluster (60) reports the single broker.
 
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
-/// The address in the answer is that of the listener the request came by (M-218).
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// The response has the advertised address of the listener that received the request (M-218).
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeClusterRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
@@ -37,7 +36,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-/// M-216, M-217. A version 0 has no such field and asks for brokers.
+/// Accepts only the broker endpoint type, which is implied in version 0 (M-216, M-217).
 fn check_endpoint(endpoint_type: i8) -> Result<(), (Refusal, &'static str)> {
     match endpoint_type {
         1 => Ok(()),

@@ -9,10 +9,9 @@ use kafka_protocol::messages::describe_configs_response::{
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::DENIED;
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{ConfigEntry, ConfigValue, ResourceKind, Synonym};
@@ -20,7 +19,7 @@ use crate::engine::catalog::{ConfigEntry, ConfigValue, ResourceKind, Synonym};
 #[cfg(test)]
 mod tests;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeConfigsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
@@ -31,9 +30,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let mut results = Vec::new();
     for resource in distinct(&request.resources) {
         let described = match ResourceKind::from_code(resource.resource_type).filter(|_| all_known) {
-            None => {
-                Err((Refusal::InvalidRequest, "The request names a type of resource that there is not.".to_owned()))
-            }
+            None => Err((Refusal::InvalidRequest, "The request has an unknown resource type.".to_owned())),
             Some(kind) => {
                 let (keys, name) = (keys(resource), &resource.resource_name);
                 let allowed = call.rights(ctx).configs(Operation::DescribeConfigs, resource.resource_type, name);
@@ -51,7 +48,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&DescribeConfigsResponse::default().with_results(results))
 }
 
-/// Each resource once, in the order they first appear: an entry of a few bytes leads to an answer of many thousand.
+/// Removes duplicates and keeps the order, because an entry of a few bytes produces kilobytes of response.
 fn distinct(resources: &[DescribeConfigsResource]) -> impl Iterator<Item = &DescribeConfigsResource> {
     let mut seen = BTreeSet::new();
     resources.iter().filter(move |one| seen.insert((one.resource_type, one.resource_name.as_str())))
@@ -62,13 +59,13 @@ fn keys(resource: &DescribeConfigsResource) -> Option<Vec<String>> {
     Some(keys.iter().map(ToString::to_string).collect())
 }
 
-/// A type that has no field in the version is left out by the codec.
+/// Builds the result for one resource. The codec omits the config type in versions without it.
 fn success(
     resource: &DescribeConfigsResource,
     entries: Vec<ConfigEntry>,
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResult {
-    let configs = entries.into_iter().map(|entry| shown(entry, request)).collect();
+    let configs = entries.into_iter().map(|entry| config_result(entry, request)).collect();
     echo(resource).with_error_message(None).with_configs(configs)
 }
 
@@ -81,7 +78,7 @@ fn echo(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
     result.with_resource_name(resource.resource_name.clone())
 }
 
-fn shown(entry: ConfigEntry, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
+fn config_result(entry: ConfigEntry, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
     let (value, is_sensitive) = match entry.value {
         ConfigValue::Text(text) => (Some(StrBytes::from_string(text)), false),
         ConfigValue::Absent => (None, false),

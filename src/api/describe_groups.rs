@@ -6,11 +6,10 @@ use kafka_protocol::messages::describe_groups_response::{DescribedGroup, Describ
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId as WireGroup};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::split;
 use super::service::Reply;
-use super::words;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::group::{GroupDescription, MemberDescription};
 use crate::engine::{GroupId, Refusal};
@@ -18,13 +17,13 @@ use crate::engine::{GroupId, Refusal};
 #[cfg(test)]
 mod tests;
 
-/// The first version that says of a group that there is none; before it the state says so (G-462).
-const TELLS_UNKNOWN_SINCE: i16 = 6;
+/// The first version with an error for an unknown group. Older versions report only the state `Dead` (G-462).
+const NOT_FOUND_ERROR_SINCE: i16 = 6;
 
-/// What a group is called that there is not.
+/// The state reported for a group that does not exist.
 const DEAD: &str = "Dead";
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeGroupsRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -41,7 +40,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let groups = denied.chain(described).map(|(id, described)| {
         let mut group = match described {
             Ok(Some(group)) => known(group),
-            Ok(None) if call.version >= TELLS_UNKNOWN_SINCE => {
+            Ok(None) if call.version >= NOT_FOUND_ERROR_SINCE => {
                 let message = StrBytes::from_string(format!("Group {} not found.", id.as_str()));
                 let code = codes.of(Some(Refusal::GroupIdNotFound));
                 dead().with_error_code(code).with_error_message(Some(message))
@@ -49,16 +48,16 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
             Ok(None) => dead(),
             Err(refusal) => DescribedGroup::default().with_error_code(codes.of(Some(refusal))),
         };
-        // Before version 3 there is no such field, and the codec takes nothing but its default.
+        // Versions before 3 lack this field, and the codec then accepts only its default.
         if request.include_authorized_operations && group.error_code == 0 {
             group.authorized_operations = rights.operations(ResourceType::Group, id.as_str());
         }
-        group.with_group_id(words::text(id.as_str()).into())
+        group.with_group_id(convert::text(id.as_str()).into())
     });
     call.encode(&DescribeGroupsResponse::default().with_groups(groups.collect()))
 }
 
-/// Each group once, in the order they first appear: a name of a few bytes leads to an answer of many thousand.
+/// Removes duplicates and keeps the order, because a name of a few bytes produces kilobytes of response.
 fn distinct(groups: &[WireGroup]) -> Vec<GroupId> {
     let mut seen = BTreeSet::new();
     groups.iter().filter(|id| seen.insert(id.as_str())).map(|id| GroupId::from(id.as_str())).collect()
@@ -77,11 +76,11 @@ fn dead() -> DescribedGroup {
     DescribedGroup::default().with_group_state(StrBytes::from_static_str(DEAD))
 }
 
-/// An instance id has a field since version 4.
+/// The instance id is encoded from version 4 on.
 fn member(member: MemberDescription) -> DescribedGroupMember {
     DescribedGroupMember::default()
-        .with_member_id(words::text(member.member.as_str()))
-        .with_group_instance_id(words::instance_text(member.instance.as_ref()))
+        .with_member_id(convert::text(member.member.as_str()))
+        .with_group_instance_id(convert::instance_text(member.instance.as_ref()))
         .with_client_id(StrBytes::from_string(member.client_id))
         .with_client_host(StrBytes::from_string(member.client_host))
         .with_member_metadata(member.metadata)

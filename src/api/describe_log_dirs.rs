@@ -1,4 +1,4 @@
-//! DescribeLogDirs (35): the data directory, and how much of it each partition takes (M-243).
+//! DescribeLogDirs (35) reports the data directory and the size of each partition (M-243).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,9 @@ use kafka_protocol::messages::describe_log_dirs_response::{
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::convert::{by_topic, topic};
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::words::{by_topic, topic};
-use super::{Call, Ctx};
 use crate::engine::PartitionId;
 use crate::engine::catalog::Catalog;
 use crate::runtime::disk_use::DiskUse;
@@ -20,29 +19,29 @@ use crate::runtime::disk_use::DiskUse;
 #[cfg(test)]
 mod tests;
 
-/// There is one directory, and it is told of whatever partitions are asked for (M-243).
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// The single directory is always reported, whichever partitions are requested (M-243).
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeLogDirsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let catalog = ctx.broker.catalog();
-    let looked = ctx.broker.disk_use(asked(&catalog, request.topics.as_deref())).await;
+    let measured = ctx.broker.disk_use(requested(&catalog, request.topics.as_deref())).await;
     let mut codes = Codes::new(ctx, call);
-    let code = codes.of(looked.as_ref().err().copied());
-    let held = looked.unwrap_or(DiskUse { disk: None, parts: Vec::new() });
-    let (total, usable) = held.disk.map_or((-1, -1), |(total, usable)| (signed(total), signed(usable)));
+    let code = codes.of(measured.as_ref().err().copied());
+    let usage = measured.unwrap_or(DiskUse { disk: None, parts: Vec::new() });
+    let (total, usable) = usage.disk.map_or((-1, -1), |(total, usable)| (signed(total), signed(usable)));
     let dir = DescribeLogDirsResult::default()
         .with_error_code(code)
         .with_log_dir(StrBytes::from_string(ctx.config.data_dir.display().to_string()))
-        .with_topics(topics(&catalog, held.parts))
+        .with_topics(topics(&catalog, usage.parts))
         .with_total_bytes(total)
         .with_usable_bytes(usable);
     call.encode(&DescribeLogDirsResponse::default().with_results(vec![dir]))
 }
 
-/// The partitions that are asked for and exist, each once; all for no list.
-fn asked(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Vec<PartitionId> {
+/// Returns the requested partitions that exist, without duplicates. A null list means all partitions.
+fn requested(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Vec<PartitionId> {
     let Some(topics) = topics else {
         return catalog.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
     };
@@ -54,14 +53,14 @@ fn asked(catalog: &Catalog, topics: Option<&[DescribableLogDirTopic]>) -> Vec<Pa
 }
 
 fn topics(catalog: &Catalog, sizes: Vec<(PartitionId, u64)>) -> Vec<DescribeLogDirsTopic> {
-    let shown = |(name, partitions): (_, BTreeMap<i32, u64>)| {
+    let topic_result = |(name, partitions): (_, BTreeMap<i32, u64>)| {
         let partition = |(index, bytes): (i32, u64)| {
             DescribeLogDirsPartition::default().with_partition_index(index).with_partition_size(signed(bytes))
         };
         let partitions = partitions.into_iter().map(partition).collect();
         DescribeLogDirsTopic::default().with_name(topic(&name)).with_partitions(partitions)
     };
-    by_topic(catalog, sizes).into_iter().map(shown).collect()
+    by_topic(catalog, sizes).into_iter().map(topic_result).collect()
 }
 
 fn signed(bytes: u64) -> i64 {

@@ -2,23 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState as Shown, TopicResponse};
+use kafka_protocol::messages::describe_producers_response::{
+    PartitionResponse, ProducerState as ResponseProducer, TopicResponse,
+};
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::check_name;
 use crate::engine::partition::ProducerState;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeProducersRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    // Each partition once: one named a thousand times would be a thousand lists of producers.
+    // Duplicates are skipped, because each would add the whole list of producers to the response.
     let (mut codes, mut seen) = (Codes::new(ctx, call), BTreeSet::new());
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
@@ -27,7 +28,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
             if seen.insert((topic.name.clone(), index)) {
                 let described = describe(ctx, call, &topic.name, index).await;
                 let code = codes.of(described.as_ref().err().copied());
-                let producers = described.unwrap_or_default().iter().map(show).collect();
+                let producers = described.unwrap_or_default().iter().map(to_response).collect();
                 let partition = PartitionResponse::default().with_partition_index(index).with_error_code(code);
                 partitions.push(partition.with_active_producers(producers));
             }
@@ -46,8 +47,8 @@ async fn describe(ctx: &Ctx, call: &Call, topic: &str, index: i32) -> Result<Vec
     ctx.broker.describe_producers(part).await
 }
 
-fn show(producer: &ProducerState) -> Shown {
-    Shown::default()
+fn to_response(producer: &ProducerState) -> ResponseProducer {
+    ResponseProducer::default()
         .with_producer_id(producer.id.into())
         .with_producer_epoch(i32::from(producer.epoch))
         .with_last_sequence(producer.last_sequence)

@@ -1,26 +1,25 @@
-//! DescribeQuorum (55): the one broker leads itself (M-219).
+//! DescribeQuorum (55) reports this broker as the leader and only voter (M-219).
 
-use kafka_protocol::messages::describe_quorum_request::TopicData as AskedTopic;
+use kafka_protocol::messages::describe_quorum_request::TopicData as RequestTopic;
 use kafka_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::convert::text;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::words::text;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::catalog::CLUSTER_METADATA;
 
-/// The first version that says where the nodes listen.
-const SHOWS_NODES_SINCE: i16 = 2;
+/// The first version that reports the nodes' listeners.
+const NODES_SINCE: i16 = 2;
 
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeQuorumRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
-    if !asks_for_metadata(&request.topics) {
+    if !is_metadata_partition(&request.topics) {
         let code = Codes::new(ctx, call).of(Some(Refusal::UnknownTopicOrPartition));
         let topics = request.topics.into_iter().map(|topic| unknown(topic, code)).collect();
         return call.encode(&DescribeQuorumResponse::default().with_topics(topics));
@@ -28,26 +27,25 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let topic = TopicData::default()
         .with_topic_name(StrBytes::from_static_str(CLUSTER_METADATA).into())
         .with_partitions(vec![quorum(ctx)]);
-    let nodes = if call.version >= SHOWS_NODES_SINCE { vec![node(ctx, call)] } else { Vec::new() };
+    let nodes = if call.version >= NODES_SINCE { vec![node(ctx, call)] } else { Vec::new() };
     call.encode(&DescribeQuorumResponse::default().with_topics(vec![topic]).with_nodes(nodes))
 }
 
 fn node(ctx: &Ctx, call: &Call) -> Node {
     let (host, port) = ctx.address_for(&call.peer.listener);
-    // Java's client takes names of listeners in capitals only.
+    // The Java client accepts only uppercase listener names.
     let name = text(&call.peer.listener.as_str().to_uppercase());
     let listener = Listener::default().with_name(name).with_host(text(host)).with_port(port);
     Node::default().with_node_id(BrokerId(ctx.broker.identity().node_id)).with_listeners(vec![listener])
 }
 
-/// There is one quorum, and Kafka says nothing of it to a request that names anything else beside it.
-fn asks_for_metadata(topics: &[AskedTopic]) -> bool {
+/// Kafka describes the quorum only if the request names the metadata partition and nothing else.
+fn is_metadata_partition(topics: &[RequestTopic]) -> bool {
     let [topic] = topics else { return false };
     topic.topic_name.as_str() == CLUSTER_METADATA && matches!(&topic.partitions[..], [one] if one.partition_index == 0)
 }
 
-/// What Kafka keeps in a log of its own is in `meta.db` here. The number of this start stands for that log's end: it
-/// rises, and nothing lags behind it.
+/// `meta.db` replaces Kafka's metadata log. The incarnation is reported as that log's end, because it only rises.
 fn quorum(ctx: &Ctx) -> PartitionData {
     let identity = ctx.broker.identity();
     let (node, end, now) = (BrokerId(identity.node_id), i64::from(identity.incarnation), ctx.broker.clock().now());
@@ -63,8 +61,8 @@ fn quorum(ctx: &Ctx) -> PartitionData {
         .with_current_voters(vec![voter])
 }
 
-fn unknown(topic: AskedTopic, code: i16) -> TopicData {
+fn unknown(topic: RequestTopic, code: i16) -> TopicData {
     let partition = |index| PartitionData::default().with_partition_index(index).with_error_code(code);
-    let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+    let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
     TopicData::default().with_topic_name(topic.topic_name).with_partitions(partitions)
 }

@@ -1,40 +1,38 @@
-//! DescribeTopicPartitions (75): topics in pages, where one Metadata answer would hold them all (KIP-966).
+//! DescribeTopicPartitions (75) returns topic metadata in pages (KIP-966).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kafka_protocol::messages::describe_topic_partitions_response::{
-    Cursor, DescribeTopicPartitionsResponsePartition as ShownPartition,
-    DescribeTopicPartitionsResponseTopic as ShownTopic,
+    Cursor, DescribeTopicPartitionsResponsePartition as ResponsePartition,
+    DescribeTopicPartitionsResponseTopic as ResponseTopic,
 };
 use kafka_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::convert::topic as wire_name;
+use super::ctx::{Call, Codes, Ctx};
 use super::metadata::visible;
 use super::rights::split;
 use super::service::Reply;
-use super::words::topic as wire_name;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, MetadataLookup, Topic};
 use crate::runtime::broker::Identity;
 
-/// Most partitions of a page, whatever the client would take (`max.request.partition.size.limit`, M-236).
+/// The maximum number of partitions on a page, like Kafka's `max.request.partition.size.limit` (M-236).
 const PAGE: usize = 2000;
 
-/// Where a page begins: at this partition of this topic, or of the first one behind it.
+/// The first partition of a page. If the topic does not exist, the page begins with the next topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct PageStart {
     topic: String,
     partition: i32,
 }
 
-/// A topic of a page, or why there is none of the name.
 type TopicLookup = (StrBytes, Result<Arc<Topic>, Refusal>);
 
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeTopicPartitionsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
@@ -45,22 +43,22 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
         .cursor
         .map(|cursor| PageStart { topic: cursor.topic_name.to_string(), partition: cursor.partition_index });
     let start = start.unwrap_or_default();
-    if !is_among(&start, &names) {
+    if !is_valid_cursor(&start, &names) {
         let code = codes.of(Some(Refusal::InvalidRequest));
         let topics = names.into_iter().map(|name| absent(name, code)).collect();
         return call.encode(&DescribeTopicPartitionsResponse::default().with_topics(topics));
     }
     let catalog = ctx.broker.catalog();
-    let room = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PAGE);
-    let (rights, asks_for_all) = (call.rights(ctx), names.is_empty());
+    let capacity = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PAGE);
+    let (rights, all_topics) = (call.rights(ctx), names.is_empty());
     let names = names.into_iter().filter(|name| name.as_str() >= start.topic.as_str());
     let (names, denied) = split(names, |name| rights.topic(Operation::Describe, name));
-    let (mut topics, next) = if asks_for_all {
+    let (mut topics, next) = if all_topics {
         let all = visible(rights, catalog.iter_from(&start.topic))
             .map(|topic| (wire_name(&topic.name).0, Ok(Arc::clone(topic))));
-        page(all, &start, room, ctx.broker.identity(), &mut codes)
+        page(all, &start, capacity, ctx.broker.identity(), &mut codes)
     } else {
-        page(named(ctx, &catalog, names), &start, room, ctx.broker.identity(), &mut codes)
+        page(named(ctx, &catalog, names), &start, capacity, ctx.broker.identity(), &mut codes)
     };
     for topic in &mut topics {
         let name = topic.name.as_ref().map_or("", |name| name.as_str());
@@ -70,8 +68,8 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&DescribeTopicPartitionsResponse::default().with_topics(topics).with_next_cursor(next))
 }
 
-/// Whether a page may begin there: not before a first partition, and at one of the topics if some are named (M-236).
-fn is_among(start: &PageStart, names: &BTreeSet<StrBytes>) -> bool {
+/// A cursor needs a non-negative partition and, if the request lists topics, one of those topics (M-236).
+fn is_valid_cursor(start: &PageStart, names: &BTreeSet<StrBytes>) -> bool {
     let is_first = *start == PageStart::default();
     is_first || (start.partition >= 0 && (names.is_empty() || names.contains(start.topic.as_bytes())))
 }
@@ -87,18 +85,18 @@ fn named<'a>(ctx: &'a Ctx, catalog: &'a Catalog, names: Vec<StrBytes>) -> impl I
     })
 }
 
-/// Topics until `room` partitions are shown, and where the next page begins if more is to come.
+/// Builds a page of at most `capacity` partitions, and the cursor of the next page if there is one.
 fn page(
     found: impl Iterator<Item = TopicLookup>,
     start: &PageStart,
-    mut room: usize,
+    mut capacity: usize,
     identity: &Identity,
     codes: &mut Codes<'_>,
-) -> (Vec<ShownTopic>, Option<Cursor>) {
+) -> (Vec<ResponseTopic>, Option<Cursor>) {
     let mut topics = Vec::new();
     for (name, found) in found {
         let first = if name.as_str() == start.topic { start.partition } else { 0 };
-        if room == 0 {
+        if capacity == 0 {
             return (topics, Some(cursor(name, first)));
         }
         let topic = match found {
@@ -109,10 +107,10 @@ fn page(
             }
         };
         let rest = first..topic.partition_count();
-        let shown: Vec<i32> = rest.clone().take(room).collect();
-        room = room.saturating_sub(shown.len());
-        let next = rest.start.saturating_add(i32::try_from(shown.len()).unwrap_or(i32::MAX));
-        topics.push(present(&topic, shown, identity));
+        let indexes: Vec<i32> = rest.clone().take(capacity).collect();
+        capacity = capacity.saturating_sub(indexes.len());
+        let next = rest.start.saturating_add(i32::try_from(indexes.len()).unwrap_or(i32::MAX));
+        topics.push(present(&topic, indexes, identity));
         if next < rest.end {
             return (topics, Some(cursor(name, next)));
         }
@@ -124,11 +122,11 @@ fn cursor(name: StrBytes, partition: i32) -> Cursor {
     Cursor::default().with_topic_name(name.into()).with_partition_index(partition)
 }
 
-/// M-237: nobody else can lead, so the lists of who could are empty.
-fn present(topic: &Topic, partitions: Vec<i32>, identity: &Identity) -> ShownTopic {
+/// No other broker can lead, so the lists of eligible leader replicas are empty (M-237).
+fn present(topic: &Topic, partitions: Vec<i32>, identity: &Identity) -> ResponseTopic {
     let node = BrokerId(identity.node_id);
     let partition = |index| {
-        ShownPartition::default()
+        ResponsePartition::default()
             .with_partition_index(index)
             .with_leader_id(node)
             .with_leader_epoch(identity.incarnation)
@@ -137,13 +135,13 @@ fn present(topic: &Topic, partitions: Vec<i32>, identity: &Identity) -> ShownTop
             .with_eligible_leader_replicas(Some(Vec::new()))
             .with_last_known_elr(Some(Vec::new()))
     };
-    ShownTopic::default()
+    ResponseTopic::default()
         .with_name(Some(wire_name(&topic.name)))
         .with_topic_id(uuid::Uuid::from_bytes(topic.id.0))
         .with_is_internal(topic.is_internal())
         .with_partitions(partitions.into_iter().map(partition).collect())
 }
 
-fn absent(name: StrBytes, code: i16) -> ShownTopic {
-    ShownTopic::default().with_name(Some(name.into())).with_error_code(code)
+fn absent(name: StrBytes, code: i16) -> ResponseTopic {
+    ResponseTopic::default().with_name(Some(name.into())).with_error_code(code)
 }

@@ -5,17 +5,16 @@ use std::collections::BTreeSet;
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use kafka_protocol::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::split;
 use super::service::Reply;
-use super::words;
 use crate::engine::TransactionalId;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::describe::TxnDescription;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeTransactionsRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -31,30 +30,30 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let (catalog, mut codes) = (ctx.broker.catalog(), Codes::new(ctx, call));
     let states = described.into_iter().chain(denied.into_iter().map(Err)).map(|described| match described {
         Ok(described) => {
-            let mut state = show(&catalog, described);
+            let mut state = to_response(&catalog, described);
             state.topics.retain(|topic| rights.may_describe(ResourceType::Topic, &topic.topic));
             state
         }
         Err((id, refusal)) => TransactionState::default()
             .with_error_code(codes.of(Some(refusal)))
-            .with_transactional_id(words::text(id.as_str()).into()),
+            .with_transactional_id(convert::text(id.as_str()).into()),
     });
     call.encode(&DescribeTransactionsResponse::default().with_transaction_states(states.collect()))
 }
 
-/// Each id once, in the order of the request: an id named a thousand times would be a thousand lists of partitions.
+/// Removes duplicates and keeps the order, because each would add a whole list of partitions to the response.
 fn distinct<'a>(ids: impl Iterator<Item = &'a str>) -> Vec<TransactionalId> {
     let mut seen = BTreeSet::new();
     ids.filter(|id| seen.insert(*id)).map(TransactionalId::from).collect()
 }
 
-fn show(catalog: &Catalog, described: TxnDescription) -> TransactionState {
-    let topics = words::by_topic(catalog, described.parts.into_iter().map(|part| (part, ())));
+fn to_response(catalog: &Catalog, described: TxnDescription) -> TransactionState {
+    let topics = convert::by_topic(catalog, described.parts.into_iter().map(|part| (part, ())));
     let topics = topics.into_iter().map(|(name, parts)| {
-        TopicData::default().with_topic(words::topic(&name)).with_partitions(parts.into_keys().collect())
+        TopicData::default().with_topic(convert::topic(&name)).with_partitions(parts.into_keys().collect())
     });
     TransactionState::default()
-        .with_transactional_id(words::text(described.id.as_str()).into())
+        .with_transactional_id(convert::text(described.id.as_str()).into())
         .with_transaction_state(described.state.name().into())
         .with_transaction_timeout_ms(described.timeout_ms)
         .with_transaction_start_time_ms(described.started_wall_ms)

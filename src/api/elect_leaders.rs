@@ -1,21 +1,20 @@
-//! ElectLeaders (43): the one broker leads every partition already (M-240).
+//! ElectLeaders (43). The single broker already leads every partition (M-240).
 
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::convert::topic as wire_name;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::words::topic as wire_name;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::catalog::Catalog;
 
-/// The kinds of election: of the preferred leader, and of one that may have missed records.
+/// The election types are 0 (preferred) and 1 (unclean).
 const KINDS: std::ops::RangeInclusive<i8> = 0..=1;
 
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ElectLeadersRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
@@ -23,31 +22,32 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let mut codes = Codes::new(ctx, call);
     let catalog = ctx.broker.catalog();
     let is_kind = KINDS.contains(&request.election_type);
-    let asked = request.topic_partitions.unwrap_or_else(|| all(&catalog));
-    let results = asked.into_iter().map(|asked| {
-        let topic = catalog.topic(&asked.topic);
+    let requested = request.topic_partitions.unwrap_or_else(|| all(&catalog));
+    let results = requested.into_iter().map(|requested| {
+        let topic = catalog.topic(&requested.topic);
         let partition = |index| {
             let (refusal, message) = match topic.and_then(|topic| topic.part(index)) {
                 _ if !is_kind => (Refusal::InvalidRequest, "There is no such kind of election.".to_owned()),
-                Some(_) => (Refusal::ElectionNotNeeded, "The one broker leads the partition already.".to_owned()),
-                None => {
-                    (Refusal::UnknownTopicOrPartition, format!("No such partition as {}-{index}", asked.topic.as_str()))
-                }
+                Some(_) => (Refusal::ElectionNotNeeded, "The only broker already leads the partition.".to_owned()),
+                None => (
+                    Refusal::UnknownTopicOrPartition,
+                    format!("No such partition as {}-{index}", requested.topic.as_str()),
+                ),
             };
             PartitionResult::default()
                 .with_partition_id(index)
                 .with_error_code(codes.of(Some(refusal)))
                 .with_error_message(Some(StrBytes::from_string(message)))
         };
-        let partitions = asked.partitions.into_iter().map(partition).collect();
-        ReplicaElectionResult::default().with_topic(asked.topic).with_partition_result(partitions)
+        let partitions = requested.partitions.into_iter().map(partition).collect();
+        ReplicaElectionResult::default().with_topic(requested.topic).with_partition_result(partitions)
     });
     let response = ElectLeadersResponse::default().with_replica_election_results(results.collect());
     let refused = (!is_kind).then_some(Refusal::InvalidRequest);
     call.encode(&response.with_error_code(codes.of(refused)))
 }
 
-/// Asked for all partitions, Kafka names every topic, with those partitions that an election changed or that failed: none.
+/// For a null list, Kafka returns every topic with the partitions that changed or failed. Here there are none.
 fn all(catalog: &Catalog) -> Vec<TopicPartitions> {
     catalog.iter().map(|topic| TopicPartitions::default().with_topic(wire_name(&topic.name))).collect()
 }

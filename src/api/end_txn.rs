@@ -1,21 +1,23 @@
-//! EndTxn, classic (T-251 to T-254).
+//! EndTxn commits or aborts a transaction of the classic protocol (T-251 to T-254).
+//!
+//! `Broker::end_txn` passes the request to the coordinator, which seals the partitions, stores the decision and has the
+//! markers written.
 
 use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
 use super::traces::TraceFact;
-use super::words;
 use crate::engine::{Outcome, TransactionalId};
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: EndTxnRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
     let id = TransactionalId::from(request.transactional_id.as_str());
-    let producer = words::producer(request.producer_id, request.producer_epoch);
+    let producer = convert::producer(request.producer_id, request.producer_epoch);
     let outcome = if request.committed { Outcome::Commit } else { Outcome::Abort };
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(producer));

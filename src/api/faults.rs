@@ -1,4 +1,4 @@
-//! Requests on a broker that is asked for faults: some are answered with an error, some lose their answer.
+//! Fault injection (`faults.enabled`): fails a request with a chosen error, or drops its response.
 
 use kafka_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
@@ -13,8 +13,8 @@ use super::{Call, Ctx, dispatch, rights};
 use crate::runtime::faults::{Faults, RequestPattern};
 use crate::wire::Api;
 
-/// Answers a request, unless a fault is waiting for it. A request that is denied in any part meets no fault.
-pub(super) async fn answer(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
+/// Handles a request and applies any matching fault. A request that is denied in any part triggers no fault.
+pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
     if !faults.affects(call.api.key()) || !rights::cover_each(ctx, call) {
         return dispatch(ctx, call).await;
     }
@@ -38,7 +38,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
     }
     let reply = dispatch(ctx, call).await;
     if succeeded(call, &reply) && faults.loses_response(&request, clock.now()) {
-        return Reply::Close("the answer is lost, as a fault was asked for".into());
+        return Reply::Close("an injected fault dropped the response".into());
     }
     reply
 }
@@ -53,16 +53,15 @@ pub const TRANSACTIONAL: &[Api] = &[
     Api::EndTxn,
 ];
 
-/// The APIs whose answers can be lost.
+/// The APIs whose responses a fault can drop.
 pub const LOSABLE: &[Api] = &[Api::Produce, Api::EndTxn];
 
-/// Whether requests of this API can be answered with an error of somebody's choice.
 #[must_use]
 pub fn can_inject_error(api: Api) -> bool {
     can_be_refused(api)
 }
 
-/// The id that the request names, if its kind can.
+/// Returns the transactional id of the request, if it has one.
 fn transactional_id(call: &Call) -> Option<String> {
     let id = if call.api == Api::Produce {
         call.decode::<ProduceRequest>().ok()?.transactional_id?
@@ -82,15 +81,15 @@ fn transactional_id(call: &Call) -> Option<String> {
     Some(id.to_string())
 }
 
-/// Whether the answer says that all of the request was done. One that was refused in any part has nothing to lose.
+/// Whether the whole request succeeded. Only the response to such a request may be dropped.
 fn succeeded(call: &Call, reply: &Reply) -> bool {
     let Reply::Response(pieces) = reply else { return false };
     let mut body = bytes::Bytes::from(pieces.concat());
     if call.api == Api::EndTxn {
-        EndTxnResponse::decode(&mut body, call.version).is_ok_and(|answer| answer.error_code == 0)
+        EndTxnResponse::decode(&mut body, call.version).is_ok_and(|response| response.error_code == 0)
     } else if call.api == Api::Produce {
-        ProduceResponse::decode(&mut body, call.version).is_ok_and(|answer| {
-            answer.responses.iter().flat_map(|topic| &topic.partition_responses).all(|part| part.error_code == 0)
+        ProduceResponse::decode(&mut body, call.version).is_ok_and(|response| {
+            response.responses.iter().flat_map(|topic| &topic.partition_responses).all(|part| part.error_code == 0)
         })
     } else {
         false

@@ -1,6 +1,5 @@
 //! Fetch (key 1, versions 4 to 12), in a session or without one (KIP-227).
 
-mod ask;
 mod open;
 mod read;
 
@@ -8,16 +7,16 @@ use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
+use kafka_protocol::messages::fetch_request::FetchPartition;
 use tokio::time::sleep;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::join::first;
 use super::rights::{Rights, Verdict};
 use super::service::{Piece, Reply};
-use super::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets, SessionPartitions};
-use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
+use crate::engine::fetch::{FETCH_MAX_BYTES, FetchPosition, Isolation};
 use crate::engine::{PartitionId, Refusal, TopicName};
 use crate::metrics::Metrics;
 use crate::wire::codes::NONE;
@@ -25,8 +24,7 @@ use crate::wire::fetch_response::{Partition, Payload, Writer};
 use open::{FetchTarget, TargetState};
 use read::{FetchData, count, read};
 
-/// Answers one request.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: FetchRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -37,50 +35,52 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Err(refusal) => return Reply::Response(Writer::refusal(call.version, codes.of(Some(refusal)))),
     };
     let rights = call.rights(ctx);
-    let (wishes, isolation) =
+    let (limits, isolation) =
         (FetchLimits::of(&request), authorize_follower(rights, &request).and(isolation(&request)));
-    // A whole request names all its partitions, another one what is changed in its session.
-    let mut named = ask::wanted(&request);
-    call.trace_partitions(named.iter().map(|wanted| (wanted.topic.as_str(), wanted.index)));
-    if let Some(held) = session.session_mut() {
-        held.apply(std::mem::take(&mut named), ask::forgotten(&request));
+    // A full request lists all its partitions. An incremental one lists only the changes to its session.
+    let mut named = listed_partitions(&request);
+    call.trace_partitions(named.iter().map(|requested| (requested.topic.as_str(), requested.index)));
+    if let Some(cached) = session.session_mut() {
+        cached.apply(std::mem::take(&mut named), forgotten_partitions(&request));
     }
     drop(request);
-    let wanted: Vec<&PartitionFetch> =
-        session.session().map_or_else(|| named.iter().collect(), |held| held.partitions().collect());
+    let requested: Vec<&PartitionFetch> =
+        session.session().map_or_else(|| named.iter().collect(), |cached| cached.partitions().collect());
     let found = match isolation {
-        Ok(isolation) => fetch(ctx, call, &wanted, isolation, &wishes).await,
-        Err(refusal) => wanted.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect(),
+        Ok(isolation) => fetch(ctx, call, &requested, isolation, &limits).await,
+        Err(refusal) => {
+            requested.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect()
+        }
     };
     let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
-    let answered: Vec<FetchOutcome> = found.iter().map(FetchEntry::answered).collect();
-    let news = session.session().map(|held| held.changed(&answered));
-    let topics = topics(call, &wanted, found, news.as_deref(), &mut codes);
-    if let Some(held) = session.session_mut() {
-        held.record_response(&answered);
+    let outcomes: Vec<FetchOutcome> = found.iter().map(FetchEntry::outcome).collect();
+    let changes = session.session().map(|cached| cached.changed(&outcomes));
+    let topics = topics(call, &requested, found, changes.as_deref(), &mut codes);
+    if let Some(cached) = session.session_mut() {
+        cached.record_response(&outcomes);
     }
     if is_denied {
         // A principal without rights must not take the sessions that others need.
         session.decline();
     }
-    let id = session.end(|| new_session(named, &answered));
-    let mut writer = Writer::begin(call.version, (NONE, id), topics.len());
+    let id = session.end(|| new_session(named, &outcomes));
+    let mut writer = Writer::begin(call.version, NONE, id, topics.len());
     for (name, partitions) in topics {
         writer.topic(name.as_str(), partitions.into_iter());
     }
     Reply::from(writer.end())
 }
 
-/// A session that begins with these answers. Where a partition was named twice nothing counts as told.
-fn new_session(named: Vec<PartitionFetch>, answered: &[FetchOutcome]) -> SessionPartitions {
+/// Creates a session that remembers this response. If a partition was listed twice, nothing counts as reported.
+fn new_session(named: Vec<PartitionFetch>, outcomes: &[FetchOutcome]) -> SessionPartitions {
     let mut session = SessionPartitions::of(named);
-    if session.len() == answered.len() {
-        session.record_response(answered);
+    if session.len() == outcomes.len() {
+        session.record_response(outcomes);
     }
     session
 }
 
-/// What a partition is answered with, and which one it is if it can be read.
+/// The result for one partition, with its id if it could be opened.
 struct FetchEntry {
     part: Option<PartitionId>,
     served: FetchData,
@@ -91,7 +91,7 @@ impl FetchEntry {
         matches!(self.served, FetchData::Refused(Refusal::TopicAuthorizationFailed))
     }
 
-    fn answered(&self) -> FetchOutcome {
+    fn outcome(&self) -> FetchOutcome {
         let Some(part) = self.part else { return FetchOutcome::Refused };
         match &self.served {
             FetchData::Refused(_) => FetchOutcome::Refused,
@@ -104,14 +104,13 @@ impl FetchEntry {
     }
 }
 
-/// What the request asks for as a whole.
+/// The limits of a whole request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct FetchLimits {
-    /// Bytes of the whole answer (F-721).
+    /// The maximum size of the records in the response (F-721).
     max_bytes: usize,
-    /// Bytes below which the answer waits (F-722).
+    /// The response waits until this many bytes are available (F-722).
     min_bytes: usize,
-    /// How long it waits at most.
     max_wait: Duration,
 }
 
@@ -134,7 +133,7 @@ fn authorize_follower(rights: Rights<'_>, request: &FetchRequest) -> Verdict {
     rights.cluster(Operation::ClusterAction).or(Err(Refusal::TopicAuthorizationFailed))
 }
 
-/// The isolation of a consumer's request. Followers there are none (F-736).
+/// Returns the isolation level. Follower fetches are refused, because there are no followers (F-736).
 fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
     if *request.replica_id >= 0 {
         return Err(Refusal::InvalidRequest);
@@ -142,92 +141,94 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
     Isolation::of(request.isolation_level)
 }
 
-/// Waits until there is enough to answer with, or for as long as the client will wait and the broker serves, then reads
-/// (F-727, T-516).
+/// Waits for `min_bytes`, `max_wait` or shutdown, whichever comes first, and then reads (F-727, T-516).
 async fn fetch(
     ctx: &Ctx,
     call: &Call,
-    wanted: &[&PartitionFetch],
+    requested: &[&PartitionFetch],
     isolation: Isolation,
-    wishes: &FetchLimits,
+    limits: &FetchLimits,
 ) -> Vec<FetchEntry> {
-    let mut asked = open::open(ctx, call.rights(ctx), wanted, wishes.max_wait).await;
-    let mut patience = pin!(patience(ctx, wishes.max_wait));
-    let mut is_over = wishes.max_wait.is_zero();
+    let mut targets = open::open(ctx, call.rights(ctx), requested, limits.max_wait).await;
+    let mut deadline = pin!(deadline(ctx, limits.max_wait));
+    let mut timed_out = limits.max_wait.is_zero();
     loop {
-        let seen = open::snapshot(ctx, &mut asked, isolation);
-        let at_once = is_over || seen.is_empty() || seen.iter().any(TargetState::is_final);
-        if at_once || enough(ctx, &mut asked, &seen, wishes).await {
-            let served = read(ctx, call, &asked, seen, wishes).await;
-            wanted
+        let states = open::snapshot(ctx, &mut targets, isolation);
+        let at_once = timed_out || states.is_empty() || states.iter().any(TargetState::is_final);
+        if at_once || enough(ctx, &mut targets, &states, limits).await {
+            let served = read(ctx, call, &targets, states, limits).await;
+            requested
                 .iter()
                 .zip(&served)
-                .for_each(|(wanted, served)| record_metrics(ctx.broker.metrics(), wanted, served, isolation));
-            return asked.iter().zip(served).map(|(asked, served)| FetchEntry { part: asked.part(), served }).collect();
+                .for_each(|(requested, served)| record_metrics(ctx.broker.metrics(), requested, served, isolation));
+            return targets
+                .iter()
+                .zip(served)
+                .map(|(target, served)| FetchEntry { part: target.part(), served })
+                .collect();
         }
-        is_over = !changed(&mut asked, patience.as_mut()).await;
+        timed_out = !changed(&mut targets, deadline.as_mut()).await;
     }
 }
 
-/// Counts what a partition is answered with.
-fn record_metrics(metrics: &Metrics, wanted: &PartitionFetch, served: &FetchData, isolation: Isolation) {
+fn record_metrics(metrics: &Metrics, requested: &PartitionFetch, served: &FetchData, isolation: Isolation) {
     let FetchData::Records { bounds, aborted, records } = served else { return };
     if records.size() > 0 {
-        metrics.topic(&wanted.topic).fetched(u64::try_from(records.size()).unwrap_or(0));
+        metrics.topic(&requested.topic).fetched(u64::try_from(records.size()).unwrap_or(0));
         metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
     } else if isolation == Isolation::ReadCommitted
         && bounds.limit(isolation) < bounds.high_watermark
-        && wanted.position.offset >= bounds.limit(isolation)
+        && requested.position.offset >= bounds.limit(isolation)
     {
         metrics.fetch_held();
     }
 }
 
-/// Whether `min_bytes` are there below the limit. One byte is there if one record is; more are counted by being read,
-/// each batch once however often the answer is put off.
-async fn enough(ctx: &Ctx, asked: &mut [FetchTarget], seen: &[TargetState], wishes: &FetchLimits) -> bool {
-    if wishes.min_bytes <= 1 {
-        return wishes.min_bytes == 0 || seen.iter().any(TargetState::has_records);
+/// Whether `min_bytes` are available to this reader. Any record satisfies a minimum of one byte. A larger minimum
+/// requires reading the batches, and each is counted only once per request.
+async fn enough(ctx: &Ctx, targets: &mut [FetchTarget], states: &[TargetState], limits: &FetchLimits) -> bool {
+    if limits.min_bytes <= 1 {
+        return limits.min_bytes == 0 || states.iter().any(TargetState::has_records);
     }
-    count(ctx, asked, seen, wishes.min_bytes).await >= wishes.min_bytes
+    count(ctx, targets, states, limits.min_bytes).await >= limits.min_bytes
 }
 
-/// Comes when the client will not wait any longer, or cannot because the broker is about to end.
-async fn patience(ctx: &Ctx, max_wait: Duration) {
+/// Resolves after `max_wait` or at shutdown.
+async fn deadline(ctx: &Ctx, max_wait: Duration) {
     tokio::select! {
         () = sleep(max_wait) => {}
         () = ctx.broker.stopping() => {}
     }
 }
 
-/// Waits for a partition to publish another view, which it says, or for the end of the patience. A view that came after
-/// `look` took its own is seen at once: the watch knows which one was taken.
-async fn changed(asked: &mut [FetchTarget], patience: Pin<&mut impl Future<Output = ()>>) -> bool {
-    let watches = asked.iter_mut().filter_map(FetchTarget::watch);
+/// Returns true when a partition publishes a new view, and false at the deadline. A view published since the last
+/// `snapshot` is not missed, because the watch remembers which one was read.
+async fn changed(targets: &mut [FetchTarget], deadline: Pin<&mut impl Future<Output = ()>>) -> bool {
+    let watches = targets.iter_mut().filter_map(FetchTarget::watch);
     tokio::select! {
-        // A watch that ends belongs to a partition that is gone, which its last view says.
+        // A closed watch means that the partition is gone, and its last view reports that.
         _ = first(watches.map(|watch| watch.changed()).collect()) => true,
-        () = patience => false,
+        () = deadline => false,
     }
 }
 
-/// The answer's partitions by topic, all or those that are news, in their order.
+/// Groups the results by topic and keeps their order. In a session, only changed partitions are included.
 fn topics(
     call: &Call,
-    wanted: &[&PartitionFetch],
+    requested: &[&PartitionFetch],
     found: Vec<FetchEntry>,
-    news: Option<&[bool]>,
+    changes: Option<&[bool]>,
     codes: &mut Codes<'_>,
 ) -> Vec<(TopicName, Vec<Partition<Piece>>)> {
     let mut topics: Vec<(TopicName, Vec<Partition<Piece>>)> = Vec::new();
-    for (at, (wanted, found)) in wanted.iter().zip(found).enumerate() {
-        if news.is_some_and(|news| news.get(at) != Some(&true)) {
+    for (at, (requested, found)) in requested.iter().zip(found).enumerate() {
+        if changes.is_some_and(|changes| changes.get(at) != Some(&true)) {
             continue;
         }
-        let partition = partition(call, wanted.index, found.served, codes);
-        match topics.last_mut().filter(|(name, _)| *name == wanted.topic) {
+        let partition = partition(call, requested.index, found.served, codes);
+        match topics.last_mut().filter(|(name, _)| *name == requested.topic) {
             Some((_, partitions)) => partitions.push(partition),
-            None => topics.push((wanted.topic.clone(), vec![partition])),
+            None => topics.push((requested.topic.clone(), vec![partition])),
         }
     }
     topics
@@ -236,12 +237,13 @@ fn topics(
 fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) -> Partition<Piece> {
     let (bounds, diverging, aborted, records) = match served {
         FetchData::Refused(refusal) => {
-            // Old clients do not know that a disk can fail (F-728). An unknown or denied partition has an empty list (F-733).
+            // Old clients do not know KAFKA_STORAGE_ERROR (F-728). An unknown or denied partition gets an empty list of
+            // aborted transactions instead of null (F-733).
             let is_disk = refusal == Refusal::KafkaStorageError;
-            let told = if is_disk && call.version <= 5 { Refusal::NotLeaderOrFollower } else { refusal };
+            let reported = if is_disk && call.version <= 5 { Refusal::NotLeaderOrFollower } else { refusal };
             let aborted =
                 matches!(refusal, Refusal::UnknownTopicOrPartition | Refusal::TopicAuthorizationFailed).then(Vec::new);
-            return Partition::refused(index, codes.of(Some(told)), aborted);
+            return Partition::refused(index, codes.of(Some(reported)), aborted);
         }
         FetchData::Diverged { bounds, epoch, end, aborted } => {
             (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())
@@ -258,6 +260,37 @@ fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) 
         aborted,
         records,
     }
+}
+
+/// Returns the partitions that the request lists, in request order.
+fn listed_partitions(request: &FetchRequest) -> Vec<PartitionFetch> {
+    let mut all = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
+    for topic in &request.topics {
+        let name = TopicName::from(topic.topic.as_str());
+        all.extend(topic.partitions.iter().map(|partition| partition_fetch(&name, partition)));
+    }
+    all
+}
+
+fn partition_fetch(topic: &TopicName, partition: &FetchPartition) -> PartitionFetch {
+    PartitionFetch {
+        topic: topic.clone(),
+        index: partition.partition,
+        position: FetchPosition {
+            offset: partition.fetch_offset,
+            leader_epoch: partition.current_leader_epoch,
+            last_epoch: partition.last_fetched_epoch,
+        },
+        max_bytes: usize::try_from(partition.partition_max_bytes).unwrap_or(0),
+    }
+}
+
+/// Returns the partitions to remove from the session (v7+).
+fn forgotten_partitions(request: &FetchRequest) -> impl Iterator<Item = (TopicName, i32)> {
+    request.forgotten_topics_data.iter().flat_map(|topic| {
+        let name = TopicName::from(topic.topic.as_str());
+        topic.partitions.iter().map(move |index| (name.clone(), *index))
+    })
 }
 
 #[cfg(test)]

@@ -4,24 +4,23 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::{Rights, Verdict};
 use super::service::Reply;
-use super::words;
 use crate::engine::Refusal;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{CreateTopic, OFFSETS};
 
-/// The kind of key that names a group.
+/// The key type of a group.
 const GROUP: i8 = 0;
-/// The kind of key that names a transactional id.
+/// The key type of a transactional id.
 const TRANSACTION: i8 = 1;
 
-/// First version that asks for many keys at once (T-208).
+/// The first version that looks up several keys at once (T-208).
 pub(super) const BATCHED: i16 = 4;
 
-/// Where a client is to turn, or nowhere.
+/// The coordinator's address, or an error.
 #[derive(Clone)]
 struct CoordinatorAddress {
     code: i16,
@@ -31,7 +30,7 @@ struct CoordinatorAddress {
     port: i32,
 }
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: FindCoordinatorRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -40,50 +39,50 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let is_allowed = |key: &StrBytes| authorize(rights, request.key_type, key).is_ok();
     let is_any_allowed = rights.are_unrestricted() || keys(&request, call.version).iter().any(is_allowed);
     if is_any_allowed && request.key_type == GROUP && ctx.broker.catalog().topic(OFFSETS).is_none() {
-        make_offsets_topic(ctx).await;
+        create_offsets_topic(ctx).await;
     }
-    let (found, mut codes) = (place(ctx, call, request.key_type), Codes::new(ctx, call));
-    let mut place_of = |key: &str| match authorize(rights, request.key_type, key) {
+    let (found, mut codes) = (address(ctx, call, request.key_type), Codes::new(ctx, call));
+    let mut address_of = |key: &str| match authorize(rights, request.key_type, key) {
         Ok(()) => found.clone(),
-        Err(refusal) => nowhere(codes.of(Some(refusal)), None),
+        Err(refusal) => no_coordinator(codes.of(Some(refusal)), None),
     };
     if call.version < BATCHED {
-        let place = place_of(&request.key);
+        let address = address_of(&request.key);
         let response = FindCoordinatorResponse::default()
-            .with_error_code(place.code)
-            .with_error_message(place.message)
-            .with_node_id(place.node_id.into())
-            .with_host(place.host)
-            .with_port(place.port);
+            .with_error_code(address.code)
+            .with_error_message(address.message)
+            .with_node_id(address.node_id.into())
+            .with_host(address.host)
+            .with_port(address.port);
         return call.encode(&response);
     }
     let coordinators = request.coordinator_keys.into_iter().map(|key| {
-        let place = place_of(&key);
+        let address = address_of(&key);
         Coordinator::default()
             .with_key(key)
-            .with_error_code(place.code)
-            .with_error_message(place.message)
-            .with_node_id(place.node_id.into())
-            .with_host(place.host)
-            .with_port(place.port)
+            .with_error_code(address.code)
+            .with_error_message(address.message)
+            .with_node_id(address.node_id.into())
+            .with_host(address.host)
+            .with_port(address.port)
     });
     call.encode(&FindCoordinatorResponse::default().with_coordinators(coordinators.collect()))
 }
 
-/// As in Kafka, the topic is there when the first group is (M-211). Nothing depends on it, so the client is answered anyway,
-/// and the next one asks again.
-async fn make_offsets_topic(ctx: &Ctx) {
-    let made = ctx.broker.create_topics(vec![CreateTopic::offsets()]).await;
-    let refused = made.map(|made| made.into_iter().find_map(|(_, result)| result.err()));
+/// Creates the offsets topic for the first group, as Kafka does (M-211). Nothing depends on the topic, so a failure is
+/// only logged and the next request tries again.
+async fn create_offsets_topic(ctx: &Ctx) {
+    let created = ctx.broker.create_topics(vec![CreateTopic::offsets()]).await;
+    let refused = created.map(|created| created.into_iter().find_map(|(_, result)| result.err()));
     match refused {
         Ok(None | Some((Refusal::TopicAlreadyExists, _))) => {}
-        Ok(Some((refusal, why))) => tracing::debug!(?refusal, why, "there is no {OFFSETS} yet"),
-        Err(refusal) => tracing::debug!(?refusal, "there is no {OFFSETS} yet"),
+        Ok(Some((refusal, why))) => tracing::debug!(?refusal, why, "cannot create {OFFSETS} yet"),
+        Err(refusal) => tracing::debug!(?refusal, "cannot create {OFFSETS} yet"),
     }
 }
 
-/// The same for every key, even an empty one: InitProducerId is who refuses that (T-209).
-fn place(ctx: &Ctx, call: &Call, key_type: i8) -> CoordinatorAddress {
+/// Every key has the same coordinator. An empty key is accepted here and refused by InitProducerId (T-209).
+fn address(ctx: &Ctx, call: &Call, key_type: i8) -> CoordinatorAddress {
     match check_key_type(key_type) {
         Ok(()) => {
             let (host, port) = ctx.address_for(&call.peer.listener);
@@ -91,18 +90,18 @@ fn place(ctx: &Ctx, call: &Call, key_type: i8) -> CoordinatorAddress {
                 code: 0,
                 message: None,
                 node_id: ctx.broker.identity().node_id,
-                host: words::text(host),
+                host: convert::text(host),
                 port: i32::from(port),
             }
         }
-        Err(refusal) => nowhere(
+        Err(refusal) => no_coordinator(
             Codes::new(ctx, call).of(Some(refusal)),
             Some("Only groups and transactional ids have a coordinator."),
         ),
     }
 }
 
-/// Groups and transactional ids have a coordinator; share groups do not exist here (T-202, T-203, G-590).
+/// Only groups and transactional ids have a coordinator. Share groups are not supported (T-202, T-203, G-590).
 fn check_key_type(key_type: i8) -> Result<(), Refusal> {
     match key_type {
         GROUP | TRANSACTION => Ok(()),
@@ -110,7 +109,7 @@ fn check_key_type(key_type: i8) -> Result<(), Refusal> {
     }
 }
 
-fn nowhere(code: i16, message: Option<&'static str>) -> CoordinatorAddress {
+fn no_coordinator(code: i16, message: Option<&'static str>) -> CoordinatorAddress {
     CoordinatorAddress {
         code,
         message: message.map(StrBytes::from_static_str),
@@ -124,7 +123,7 @@ pub(super) fn keys(request: &FindCoordinatorRequest, version: i16) -> &[StrBytes
     if version < BATCHED { std::slice::from_ref(&request.key) } else { &request.coordinator_keys }
 }
 
-/// T-903. Any other kind of key is refused as invalid.
+/// Requires Describe on the group or transactional id (T-903). `check_key_type` refuses other key types.
 pub(super) fn authorize(rights: Rights<'_>, key_type: i8, key: &str) -> Verdict {
     match key_type {
         GROUP => rights.group(Operation::Describe, key),

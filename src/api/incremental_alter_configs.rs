@@ -1,28 +1,27 @@
-//! IncrementalAlterConfigs (44): a resource's settings key by key.
+//! IncrementalAlterConfigs (44) changes individual settings of a resource.
 
 use kafka_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
-use super::alter_configs::{change, said};
-use super::codes::Codes;
+use super::alter_configs::{change, code_and_message};
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::catalog::{Change, ChangeConfigs};
 
 #[cfg(test)]
 mod tests;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: IncrementalAlterConfigsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let wanted = request.resources.iter().map(wanted).collect();
-    let changed = change(ctx, call, wanted, request.validate_only).await;
+    let changes = request.resources.iter().map(to_change).collect();
+    let changed = change(ctx, call, changes, request.validate_only).await;
     let mut codes = Codes::new(ctx, call);
     let responses = request.resources.into_iter().zip(changed).map(|(resource, changed)| {
-        let (code, message) = said(changed, &mut codes);
+        let (code, message) = code_and_message(changed, &mut codes);
         AlterConfigsResourceResponse::default()
             .with_error_code(code)
             .with_error_message(message)
@@ -32,7 +31,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&IncrementalAlterConfigsResponse::default().with_responses(responses.collect()))
 }
 
-fn wanted(resource: &AlterConfigsResource) -> ChangeConfigs {
+fn to_change(resource: &AlterConfigsResource) -> ChangeConfigs {
     let keys = resource.configs.iter().map(|config| {
         let value = config.value.as_ref().map(ToString::to_string);
         (config.name.to_string(), config.config_operation, value)

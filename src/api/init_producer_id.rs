@@ -2,14 +2,13 @@
 
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
 use super::traces::TraceFact;
 use crate::engine::txn::init::expected_producer;
 use crate::engine::{Producer, Refusal, TransactionalId};
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: InitProducerIdRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -18,20 +17,20 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     if let Some(id) = &id {
         call.trace(TraceFact::Transaction(id.as_str()));
     }
-    let outcome = own(ctx, call, &request, id.as_ref()).await;
+    let outcome = init(ctx, call, &request, id.as_ref()).await;
     if let Ok(producer) = outcome {
         call.trace(TraceFact::Producer(producer));
     }
-    let held = outcome.unwrap_or(Producer { id: -1, epoch: -1 });
+    let assigned = outcome.unwrap_or(Producer { id: -1, epoch: -1 });
     let code = Codes::new(ctx, call).of(outcome.err());
     let response = InitProducerIdResponse::default()
         .with_error_code(code)
-        .with_producer_id(held.id.into())
-        .with_producer_epoch(held.epoch);
+        .with_producer_id(assigned.id.into())
+        .with_producer_epoch(assigned.epoch);
     call.encode(&response)
 }
 
-async fn own(
+async fn init(
     ctx: &Ctx,
     call: &Call,
     request: &InitProducerIdRequest,
@@ -46,8 +45,8 @@ async fn own(
     }
 }
 
-/// An idempotent producer has no coordinator: told that it asked the wrong one, some clients look one up for an id they
-/// do not have. It is told to come again (T-105).
+/// An idempotent producer has no coordinator. After NOT_COORDINATOR, some clients would look one up without having a
+/// transactional id, so they get a code that only causes a retry (T-105).
 fn without_coordinator(refusal: Refusal) -> Refusal {
     if refusal == Refusal::NotCoordinator { Refusal::CoordinatorLoadInProgress } else { refusal }
 }

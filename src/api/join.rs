@@ -1,4 +1,4 @@
-//! Several things awaited at once, on the caller's own task.
+//! Awaits several futures concurrently on the caller's task.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -9,8 +9,7 @@ enum Part<F: Future> {
     Done(F::Output),
 }
 
-/// Awaits all, and gives their outcomes in order. They are polled for the first time in order, and all of them before
-/// anything is waited for.
+/// Awaits all futures and returns their outputs in order. The first poll starts all of them, in order.
 pub(crate) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     let mut parts: Vec<Part<F>> = futures.into_iter().map(|future| Part::Running(Box::pin(future))).collect();
     poll_fn(|context| {
@@ -33,7 +32,7 @@ pub(crate) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     parts.into_iter().filter_map(done).collect()
 }
 
-/// Awaits the first of them to be done.
+/// Returns the output of the first future to complete.
 pub(crate) async fn first<F: Future>(futures: Vec<F>) -> F::Output {
     let mut running: Vec<Pin<Box<F>>> = futures.into_iter().map(Box::pin).collect();
     poll_fn(|context| {

@@ -3,19 +3,18 @@
 use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::words;
 use crate::engine::group::{LeaveReply, LeavingMember};
 use crate::engine::{GroupId, Refusal};
 
-/// First version in which many leave at once, each with its own code.
+/// The first version in which several members leave at once, each with its own error code.
 const BATCHED: i16 = 3;
-/// Characters of a client's reason that are kept, as in Kafka.
+/// A client's reason is truncated to this length, as in Kafka.
 const REASON_CHARS: usize = 255;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: LeaveGroupRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -30,8 +29,8 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(left) => {
             let member = |left: &LeaveReply| {
                 MemberResponse::default()
-                    .with_member_id(words::text(left.leaving.member.as_str()))
-                    .with_group_instance_id(words::instance_text(left.leaving.instance.as_ref()))
+                    .with_member_id(convert::text(left.leaving.member.as_str()))
+                    .with_group_instance_id(convert::instance_text(left.leaving.instance.as_ref()))
                     .with_error_code(codes.of(left.refusal))
             };
             LeaveGroupResponse::default().with_members(left.iter().map(member).collect())
@@ -49,11 +48,11 @@ async fn leave(ctx: &Ctx, version: i16, request: &LeaveGroupRequest) -> Result<V
 
 fn leaving(version: i16, request: &LeaveGroupRequest) -> Vec<LeavingMember> {
     if version < BATCHED {
-        return vec![LeavingMember { member: words::member(&request.member_id), instance: None, reason: None }];
+        return vec![LeavingMember { member: convert::member(&request.member_id), instance: None, reason: None }];
     }
     let one = |member: &kafka_protocol::messages::leave_group_request::MemberIdentity| LeavingMember {
-        member: words::member(&member.member_id),
-        instance: words::instance(member.group_instance_id.as_ref()),
+        member: convert::member(&member.member_id),
+        instance: convert::instance(member.group_instance_id.as_ref()),
         reason: member.reason.as_ref().map(|reason| reason.chars().take(REASON_CHARS).collect()),
     };
     request.members.iter().map(one).collect()

@@ -1,27 +1,26 @@
-//! ListConfigResources (74): what may have settings.
+//! ListConfigResources (74) lists the resources that can have settings.
 
 use std::collections::BTreeMap;
 
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 
-use super::codes::Codes;
+use super::convert::text;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::words::text;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::catalog::ResourceKind;
 
 const CLIENT_METRICS: i8 = 16;
 const ALL: [i8; 5] = [2, 4, 8, CLIENT_METRICS, 32];
 
-/// Version 0 asks for client metrics alone, of which there are none; so does a later one that says so.
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// Version 0 lists only client metrics resources, and this broker has none.
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ListConfigResourcesRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let Some(kinds) = asked(&request.resource_types, call.version) else {
+    let Some(kinds) = requested(&request.resource_types, call.version) else {
         let code = Codes::new(ctx, call).of(Some(Refusal::UnsupportedVersion));
         return call.encode(&ListConfigResourcesResponse::default().with_error_code(code));
     };
@@ -41,8 +40,8 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&ListConfigResourcesResponse::default().with_config_resources(resources))
 }
 
-/// The kinds asked for, by their numbers; none if one of them is no kind.
-fn asked(codes: &[i8], version: i16) -> Option<BTreeMap<i8, ResourceKind>> {
+/// Returns the requested resource types by code, or `None` if any code is unknown.
+fn requested(codes: &[i8], version: i16) -> Option<BTreeMap<i8, ResourceKind>> {
     let codes = match codes {
         _ if version == 0 => &[CLIENT_METRICS][..],
         [] => &ALL[..],

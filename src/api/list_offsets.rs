@@ -6,18 +6,16 @@ use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::join::join_all;
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
 use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::readable::{Readable, bounds, whole_bounds};
 use crate::runtime::reading::TimestampMatch;
 
-/// Answers one request.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ListOffsetsRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -25,7 +23,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let isolation = Isolation::of(request.isolation_level);
     let repeated = repeated(&request);
     let catalog = ctx.broker.catalog();
-    let wishes = request.topics.iter().flat_map(|topic| {
+    let queries = request.topics.iter().flat_map(|topic| {
         let known = call.rights(ctx).topic(Operation::Describe, &topic.name).map(|()| catalog.topic(&topic.name));
         let repeated = repeated.get(topic.name.as_str());
         topic.partitions.iter().map(move |partition| {
@@ -34,17 +32,19 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
             (known.map(|topic| topic?.part(index)), partition, is_repeated)
         })
     });
-    let found = wishes.map(async |(part, partition, is_repeated)| {
+    let found = queries.map(async |(part, partition, is_repeated)| {
         let part = part?;
-        let wish = wish(partition, call.version, is_repeated)?;
+        let query = parse_query(partition, call.version, is_repeated)?;
         let part = part.ok_or(Refusal::UnknownTopicOrPartition)?;
-        OffsetTarget { ctx, part, isolation: isolation?, leader_epoch: partition.current_leader_epoch }.find(wish).await
+        OffsetTarget { ctx, part, isolation: isolation?, leader_epoch: partition.current_leader_epoch }
+            .find(query)
+            .await
     });
     let found = join_all(found.collect()).await;
     call.encode(&response(ctx, call, request, found))
 }
 
-/// Partitions named more than once, by topic (T-528).
+/// Returns the partitions that the request lists more than once, by topic (T-528).
 fn repeated(request: &ListOffsetsRequest) -> BTreeMap<&str, BTreeSet<i32>> {
     let mut seen: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
     let mut repeated: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
@@ -59,20 +59,19 @@ fn repeated(request: &ListOffsetsRequest) -> BTreeMap<&str, BTreeSet<i32>> {
     repeated
 }
 
-/// What is looked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum OffsetQuery {
-    /// The end of what this reader may have (T-520).
+    /// The high watermark, or the last stable offset for `read_committed` (T-520).
     Latest,
-    /// The first offset; without tiers it is the first one here, too (T-521, T-523).
+    /// The log start offset. Without tiered storage it is also the earliest local offset (T-521, T-523).
     Earliest,
-    /// The largest timestamp (T-522).
+    /// The record with the largest timestamp (T-522).
     MaxTimestamp,
-    /// The first record no earlier than this (T-526).
+    /// The first record with at least this timestamp (T-526).
     AtOrAfter(i64),
 }
 
-fn wish(partition: &ListOffsetsPartition, version: i16, is_repeated: bool) -> Result<OffsetQuery, Refusal> {
+fn parse_query(partition: &ListOffsetsPartition, version: i16, is_repeated: bool) -> Result<OffsetQuery, Refusal> {
     match partition.timestamp {
         _ if is_repeated => Err(Refusal::InvalidRequest),
         -1 => Ok(OffsetQuery::Latest),
@@ -84,7 +83,7 @@ fn wish(partition: &ListOffsetsPartition, version: i16, is_repeated: bool) -> Re
     }
 }
 
-/// An offset, its timestamp and its leader epoch; -1 for what there is not.
+/// The result for one partition. Absent values are -1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ListedOffset {
     offset: Offset,
@@ -109,32 +108,32 @@ struct OffsetTarget<'a> {
     leader_epoch: i32,
 }
 
-/// How often it is looked again when the log start moves beyond what was just read.
+/// How often a lookup is tried if the log start keeps moving past the data that it reads.
 const MAX_ATTEMPTS: u32 = 3;
 
 impl OffsetTarget<'_> {
-    async fn find(&self, wish: OffsetQuery) -> Result<ListedOffset, Refusal> {
+    async fn find(&self, query: OffsetQuery) -> Result<ListedOffset, Refusal> {
         for _ in 0..MAX_ATTEMPTS {
-            match self.try_find(wish).await {
+            match self.try_find(query).await {
                 Err(Refusal::OffsetOutOfRange) => {}
-                looked => return looked,
+                result => return result,
             }
         }
-        // No client expects to be out of the range that it asks for, and this code has it come again.
+        // Clients do not expect OFFSET_OUT_OF_RANGE from ListOffsets, but they retry on this code.
         Err(Refusal::KafkaStorageError)
     }
 
-    async fn try_find(&self, wish: OffsetQuery) -> Result<ListedOffset, Refusal> {
+    async fn try_find(&self, query: OffsetQuery) -> Result<ListedOffset, Refusal> {
         let broker = &self.ctx.broker;
         let readable = broker.readable(self.part).await?;
         check_leader_epoch(self.leader_epoch, broker.identity().incarnation)?;
         let view = &readable.published;
-        let bounds = match wish {
+        let bounds = match query {
             OffsetQuery::Latest | OffsetQuery::MaxTimestamp => whole_bounds(view)?,
             OffsetQuery::Earliest | OffsetQuery::AtOrAfter(_) => bounds(view)?,
         };
         let within = bounds.log_start..bounds.limit(self.isolation);
-        match wish {
+        match query {
             OffsetQuery::Latest => Ok(ListedOffset {
                 offset: within.end,
                 timestamp: -1,
@@ -152,7 +151,7 @@ impl OffsetTarget<'_> {
             OffsetQuery::AtOrAfter(timestamp) => {
                 let found = broker.find_time(&readable, timestamp, within).await?;
                 if found.is_none() {
-                    // Of a damaged partition it is not known whether there is a later one.
+                    // In a damaged partition, the record could be in the unreadable part.
                     whole_bounds(view)?;
                 }
                 Ok(ListedOffset::from(found))
@@ -160,8 +159,8 @@ impl OffsetTarget<'_> {
         }
     }
 
-    /// The epoch of the last record; ours while there is none. Not ours in any case: a client that comes back with an
-    /// epoch in which nothing was written would be told that its log has parted from this one (F-731).
+    /// Returns the epoch of the last record, or the current epoch if there is none. A client that fetched with an epoch
+    /// in which nothing was written would get a diverging epoch in the response (F-731).
     fn latest_epoch(&self, readable: &Readable, bounds: &ReadBounds) -> i32 {
         readable.epoch_end(self.ctx.broker.identity().incarnation, i32::MAX, bounds.high_watermark).0
     }
@@ -176,16 +175,16 @@ fn response(
     let mut codes = Codes::new(ctx, call);
     let mut found = found.into_iter();
     let topics = request.topics.into_iter().map(|topic| {
-        let asked = topic.partitions.iter().zip(&mut found);
-        let partitions = asked.map(|(asked, found)| {
-            let answer = ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
+        let requested = topic.partitions.iter().zip(&mut found);
+        let partitions = requested.map(|(requested, found)| {
+            let entry = ListOffsetsPartitionResponse::default().with_partition_index(requested.partition_index);
             match found {
                 // Versions before 4 have no field for the epoch.
-                Ok(found) => answer
+                Ok(found) => entry
                     .with_offset(found.offset)
                     .with_timestamp(found.timestamp)
                     .with_leader_epoch(if call.version >= 4 { found.leader_epoch } else { -1 }),
-                Err(refusal) => answer.with_error_code(codes.of(Some(refusal))),
+                Err(refusal) => entry.with_error_code(codes.of(Some(refusal))),
             }
         });
         ListOffsetsTopicResponse::default().with_partitions(partitions.collect()).with_name(topic.name)

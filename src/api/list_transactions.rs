@@ -4,14 +4,13 @@ use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::words;
 use crate::engine::access::ResourceType;
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ListTransactionsRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -25,11 +24,11 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
         Ok(listed) => (listed, None),
         Err(refusal) => (Vec::new(), Some(refusal)),
     };
-    let shown =
+    let visible =
         listed.iter().filter(|described| rights.may_describe(ResourceType::TransactionalId, described.id.as_str()));
-    let states = shown.filter(|described| filter.keeps(described)).map(|described| {
+    let states = visible.filter(|described| filter.keeps(described)).map(|described| {
         TransactionState::default()
-            .with_transactional_id(words::text(described.id.as_str()).into())
+            .with_transactional_id(convert::text(described.id.as_str()).into())
             .with_producer_id(described.producer.id.into())
             .with_transaction_state(described.state.name().into())
     });
@@ -40,20 +39,20 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-/// Names of states that a filter may hold, though no id is ever shown in them (T-011).
-const NEVER_SHOWN: [&str; 2] = ["Dead", "PrepareEpochFence"];
+/// States that are valid in a filter, although no transactional id is ever reported in them (T-011).
+const NEVER_REPORTED: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
-/// Which ids are listed: those that pass both.
+/// A transactional id is listed if it matches both fields.
 #[derive(Debug, PartialEq, Eq)]
 struct Filter {
-    /// `None` lets every state pass; an empty list, left by names that no state has, lets none.
+    /// `None` matches every state. The list is empty, and matches nothing, if no requested state can occur.
     states: Option<Vec<KafkaTxnState>>,
-    /// `None` lets every producer id pass.
+    /// `None` matches every producer id.
     producer_ids: Option<Vec<i64>>,
 }
 
 impl Filter {
-    /// The filter, and the names that no state has.
+    /// Returns the filter and the unknown state names.
     fn of(request: ListTransactionsRequest) -> (Self, Vec<StrBytes>) {
         let named = |name: &str| KafkaTxnState::ALL.into_iter().find(|state| state.name() == name);
         let states = request.state_filters.iter().filter_map(|name| named(name)).collect();
@@ -63,7 +62,7 @@ impl Filter {
             states: Some(states).filter(|_| !request.state_filters.is_empty()),
             producer_ids: Some(producer_ids).filter(|ids| !ids.is_empty()),
         };
-        let is_unknown = |name: &StrBytes| named(name).is_none() && !NEVER_SHOWN.contains(&name.as_str());
+        let is_unknown = |name: &StrBytes| named(name).is_none() && !NEVER_REPORTED.contains(&name.as_str());
         let unknown = request.state_filters.into_iter().filter(is_unknown).collect();
         (filter, unknown)
     }

@@ -1,4 +1,4 @@
-//! Metadata (3): where everything is, and topics made by being mentioned.
+//! Metadata (3) describes the broker and its topics, and auto-creates missing topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,10 +10,9 @@ use kafka_protocol::messages::metadata_response::{
 use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::Rights;
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
 use crate::engine::{Refusal, TopicId};
@@ -22,21 +21,19 @@ use crate::runtime::broker::Identity;
 #[cfg(test)]
 mod tests;
 
-/// The first version that may ask for a topic by its id; versions 10 and 11 have room for one and take none (M-205).
-const ASKS_BY_ID_SINCE: i16 = 12;
+/// The first version that accepts topic ids. Versions 10 and 11 have the field but must not use it (M-205).
+const TOPIC_IDS_SINCE: i16 = 12;
 
-/// What is asked for.
 #[derive(Debug, PartialEq, Eq)]
 enum TopicSelection {
-    /// Every topic there is.
     All,
-    /// These, each named once.
+    /// The listed topics, without duplicates.
     Listed(Vec<RequestedTopic>),
-    /// What this version does not have: nothing else of the request is answered.
+    /// The request uses a topic id or a null name in a version that forbids it, so all of it is refused.
     Invalid,
 }
 
-/// One topic, by what the client knows of it. An id stands before a name.
+/// A topic as the client identifies it. An id takes precedence over a name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum RequestedTopic {
     Name(StrBytes),
@@ -53,25 +50,27 @@ impl RequestedTopic {
     }
 }
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: MetadataRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let mut codes = Codes::new(ctx, call);
     let (mut response, rights) = (cluster(ctx, call), call.rights(ctx));
-    response.topics = match asked(&request, call.version) {
-        TopicSelection::Invalid => return call.encode(&nonsense(request, codes.of(Some(Refusal::InvalidRequest)))),
-        TopicSelection::All => {
-            visible(rights, ctx.broker.catalog().iter()).map(|topic| complete(topic, ctx.broker.identity())).collect()
+    response.topics = match select_topics(&request, call.version) {
+        TopicSelection::Invalid => {
+            return call.encode(&invalid_response(request, codes.of(Some(Refusal::InvalidRequest))));
         }
-        TopicSelection::Listed(wanted) => {
-            let found = find(ctx, rights, &wanted, auto_create(ctx, &request)).await;
-            let shown = wanted.into_iter().zip(found).map(|(wanted, found)| match found {
-                Ok(topic) => complete(&topic, ctx.broker.identity()),
-                Err(refusal) => absent(wanted, codes.of(Some(refusal))),
+        TopicSelection::All => visible(rights, ctx.broker.catalog().iter())
+            .map(|topic| describe_topic(topic, ctx.broker.identity()))
+            .collect(),
+        TopicSelection::Listed(requested) => {
+            let found = find(ctx, rights, &requested, auto_create(ctx, &request)).await;
+            let described = requested.into_iter().zip(found).map(|(requested, found)| match found {
+                Ok(topic) => describe_topic(&topic, ctx.broker.identity()),
+                Err(refusal) => absent(requested, codes.of(Some(refusal))),
             });
-            shown.collect()
+            described.collect()
         }
     };
     if request.include_topic_authorized_operations {
@@ -87,7 +86,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-/// The one broker, at the address of the listener the request came by (M-209).
+/// Describes the single broker, with the address of the listener that received the request (M-209).
 pub(super) fn cluster(ctx: &Ctx, call: &Call) -> MetadataResponse {
     let identity = ctx.broker.identity();
     let node = BrokerId(identity.node_id);
@@ -111,31 +110,33 @@ pub(super) fn visible<'a>(
     topics.filter(move |topic| rights.may_describe(ResourceType::Topic, topic.name.as_str()))
 }
 
-/// M-204, M-205, M-207.
-fn asked(request: &MetadataRequest, version: i16) -> TopicSelection {
+/// Determines which topics the request selects (M-204, M-205, M-207).
+fn select_topics(request: &MetadataRequest, version: i16) -> TopicSelection {
     let topics = match &request.topics {
         None => return TopicSelection::All,
         Some(topics) if topics.is_empty() && version == 0 => return TopicSelection::All,
         Some(topics) => topics,
     };
-    if version < ASKS_BY_ID_SINCE && topics.iter().any(|topic| !topic.topic_id.is_nil() || topic.name.is_none()) {
+    if version < TOPIC_IDS_SINCE && topics.iter().any(|topic| !topic.topic_id.is_nil() || topic.name.is_none()) {
         return TopicSelection::Invalid;
     }
     let mut seen = BTreeSet::new();
-    TopicSelection::Listed(topics.iter().map(wanted).filter(|wanted| seen.insert(wanted.clone())).collect())
+    TopicSelection::Listed(
+        topics.iter().map(requested_topic).filter(|requested| seen.insert(requested.clone())).collect(),
+    )
 }
 
-/// Every topic as it was named, with the same error, and nothing of the cluster.
-fn nonsense(request: MetadataRequest, code: i16) -> MetadataResponse {
-    let topic = |asked: MetadataRequestTopic| {
-        let topic = MetadataResponseTopic::default().with_topic_id(asked.topic_id).with_error_code(code);
-        topic.with_name(Some(asked.name.unwrap_or_default()))
+/// Echoes every requested topic with the same error, and omits the cluster's details.
+fn invalid_response(request: MetadataRequest, code: i16) -> MetadataResponse {
+    let topic = |requested: MetadataRequestTopic| {
+        let topic = MetadataResponseTopic::default().with_topic_id(requested.topic_id).with_error_code(code);
+        topic.with_name(Some(requested.name.unwrap_or_default()))
     };
     let topics = request.topics.unwrap_or_default().into_iter().map(topic).collect();
     MetadataResponse::default().with_topics(topics)
 }
 
-fn wanted(topic: &MetadataRequestTopic) -> RequestedTopic {
+fn requested_topic(topic: &MetadataRequestTopic) -> RequestedTopic {
     match &topic.name {
         _ if !topic.topic_id.is_nil() => RequestedTopic::Id(TopicId(topic.topic_id.into_bytes())),
         Some(name) => RequestedTopic::Name(name.0.clone()),
@@ -143,7 +144,7 @@ fn wanted(topic: &MetadataRequestTopic) -> RequestedTopic {
     }
 }
 
-/// M-210. Below version 4 the request has no such flag and the codec reads it as true (M-207).
+/// Both broker and client must allow auto-creation (M-210). Before version 4 the client's flag is true (M-207).
 fn auto_create(ctx: &Ctx, request: &MetadataRequest) -> AutoCreate {
     if ctx.config.topics.auto_create && request.allow_auto_topic_creation {
         AutoCreate::Allowed
@@ -152,15 +153,15 @@ fn auto_create(ctx: &Ctx, request: &MetadataRequest) -> AutoCreate {
     }
 }
 
-/// These topics, in their order; those that are to be made are there when this comes back (M-213). Only a name makes one.
+/// Looks up the topics in order. Only topics requested by name are auto-created, and they exist on return (M-213).
 async fn find(
     ctx: &Ctx,
     rights: Rights<'_>,
-    wanted: &[RequestedTopic],
+    requested: &[RequestedTopic],
     auto_create: AutoCreate,
 ) -> Vec<Result<Arc<Topic>, Refusal>> {
-    let look = |catalog: &Catalog, auto_create| {
-        let one = |wanted: &RequestedTopic| match wanted {
+    let look_up = |catalog: &Catalog, auto_create| {
+        let one = |requested: &RequestedTopic| match requested {
             RequestedTopic::Name(name) => {
                 rights.topic(Operation::Describe, name)?;
                 if matches!(auto_create, AutoCreate::Allowed) && catalog.topic(name).is_none() {
@@ -177,24 +178,24 @@ async fn find(
             }
             RequestedTopic::Neither => Err(Refusal::InvalidRequest),
         };
-        wanted.iter().map(one).collect::<Vec<_>>()
+        requested.iter().map(one).collect::<Vec<_>>()
     };
-    let first = look(&ctx.broker.catalog(), auto_create);
-    let missing = wanted.iter().zip(&first).filter(|(_, found)| matches!(found, Ok(MetadataLookup::Create(_))));
+    let first = look_up(&ctx.broker.catalog(), auto_create);
+    let missing = requested.iter().zip(&first).filter(|(_, found)| matches!(found, Ok(MetadataLookup::Create(_))));
     let specs: Vec<CreateTopic> =
-        missing.filter_map(|(wanted, _)| wanted.name()).map(CreateTopic::by_defaults).collect();
+        missing.filter_map(|(requested, _)| requested.name()).map(CreateTopic::by_defaults).collect();
     if specs.is_empty() {
         return first.into_iter().map(|found| found.and_then(existing)).collect();
     }
-    let refused = make(ctx, specs).await;
-    // Looked up again, for another client may have made the same topic a moment before, and that one serves as well.
-    let mut now = look(&ctx.broker.catalog(), AutoCreate::Forbidden).into_iter();
-    let again = wanted.iter().zip(first).map(|(wanted, before)| match (before, now.next()) {
+    let refused = create(ctx, specs).await;
+    // Look the topics up again, because another client may have created one of them first.
+    let mut now = look_up(&ctx.broker.catalog(), AutoCreate::Forbidden).into_iter();
+    let again = requested.iter().zip(first).map(|(requested, before)| match (before, now.next()) {
         (Err(refusal), _) => Err(refusal),
         (Ok(_), Some(Ok(MetadataLookup::Exists(topic)))) => Ok(topic),
         (Ok(_), _) => {
-            let told = wanted.name().and_then(|name| refused.get(name)).copied();
-            Err(told.unwrap_or(Refusal::UnknownTopicOrPartition))
+            let reported = requested.name().and_then(|name| refused.get(name)).copied();
+            Err(reported.unwrap_or(Refusal::UnknownTopicOrPartition))
         }
     });
     again.collect()
@@ -207,29 +208,30 @@ fn existing(named: MetadataLookup) -> Result<Arc<Topic>, Refusal> {
     }
 }
 
-/// Makes topics, and says what those that were not made are told. A client that does not know better comes again for
-/// all of these but the name that no topic can have.
-async fn make(ctx: &Ctx, specs: Vec<CreateTopic>) -> BTreeMap<String, Refusal> {
+/// Creates topics and returns the errors of those that failed. Clients retry all of these except an invalid name.
+async fn create(ctx: &Ctx, specs: Vec<CreateTopic>) -> BTreeMap<String, Refusal> {
     let names: Vec<String> = specs.iter().map(|spec| spec.name.clone()).collect();
     match ctx.broker.create_topics(specs).await {
-        Ok(made) => {
-            let no_room = made.iter().filter(|(_, result)| matches!(result, Err((Refusal::KafkaStorageError, _))));
-            for (topic, _) in no_room {
-                tracing::warn!(topic, "not made at its first use: too little room on the disk");
+        Ok(created) => {
+            let disk_full = created.iter().filter(|(_, result)| matches!(result, Err((Refusal::KafkaStorageError, _))));
+            for (topic, _) in disk_full {
+                tracing::warn!(topic, "cannot auto-create the topic: the disk is nearly full");
             }
-            let refused = made.into_iter().filter_map(|(name, result)| result.err().map(|(why, _)| (name, told(why))));
+            let refused = created
+                .into_iter()
+                .filter_map(|(name, result)| result.err().map(|(why, _)| (name, auto_create_error(why))));
             refused.collect()
         }
         Err(_stopping) => names.into_iter().map(|name| (name, Refusal::LeaderNotAvailable)).collect(),
     }
 }
 
-fn told(refusal: Refusal) -> Refusal {
+fn auto_create_error(refusal: Refusal) -> Refusal {
     if refusal == Refusal::InvalidTopic { refusal } else { Refusal::UnknownTopicOrPartition }
 }
 
-/// M-208: the one broker leads every partition and is its only replica.
-fn complete(topic: &Topic, identity: &Identity) -> MetadataResponseTopic {
+/// The single broker leads every partition and is its only replica (M-208).
+fn describe_topic(topic: &Topic, identity: &Identity) -> MetadataResponseTopic {
     let node = BrokerId(identity.node_id);
     let partition = |(index, _)| {
         MetadataResponsePartition::default()
@@ -246,10 +248,10 @@ fn complete(topic: &Topic, identity: &Identity) -> MetadataResponseTopic {
         .with_partitions(topic.numbered_parts().map(partition).collect())
 }
 
-/// Named as the client named it (M-206).
-fn absent(wanted: RequestedTopic, code: i16) -> MetadataResponseTopic {
+/// Builds an error entry that identifies the topic as the client did (M-206).
+fn absent(requested: RequestedTopic, code: i16) -> MetadataResponseTopic {
     let topic = MetadataResponseTopic::default().with_error_code(code);
-    match wanted {
+    match requested {
         RequestedTopic::Name(name) => topic.with_name(Some(name.into())),
         RequestedTopic::Id(id) => topic.with_name(None).with_topic_id(uuid::Uuid::from_bytes(id.0)),
         RequestedTopic::Neither => topic.with_name(None),

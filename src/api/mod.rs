@@ -1,7 +1,8 @@
-//! Translates: one file per request kind. No state, no rules.
+//! The Kafka request handlers, with one file for each API. They hold no state.
 //!
-//! A handler decodes its request, speaks to the broker in our own words, and encodes what came of it. What a refusal is
-//! called in a version is `wire::codes`' business.
+//! `net` passes each request to [`Handlers`]. `handle` authorizes it with `rights`, and `dispatch` calls the API's
+//! handler. The handler decodes the request, calls the `Broker` with the engine's types and encodes the result.
+//! `wire::codes` maps each refusal to the error code for the request's version.
 
 mod acls;
 mod add_offsets_to_txn;
@@ -11,8 +12,9 @@ mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
 mod api_versions;
 mod client_quotas;
-mod codes;
+mod commit_entries;
 mod consumer_groups;
+mod convert;
 mod create_partitions;
 mod create_topics;
 pub mod ctx;
@@ -50,7 +52,6 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
-mod positions;
 mod produce;
 mod refused;
 mod rights;
@@ -62,7 +63,6 @@ pub mod traces;
 mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
-mod words;
 mod write_txn_markers;
 
 use std::sync::Arc;
@@ -80,13 +80,12 @@ pub struct Handlers {
 }
 
 impl Handlers {
-    /// Handlers that speak to this broker.
     #[must_use]
     pub fn new(ctx: Arc<Ctx>) -> Self {
         Self { ctx, traces: None }
     }
 
-    /// The same, with requests told to `traces`.
+    /// Reports requests to `traces`.
     #[must_use]
     pub fn traced(self, traces: Option<Arc<dyn Traces>>) -> Self {
         Self { traces, ..self }
@@ -98,11 +97,11 @@ impl Service for Handlers {
         let trace = self.traces.as_ref().and_then(|traces| traces.request(peer, &request));
         let (ctx, call) = (Arc::clone(&self.ctx), Call::new(peer, request));
         let Some(trace) = trace else {
-            return Box::pin(async move { answer(&ctx, &call).await });
+            return Box::pin(async move { handle(&ctx, &call).await });
         };
         let call = call.traced(Arc::clone(&trace));
         trace.follow(Box::pin(async move {
-            let reply = answer(&ctx, &call).await;
+            let reply = handle(&ctx, &call).await;
             call.trace_reply(&reply);
             reply
         }))
@@ -118,54 +117,54 @@ impl Service for Handlers {
     }
 }
 
-async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     if let Err(denied) = rights::admit(ctx, call) {
         return denied;
     }
     match ctx.broker.faults() {
         None => dispatch(ctx, call).await,
-        Some(faults) => faults::answer(ctx, call, faults).await,
+        Some(faults) => faults::handle(ctx, call, faults).await,
     }
 }
 
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
     match call.api {
-        Api::Produce => produce::answer(ctx, call).await,
-        Api::Fetch => fetch::answer(ctx, call).await,
-        Api::ListOffsets => list_offsets::answer(ctx, call).await,
-        Api::OffsetForLeaderEpoch => offset_for_leader_epoch::answer(ctx, call).await,
-        Api::Metadata => metadata::answer(ctx, call).await,
-        Api::ApiVersions => api_versions::answer(ctx, call).await,
-        Api::CreateTopics => create_topics::answer(ctx, call).await,
-        Api::DeleteTopics => delete_topics::answer(ctx, call).await,
-        Api::DeleteRecords => delete_records::answer(ctx, call).await,
-        Api::CreatePartitions => create_partitions::answer(ctx, call).await,
-        Api::AlterConfigs => alter_configs::answer(ctx, call).await,
-        Api::IncrementalAlterConfigs => incremental_alter_configs::answer(ctx, call).await,
-        Api::DescribeConfigs => describe_configs::answer(ctx, call).await,
-        Api::DescribeLogDirs => describe_log_dirs::answer(ctx, call).await,
-        Api::DescribeCluster => describe_cluster::answer(ctx, call).await,
-        Api::OffsetCommit => offset_commit::answer(ctx, call).await,
-        Api::OffsetFetch => offset_fetch::answer(ctx, call).await,
-        Api::FindCoordinator => find_coordinator::answer(ctx, call).await,
-        Api::JoinGroup => join_group::answer(ctx, call).await,
-        Api::Heartbeat => heartbeat::answer(ctx, call).await,
-        Api::LeaveGroup => leave_group::answer(ctx, call).await,
-        Api::SyncGroup => sync_group::answer(ctx, call).await,
-        Api::DescribeGroups => describe_groups::answer(ctx, call).await,
-        Api::ListGroups => list_groups::answer(ctx, call).await,
-        Api::DeleteGroups => delete_groups::answer(ctx, call).await,
-        Api::OffsetDelete => offset_delete::answer(ctx, call).await,
-        Api::InitProducerId => init_producer_id::answer(ctx, call).await,
-        Api::AddPartitionsToTxn => add_partitions_to_txn::answer(ctx, call).await,
-        Api::AddOffsetsToTxn => add_offsets_to_txn::answer(ctx, call).await,
-        Api::EndTxn => end_txn::answer(ctx, call).await,
-        Api::TxnOffsetCommit => txn_offset_commit::answer(ctx, call).await,
-        Api::WriteTxnMarkers => write_txn_markers::answer(ctx, call).await,
-        Api::DescribeProducers => describe_producers::answer(ctx, call).await,
-        Api::DescribeTransactions => describe_transactions::answer(ctx, call).await,
-        Api::ListTransactions => list_transactions::answer(ctx, call).await,
+        Api::Produce => produce::handle(ctx, call).await,
+        Api::Fetch => fetch::handle(ctx, call).await,
+        Api::ListOffsets => list_offsets::handle(ctx, call).await,
+        Api::OffsetForLeaderEpoch => offset_for_leader_epoch::handle(ctx, call).await,
+        Api::Metadata => metadata::handle(ctx, call).await,
+        Api::ApiVersions => api_versions::handle(ctx, call).await,
+        Api::CreateTopics => create_topics::handle(ctx, call).await,
+        Api::DeleteTopics => delete_topics::handle(ctx, call).await,
+        Api::DeleteRecords => delete_records::handle(ctx, call).await,
+        Api::CreatePartitions => create_partitions::handle(ctx, call).await,
+        Api::AlterConfigs => alter_configs::handle(ctx, call).await,
+        Api::IncrementalAlterConfigs => incremental_alter_configs::handle(ctx, call).await,
+        Api::DescribeConfigs => describe_configs::handle(ctx, call).await,
+        Api::DescribeLogDirs => describe_log_dirs::handle(ctx, call).await,
+        Api::DescribeCluster => describe_cluster::handle(ctx, call).await,
+        Api::OffsetCommit => offset_commit::handle(ctx, call).await,
+        Api::OffsetFetch => offset_fetch::handle(ctx, call).await,
+        Api::FindCoordinator => find_coordinator::handle(ctx, call).await,
+        Api::JoinGroup => join_group::handle(ctx, call).await,
+        Api::Heartbeat => heartbeat::handle(ctx, call).await,
+        Api::LeaveGroup => leave_group::handle(ctx, call).await,
+        Api::SyncGroup => sync_group::handle(ctx, call).await,
+        Api::DescribeGroups => describe_groups::handle(ctx, call).await,
+        Api::ListGroups => list_groups::handle(ctx, call).await,
+        Api::DeleteGroups => delete_groups::handle(ctx, call).await,
+        Api::OffsetDelete => offset_delete::handle(ctx, call).await,
+        Api::InitProducerId => init_producer_id::handle(ctx, call).await,
+        Api::AddPartitionsToTxn => add_partitions_to_txn::handle(ctx, call).await,
+        Api::AddOffsetsToTxn => add_offsets_to_txn::handle(ctx, call).await,
+        Api::EndTxn => end_txn::handle(ctx, call).await,
+        Api::TxnOffsetCommit => txn_offset_commit::handle(ctx, call).await,
+        Api::WriteTxnMarkers => write_txn_markers::handle(ctx, call).await,
+        Api::DescribeProducers => describe_producers::handle(ctx, call).await,
+        Api::DescribeTransactions => describe_transactions::handle(ctx, call).await,
+        Api::ListTransactions => list_transactions::handle(ctx, call).await,
         Api::SaslHandshake => sasl::handshake(ctx, call),
         Api::SaslAuthenticate => sasl::authenticate(ctx, call),
         Api::DescribeAcls => acls::describe(ctx, call),
@@ -181,15 +180,15 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
         Api::AlterClientQuotas => client_quotas::alter(ctx, call),
         Api::ConsumerGroupHeartbeat => consumer_groups::heartbeat(ctx, call),
         Api::ConsumerGroupDescribe => consumer_groups::describe(ctx, call),
-        Api::ElectLeaders => elect_leaders::answer(ctx, call),
-        Api::AlterPartitionReassignments => alter_partition_reassignments::answer(ctx, call),
-        Api::ListPartitionReassignments => list_partition_reassignments::answer(ctx, call),
-        Api::AlterReplicaLogDirs => alter_replica_log_dirs::answer(ctx, call),
-        Api::DescribeQuorum => describe_quorum::answer(ctx, call),
-        Api::UpdateFeatures => update_features::answer(ctx, call),
-        Api::UnregisterBroker => unregister_broker::answer(ctx, call),
-        Api::ListConfigResources => list_config_resources::answer(ctx, call),
-        Api::DescribeTopicPartitions => describe_topic_partitions::answer(ctx, call),
+        Api::ElectLeaders => elect_leaders::handle(ctx, call),
+        Api::AlterPartitionReassignments => alter_partition_reassignments::handle(ctx, call),
+        Api::ListPartitionReassignments => list_partition_reassignments::handle(ctx, call),
+        Api::AlterReplicaLogDirs => alter_replica_log_dirs::handle(ctx, call),
+        Api::DescribeQuorum => describe_quorum::handle(ctx, call),
+        Api::UpdateFeatures => update_features::handle(ctx, call),
+        Api::UnregisterBroker => unregister_broker::handle(ctx, call),
+        Api::ListConfigResources => list_config_resources::handle(ctx, call),
+        Api::DescribeTopicPartitions => describe_topic_partitions::handle(ctx, call),
     }
 }
 

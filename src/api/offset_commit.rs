@@ -6,35 +6,34 @@ use kafka_protocol::messages::offset_commit_response::{
 };
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
-use super::positions::{CommitEntries, CommitEntry};
+use super::commit_entries::{CommitEntries, CommitEntry};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::words;
 use crate::engine::access::Operation;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, PartitionId};
 use crate::runtime::messages::CommitOffsets;
 
-/// A retention that says nothing: the broker's own holds. All that versions outside 2 to 4 can say (O-617).
+/// This value selects the broker's retention time. Only versions 2 to 4 can send another (O-617).
 const NO_RETENTION: i64 = -1;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: OffsetCommitRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let mut positions = CommitEntries::of(
+    let mut entries = CommitEntries::of(
         &ctx.broker.catalog(),
         named(&request.topics),
         ctx.config.groups.offset_metadata_max_bytes,
         call.rights(ctx).topics(Operation::Read),
     );
-    let verdict = match positions.take_accepted() {
+    let verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets)).await,
     };
-    let (mut codes, mut verdicts) = (Codes::new(ctx, call), positions.verdicts(verdict));
+    let (mut codes, mut verdicts) = (Codes::new(ctx, call), entries.verdicts(verdict));
     let results = request.topics.into_iter().map(|topic| {
         let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
         let result = |(index, verdict)| {
@@ -62,7 +61,7 @@ fn commit(request: &OffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffs
     let generation = request.generation_id_or_member_epoch;
     CommitOffsets {
         group: GroupId::from(request.group_id.as_str()),
-        claim: words::claim(generation, &request.member_id, request.group_instance_id.as_ref()),
+        claim: convert::claim(generation, &request.member_id, request.group_instance_id.as_ref()),
         offsets,
         retention_ms: Some(request.retention_time_ms).filter(|retention| *retention != NO_RETENTION),
     }

@@ -6,8 +6,7 @@ use kafka_protocol::messages::offset_delete_response::{
 };
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
+use super::ctx::{Call, Codes, Ctx};
 use super::rights::Rights;
 use super::service::Reply;
 use crate::engine::access::Operation;
@@ -17,8 +16,8 @@ use crate::engine::{GroupId, PartitionId, Refusal};
 #[cfg(test)]
 mod tests;
 
-/// The group is judged also where no partition is left to ask for (G-466).
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// The group is validated even if the request has no valid partition (G-466).
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: OffsetDeleteRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
@@ -45,7 +44,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-/// Every partition of the request in its order, or why it is left out.
+/// Authorizes and resolves every partition, in request order.
 fn known(
     catalog: &Catalog,
     rights: Rights<'_>,
@@ -60,7 +59,7 @@ fn known(
     parts.collect()
 }
 
-/// What became of every partition of the request; `deleted` has those that there are.
+/// Returns each partition's error in request order. `deleted` has results only for the resolved partitions.
 fn verdicts(parts: &[Result<PartitionId, Refusal>], deleted: Vec<Result<(), Refusal>>) -> Vec<Option<Refusal>> {
     let mut deleted = deleted.into_iter();
     let verdict = |part: &Result<PartitionId, Refusal>| match part {

@@ -4,38 +4,36 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPa
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::join::join_all;
 use super::rights::{Rights, Verdict};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::fetch::check_leader_epoch;
 use crate::engine::{Offset, PartitionId, Refusal};
 use crate::runtime::readable::whole_bounds;
 
-/// Answers one request.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: OffsetForLeaderEpochRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
     let catalog = ctx.broker.catalog();
-    let asked = request.topics.iter().flat_map(|topic| {
+    let requested = request.topics.iter().flat_map(|topic| {
         let known = authorize(call.rights(ctx), &topic.topic).map(|()| catalog.topic(&topic.topic));
-        topic.partitions.iter().map(move |asked| (known.map(|topic| topic?.part(asked.partition)), asked))
+        topic.partitions.iter().map(move |requested| (known.map(|topic| topic?.part(requested.partition)), requested))
     });
-    let ends = join_all(asked.map(|(part, asked)| end(ctx, part, asked)).collect()).await;
+    let ends = join_all(requested.map(|(part, requested)| end(ctx, part, requested)).collect()).await;
     let mut codes = Codes::new(ctx, call);
     let mut ends = ends.into_iter();
     let topics = request.topics.into_iter().map(|topic| {
-        let asked = topic.partitions.iter().zip(&mut ends);
-        let partitions = asked.map(|(asked, end)| {
-            let answer = EpochEndOffset::default().with_partition(asked.partition);
+        let requested = topic.partitions.iter().zip(&mut ends);
+        let partitions = requested.map(|(requested, end)| {
+            let entry = EpochEndOffset::default().with_partition(requested.partition);
             match end {
-                Ok((epoch, end)) => answer.with_leader_epoch(epoch).with_end_offset(end),
+                Ok((epoch, end)) => entry.with_leader_epoch(epoch).with_end_offset(end),
                 Err(refusal) => {
-                    answer.with_error_code(codes.of(Some(refusal))).with_leader_epoch(-1).with_end_offset(-1)
+                    entry.with_error_code(codes.of(Some(refusal))).with_leader_epoch(-1).with_end_offset(-1)
                 }
             }
         });
@@ -45,17 +43,17 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-/// The end of an epoch: that of our own is the end of what is on disk, for no reader was shown more (F-752, T-530).
+/// Finds an epoch's end. The current epoch ends at the high watermark, since no reader has seen more (F-752, T-530).
 async fn end(
     ctx: &Ctx,
     part: Result<Option<PartitionId>, Refusal>,
-    asked: &OffsetForLeaderPartition,
+    requested: &OffsetForLeaderPartition,
 ) -> Result<(i32, Offset), Refusal> {
     let readable = ctx.broker.readable(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
     let current = ctx.broker.identity().incarnation;
-    check_leader_epoch(asked.current_leader_epoch, current)?;
+    check_leader_epoch(requested.current_leader_epoch, current)?;
     let bounds = whole_bounds(&readable.published)?;
-    Ok(readable.epoch_end(asked.leader_epoch, current, bounds.high_watermark))
+    Ok(readable.epoch_end(requested.leader_epoch, current, bounds.high_watermark))
 }
 
 /// ClusterAction covers every topic (T-913).

@@ -1,7 +1,34 @@
 //! Produce (key 0, versions 3 to 9).
+//!
+//! [`handle`] authorizes the request, validates each batch ([`Validator`], `engine::batch::check`) and passes it to
+//! [`Broker::produce`]. The partition's owner then checks the producer's epoch, grant and sequence in
+//! [`Partition::admit`] and appends the batch. [`codes::code_for`] maps a refusal to its error code.
+//!
+//! # Why a Produce gets INVALID_TXN_STATE
+//!
+//! This file never chooses that error. It has three causes:
+//!
+//! 1. **The partition is not in an open transaction of the producer.** This is the usual cause: the client skipped
+//!    AddPartitionsToTxn, or the batch arrived after its transaction had ended. `Partition::check_grant` finds no
+//!    matching grant, so `Broker::verify_partition` (`runtime/broker.rs`) sends `Command::Verify` to the coordinator.
+//!    There [`CoordinatorState::verify_partition`] calls [`Txn::may_write`], which refuses (T-222, T-373).
+//! 2. **The batch is not transactional, but its producer has an open transaction in the partition.** `check_writer`,
+//!    which [`Partition::admit`] runs, refuses it. Both are in `engine/partition/mod.rs`.
+//! 3. **The batch is not transactional, but its producer id has a grant or a marker in the partition.**
+//!    [`Partition::check_ownership`] refuses it. This check runs only with `acl.enabled`.
+//!
+//! `Broker::verify_partition` also returns the error for a batch without a transactional id or a producer, as a
+//! safeguard. With `faults.enabled`, [`super::faults`] can inject it. A fenced producer, including one whose
+//! transaction timed out, gets INVALID_PRODUCER_EPOCH instead.
+//!
+//! [`Broker::produce`]: crate::runtime::broker::Broker::produce
+//! [`CoordinatorState::verify_partition`]: crate::engine::coordinator::CoordinatorState::verify_partition
+//! [`Partition::admit`]: crate::engine::partition::Partition::admit
+//! [`Partition::check_ownership`]: crate::engine::partition::Partition::check_ownership
+//! [`Txn::may_write`]: crate::engine::txn::Txn::may_write
 
-mod again;
-mod sent;
+mod retry;
+mod validate;
 
 use std::collections::BTreeSet;
 use std::future::poll_fn;
@@ -16,12 +43,11 @@ use kafka_protocol::messages::produce_response::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::join::join_all;
 use super::rights::{Rights, Verdict};
 use super::service::Reply;
 use super::traces::TraceFact;
-use super::{Call, Ctx};
 use crate::engine::access::Operation;
 use crate::engine::batch::CodecBudget;
 use crate::engine::batch::check::{Keys, Rejection, Rules};
@@ -30,32 +56,33 @@ use crate::engine::{Offset, PartitionId, Producer, Refusal, TransactionalId};
 use crate::runtime::broker::{AppendRefusal, Batch};
 use crate::runtime::messages::Produced;
 use crate::wire::codes;
-pub(super) use again::report_all;
-use sent::PartitionRecords;
+pub(super) use retry::report_all;
+use validate::PartitionRecords;
 
 /// The only client that may write to internal topics (T-309).
 const ADMIN_CLIENT: &str = "__admin_client";
 
-/// Answers one request. All batches are in their partitions' mailboxes before those of the connection's next request:
-/// before the first wait, unless one takes long to be judged.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// Handles one request. Its batches reach the partitions' mailboxes before those of the connection's next request.
+/// Normally that happens on the first poll. While a batch is validated on another thread, later requests queue behind
+/// it.
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ProduceRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let mut judged = Validator::of(ctx, call, &request).validate_all(&request);
-    let takes_long = judged.iter().any(|judged| matches!(judged, Validated::Unfinished(_)));
-    let place = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long);
-    let mut turn = match &place {
-        Some(place) => Some(place.turn().await),
+    let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
+    let takes_long = validated.iter().any(|validated| matches!(validated, Validated::Unfinished(_)));
+    let position = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long);
+    let mut turn = match &position {
+        Some(position) => Some(position.turn().await),
         None => None,
     };
     if takes_long {
-        judged = validate_slow(ctx, call, judged).await;
+        validated = validate_slow(ctx, call, validated).await;
     }
-    let judged = require_one_producer(judged);
-    note_returned(ctx, call, &judged);
-    let stored = judged.into_iter().map(async |judged| match judged {
+    let validated = require_one_producer(validated);
+    record_reconnect(ctx, call, &validated);
+    let stored = validated.into_iter().map(async |validated| match validated {
         Validated::Accepted(part, batch) => ctx.broker.produce(part, batch).await.map_err(ProduceError::from),
         Validated::Refused(refused) => Err(refused),
         Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
@@ -64,7 +91,7 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     let stored = poll_fn(|context| {
         let _one_flush = ctx.broker.router().partitions.commits().batching();
         let polled = stored.as_mut().poll(context);
-        // Everything is in its mailbox now.
+        // Every batch is in its mailbox now, so the connection's next request may proceed.
         turn = None;
         polled
     });
@@ -75,8 +102,8 @@ pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response(ctx, call, request, stored))
 }
 
-/// Refuses a request of which the records were left out, for it is longer than `net.max_request_bytes`. What would fit in a
-/// request of its own may be sent again.
+/// Refuses a request longer than `net.max_request_bytes`, whose records were discarded. A batch that would fit in a
+/// request of its own gets a retriable error.
 pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
     let request: ProduceRequest = match call.decode() {
         Ok(request) => request,
@@ -85,7 +112,7 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
     let refused = |partition: &PartitionProduceData| {
         let (refusal, what) = match &partition.records {
             Some(_) => (Refusal::MessageTooLarge, "the batch is"),
-            None => (Refusal::KafkaStorageError, "the request is, all its batches together,"),
+            None => (Refusal::KafkaStorageError, "the whole request is"),
         };
         Err(ProduceError { message: Some(format!("{what} larger than net.max_request_bytes")), ..refusal.into() })
     };
@@ -117,15 +144,15 @@ pub(super) fn authorize(rights: Rights<'_>, request: &ProduceRequest) -> Verdict
     }
 }
 
-/// What becomes of one partition's records before anything is stored.
+/// The result of validating one partition's records.
 enum Validated {
     Accepted(PartitionId, Batch),
     Refused(ProduceError),
-    /// Nothing yet: there is more to unpack than others can wait for.
+    /// The batch needs too much decompression or recompression for the connection's thread.
     Unfinished(Box<PartitionRecords>),
 }
 
-/// Why a partition's records are not stored, as the answer shows it (T-318).
+/// The error fields of one partition in the response (T-318).
 struct ProduceError {
     refusal: Refusal,
     log_start: Offset,
@@ -147,7 +174,6 @@ impl From<AppendRefusal> for ProduceError {
     }
 }
 
-/// What a request's partitions are judged by.
 struct Validator<'a> {
     ctx: &'a Ctx,
     call: &'a Call,
@@ -169,7 +195,7 @@ impl<'a> Validator<'a> {
         }
     }
 
-    /// Judges all partitions, in the order of the request.
+    /// Validates all partitions in request order.
     fn validate_all(&self, request: &ProduceRequest) -> Vec<Validated> {
         let partitions = || request.topic_data.iter().flat_map(|topic| &topic.partition_data);
         let rights = self.call.rights(self.ctx);
@@ -187,12 +213,12 @@ impl<'a> Validator<'a> {
             return partitions().map(|_| Validated::Refused(refusal.into())).collect();
         }
         let repeated = self.repeated(request, rights);
-        // Of the whole request, not of each batch.
-        let mut at_once = CodecBudget::INLINE;
-        let mut judged = Vec::with_capacity(partitions().count());
+        // All batches of the request share this decompression limit.
+        let mut inline_budget = CodecBudget::INLINE;
+        let mut validated = Vec::with_capacity(partitions().count());
         for data in &request.topic_data {
             if let Err(refusal) = rights.topic(Operation::Write, &data.name) {
-                judged.extend(data.partition_data.iter().map(|_| Validated::Refused(refusal.into())));
+                validated.extend(data.partition_data.iter().map(|_| Validated::Refused(refusal.into())));
                 continue;
             }
             let topic = self.catalog.topic(&data.name);
@@ -201,17 +227,18 @@ impl<'a> Validator<'a> {
                 let known = topic.zip(settings.as_deref());
                 let one = known.ok_or_else(|| unknown(&data.name).into());
                 let one = one.and_then(|(topic, settings)| self.check_partition(topic, settings, partition, &repeated));
-                judged.push(one.map_or_else(Validated::Refused, |sent| match sent.validate_inline(&mut at_once) {
-                    Some(verdict) => finish_validation(self.ctx, self.call, &sent, verdict),
-                    None => Validated::Unfinished(Box::new(sent)),
+                validated.push(one.map_or_else(Validated::Refused, |input| {
+                    match input.validate_inline(&mut inline_budget) {
+                        Some(verdict) => finish_validation(self.ctx, self.call, &input, verdict),
+                        None => Validated::Unfinished(Box::new(input)),
+                    }
                 }));
             }
         }
-        judged
+        validated
     }
 
-    /// Partitions that are named more than once: neither time is meant, for the order of two batches is not said
-    /// (T-317).
+    /// Finds partitions that are listed more than once. All their batches are refused, as no order is defined (T-317).
     fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> BTreeSet<PartitionId> {
         let mut seen = BTreeSet::new();
         let mut repeated = BTreeSet::new();
@@ -244,33 +271,34 @@ impl<'a> Validator<'a> {
             part,
             records: partition.records.clone(),
             rules: rules(settings, self.call.version, self.now_wall_ms),
-            packing: settings.compression,
+            compression: settings.compression,
             id: self.id.clone(),
             durable: self.acks == -1,
         })
     }
 }
 
-/// Judges what takes long, one after the other, on another thread.
-async fn validate_slow(ctx: &Ctx, call: &Call, judged: Vec<Validated>) -> Vec<Validated> {
-    let mut all = Vec::with_capacity(judged.len());
-    let repacked = |judged: &&Validated| matches!(judged, Validated::Unfinished(sent) if sent.needs_recompression());
-    let mut room = ctx.broker.codec_pool().budget(judged.iter().filter(repacked).count());
-    for one in judged {
+/// Validates the unfinished batches on another thread, one at a time.
+async fn validate_slow(ctx: &Ctx, call: &Call, validated: Vec<Validated>) -> Vec<Validated> {
+    let mut all = Vec::with_capacity(validated.len());
+    let is_recompressed =
+        |validated: &&Validated| matches!(validated, Validated::Unfinished(input) if input.needs_recompression());
+    let mut memory = ctx.broker.codec_pool().budget(validated.iter().filter(is_recompressed).count());
+    for one in validated {
         all.push(match one {
-            Validated::Unfinished(sent) => {
-                let long = sent.clone();
-                let verdict = ctx.broker.codec_pool().work(move |mut reach| long.validate(&mut reach)).await;
+            Validated::Unfinished(input) => {
+                let long = input.clone();
+                let verdict = ctx.broker.codec_pool().work(move |mut budget| long.validate(&mut budget)).await;
                 let mut verdict = verdict.unwrap_or_else(|| Err(Rejection::over_budget()));
-                if sent.needs_recompression()
+                if input.needs_recompression()
                     && let Ok(batch) = &mut verdict
                 {
-                    match room.hold(batch.bytes.clone()).await {
+                    match memory.hold(batch.bytes.clone()).await {
                         Some(bytes) => batch.bytes = bytes,
                         None => verdict = Err(Rejection::busy()),
                     }
                 }
-                finish_validation(ctx, call, &sent, verdict)
+                finish_validation(ctx, call, &input, verdict)
             }
             Validated::Accepted(..) | Validated::Refused(_) => one,
         });
@@ -278,53 +306,53 @@ async fn validate_slow(ctx: &Ctx, call: &Call, judged: Vec<Validated>) -> Vec<Va
     all
 }
 
-/// A partition's records are judged.
-fn finish_validation(ctx: &Ctx, call: &Call, sent: &PartitionRecords, verdict: Result<Batch, Rejection>) -> Validated {
-    let part = sent.part;
+/// Traces an accepted batch, or reports a refused one to its partition if the client will retry it.
+fn finish_validation(ctx: &Ctx, call: &Call, input: &PartitionRecords, verdict: Result<Batch, Rejection>) -> Validated {
+    let part = input.part;
     match verdict {
         Ok(batch) => {
             call.trace(TraceFact::Batch { header: &batch.header, bytes: &batch.bytes });
             Validated::Accepted(part, batch)
         }
         Err(Rejection { refusal, message, bad_records, show_log_start }) => {
-            again::report(ctx, part, sent.records.as_ref(), codes::code(refusal));
+            retry::report(ctx, part, input.records.as_ref(), codes::code(refusal));
             let log_start = if show_log_start { ctx.broker.log_start(part) } else { -1 };
             Validated::Refused(ProduceError { refusal, log_start, message, bad_records })
         }
     }
 }
 
-/// Whether the first batch says that it belongs to a transaction (T-301).
+/// Whether the first batch has the transactional flag (T-301).
 fn is_transactional(partition: &PartitionProduceData) -> bool {
-    sent::header(partition.records.as_ref()).is_some_and(|header| header.is_transactional())
+    validate::header(partition.records.as_ref()).is_some_and(|header| header.is_transactional())
 }
 
-/// What is said of a topic that there is not: the broker's own are no client's to write to, whether they are made or not (T-309).
+/// Returns the error for a missing topic. An internal topic is invalid whether it exists or not (T-309).
 fn unknown(name: &str) -> Refusal {
     if is_internal(name) { Refusal::InvalidTopic } else { Refusal::UnknownTopicOrPartition }
 }
 
-/// One request writes for one transactional producer (T-306).
-fn require_one_producer(judged: Vec<Validated>) -> Vec<Validated> {
-    let producer = |judged: &Validated| match judged {
+/// Refuses all batches if the request has more than one transactional producer (T-306).
+fn require_one_producer(validated: Vec<Validated>) -> Vec<Validated> {
+    let producer = |validated: &Validated| match validated {
         Validated::Accepted(_, batch) if batch.header.is_transactional() => batch.header.producer(),
         Validated::Accepted(..) | Validated::Refused(_) | Validated::Unfinished(_) => None,
     };
-    let mut producers = judged.iter().filter_map(producer);
+    let mut producers = validated.iter().filter_map(producer);
     let first: Option<Producer> = producers.next();
     if producers.all(|other| Some(other) == first) {
-        return judged;
+        return validated;
     }
-    let refuse = |judged| match judged {
+    let refuse = |validated| match validated {
         Validated::Accepted(..) => Validated::Refused(Refusal::InvalidProducerIdMapping.into()),
-        Validated::Refused(_) | Validated::Unfinished(_) => judged,
+        Validated::Refused(_) | Validated::Unfinished(_) => validated,
     };
-    judged.into_iter().map(refuse).collect()
+    validated.into_iter().map(refuse).collect()
 }
 
-/// A producer may go on with its transaction after a restart of the broker, and send nothing but records.
-fn note_returned(ctx: &Ctx, call: &Call, judged: &[Validated]) {
-    let producer = judged.iter().find_map(|judged| match judged {
+/// Records that a producer is back after a broker restart. It may continue its transaction with only Produce requests.
+fn record_reconnect(ctx: &Ctx, call: &Call, validated: &[Validated]) {
+    let producer = validated.iter().find_map(|validated| match validated {
         Validated::Accepted(_, batch) => batch.id.as_ref().zip(batch.header.producer()),
         Validated::Refused(_) | Validated::Unfinished(_) => None,
     });
@@ -346,7 +374,7 @@ fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Rule
     }
 }
 
-/// With acks=0 there is no answer; what went wrong closes the connection (T-312).
+/// With acks=0 there is no response, so an error closes the connection (T-312).
 fn reply_without_acks(ctx: &Ctx, call: &Call, stored: &[Result<Produced, ProduceError>]) -> Reply {
     let mut codes = Codes::new(ctx, call);
     let mut worst = None;
@@ -354,7 +382,7 @@ fn reply_without_acks(ctx: &Ctx, call: &Call, stored: &[Result<Produced, Produce
         codes.of(Some(refused.refusal));
         worst = worst.or(Some(refused.refusal));
     }
-    worst.map_or(Reply::Nothing, |refusal| Reply::Close(format!("acks=0, and it was refused: {refusal}").into()))
+    worst.map_or(Reply::Nothing, |refusal| Reply::Close(format!("a Produce with acks=0 was refused: {refusal}").into()))
 }
 
 fn response(
@@ -374,14 +402,14 @@ fn response(
 }
 
 fn partition(index: i32, stored: Result<Produced, ProduceError>, codes: &mut Codes<'_>) -> PartitionProduceResponse {
-    let answer = PartitionProduceResponse::default().with_index(index);
+    let response = PartitionProduceResponse::default().with_index(index);
     match stored {
-        Ok(produced) => answer
+        Ok(produced) => response
             .with_error_code(codes::NONE)
             .with_base_offset(produced.base_offset)
             .with_log_append_time_ms(produced.append_time_ms)
             .with_log_start_offset(produced.log_start),
-        Err(refused) => answer
+        Err(refused) => response
             .with_error_code(codes.of(Some(refused.refusal)))
             .with_base_offset(-1)
             .with_log_append_time_ms(-1)

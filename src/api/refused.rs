@@ -1,5 +1,5 @@
-//! Answers that carry one error code and nothing else, for requests that are not carried out: each API has its own place for
-//! a code, and some have one for each thing that the request names.
+//! Builds responses that carry only an error code, for requests that are denied or hit by an injected fault. Some APIs
+//! have a top-level code, and others have one for each entry of the request.
 
 mod admin;
 mod groups;
@@ -17,36 +17,32 @@ use super::service::Reply;
 use super::{Call, Ctx};
 use crate::wire::Api;
 
-/// The answer; `None` when the request names nothing that could carry a code. What closes the connection instead is an error:
-/// the request cannot be decoded, or wants no answer.
+/// A response, or `None` if the request has no entry that could carry a code. `Err` closes the connection, because the
+/// request cannot be decoded or has acks=0.
 type ErrorResponse = Result<Option<Reply>, Reply>;
 
-/// Makes the answer that carries one code.
 type BuildResponse = fn(&Ctx, &Call, i16) -> ErrorResponse;
 
-/// Whether requests of this API can be answered with a code of somebody's choice.
+/// Whether [`refused`] supports this API.
 #[must_use]
 pub(super) fn can_be_refused(api: Api) -> bool {
     builder(api).is_some()
 }
 
-/// The answer to `call` with this code wherever the version has a place for one.
-///
-/// # Errors
-/// The reply that closes the connection.
+/// Builds a response to `call` that carries `code`.
 pub(super) fn refused(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
-    builder(call.api).map_or(Ok(None), |make| make(ctx, call, code))
+    builder(call.api).map_or(Ok(None), |build| build(ctx, call, code))
 }
 
-/// An answer with the code in the one place that it has.
-fn top_level(call: &Call, answer: &impl Encodable) -> ErrorResponse {
-    Ok(Some(call.encode(answer)))
+/// Encodes a response that has only a top-level code.
+fn top_level(call: &Call, response: &impl Encodable) -> ErrorResponse {
+    Ok(Some(call.encode(response)))
 }
 
-/// `None` for what only tools ask, and is off here or has nothing to be refused for.
+/// Returns `None` for the security APIs, disabled features and some APIs that only admin tools use.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 fn builder(api: Api) -> Option<BuildResponse> {
-    let maker: BuildResponse = match api {
+    let build: BuildResponse = match api {
         Api::Produce => |_, call, code| records::produce(call, code),
         Api::Fetch => |_, call, code| records::fetch(call, code),
         Api::ListOffsets => |_, call, code| records::list_offsets(call, code),
@@ -78,8 +74,8 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::ListGroups => |_, call, code| top_level(call, &ListGroupsResponse::default().with_error_code(code)),
         Api::ApiVersions => |_, call, code| top_level(call, &ApiVersionsResponse::default().with_error_code(code)),
         Api::InitProducerId => |_, call, code| {
-            let nobody = InitProducerIdResponse::default().with_producer_id((-1).into()).with_producer_epoch(-1);
-            top_level(call, &nobody.with_error_code(code))
+            let no_producer = InitProducerIdResponse::default().with_producer_id((-1).into()).with_producer_epoch(-1);
+            top_level(call, &no_producer.with_error_code(code))
         },
         Api::AddOffsetsToTxn => {
             |_, call, code| top_level(call, &AddOffsetsToTxnResponse::default().with_error_code(code))
@@ -116,10 +112,10 @@ fn builder(api: Api) -> Option<BuildResponse> {
         | Api::ListConfigResources
         | Api::DescribeTopicPartitions => return None,
     };
-    Some(maker)
+    Some(build)
 }
 
-/// The answer, if the request named anything that carries the code in it.
-fn unless_empty<T>(carriers: Vec<T>, answer: impl FnOnce(Vec<T>) -> Reply) -> Option<Reply> {
-    if carriers.is_empty() { None } else { Some(answer(carriers)) }
+/// Builds the response, unless no entry carries the code.
+fn unless_empty<T>(carriers: Vec<T>, response: impl FnOnce(Vec<T>) -> Reply) -> Option<Reply> {
+    if carriers.is_empty() { None } else { Some(response(carriers)) }
 }

@@ -1,7 +1,7 @@
 //! Authorization of requests (S-901 to S-931, T-901 to T-922).
 //!
-//! [`table`] has a row for every API. What a request needs as a whole is checked here, before its handler runs. What it
-//! needs for each topic, group or id that it names is checked by the handler, before that name is looked up.
+//! [`table`] has a row for every API. [`admit`] checks the rights for the whole request before its handler runs. The
+//! handler checks the rights for each topic, group or transactional id before it looks up that name.
 
 mod denied;
 mod table;
@@ -9,33 +9,32 @@ mod table;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 use crate::engine::access::{CLUSTER, Operation, Permissions, ResourceType, WILDCARD};
 use crate::engine::catalog::ResourceKind;
 use crate::runtime::denials::Denial;
 
-/// The message beside a denial, where the answer has room for one.
+/// The error message for a denial, in responses that have a message field.
 pub(super) const DENIED: &str = "Authorization failed.";
 
 /// Allowed, or the code of the denial.
 pub(super) type Verdict = Result<(), Refusal>;
 
-/// What one request remembers of its checks.
+/// The authorization state of one request.
 #[derive(Default)]
 pub(super) struct RightsCache {
     /// All checks of a request see the same ACLs.
     permissions: OnceLock<Permissions>,
-    /// Finding this out takes longer than one decision, and a request may name many topic ids.
+    /// Cached because it costs more than one ACL check, and a request may list many topic ids.
     uses_topic_ids: OnceLock<bool>,
     /// Only the first denial of a request is logged and counted.
-    is_noted: AtomicBool,
+    denial_logged: AtomicBool,
 }
 
-/// The rights of one request's principal. The methods that give a [`Verdict`] log and count a denial. The others are
-/// for filtering, and are silent (S-931).
+/// The rights of one request's principal. Methods that return a [`Verdict`] log and count a denial. The others are for
+/// filtering, and are silent (S-931).
 #[derive(Clone, Copy)]
 pub(super) struct Rights<'a> {
     ctx: &'a Ctx,
@@ -64,12 +63,12 @@ impl Rights<'_> {
         self.allow(operation, ResourceType::Cluster, CLUSTER)
     }
 
-    /// Whether a list may show this resource.
     pub(super) fn may_describe(self, resource_type: ResourceType, name: &str) -> bool {
         self.allow(Operation::Describe, resource_type, name)
     }
 
-    /// Whether a list of this type could show anything. If not, it is not read, since the time would reveal its length.
+    /// Whether any resource of this type could be visible. If not, callers skip the list, as timing would leak its
+    /// size.
     pub(super) fn may_describe_any(self, resource_type: ResourceType) -> bool {
         self.permissions.allows_any(Operation::Describe, resource_type)
     }
@@ -88,7 +87,7 @@ impl Rights<'_> {
         self.need(operation, ResourceType::Topic, name)
     }
 
-    /// Checks the topics of a list of partitions. Neighbours of the same topic share one decision.
+    /// Returns a check for the topics of a partition list. Consecutive entries of one topic share a decision.
     pub(super) fn topics<'n>(self, operation: Operation) -> impl FnMut(&'n str) -> Verdict {
         let mut last: Option<(&str, Verdict)> = None;
         move |name| match last {
@@ -97,7 +96,7 @@ impl Rights<'_> {
         }
     }
 
-    /// A principal that may describe or delete no topic is not told whether a topic id exists, unlike in Kafka (S-930).
+    /// Unlike Kafka, hides whether a topic id exists from a principal that may describe or delete no topic (S-930).
     pub(super) fn topic_ids(self) -> Verdict {
         let on_any = |operation| self.permissions.allows_any(operation, ResourceType::Topic);
         if *self.call.checked.uses_topic_ids.get_or_init(|| on_any(Operation::Describe) || on_any(Operation::Delete)) {
@@ -123,7 +122,7 @@ impl Rights<'_> {
         self.need(operation, ResourceType::Cluster, CLUSTER)
     }
 
-    /// The settings of a resource (S-907, S-908). An unknown kind passes here and is refused as invalid.
+    /// Checks access to a resource's settings (S-907, S-908). An unknown type passes, and is refused later as invalid.
     pub(super) fn configs(self, operation: Operation, kind: i8, name: &str) -> Verdict {
         match ResourceKind::from_code(kind) {
             Some(ResourceKind::Topic) => self.topic(operation, name),
@@ -139,10 +138,10 @@ impl Rights<'_> {
         if self.allow(operation, resource_type, name) { Ok(()) } else { Err(self.deny(operation, resource_type, name)) }
     }
 
-    /// Logs and counts that this right is missing, and gives the code for it.
+    /// Logs and counts the denial, and returns its refusal.
     fn deny(self, operation: Operation, resource_type: ResourceType, name: &str) -> Refusal {
         let Self { ctx, call, .. } = self;
-        if !call.checked.is_noted.swap(true, Ordering::Relaxed) {
+        if !call.checked.denial_logged.swap(true, Ordering::Relaxed) {
             let (principal, address, api) = (call.peer.principal(), call.peer.address, call.api.name());
             ctx.broker.record_denial(&Denial { principal, address, api, operation, resource_type, name });
         }
@@ -157,15 +156,15 @@ impl Rights<'_> {
     }
 }
 
-/// Lets a request pass to its handler, or gives the reply that denies it as a whole.
+/// Checks the rights for the request as a whole. The error is the reply that denies it.
 pub(super) fn admit(ctx: &Ctx, call: &Call) -> Result<(), Reply> {
     let rights = call.rights(ctx);
     if rights.are_unrestricted() {
         return Ok(());
     }
-    let Some((check, answer)) = table::needs(call.api).whole else { return Ok(()) };
+    let Some((check, response)) = table::needs(call.api).whole else { return Ok(()) };
     let Err(refusal) = check(rights)? else { return Ok(()) };
-    Err(answer(ctx, call, Codes::new(ctx, call).of(Some(refusal)))?)
+    Err(response(ctx, call, Codes::new(ctx, call).of(Some(refusal)))?)
 }
 
 /// Whether the principal has the rights for everything that an admitted request names.
@@ -174,7 +173,7 @@ pub(super) fn cover_each(ctx: &Ctx, call: &Call) -> bool {
     rights.are_unrestricted() || table::needs(call.api).each.is_none_or(|check| matches!(check(rights), Ok(Ok(()))))
 }
 
-/// The entries that are allowed, and those that are not with the reason, each in their order.
+/// Splits entries into the allowed ones and the denied ones with their reasons, and keeps their order.
 pub(super) fn split<T, E>(
     entries: impl IntoIterator<Item = T>,
     mut check: impl FnMut(&T) -> Result<(), E>,

@@ -1,15 +1,14 @@
-//! SaslHandshake (17) and SaslAuthenticate (36) on a listener without SASL. On the others, `net` answers them.
+//! SaslHandshake (17) and SaslAuthenticate (36) on a listener without SASL. On SASL listeners, `net` handles them.
 //!
-//! A client that is set up to log in is told so; if the connection were closed, it would try for ever.
+//! A client that is configured for SASL gets an error, because it would retry forever if the connection just closed.
 
 use kafka_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::refuse;
+use super::ctx::{Call, Ctx, refuse};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
 pub(super) fn handshake(ctx: &Ctx, call: &Call) -> Reply {

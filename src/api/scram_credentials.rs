@@ -1,6 +1,6 @@
-//! DescribeUserScramCredentials (50) and AlterUserScramCredentials (51). `rights` has checked the caller.
+//! DescribeUserScramCredentials (50) and AlterUserScramCredentials (51). `rights` has authorized the caller.
 //!
-//! A broker without security settings neither shows nor changes credentials, even if an earlier start stored some.
+//! A broker without security settings neither describes nor changes credentials, even if some are stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,9 +17,8 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::acls::{EntryError, check_size, explained, not_stored, split};
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::auth::scram::credential_from_salted;
 use crate::engine::Refusal;
 use crate::engine::access::{Access, CredentialChange, ScramCredential, ScramMechanism};
@@ -28,8 +27,8 @@ type Reason = (Refusal, &'static str);
 
 const NONE: Reason = (Refusal::ResourceNotFound, "The user has no such credential.");
 const OFF: Reason = (Refusal::SecurityDisabled, "No listener uses SASL, so the credential would protect nothing.");
-const NAMELESS: Reason = (Refusal::UnacceptableCredential, "A credential is for a user.");
-const UNKNOWN: Reason = (Refusal::UnsupportedSaslMechanism, "There are SCRAM-SHA-256 and SCRAM-SHA-512.");
+const NAMELESS: Reason = (Refusal::UnacceptableCredential, "The user name must not be empty.");
+const UNKNOWN: Reason = (Refusal::UnsupportedSaslMechanism, "The mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512.");
 const TWICE: Reason = (Refusal::DuplicateResource, "The user is named more than once.");
 const LENGTH: Reason =
     (Refusal::UnacceptableCredential, "The salted password must be as long as the mechanism's hash.");
@@ -63,15 +62,15 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// Follows A-372, except that one request may change both mechanisms of a user. A password can then be replaced
-/// without a moment in which both the old and the new one work.
+/// atomically, so the old and the new one never both work.
 pub(super) async fn alter(ctx: &Ctx, call: &Call) -> Reply {
     let request: AlterUserScramCredentialsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let (mut changes, mut results) = (Vec::new(), BTreeMap::new());
-    for (user, own) in changes_by_user(ctx, &request) {
-        results.insert(user.clone(), own.map(|own| changes.extend(own)));
+    for (user, user_changes) in changes_by_user(ctx, &request) {
+        results.insert(user.clone(), user_changes.map(|user_changes| changes.extend(user_changes)));
     }
     if !changes.is_empty() {
         match ctx.broker.alter_credentials(call.peer.principal(), changes).await {
@@ -97,14 +96,14 @@ fn refuse<T>((refusal, why): Reason) -> Result<T, EntryError> {
 }
 
 fn described(access: &Access, user: &str) -> Result<Vec<CredentialInfo>, EntryError> {
-    let shown = access.credentials(user).map(|(mechanism, credential)| {
+    let credentials = access.credentials(user).map(|(mechanism, credential)| {
         CredentialInfo::default().with_mechanism(mechanism.code()).with_iterations(credential.iterations.cast_signed())
     });
-    let shown: Vec<_> = shown.collect();
-    if shown.is_empty() { refuse(NONE) } else { Ok(shown) }
+    let credentials: Vec<_> = credentials.collect();
+    if credentials.is_empty() { refuse(NONE) } else { Ok(credentials) }
 }
 
-/// One change that cannot be read refuses all changes of its user.
+/// Groups the changes by user. One invalid change refuses all changes of that user.
 fn changes_by_user<'a>(
     ctx: &Ctx,
     request: &'a AlterUserScramCredentialsRequest,
@@ -127,20 +126,20 @@ fn changes_by_user<'a>(
     let upsertions = request.upsertions.iter().map(|upsertion| (&upsertion.name, upsertion.mechanism, Some(upsertion)));
     let (mut seen, mut by_user) = (BTreeSet::new(), BTreeMap::new());
     for (user, mechanism, upsertion) in deletions.chain(upsertions) {
-        let own = by_user.entry(user).or_insert_with(|| Ok(Vec::new()));
+        let user_changes = by_user.entry(user).or_insert_with(|| Ok(Vec::new()));
         if !seen.insert((user, mechanism)) {
-            *own = refuse(TWICE);
-        } else if let Ok(changes) = own {
+            *user_changes = refuse(TWICE);
+        } else if let Ok(changes) = user_changes {
             match read(user, mechanism, upsertion) {
                 Ok(change) => changes.push(change),
-                Err(refused) => *own = Err(refused),
+                Err(refused) => *user_changes = Err(refused),
             }
         }
     }
     by_user
 }
 
-/// No password gives a salted password of another length, and a short one could be guessed.
+/// Derives the stored credential. A real salted password has the hash's length, and a shorter one could be guessed.
 fn derive(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -> Result<ScramCredential, EntryError> {
     if upsertion.salted_password.len() != mechanism.key_bytes() {
         return refuse(LENGTH);

@@ -1,4 +1,4 @@
-//! What the edge asks of the broker: one request in, one reply out.
+//! The interface between `net` and the handlers, which turn one request into one reply.
 
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
@@ -12,57 +12,50 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
-/// A request, its header taken off, its version served and its body passed by [`crate::wire::guard`].
+/// A request in a supported version, whose body has passed [`crate::wire::guard`].
 #[derive(Debug)]
 pub struct Incoming {
-    /// What is asked.
     pub api: Api,
-    /// In which version.
     pub version: i16,
-    /// The number the client gave this request; the edge puts it on the answer.
     pub correlation_id: i32,
-    /// The client's name for itself: anything it likes, so never a label, and escaped in a log (C-119).
+    /// The client chooses this freely, so it is never a metric label and is escaped in logs (C-119).
     pub client_id: Option<String>,
-    /// The body. Every slice of it keeps the whole frame alive and counted against the in-flight budget: what
-    /// outlives the request is copied out of it.
+    /// Every slice of the body keeps the whole frame alive and counted against the request budget. Data that outlives
+    /// the request must be copied.
     pub body: Bytes,
 }
 
-/// Who is at the other end of a connection.
+/// The client of a connection.
 #[derive(Debug, Clone)]
 pub struct Peer {
-    /// The client's address.
     pub address: SocketAddr,
-    /// The listener it came in by.
     pub listener: ListenerName,
-    /// Numbers the connections of this process.
+    /// A connection number that is unique within this process.
     pub connection: u64,
-    /// The port it came in by.
     pub local_port: u16,
-    /// Who it has proved to be. Re-authentication cannot change it (S-816).
+    /// The authenticated principal. Re-authentication cannot change it (S-816).
     pub principal: Principal,
 }
 
 impl Peer {
-    /// Whose permissions its requests have; `User:ANONYMOUS` without SASL or a client certificate (S-801).
+    /// Returns the principal, which is `User:ANONYMOUS` without SASL or a client certificate (S-801).
     #[must_use]
     pub const fn principal(&self) -> &Principal {
         &self.principal
     }
 }
 
-/// What becomes of a request.
+/// The result of handling a request.
 #[derive(Debug)]
 pub enum Reply {
-    /// The body of the answer, in pieces that are written one behind the other without being copied. The edge puts
-    /// length and response header in front.
+    /// The response body, in pieces that are written without copying. `net` prepends the length and the header.
     Response(Vec<Bytes>),
-    /// The same for a Fetch, where some of the records are still in their files.
+    /// A Fetch response with some records still in their segment files.
     WithFiles(Vec<Piece>),
-    /// Nothing is sent: a Produce with acks = 0 (V-135).
+    /// No response is sent, because the request is a Produce with acks=0 (V-135).
     Nothing,
-    /// The connection is closed once the answers before this one are written, with the reason in the log: a body that
-    /// does not decode (V-104), an error that acks = 0 leaves no answer for (T-312).
+    /// Closes the connection after the earlier responses are written, and logs the reason. Examples are a body that
+    /// does not decode (V-104) and an error with acks=0 (T-312).
     Close(Cow<'static, str>),
 }
 
@@ -73,10 +66,9 @@ impl From<Vec<Piece>> for Reply {
     }
 }
 
-/// A piece of an answer.
+/// A piece of a response.
 #[derive(Debug)]
 pub enum Piece {
-    /// Bytes in memory.
     Bytes(Bytes),
     /// Batches in a segment file.
     File(Transfer),
@@ -104,20 +96,18 @@ impl Payload for Piece {
     }
 }
 
-/// A reply that is being made. Dropped when the client is gone: whatever waits inside it must be safe to drop.
+/// A running handler. It is dropped when the client disconnects, so it must be cancel-safe.
 pub type ReplyFuture = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
-/// Serves requests.
 pub trait Service: Send + Sync + 'static {
-    /// Takes a request. The future is polled at once, and the futures of one connection for the first time in the
-    /// order of its requests: what is sent to an owner before the first wait arrives in that order (V-133).
+    /// Starts a request. The futures of a connection are first polled at once and in request order, so messages that
+    /// they send to an owner before their first wait arrive in that order (V-133).
     fn call(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture;
 
-    /// Refuses a Produce that is too long and came without its records: an empty string of them stands for those that are
-    /// too long by themselves, null for all others.
+    /// Refuses an oversized Produce request whose records [`crate::wire::skim`] has discarded.
     fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture;
 
-    /// Whether requests wait for memory that answers hold which are being written.
+    /// Whether any request is waiting for memory that unwritten responses hold.
     fn has_memory_waiters(&self) -> bool {
         false
     }

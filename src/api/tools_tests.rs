@@ -1,5 +1,5 @@
-//! What tools ask, from message to message, in every version that is served: what is off says so in Kafka's code, and
-//! what a single node has one answer to gives that.
+//! Tests the handlers for admin tools in every supported version. Disabled features return Kafka's error code, and the
+//! other APIs describe a single node.
 
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
@@ -11,7 +11,7 @@ use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
-use kafka_protocol::messages::describe_quorum_request::{PartitionData as AskedPartition, TopicData as AskedTopic};
+use kafka_protocol::messages::describe_quorum_request::{PartitionData as RequestPartition, TopicData as RequestTopic};
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::describe_user_scram_credentials_request::UserName;
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -32,7 +32,7 @@ fn name(name: &str) -> TopicName {
     TopicName(text(name))
 }
 
-/// The same request in every version, and what `read` finds in the answers.
+/// Sends the same request in every version, and checks the value that `read` extracts from each response.
 async fn every<Q: Encodable, A: Decodable, T: PartialEq + std::fmt::Debug>(
     bench: &Bench,
     api: Api,
@@ -41,12 +41,12 @@ async fn every<Q: Encodable, A: Decodable, T: PartialEq + std::fmt::Debug>(
     expected: T,
 ) {
     for version in api.versions().lowest..=api.versions().highest {
-        assert_eq!(read(bench.ask(api, version, &request).await), expected, "{api} {version}");
+        assert_eq!(read(bench.send(api, version, &request).await), expected, "{api} {version}");
     }
 }
 
 #[tokio::test]
-async fn what_is_off_says_so() {
+async fn disabled_features_return_an_error() {
     let bench = &Bench::new().await;
     let acls = DescribeAclsRequest::default();
     every(bench, Api::DescribeAcls, acls, |a: DescribeAclsResponse| (a.error_code, a.resources.len()), (54, 0)).await;
@@ -79,7 +79,7 @@ async fn what_is_off_says_so() {
     every(bench, Api::ConsumerGroupDescribe, groups, codes, vec![35, 35]).await;
 }
 
-/// reading finds nothing, and what would not be kept to is not accepted.
+/// the lists are empty, and changes that would not be enforced are refused.
 #[tokio::test]
 async fn quotas_and_credentials() {
     let bench = &Bench::new().await;
@@ -144,14 +144,14 @@ async fn one_node() {
         let partitions = a.replica_election_results.into_iter().flat_map(|topic| topic.partition_result);
         (a.error_code, partitions.map(|one| one.error_code).collect::<Vec<_>>())
     };
-    let asked = Some(vec![partitions("t", vec![0, 1, 2, -1]), partitions("none", vec![0])]);
-    let request = ElectLeadersRequest::default().with_topic_partitions(asked);
+    let requested = Some(vec![partitions("t", vec![0, 1, 2, -1]), partitions("none", vec![0])]);
+    let request = ElectLeadersRequest::default().with_topic_partitions(requested);
     every(bench, Api::ElectLeaders, request, read, (0, vec![84, 84, 3, 3, 3])).await;
     let request = ElectLeadersRequest::default().with_topic_partitions(None);
     every(bench, Api::ElectLeaders, request, read, (0, vec![])).await;
-    let asked = Some(vec![partitions("t", vec![0, 9])]);
-    let request = ElectLeadersRequest::default().with_election_type(2).with_topic_partitions(asked);
-    assert_eq!(read(bench.ask(Api::ElectLeaders, 2, &request).await), (42, vec![42, 42]));
+    let requested = Some(vec![partitions("t", vec![0, 9])]);
+    let request = ElectLeadersRequest::default().with_election_type(2).with_topic_partitions(requested);
+    assert_eq!(read(bench.send(Api::ElectLeaders, 2, &request).await), (42, vec![42, 42]));
 
     let to = |index, replicas: Option<Vec<BrokerId>>| {
         ReassignablePartition::default().with_partition_index(index).with_replicas(replicas)
@@ -190,9 +190,9 @@ async fn one_node() {
 async fn quorum_and_features() {
     let bench = &Bench::new().await;
     let quorum = |topic, partitions: &[i32]| {
-        let partition = |index: &i32| AskedPartition::default().with_partition_index(*index);
+        let partition = |index: &i32| RequestPartition::default().with_partition_index(*index);
         let partitions = partitions.iter().map(partition).collect();
-        let topic = AskedTopic::default().with_topic_name(name(topic)).with_partitions(partitions);
+        let topic = RequestTopic::default().with_topic_name(name(topic)).with_partitions(partitions);
         DescribeQuorumRequest::default().with_topics(vec![topic])
     };
     let read = |a: DescribeQuorumResponse| {
@@ -221,10 +221,10 @@ async fn quorum_and_features() {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(software())
             .with_client_software_version(software());
-        let answer: ApiVersionsResponse = bench.ask(Api::ApiVersions, version, &request).await;
-        let found = (answer.supported_features.len(), answer.finalized_features.len());
+        let response: ApiVersionsResponse = bench.send(Api::ApiVersions, version, &request).await;
+        let found = (response.supported_features.len(), response.finalized_features.len());
         assert_eq!(found, (supported, finalized), "ApiVersions {version}: V-125");
-        let transactions = answer.finalized_features.iter().find(|one| one.name.as_str() == "transaction.version");
+        let transactions = response.finalized_features.iter().find(|one| one.name.as_str() == "transaction.version");
         assert!(transactions.is_none_or(|one| one.max_version_level < 2), "clients would change their protocol");
     }
 }
@@ -240,11 +240,11 @@ async fn config_resources() {
         (1, vec![2, 3], 35, vec![]),
     ] {
         let request = ListConfigResourcesRequest::default().with_resource_types(kinds.clone());
-        let answer: ListConfigResourcesResponse = bench.ask(Api::ListConfigResources, version, &request).await;
-        let found = answer.config_resources.iter().filter(|one| !one.resource_name.starts_with("__"));
+        let response: ListConfigResourcesResponse = bench.send(Api::ListConfigResources, version, &request).await;
+        let found = response.config_resources.iter().filter(|one| !one.resource_name.starts_with("__"));
         let found: Vec<String> = found.map(|one| format!("{} {}", one.resource_type, &*one.resource_name)).collect();
         assert_eq!(
-            (answer.error_code, found),
+            (response.error_code, found),
             (code, expected.iter().map(|one| (*one).to_owned()).collect()),
             "{kinds:?}"
         );
@@ -262,13 +262,14 @@ async fn topics_in_pages() {
             .with_topics(names.iter().map(|one| TopicRequest::default().with_name(name(one))).collect())
             .with_response_partition_limit(limit)
             .with_cursor(cursor);
-        let answer: DescribeTopicPartitionsResponse = bench.ask(Api::DescribeTopicPartitions, 0, &request).await;
+        let response: DescribeTopicPartitionsResponse = bench.send(Api::DescribeTopicPartitions, 0, &request).await;
         let topic = |one: &describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic| {
             let partitions: Vec<i32> = one.partitions.iter().map(|partition| partition.partition_index).collect();
             format!("{} {} {partitions:?}", one.name.as_ref().unwrap().as_str(), one.error_code)
         };
-        let mut found: Vec<String> = answer.topics.iter().map(topic).collect();
-        let next = answer.next_cursor.map(|next| format!("next {} {}", next.topic_name.as_str(), next.partition_index));
+        let mut found: Vec<String> = response.topics.iter().map(topic).collect();
+        let next =
+            response.next_cursor.map(|next| format!("next {} {}", next.topic_name.as_str(), next.partition_index));
         found.extend(next);
         assert_eq!(found.join(", "), expected, "{names:?} {limit} {from:?}");
     };
@@ -300,20 +301,21 @@ async fn topics_by_id() {
         (11, (id, Some("t")), (42, Some("t"), id)),
         (10, (nil, None), (42, Some(""), nil)),
     ] {
-        let asked = MetadataRequestTopic::default().with_topic_id(topic.0).with_name(topic.1.map(name));
-        let request = MetadataRequest::default().with_topics(Some(vec![asked])).with_allow_auto_topic_creation(false);
-        let answer: MetadataResponse = bench.ask(Api::Metadata, version, &request).await;
-        let found = &answer.topics[0];
-        let shown = found.name.as_ref().map(|name| name.as_str());
-        assert_eq!((found.error_code, shown, found.topic_id), expected, "Metadata {version} {topic:?}");
+        let requested = MetadataRequestTopic::default().with_topic_id(topic.0).with_name(topic.1.map(name));
+        let request =
+            MetadataRequest::default().with_topics(Some(vec![requested])).with_allow_auto_topic_creation(false);
+        let response: MetadataResponse = bench.send(Api::Metadata, version, &request).await;
+        let found = &response.topics[0];
+        let actual = found.name.as_ref().map(|name| name.as_str());
+        assert_eq!((found.error_code, actual, found.topic_id), expected, "Metadata {version} {topic:?}");
     }
     let delete = async |topics: &[(Uuid, Option<&str>)]| {
         let topic = |(id, named): &(Uuid, Option<&str>)| {
             DeleteTopicState::default().with_topic_id(*id).with_name(named.map(name))
         };
         let request = DeleteTopicsRequest::default().with_topics(topics.iter().map(topic).collect());
-        let answer: DeleteTopicsResponse = bench.ask(Api::DeleteTopics, 6, &request).await;
-        answer.responses.iter().map(|one| one.error_code).collect::<Vec<_>>()
+        let response: DeleteTopicsResponse = bench.send(Api::DeleteTopics, 6, &request).await;
+        response.responses.iter().map(|one| one.error_code).collect::<Vec<_>>()
     };
     assert_eq!(delete(&[(id, Some("t"))]).await, [42], "by both");
     assert_eq!(delete(&[(nil, None)]).await, [42], "by neither");

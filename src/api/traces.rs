@@ -1,4 +1,4 @@
-//! What a request turns out to be about, told to whoever keeps traces of requests.
+//! The interface through which handlers report to request tracing.
 
 use std::sync::Arc;
 
@@ -6,43 +6,36 @@ use super::service::{Incoming, Peer, Reply, ReplyFuture};
 use crate::engine::batch::Header;
 use crate::engine::{Producer, Refusal};
 
-/// Keeps traces of requests.
 pub trait Traces: Send + Sync + 'static {
-    /// Begins the trace of a request; `None` if this one is not traced.
+    /// Begins a trace, or returns `None` if this request is not traced.
     fn request(&self, peer: &Peer, request: &Incoming) -> Option<Arc<dyn Trace>>;
 }
 
-/// One request's trace. Over when it is dropped; without an answer if the client has gone.
+/// The trace of one request. It ends on drop, without a response if the client has disconnected.
 pub trait Trace: Send + Sync {
-    /// The request's work, with what is logged in it belonging to the trace.
+    /// Wraps the handler's future so that its log lines belong to the trace.
     fn follow(&self, work: ReplyFuture) -> ReplyFuture;
-    /// Something is known of the request. Must not wait.
+    /// Records a fact about the request. This must not block.
     fn record(&self, fact: TraceFact<'_>);
-    /// What it is answered.
     fn responded(&self, reply: &Reply);
 }
 
-/// Something that a request turned out to be.
+/// A fact that a handler has learned about its request.
 #[derive(Debug, Clone, Copy)]
 pub enum TraceFact<'a> {
-    /// It belongs to this id's transaction.
+    /// The request's transactional id.
     Transaction(&'a str),
-    /// It says that this is who asks.
     Producer(Producer),
-    /// It names this partition.
+    /// A partition that the request lists.
     Partition {
-        /// Its topic.
         topic: &'a str,
-        /// Its index in the topic.
         index: i32,
     },
-    /// It holds this batch, which has been checked.
+    /// A batch that passed validation. `bytes` is the whole batch, including its header.
     Batch {
-        /// The batch's header.
         header: &'a Header,
-        /// The whole batch.
         bytes: &'a [u8],
     },
-    /// It is refused, or a part of it is.
+    /// The request, or a part of it, was refused.
     Refused(Refusal),
 }

@@ -6,37 +6,36 @@ use kafka_protocol::messages::txn_offset_commit_response::{
 };
 use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
-use super::codes::Codes;
-use super::ctx::{Call, Ctx};
-use super::positions::{CommitEntries, CommitEntry};
+use super::commit_entries::{CommitEntries, CommitEntry};
+use super::convert;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
 use super::traces::TraceFact;
-use super::words;
 use crate::engine::access::Operation;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
 use crate::runtime::messages::StageOffsets;
 
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: TxnOffsetCommitRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
     call.trace(TraceFact::Transaction(&request.transactional_id));
-    call.trace(TraceFact::Producer(words::producer(request.producer_id, request.producer_epoch)));
+    call.trace(TraceFact::Producer(convert::producer(request.producer_id, request.producer_epoch)));
     call.trace_partitions(named(&request.topics).map(|named| (named.topic, named.index)));
-    let mut positions = CommitEntries::of(
+    let mut entries = CommitEntries::of(
         &ctx.broker.catalog(),
         named(&request.topics),
         ctx.config.groups.offset_metadata_max_bytes,
         call.rights(ctx).topics(Operation::Read),
     );
-    let verdict = match positions.take_accepted() {
+    let verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
         Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call)).await,
     };
-    let (mut codes, mut verdicts) = (Codes::new(ctx, call), positions.verdicts(verdict));
+    let (mut codes, mut verdicts) = (Codes::new(ctx, call), entries.verdicts(verdict));
     let results = request.topics.into_iter().map(|topic| {
         let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
         let result = |(index, verdict)| {
@@ -60,13 +59,13 @@ fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitE
     })
 }
 
-/// Versions 0 to 2 name no member: the claim is then the empty one, which no group fences (T-244).
+/// Versions 0 to 2 carry no member id or generation, so the group cannot fence them (T-244).
 fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>, call: &Call) -> StageOffsets {
     StageOffsets {
         id: TransactionalId::from(request.transactional_id.as_str()),
-        producer: words::producer(request.producer_id, request.producer_epoch),
+        producer: convert::producer(request.producer_id, request.producer_epoch),
         group: GroupId::from(request.group_id.as_str()),
-        claim: words::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),
+        claim: convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),
         offsets,
         client: call.client(),
     }

@@ -1,14 +1,13 @@
-//! UnregisterBroker (64): there is one broker, and it cannot take itself out.
+//! UnregisterBroker (64) is always refused, because the only broker cannot unregister itself.
 
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: UnregisterBrokerRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,

@@ -1,20 +1,19 @@
-//! UpdateFeatures (57): the levels go with the program, and stay as they are (M-245, A-392).
+//! UpdateFeatures (57). Feature levels are fixed in the binary and cannot be changed (M-245, A-392).
 
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::codes::Codes;
+use super::ctx::{Call, Codes, Ctx};
 use super::features::FEATURES;
 use super::service::Reply;
-use super::{Call, Ctx};
 use crate::engine::Refusal;
 
-/// The first version in which one answer stands for all features.
-const ANSWERS_AS_ONE_SINCE: i16 = 2;
+/// The first version with a single result for all features.
+const SINGLE_RESULT_SINCE: i16 = 2;
 
-pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: UpdateFeaturesRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
@@ -24,7 +23,7 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
     if let Some(message) = updates.iter().find_map(|update| check(update).err()) {
         response.error_code = Codes::new(ctx, call).of(Some(Refusal::InvalidUpdateVersion));
         response.error_message = Some(StrBytes::from_string(message));
-    } else if call.version < ANSWERS_AS_ONE_SINCE {
+    } else if call.version < SINGLE_RESULT_SINCE {
         let result = |update: FeatureUpdateKey| UpdatableFeatureResult::default().with_feature(update.feature);
         response.results = updates.into_iter().map(result).collect();
     }
@@ -32,12 +31,12 @@ pub(super) fn answer(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 fn check(update: &FeatureUpdateKey) -> Result<(), String> {
-    let (name, asked) = (&update.feature, update.max_version_level);
+    let (name, requested) = (&update.feature, update.max_version_level);
     match FEATURES.iter().find(|feature| feature.name == update.feature.as_str()) {
         None => Err(format!(
-            "Invalid update version {asked} for feature {name}. This broker does not support this feature."
+            "Invalid update version {requested} for feature {name}. This broker does not support this feature."
         )),
-        Some(feature) if feature.level == asked => Ok(()),
+        Some(feature) if feature.level == requested => Ok(()),
         Some(feature) => Err(format!("{name} stays at {}; it changes with the version of oncelog.", feature.level)),
     }
 }

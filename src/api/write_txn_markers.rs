@@ -1,4 +1,4 @@
-//! WriteTxnMarkers (27): an operator's tool aborts a transaction that holds readers back (T-409, T-840).
+//! WriteTxnMarkers (27) lets an operator abort a hanging transaction (T-409, T-840).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,44 +8,42 @@ use kafka_protocol::messages::write_txn_markers_response::{
 };
 use kafka_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
-use super::codes::Codes;
+use super::convert::producer;
+use super::ctx::{Call, Codes, Ctx};
 use super::join::join_all;
 use super::service::Reply;
-use super::words::producer;
-use super::{Call, Ctx};
 use crate::engine::catalog::Catalog;
 use crate::engine::partition::{AdminMarker, TxnProtocol};
 use crate::engine::{Outcome, PartitionId, Producer, Refusal};
 
-/// How many markers one request may ask for, the same one counted once. Tools ask for one at a time.
-const MOST_MARKERS: usize = 10_000;
+/// The maximum number of distinct markers in one request. Admin tools send one at a time.
+const MAX_MARKERS: usize = 10_000;
 
-/// A marker, wherever it is to go: whose, how it ends, and the coordinator epoch.
+/// The producer, outcome and coordinator epoch of a marker.
 type Kind = (Producer, Outcome, i32);
 
-/// What became of one marker in one partition.
+/// The result for each marker and partition.
 type Written = BTreeMap<(Kind, PartitionId), Result<(), Refusal>>;
 
-/// All markers are asked for side by side, each once however often it is named, and the answer leaves when every one of them
-/// is on disk or refused.
-pub(super) async fn answer(ctx: &Ctx, call: &Call) -> Reply {
+/// Writes the distinct markers concurrently, and responds when each is on disk or refused.
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: WriteTxnMarkersRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let catalog = ctx.broker.catalog();
-    let mut asked: BTreeMap<Kind, BTreeSet<PartitionId>> = BTreeMap::new();
+    let mut requested: BTreeMap<Kind, BTreeSet<PartitionId>> = BTreeMap::new();
     for marker in &request.markers {
-        asked.entry(kind(marker)).or_default().extend(named(&catalog, marker).flatten());
+        requested.entry(kind(marker)).or_default().extend(named(&catalog, marker).flatten());
     }
     let mut written = Written::new();
-    if asked.values().map(BTreeSet::len).fold(0, usize::saturating_add) <= MOST_MARKERS {
-        let writes = asked.into_iter().map(|(kind, parts)| write(ctx, kind, parts.into_iter().collect()));
+    if requested.values().map(BTreeSet::len).fold(0, usize::saturating_add) <= MAX_MARKERS {
+        let writes = requested.into_iter().map(|(kind, parts)| write(ctx, kind, parts.into_iter().collect()));
         written.extend(join_all(writes.collect()).await.into_iter().flatten());
     }
     let mut codes = Codes::new(ctx, call);
-    let shown = request.markers.iter().map(|marker| show(marker, &catalog, &written, &mut codes));
-    call.encode(&WriteTxnMarkersResponse::default().with_markers(shown.collect()))
+    let results = request.markers.iter().map(|marker| marker_result(marker, &catalog, &written, &mut codes));
+    call.encode(&WriteTxnMarkersResponse::default().with_markers(results.collect()))
 }
 
 fn kind(marker: &WritableTxnMarker) -> Kind {
@@ -53,7 +51,7 @@ fn kind(marker: &WritableTxnMarker) -> Kind {
     (producer(marker.producer_id, marker.producer_epoch), outcome, marker.coordinator_epoch)
 }
 
-/// The partitions that a marker names, in their order; none for one that there is not.
+/// Resolves a marker's partitions in request order, with `None` for an unknown one.
 fn named<'a>(catalog: &'a Catalog, marker: &'a WritableTxnMarker) -> impl Iterator<Item = Option<PartitionId>> + 'a {
     marker.topics.iter().flat_map(|topic| {
         let known = catalog.topic(&topic.name);
@@ -61,16 +59,15 @@ fn named<'a>(catalog: &'a Catalog, marker: &'a WritableTxnMarker) -> impl Iterat
     })
 }
 
-/// Asks for one kind of marker in its partitions.
 async fn write(ctx: &Ctx, kind: Kind, parts: Vec<PartitionId>) -> Vec<((Kind, PartitionId), Result<(), Refusal>)> {
     let (producer, outcome, coordinator_epoch) = kind;
-    let mark = AdminMarker { producer, outcome, coordinator_epoch, protocol: TxnProtocol::Classic };
-    let written = ctx.broker.write_markers(mark, &parts).await;
+    let marker = AdminMarker { producer, outcome, coordinator_epoch, protocol: TxnProtocol::Classic };
+    let written = ctx.broker.write_markers(marker, &parts).await;
     parts.into_iter().zip(written).map(|(part, written)| ((kind, part), written)).collect()
 }
 
-/// INVALID_REQUEST where nothing was written, for the request asks for too much.
-fn show(
+/// A partition without a result gets INVALID_REQUEST, because the request exceeded [`MAX_MARKERS`].
+fn marker_result(
     marker: &WritableTxnMarker,
     catalog: &Catalog,
     written: &Written,

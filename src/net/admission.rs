@@ -1,4 +1,4 @@
-//! Which connections are let in: so many of one address, and so many that have not authenticated yet.
+//! Limits on the connections from one address, and on the connections that have not authenticated yet.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -20,11 +20,11 @@ const GRACE: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub(super) struct AddressCounts(Mutex<BTreeMap<IpAddr, usize>>);
 
-/// One counted connection.
+/// Counts one connection against its address until it is dropped.
 pub(super) struct AddressPermit(Arc<AddressCounts>, IpAddr);
 
 impl AddressCounts {
-    /// `None` if the address has `limit` connections already; 0 means no limit.
+    /// Counts a connection, or returns `None` if the address already has `limit` of them. 0 means no limit.
     pub(super) fn count(self: &Arc<Self>, address: IpAddr, limit: usize) -> Option<AddressPermit> {
         let (address, mut all) = (address.to_canonical(), self.0.lock());
         let open = all.entry(address).or_default();
@@ -44,59 +44,58 @@ impl Drop for AddressPermit {
     }
 }
 
-/// The connections that have not authenticated yet. They take nothing of `net.max_connections`.
+/// The slots for connections that have not authenticated yet. They do not count against `net.max_connections`.
 pub(super) struct LoginSlots {
-    seats: Arc<Semaphore>,
-    /// So many of the oldest connections are never displaced. Handshakes and passwords are worked on in order, so when
-    /// clients arrive faster than that, each would otherwise be closed just as its turn comes.
+    permits: Arc<Semaphore>,
+    /// This many of the oldest connections are never displaced. Handshakes and passwords are checked in order, so under
+    /// overload each connection would otherwise be closed just before it is served.
     spared: usize,
-    /// By origin, then by the connection's number, so the oldest comes first.
+    /// The connections by origin and then by connection number, so that the oldest comes first.
     waiting: Mutex<BTreeMap<IpAddr, BTreeMap<u64, PendingLogin>>>,
 }
 
 struct PendingLogin {
     since: Instant,
     /// Dropping it closes the connection.
-    _stay: oneshot::Sender<()>,
+    _keep_open: oneshot::Sender<()>,
 }
 
-/// A place in the lobby.
 pub(super) struct LoginSlot {
-    /// Resolves when the connection must give up its place.
+    /// Resolves when the connection must give up its slot.
     pub(super) displaced: oneshot::Receiver<()>,
-    lobby: Arc<LoginSlots>,
+    slots: Arc<LoginSlots>,
     origin: IpAddr,
     connection: u64,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl LoginSlots {
-    pub(super) fn new(seats: usize) -> Arc<Self> {
-        Arc::new(Self { seats: Arc::new(Semaphore::new(seats)), spared: seats / 4, waiting: Mutex::default() })
+    pub(super) fn new(permits: usize) -> Arc<Self> {
+        Arc::new(Self { permits: Arc::new(Semaphore::new(permits)), spared: permits / 4, waiting: Mutex::default() })
     }
 
-    /// Takes a place. If none is free, the origin that has the most gives up its oldest one that is not spared, so
-    /// connections that stay silent cannot keep others out.
+    /// Takes a slot. If none is free, the origin with the most slots loses its oldest connection that is not spared, so
+    /// silent connections cannot keep others out.
     pub(super) async fn acquire(self: &Arc<Self>, peer: &Peer) -> LoginSlot {
-        let mut acquire = std::pin::pin!(Arc::clone(&self.seats).acquire_owned());
+        let mut acquire = std::pin::pin!(Arc::clone(&self.permits).acquire_owned());
         let permit = loop {
-            let again = if self.seats.available_permits() == 0 { self.displace() } else { Instant::now() };
-            if let Ok(permit) = tokio::time::timeout_at(again, &mut acquire).await {
+            let retry_at = if self.permits.available_permits() == 0 { self.displace() } else { Instant::now() };
+            if let Ok(permit) = tokio::time::timeout_at(retry_at, &mut acquire).await {
                 break permit;
             }
         };
         let (origin, connection) = (auth::origin(peer.address.ip()), peer.connection);
-        let (stay, displaced) = oneshot::channel();
+        let (keep_open, displaced) = oneshot::channel();
         self.waiting
             .lock()
             .entry(origin)
             .or_default()
-            .insert(connection, PendingLogin { since: Instant::now(), _stay: stay });
+            .insert(connection, PendingLogin { since: Instant::now(), _keep_open: keep_open });
         // The semaphore is never closed.
-        LoginSlot { displaced, lobby: Arc::clone(self), origin, connection, _permit: permit.ok() }
+        LoginSlot { displaced, slots: Arc::clone(self), origin, connection, _permit: permit.ok() }
     }
 
-    /// Displaces one connection if it is old enough, and says when to try again.
+    /// Displaces one connection if it is old enough, and returns when to try again.
     fn displace(&self) -> Instant {
         let (now, mut waiting) = (Instant::now(), self.waiting.lock());
         let mut numbers: Vec<u64> = waiting.values().flat_map(BTreeMap::keys).copied().collect();
@@ -104,15 +103,17 @@ impl LoginSlots {
             return now + GRACE;
         }
         let first = *numbers.select_nth_unstable(self.spared).1;
-        let candidates = waiting.values_mut().filter_map(|own| {
-            let (&number, oldest) = own.range(first..).next()?;
-            Some((number, oldest.since + GRACE, own))
+        let candidates = waiting.values_mut().filter_map(|logins| {
+            let (&number, oldest) = logins.range(first..).next()?;
+            Some((number, oldest.since + GRACE, logins))
         });
-        if let Some((number, due, own)) = candidates.max_by_key(|(number, _, own)| (own.len(), Reverse(*number))) {
+        if let Some((number, due, logins)) =
+            candidates.max_by_key(|(number, _, logins)| (logins.len(), Reverse(*number)))
+        {
             if now < due {
                 return due;
             }
-            own.remove(&number);
+            logins.remove(&number);
         }
         now + GRACE
     }
@@ -120,10 +121,10 @@ impl LoginSlots {
 
 impl Drop for LoginSlot {
     fn drop(&mut self) {
-        let mut waiting = self.lobby.waiting.lock();
-        if let Some(own) = waiting.get_mut(&self.origin) {
-            own.remove(&self.connection);
-            if own.is_empty() {
+        let mut waiting = self.slots.waiting.lock();
+        if let Some(logins) = waiting.get_mut(&self.origin) {
+            logins.remove(&self.connection);
+            if logins.is_empty() {
                 waiting.remove(&self.origin);
             }
         }
@@ -137,11 +138,11 @@ mod tests {
     use crate::engine::access::Principal;
 
     #[tokio::test(start_paused = true)]
-    async fn the_origin_with_most_connections_makes_room_after_the_grace() {
-        let (lobby, began) = (LoginSlots::new(3), Instant::now());
+    async fn the_busiest_origin_is_displaced_after_the_grace_period() {
+        let (slots, began) = (LoginSlots::new(3), Instant::now());
         let enter = async |host, connection| {
             let (address, principal) = (([192, 0, 2, host], 1).into(), Principal::anonymous());
-            lobby
+            slots
                 .acquire(&Peer { address, listener: ListenerName::External, connection, local_port: 0, principal })
                 .await
         };
@@ -153,6 +154,6 @@ mod tests {
         assert_eq!(began.elapsed(), GRACE);
         assert_eq!(oldest.displaced.try_recv(), Err(oneshot::error::TryRecvError::Empty));
         drop((oldest, younger, newest));
-        assert!(lobby.waiting.lock().is_empty());
+        assert!(slots.waiting.lock().is_empty());
     }
 }

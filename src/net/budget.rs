@@ -1,19 +1,19 @@
-//! The memory that requests in flight may take, over all connections.
+//! The memory budget that the requests of all connections share.
 
 use super::limits::NetLimits;
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Frames up to this length have a lane of their own, so that few long frames cannot hold up every heartbeat.
+/// Frames up to this length have their own pool, so that a few long frames cannot delay every heartbeat.
 const SHORT_FRAME_BYTES: usize = 64 << 10;
 
-/// Before authentication, a frame up to this length waits for nobody: there are only so many such connections.
+/// Before authentication, frames up to this length are not counted, because such connections are limited in number.
 const SHORT_LOGIN_BYTES: usize = 16 << 10;
-/// What the longer ones share.
+/// The size of the pool for longer frames before authentication.
 const LONG_LOGINS_BYTES: usize = 2 << 20;
 
-/// Counts request bytes in flight. Whoever finds it full waits, and while it waits does not read its socket.
+/// Counts request bytes in flight. A connection that finds the budget full waits, and stops reading requests.
 #[derive(Debug)]
 pub struct RequestBudget {
     short: BytePool,
@@ -22,19 +22,18 @@ pub struct RequestBudget {
     logins: BytePool,
 }
 
-/// Bytes that are waited for by themselves.
+/// A part of the budget with its own queue of waiters.
 #[derive(Debug)]
 struct BytePool {
     free: Arc<Semaphore>,
     bytes: usize,
 }
 
-/// A part of the budget, given back when dropped.
+/// Reserved bytes, which are released on drop.
 #[derive(Debug)]
 pub(super) struct BudgetPermit(#[expect(dead_code, reason = "held for its drop")] Option<OwnedSemaphorePermit>);
 
 impl RequestBudget {
-    /// A budget of the sizes in `limits`.
     #[must_use]
     pub fn new(limits: &NetLimits) -> Self {
         let short = (limits.in_flight_bytes / 4).max(SHORT_FRAME_BYTES);
@@ -47,27 +46,26 @@ impl RequestBudget {
         }
     }
 
-    /// Waits for room for a frame of a connection that has not authenticated.
+    /// Reserves memory for a frame of a connection that has not authenticated.
     pub(super) async fn unauthenticated(&self, bytes: usize) -> BudgetPermit {
         if bytes <= SHORT_LOGIN_BYTES { BudgetPermit(None) } else { self.logins.take(bytes).await }
     }
 
-    /// Waits for room for a frame.
     pub(super) async fn frame(&self, bytes: usize) -> BudgetPermit {
-        let lane = if bytes <= SHORT_FRAME_BYTES { &self.short } else { &self.long };
-        lane.take(bytes).await
+        let pool = if bytes <= SHORT_FRAME_BYTES { &self.short } else { &self.long };
+        pool.take(bytes).await
     }
 
-    /// Waits for room for what decoding allocates. Asked for with the frame's share in hand; whoever holds both needs
-    /// no more, so nobody waits in a circle.
+    /// Reserves the memory that decoding allocates. The caller already holds the frame's permit and needs no third one,
+    /// so these waits cannot deadlock.
     pub(super) async fn decoded(&self, bytes: usize) -> BudgetPermit {
         self.decoded.take(bytes).await
     }
 
-    /// Bytes that are free: of short frames, of long ones, and of what decoding allocates.
+    /// Returns the free bytes of the pools for short frames, long frames and decoding.
     #[must_use]
     pub fn free_bytes(&self) -> [usize; 3] {
-        [&self.short, &self.long, &self.decoded].map(|lane| lane.free.available_permits())
+        [&self.short, &self.long, &self.decoded].map(|pool| pool.free.available_permits())
     }
 }
 
@@ -77,19 +75,17 @@ impl BytePool {
         Self { free: Arc::new(Semaphore::new(bytes)), bytes }
     }
 
-    /// First come, first served; what is longer than the lane passes alone. The semaphore is never closed, so an error
-    /// cannot come; were it to, the request would only go uncounted.
+    /// Reserves bytes in arrival order. A request larger than the pool takes all of it. The semaphore is never closed.
     async fn take(&self, bytes: usize) -> BudgetPermit {
         let permits = u32::try_from(bytes.min(self.bytes)).unwrap_or(u32::MAX);
         BudgetPermit(Arc::clone(&self.free).acquire_many_owned(permits).await.ok())
     }
 }
 
-/// A frame's bytes together with its share: the share goes back when the last slice of the frame is dropped, wherever
-/// that slice has gone.
+/// A frame and its permit. The permit is released when the last slice of the frame is dropped.
 struct BudgetedFrame {
     bytes: BytesMut,
-    _share: BudgetPermit,
+    _permit: BudgetPermit,
 }
 
 impl AsRef<[u8]> for BudgetedFrame {
@@ -100,6 +96,6 @@ impl AsRef<[u8]> for BudgetedFrame {
 
 impl BudgetPermit {
     pub(super) fn bind(self, bytes: BytesMut) -> Bytes {
-        Bytes::from_owner(BudgetedFrame { bytes, _share: self })
+        Bytes::from_owner(BudgetedFrame { bytes, _permit: self })
     }
 }

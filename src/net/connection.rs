@@ -1,23 +1,24 @@
-//! One connection: its two halves, its clock, and what becomes of requests in flight when it ends.
+//! Runs one connection: its reading and writing halves, its idle timeout, and the draining of requests at its close.
 
-use super::answers;
-use super::end::CloseReason;
-use super::frames::{self, FrameReader};
+use super::close::CloseReason;
 use super::listener::Network;
-use super::outlet::ResponseWriter;
-use super::repoll::repolled;
+use super::requests::{self, FrameReader};
+use super::responses::{self, ResponseWriter};
 use super::session::SaslSession;
 use crate::api::service::Peer;
+use parking_lot::Mutex;
+use std::future::poll_fn;
 use std::ops::ControlFlow::{Break, Continue};
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-/// When something last went over a connection.
+/// The time at which a connection last read or wrote.
 #[derive(Debug)]
 pub(super) struct Activity {
     opened: Instant,
@@ -34,7 +35,7 @@ impl Activity {
         self.last_ms.store(since, Ordering::Relaxed);
     }
 
-    /// Comes when nothing went over the connection for `limit`.
+    /// Resolves when the connection has been idle for `limit`.
     async fn idle(&self, limit: Duration) {
         loop {
             let until = self.opened + Duration::from_millis(self.last_ms.load(Ordering::Relaxed)) + limit;
@@ -46,12 +47,13 @@ impl Activity {
     }
 }
 
-/// Serves a connection to its end.
+/// Serves a connection until it closes.
 pub(super) async fn run<R, W>(
-    (read, write): (R, ResponseWriter<W>),
+    read: R,
+    write: ResponseWriter<W>,
     session: Option<&mut SaslSession<'_>>,
     peer: &Arc<Peer>,
-    edge: &Network,
+    net: &Network,
     shutdown: watch::Receiver<bool>,
 ) -> CloseReason
 where
@@ -59,27 +61,27 @@ where
     W: AsyncWrite + Unpin + Send,
 {
     let activity = Activity::new();
-    let (ready, requests) = mpsc::channel(usize::try_from(edge.limits.max_ahead).unwrap_or(1).max(1));
-    let reading = frames::read(FrameReader::new(read, &activity, edge.limits.linger), session, edge, ready, shutdown);
-    let answering = answers::write(write, requests, peer, edge, &activity);
-    tokio::pin!(reading, answering);
+    let (sender, receiver) = mpsc::channel(usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1));
+    let reading = requests::read(FrameReader::new(read, &activity, net.limits.linger), session, net, sender, shutdown);
+    let writing = responses::write(write, receiver, peer, net, &activity);
+    tokio::pin!(reading, writing);
     let both = async {
         tokio::select! {
             biased;
-            end = &mut answering => Break(end),
-            end = &mut reading => Continue(end),
-            () = activity.idle(edge.limits.idle_timeout) => Break(CloseReason::Idle(edge.limits.idle_timeout)),
+            reason = &mut writing => Break(reason),
+            reason = &mut reading => Continue(reason),
+            () = activity.idle(net.limits.idle_timeout) => Break(CloseReason::Idle(net.limits.idle_timeout)),
         }
     };
-    let end = match repolled(pin!(both)).await {
-        Break(end) => return end,
-        Continue(end) => end,
+    let reason = match repolled(pin!(both)).await {
+        Break(reason) => return reason,
+        Continue(reason) => reason,
     };
-    let patience = match end {
-        CloseReason::ClientClosed => edge.limits.linger,
-        // What was asked while the session lasted is answered, and so is a re-authentication that failed.
-        CloseReason::Stopping | CloseReason::Denied(_) => edge.limits.drain,
-        // A broken or hostile connection: what is in flight is lost with it (V-104).
+    let grace = match reason {
+        CloseReason::ClientClosed => net.limits.linger,
+        // Requests read while the session was valid get their responses, and so does a failed re-authentication.
+        CloseReason::Stopping | CloseReason::Denied(_) => net.limits.drain,
+        // The connection is broken or misbehaves, so the requests in flight are dropped (V-104).
         CloseReason::Broken(_)
         | CloseReason::Idle(_)
         | CloseReason::SlowFrame(_)
@@ -87,11 +89,75 @@ where
         | CloseReason::BadFrame(_)
         | CloseReason::Malformed { .. }
         | CloseReason::Refused(_)
-        | CloseReason::ResponseTooLong(_) => return end,
+        | CloseReason::ResponseTooLong(_) => return reason,
     };
-    // Reading is over, so answering ends by itself once everything is answered; what is not answered in time is dropped.
-    match tokio::time::timeout(patience, answering).await {
-        Ok(CloseReason::ClientClosed) | Err(_) => end,
+    // The reader has stopped, so the writer ends after the last response. Requests that take too long are dropped.
+    match tokio::time::timeout(grace, writing).await {
+        Ok(CloseReason::ClientClosed) | Err(_) => reason,
         Ok(other) => other,
+    }
+}
+
+/// After this many consecutive polls the task yields to others.
+const MAX_POLLS: usize = 8;
+
+enum PollState {
+    Polling,
+    Woken,
+    Waiting(Waker),
+}
+
+struct Relay(Mutex<PollState>);
+
+impl Wake for Relay {
+    fn wake(self: Arc<Self>) {
+        let before = std::mem::replace(&mut *self.0.lock(), PollState::Woken);
+        if let PollState::Waiting(task) = before {
+            task.wake();
+        }
+    }
+}
+
+/// Polls a future again at once when it has woken itself.
+///
+/// The two halves of a connection wake each other twice for every request. Tokio treats that as a yield, so it queues
+/// the task and wakes another worker thread to steal it, which costs more than most requests.
+async fn repolled<F: Future>(mut future: Pin<&mut F>) -> F::Output {
+    let relay = Arc::new(Relay(Mutex::new(PollState::Polling)));
+    let waker = Waker::from(Arc::clone(&relay));
+    poll_fn(|task| {
+        for _ in 0..MAX_POLLS {
+            *relay.0.lock() = PollState::Polling;
+            if let sender @ Poll::Ready(_) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+                return sender;
+            }
+            let mut state = relay.0.lock();
+            if matches!(*state, PollState::Polling) {
+                *state = PollState::Waiting(task.waker().clone());
+                return Poll::Pending;
+            }
+        }
+        task.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_self_waking_future_is_repolled_up_to_the_limit() {
+        for (wakes, is_ready) in [(MAX_POLLS - 1, true), (MAX_POLLS, false)] {
+            let mut left = 0..wakes;
+            let future = pin!(poll_fn(|context| {
+                context.waker().wake_by_ref();
+                left.next().map_or(Poll::Ready(()), |_| Poll::Pending)
+            }));
+            let task = Arc::new(Relay(Mutex::new(PollState::Polling)));
+            let polled = pin!(repolled(future)).poll(&mut Context::from_waker(&Arc::clone(&task).into()));
+            assert_eq!((polled.is_ready(), matches!(*task.0.lock(), PollState::Woken)), (is_ready, !is_ready));
+        }
     }
 }

@@ -1,39 +1,35 @@
-//! What a listener lets clients take.
+//! The limits and timeouts of listeners and connections.
 
 use crate::wire::frame::FrameLimits;
 use std::time::Duration;
 
-/// Bounds of a listener and its connections.
 #[derive(Debug, Clone)]
 pub struct NetLimits {
-    /// Length of a request.
     pub frame: FrameLimits,
-    /// Connections of all listeners, not counting those that have yet to authenticate; more wait (V-142).
+    /// The limit on admitted connections over all listeners. Further connections wait (V-142).
     pub max_connections: usize,
-    /// Connections of one address; more are closed. 0 means no limit.
+    /// The limit on connections from one address. Further connections are closed. 0 means no limit.
     pub max_connections_per_ip: usize,
-    /// Length of a frame before authentication.
+    /// The maximum length of a frame before authentication.
     pub unauthenticated_bytes: usize,
     /// Time for the TLS handshake and the SASL exchange together (V-147).
     pub authentication_timeout: Duration,
-    /// Requests of one connection that are started and not yet answered.
+    /// The maximum number of requests in flight on one connection.
     pub max_ahead: u32,
-    /// Bytes of request frames in flight over all listeners. A full budget stops reading sockets.
+    /// The budget for request frames over all listeners. Sockets are not read while it is full.
     pub in_flight_bytes: usize,
-    /// The same for what decoding allocates.
+    /// The budget for the memory that decoding allocates.
     pub decoded_bytes: usize,
-    /// A connection with no byte in or out for this long is closed, whatever it waits for (V-141).
+    /// A connection without traffic for this long is closed, even if a request is waiting (V-141).
     pub idle_timeout: Duration,
-    /// A frame that has begun arrives within this time and one second more for every megabyte: while it does not, it
-    /// holds its place in the budget.
+    /// A frame must arrive within this time plus one second per MiB, because it holds memory of the budget meanwhile.
     pub frame_timeout: Duration,
-    /// While requests wait for memory that answers hold, a client takes a thirtieth of its answer in this time, or its
-    /// connection is closed: it can ask again. The same holds while its answer keeps a deleted file open.
+    /// A client must read a thirtieth of its response in this time, or its connection is closed. This applies only
+    /// while other requests wait for response memory, or while the response keeps a deleted file open.
     pub stall: Duration,
-    /// How long a client that has shut down its side still gets the answers it waits for. A request that is parked
-    /// longer is dropped (V-134).
+    /// How long a client that has half-closed its socket still gets responses. Slower requests are dropped (V-134).
     pub linger: Duration,
-    /// How long requests in flight may take to finish when the broker stops.
+    /// How long requests in flight may take to finish at shutdown.
     pub drain: Duration,
 }
 

@@ -1,13 +1,12 @@
-//! Accepts connections, as many as it may, and sees them off when the broker stops.
+//! Accepts connections within the limits, and drains them at shutdown.
 
 use super::admission::{AddressCounts, AddressPermit, LoginSlot, LoginSlots};
 use super::budget::RequestBudget;
+use super::close::{CloseReason, ConnectionDenial, ConnectionLog};
 use super::connection;
-use super::denial::ConnectionDenial;
-use super::end::{CloseReason, ConnectionLog};
 use super::limits::NetLimits;
 use super::observer::Observer;
-use super::outlet::{ResponseWriter, Socket};
+use super::responses::{ResponseWriter, Socket};
 use super::secured::{PendingConnection, Security};
 use crate::api::service::{Peer, Service};
 use crate::config::ListenerName;
@@ -23,32 +22,31 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// What all listeners share.
+/// The state that all listeners share.
 pub struct Network {
     pub(super) service: Arc<dyn Service>,
     pub(super) observer: Arc<dyn Observer>,
     pub(super) limits: NetLimits,
     pub(super) budget: RequestBudget,
-    pub(super) complaints: ConnectionLog,
+    pub(super) log: ConnectionLog,
     connections: AtomicU64,
-    places: Arc<Semaphore>,
+    connection_permits: Arc<Semaphore>,
     addresses: Arc<AddressCounts>,
-    lobby: Arc<LoginSlots>,
+    login_slots: Arc<LoginSlots>,
 }
 
 impl Network {
-    /// An edge in front of `service`.
     #[must_use]
     pub fn new(service: Arc<dyn Service>, observer: Arc<dyn Observer>, limits: NetLimits) -> Arc<Self> {
         Arc::new(Self {
             service,
             observer,
             budget: RequestBudget::new(&limits),
-            places: Arc::new(Semaphore::new(limits.max_connections.min(Semaphore::MAX_PERMITS))),
+            connection_permits: Arc::new(Semaphore::new(limits.max_connections.min(Semaphore::MAX_PERMITS))),
             addresses: Arc::default(),
-            lobby: LoginSlots::new(limits.max_unauthenticated()),
+            login_slots: LoginSlots::new(limits.max_unauthenticated()),
             limits,
-            complaints: ConnectionLog::default(),
+            log: ConnectionLog::default(),
             connections: AtomicU64::new(0),
         })
     }
@@ -65,21 +63,21 @@ impl Network {
         })
     }
 
-    /// Waits for one of `net.max_connections`. The semaphore is never closed.
+    /// Waits for one of the `net.max_connections` permits. The semaphore is never closed.
     pub(super) async fn connection_permit(&self, listener: &ListenerName) -> Option<OwnedSemaphorePermit> {
-        if self.places.available_permits() == 0 {
-            self.complaints.full(listener.as_str(), self.limits.max_connections);
+        if self.connection_permits.available_permits() == 0 {
+            self.log.full(listener.as_str(), self.limits.max_connections);
         }
-        Arc::clone(&self.places).acquire_owned().await.ok()
+        Arc::clone(&self.connection_permits).acquire_owned().await.ok()
     }
 
-    fn closed(&self, peer: &Peer, end: &CloseReason) {
-        self.complaints.connection_ended(peer, end);
-        self.observer.closed(peer, end);
+    fn closed(&self, peer: &Peer, reason: &CloseReason) {
+        self.log.connection_ended(peer, reason);
+        self.observer.closed(peer, reason);
     }
 
-    /// Serves a connection from within this process, whose user the caller has authenticated, until its other half is
-    /// dropped. It does not count as a connection.
+    /// Serves an in-process connection until its other half is dropped. The caller has authenticated `principal`. The
+    /// connection does not count against the connection limits.
     pub async fn serve_local(
         &self,
         stream: DuplexStream,
@@ -91,24 +89,23 @@ impl Network {
         let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal });
         let (_never, shutdown) = watch::channel(false);
         let (read, stream) = tokio::io::split(stream);
-        let end = connection::run((read, ResponseWriter { stream, socket: None }), None, &peer, self, shutdown).await;
-        self.complaints.connection_ended(&peer, &end);
+        let reason = connection::run(read, ResponseWriter { stream, socket: None }, None, &peer, self, shutdown).await;
+        self.log.connection_ended(&peer, &reason);
     }
 
-    /// The memory that requests in flight may take.
     #[must_use]
     pub const fn budget(&self) -> &RequestBudget {
         &self.budget
     }
 }
 
-/// Serves one listener until `shutdown` says true (or its sender is gone): then accepts no more, lets requests in
-/// flight finish within [`NetLimits::drain`], and returns when every connection is closed.
+/// Serves one listener until `shutdown` becomes true or its sender is dropped. Requests in flight then have
+/// [`NetLimits::drain`] to finish, and the function returns when every connection is closed.
 pub async fn serve(
     listener: TcpListener,
     name: ListenerName,
     security: Security,
-    edge: Arc<Network>,
+    net: Arc<Network>,
     mut shutdown: watch::Receiver<bool>,
 ) {
     let security = Arc::new(security);
@@ -123,7 +120,7 @@ pub async fn serve(
             biased;
             () = stopped(&mut shutdown) => break,
             never = reap => never,
-            accepted = accept(&listener, &name, &security, &edge) => accepted,
+            accepted = accept(&listener, &name, &security, &net) => accepted,
         };
         match accepted {
             Ok(accepted) => {
@@ -131,95 +128,94 @@ pub async fn serve(
                 connections.spawn(serve_connection(
                     accepted,
                     Arc::clone(&security),
-                    Arc::clone(&edge),
+                    Arc::clone(&net),
                     shutdown.clone(),
                 ));
             }
             Err(error) => {
-                edge.complaints.accept_failed(name.as_str(), &error);
-                edge.observer.accept_failed(name.as_str());
+                net.log.accept_failed(name.as_str(), &error);
+                net.observer.accept_failed(name.as_str());
                 tokio::time::sleep(pause).await;
                 pause = (pause * 2).min(LONGEST_PAUSE);
             }
         }
     }
     drop(listener);
-    // Each connection keeps the deadline itself; the second only catches one whose handler does not yield.
+    // Each connection enforces the drain timeout itself. The extra second catches one whose handler does not yield.
     let all_ended = async { while connections.join_next().await.is_some() {} };
-    if tokio::time::timeout(edge.limits.drain + Duration::from_secs(1), all_ended).await.is_err() {
+    if tokio::time::timeout(net.limits.drain + Duration::from_secs(1), all_ended).await.is_err() {
         connections.shutdown().await;
     }
 }
 
-/// Between attempts when accepting fails: for want of file descriptors, each attempt fails until some are closed.
+/// The initial backoff after a failed accept. Without free file descriptors, every attempt fails at once.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Comes when the broker stops.
+/// Resolves at shutdown.
 pub(super) async fn stopped(shutdown: &mut watch::Receiver<bool>) {
-    // An error means that the sender is gone: nobody could tell us any more.
+    // An error means that the sender was dropped, which also counts as shutdown.
     drop(shutdown.wait_for(|stop| *stop).await);
 }
 
 struct AcceptedConnection {
     stream: TcpStream,
     peer: Arc<Peer>,
-    room: ConnectionSlot,
-    _counted: AddressPermit,
+    slot: ConnectionSlot,
+    _address_permit: AddressPermit,
 }
 
 enum ConnectionSlot {
-    /// One of `net.max_connections`, on a listener that asks nothing of its clients.
+    /// A `net.max_connections` permit, on a listener without TLS or SASL.
     Admitted(Option<OwnedSemaphorePermit>),
     Login(LoginSlot),
 }
 
-/// The next connection that there is room for. While it waits for room, later ones wait in the kernel's backlog.
+/// Accepts the next connection and waits for a slot for it. Meanwhile later ones wait in the kernel's backlog.
 async fn accept(
     listener: &TcpListener,
     name: &ListenerName,
     security: &Security,
-    edge: &Network,
+    net: &Network,
 ) -> io::Result<AcceptedConnection> {
     loop {
         let (stream, address) = listener.accept().await?;
-        let (peer, limit) = (edge.peer(&stream, address, name), edge.limits.max_connections_per_ip);
-        let Some(counted) = edge.addresses.count(address.ip(), limit) else {
-            edge.observer.opened(&peer);
-            edge.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());
+        let (peer, limit) = (net.peer(&stream, address, name), net.limits.max_connections_per_ip);
+        let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
+            net.observer.opened(&peer);
+            net.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());
             continue;
         };
-        let room = match security {
-            Security { tls: None, sasl: None } => ConnectionSlot::Admitted(edge.connection_permit(name).await),
-            Security { .. } => ConnectionSlot::Login(edge.lobby.acquire(&peer).await),
+        let slot = match security {
+            Security { tls: None, sasl: None } => ConnectionSlot::Admitted(net.connection_permit(name).await),
+            Security { .. } => ConnectionSlot::Login(net.login_slots.acquire(&peer).await),
         };
-        return Ok(AcceptedConnection { stream, peer, room, _counted: counted });
+        return Ok(AcceptedConnection { stream, peer, slot, _address_permit: address_permit });
     }
 }
 
-/// Serves one connection and says how it ended.
+/// Serves one connection and reports why it closed.
 async fn serve_connection(
     accepted: AcceptedConnection,
     security: Arc<Security>,
-    edge: Arc<Network>,
+    net: Arc<Network>,
     shutdown: watch::Receiver<bool>,
 ) {
-    let (stream, peer, edge) = (accepted.stream, &accepted.peer, &*edge);
-    edge.observer.opened(peer);
+    let (stream, peer, net) = (accepted.stream, &accepted.peer, &*net);
+    net.observer.opened(peer);
     if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(address = %peer.address, "answers may be delayed: {error}");
+        tracing::debug!(address = %peer.address, "cannot set TCP_NODELAY, so responses may be delayed: {error}");
     }
-    match accepted.room {
-        ConnectionSlot::Admitted(_place) => {
+    match accepted.slot {
+        ConnectionSlot::Admitted(_permit) => {
             let (read, socket) = Socket::split(stream);
-            let outlet = ResponseWriter { stream: socket.clone(), socket: Some(socket) };
-            edge.closed(peer, &connection::run((read, outlet), None, peer, edge, shutdown).await)
+            let writer = ResponseWriter { stream: socket.clone(), socket: Some(socket) };
+            net.closed(peer, &connection::run(read, writer, None, peer, net, shutdown).await)
         }
-        ConnectionSlot::Login(seat) => {
-            let candidate =
-                PendingConnection { peer, edge, security: &security, seat, since: Instant::now(), shutdown };
-            let (Ok(end) | Err(end)) = Box::pin(candidate.run(stream)).await;
-            edge.closed(peer, &end);
+        ConnectionSlot::Login(slot) => {
+            let pending = PendingConnection { peer, net, security: &security, slot, since: Instant::now(), shutdown };
+            let (Ok(reason) | Err(reason)) = Box::pin(pending.run(stream)).await;
+            net.closed(peer, &reason);
         }
     }
 }

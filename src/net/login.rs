@@ -1,5 +1,5 @@
-//! A SASL connection until it has authenticated. One frame is read at a time and no byte beyond it, and none of the memory
-//! of authenticated connections is used.
+//! Serves a SASL connection until it has authenticated. Frames are read one at a time without read-ahead, and do not
+//! use the memory budget of authenticated connections.
 
 use std::sync::Arc;
 
@@ -7,42 +7,41 @@ use bytes::{BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::Instant;
 
-use super::denial::ConnectionDenial;
-use super::end::CloseReason;
-use super::frames;
+use super::close::{CloseReason, ConnectionDenial};
 use super::listener::Network;
+use super::requests;
 use super::session::SaslSession;
 use crate::api::service::{Peer, Reply};
 use crate::engine::access::Principal;
 use crate::wire::frame::{self, FrameError, FrameKind};
 use crate::wire::{Api, header};
 
-/// How often a client may ask for ApiVersions until it finds a version that is served (S-803).
+/// How many ApiVersions requests a client may send to find a supported version (S-803).
 const VERSION_TRIES: u8 = 4;
 
 struct Login<'a, S> {
     stream: &'a mut S,
     peer: &'a Arc<Peer>,
-    edge: &'a Network,
+    net: &'a Network,
     version_tries: u8,
     /// After SaslHandshake v0, messages travel without Kafka's headers (S-805).
     is_raw: bool,
 }
 
-/// Serves the connection until it has proved who it is.
+/// Serves the connection until it has authenticated, and returns its principal.
 pub(super) async fn run<S>(
     stream: &mut S,
     session: &mut SaslSession<'_>,
     peer: &Arc<Peer>,
-    edge: &Network,
+    net: &Network,
 ) -> Result<Principal, CloseReason>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let mut login = Login { stream, peer, edge, version_tries: VERSION_TRIES, is_raw: false };
+    let mut login = Login { stream, peer, net, version_tries: VERSION_TRIES, is_raw: false };
     loop {
         let served = if login.is_raw { login.raw_message(session).await } else { login.request(session).await };
-        served.map_err(|end| session.take_failure().map_or(end, CloseReason::Denied))?;
+        served.map_err(|reason| session.take_failure().map_or(reason, CloseReason::Denied))?;
         if let Some(principal) = session.principal() {
             return Ok(principal.clone());
         }
@@ -51,32 +50,32 @@ where
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     async fn request(&mut self, session: &mut SaslSession<'_>) -> Result<(), CloseReason> {
-        let limits = &self.edge.limits.frame;
+        let limits = &self.net.limits.frame;
         let length = match frame::length(self.four_bytes().await?, limits) {
             Err(FrameError::Tls) => return Err(ConnectionDenial::UnexpectedTls.into()),
             length => self.check_length(length?)?,
         };
         let first = self.four_bytes().await?;
-        let opening = frame::classify(first, length, limits)?;
-        let api = opening.api();
+        let kind = frame::classify(first, length, limits)?;
+        let api = kind.api();
         session.admit(api, length)?;
         if api == Api::ApiVersions {
             self.version_tries = self.version_tries.checked_sub(1).ok_or(ConnectionDenial::OutOfOrder(api))?;
         }
         let frame = self.read_frame(&first, length).await?;
-        let FrameKind::Request(_, version) = opening else {
-            return self.respond(api, 0, frames::correlation_id(&frame)?, &header::unsupported_api_versions()).await;
+        let FrameKind::Request(_, version) = kind else {
+            return self.respond(api, 0, requests::correlation_id(&frame)?, &header::unsupported_api_versions()).await;
         };
-        let (request, _) = frames::parse_request(api, version, frame, self.edge)?;
+        let (request, _) = requests::parse_request(api, version, frame, self.net)?;
         let (correlation_id, since) = (request.correlation_id, Instant::now());
-        self.edge.observer.started(api, length);
+        self.net.observer.started(api, length);
         let (body, denial) = if api == Api::ApiVersions {
-            let reply = self.edge.service.call(self.peer, request).await;
+            let reply = self.net.service.call(self.peer, request).await;
             (self.versions(reply)?, None)
         } else {
             session.respond(request).await?
         };
-        self.edge.observer.responded(api, since.elapsed(), body.len());
+        self.net.observer.responded(api, since.elapsed(), body.len());
         self.is_raw = api == Api::SaslHandshake && version == 0;
         let sent = self.respond(api, version, correlation_id, &body).await;
         denial.map_or(sent, |denial| Err(denial.into()))
@@ -86,7 +85,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         let body = match reply {
             Reply::Response(pieces) => pieces.concat(),
             Reply::WithFiles(_) | Reply::Nothing => {
-                return Err(CloseReason::Refused("ApiVersions got no answer".into()));
+                return Err(CloseReason::Refused("ApiVersions got no response".into()));
             }
             Reply::Close(why) => return Err(CloseReason::Refused(why)),
         };
@@ -100,13 +99,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     async fn raw_message(&mut self, session: &mut SaslSession<'_>) -> Result<(), CloseReason> {
         let length = usize::try_from(u32::from_be_bytes(self.four_bytes().await?)).unwrap_or(usize::MAX);
         let message = self.read_frame(&[], self.check_length(length)?).await?;
-        let (answer, _) = session.exchange(&message).await?;
-        let length = i32::try_from(answer.len()).map_err(|_| CloseReason::ResponseTooLong(Api::SaslAuthenticate))?;
-        self.send(&length.to_be_bytes(), &answer).await
+        let (response, _) = session.exchange(&message).await?;
+        let length = i32::try_from(response.len()).map_err(|_| CloseReason::ResponseTooLong(Api::SaslAuthenticate))?;
+        self.send(&length.to_be_bytes(), &response).await
     }
 
     const fn check_length(&self, length: usize) -> Result<usize, ConnectionDenial> {
-        if length > self.edge.limits.unauthenticated_bytes {
+        if length > self.net.limits.unauthenticated_bytes {
             Err(ConnectionDenial::LongFrame(length))
         } else {
             Ok(length)
@@ -117,9 +116,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         self.stream.read_u32().await.map(u32::to_be_bytes).map_err(CloseReason::from_read_error)
     }
 
-    /// The frame that begins with `first`.
+    /// Reads the rest of the frame that begins with `first`.
     async fn read_frame(&mut self, first: &[u8], length: usize) -> Result<Bytes, CloseReason> {
-        let share = self.edge.budget.unauthenticated(length).await;
+        let memory = self.net.budget.unauthenticated(length).await;
         let mut frame = BytesMut::with_capacity(length);
         frame.put(first);
         while let missing @ 1.. = length.saturating_sub(frame.len()) {
@@ -128,7 +127,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
                 return Err(CloseReason::ClientClosed);
             }
         }
-        Ok(share.bind(frame))
+        Ok(memory.bind(frame))
     }
 
     async fn respond(&mut self, api: Api, version: i16, correlation_id: i32, body: &[u8]) -> Result<(), CloseReason> {

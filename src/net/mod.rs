@@ -1,32 +1,30 @@
-//! Sockets: listeners and connections.
+//! Kafka listeners and their connections.
 //!
-//! One task per connection with two halves in it. `frames` reads: it judges a frame by its first eight bytes, waits
-//! for the request's turn and for a place in the memory budget, and only then reads the rest. `answers` starts the
-//! requests in their order, drives those that run side by side, and writes what they reply in that same order.
-//! `outlet` does the writing, from memory or from segment files.
+//! A request passes through three files:
 //!
-//! On a listener with TLS or SASL a connection first waits in the lobby of `admission`, while `secured` carries out the
-//! handshake and `login` the SASL exchange. `session` then decides before each request whether it may be read.
+//! 1. `connection` runs the reading and the writing half of a connection in one task.
+//! 2. `requests` classifies a frame by its first eight bytes, waits until the request may start, reserves memory in
+//!    `budget`, and only then reads the rest.
+//! 3. `responses` passes each request to `api` and writes the responses in request order.
+//!
+//! `listener` accepts connections. With TLS or SASL, a connection holds a slot of `admission` while `secured` runs the
+//! TLS handshake and `login` the SASL exchange. With SASL, `session` then checks each request before it is read.
 
 mod admission;
-mod answers;
 mod budget;
+mod close;
 mod connection;
-mod denial;
-mod end;
-mod frames;
 mod limits;
 mod listener;
 mod login;
 mod observer;
-mod outlet;
-mod repoll;
+mod requests;
+mod responses;
 mod secured;
 mod session;
 
 pub use budget::RequestBudget;
-pub use denial::ConnectionDenial;
-pub use end::CloseReason;
+pub use close::{CloseReason, ConnectionDenial};
 pub use limits::NetLimits;
 pub use listener::{Network, serve};
 pub use observer::{NoopObserver, Observer};

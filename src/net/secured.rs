@@ -1,4 +1,4 @@
-//! A connection of a listener with TLS or SASL: the handshake, the login, and only then a place among the others.
+//! Admits a connection on a listener with TLS or SASL. It gets a connection permit only after handshake and login.
 
 use std::io;
 use std::sync::Arc;
@@ -10,10 +10,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admission::LoginSlot;
-use super::denial::ConnectionDenial;
-use super::end::CloseReason;
+use super::close::{CloseReason, ConnectionDenial};
 use super::listener::{Network, stopped};
-use super::outlet::{ResponseWriter, Socket};
+use super::responses::{ResponseWriter, Socket};
 use super::session::{Sasl, SaslSession};
 use super::{connection, login};
 use crate::api::service::Peer;
@@ -22,7 +21,7 @@ use crate::config::Protocol;
 use crate::engine::access::Principal;
 use crate::metrics::{AuthenticationResult, Credential};
 
-/// What a listener asks of its clients. The default is nothing: PLAINTEXT.
+/// The TLS and SASL settings of a listener. The default is PLAINTEXT.
 #[derive(Default)]
 pub struct Security {
     /// Present on SSL and SASL_SSL.
@@ -34,15 +33,15 @@ pub struct Security {
 /// A connection that has not authenticated yet.
 pub(super) struct PendingConnection<'a> {
     pub(super) peer: &'a Arc<Peer>,
-    pub(super) edge: &'a Network,
+    pub(super) net: &'a Network,
     pub(super) security: &'a Security,
-    pub(super) seat: LoginSlot,
+    pub(super) slot: LoginSlot,
     pub(super) since: Instant,
     pub(super) shutdown: watch::Receiver<bool>,
 }
 
 impl PendingConnection<'_> {
-    /// Serves the connection to its end. An error is an end before it was admitted.
+    /// Serves the connection until it closes. Returns `Err` if it closed before it was admitted.
     pub(super) async fn run(mut self, socket: TcpStream) -> Result<CloseReason, CloseReason> {
         let Security { tls, sasl } = self.security;
         let Some(acceptor) = tls else {
@@ -63,7 +62,7 @@ impl PendingConnection<'_> {
         let named = if sasl.is_some() { None } else { acceptor.principal(&stream).transpose() };
         if let Some(named) = &named {
             let result = if named.is_ok() { AuthenticationResult::Succeeded } else { AuthenticationResult::Failed };
-            self.edge.observer.authenticated(Credential::Certificate, result);
+            self.net.observer.authenticated(Credential::Certificate, result);
         }
         self.serve(stream, None, named.transpose().map_err(failed)?.unwrap_or_else(Principal::anonymous)).await
     }
@@ -74,10 +73,10 @@ impl PendingConnection<'_> {
         socket: Option<Socket>,
         principal: Principal,
     ) -> Result<CloseReason, CloseReason> {
-        let end = self.admit(&mut stream, socket, principal).await;
-        // TLS announces its end if the socket takes that at once. The connection is closed either way.
+        let reason = self.admit(&mut stream, socket, principal).await;
+        // Send the TLS `close_notify` only if the socket accepts it at once. The connection is closed either way.
         drop(timeout(Duration::ZERO, stream.shutdown()).await);
-        end
+        reason
     }
 
     async fn admit<S>(
@@ -89,26 +88,26 @@ impl PendingConnection<'_> {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send,
     {
-        let (peer, edge) = (self.peer, self.edge);
-        let mut session = self.security.sasl.as_ref().map(|sasl| SaslSession::new(sasl, edge, peer.address));
+        let (peer, net) = (self.peer, self.net);
+        let mut session = self.security.sasl.as_ref().map(|sasl| SaslSession::new(sasl, net, peer.address));
         if let Some(session) = &mut session {
-            principal = self.in_time(Box::pin(login::run(stream, session, peer, edge))).await??;
+            principal = self.in_time(Box::pin(login::run(stream, session, peer, net))).await??;
         }
-        let _place = self.in_time(edge.connection_permit(&peer.listener)).await?;
-        drop(self.seat);
+        let _permit = self.in_time(net.connection_permit(&peer.listener)).await?;
+        drop(self.slot);
         let peer = Arc::new(Peer { principal, ..Peer::clone(peer) });
         let (read, stream) = tokio::io::split(stream);
-        let halves = (read, ResponseWriter { stream, socket });
-        Ok(Box::pin(connection::run(halves, session.as_mut(), &peer, edge, self.shutdown)).await)
+        let writer = ResponseWriter { stream, socket };
+        Ok(Box::pin(connection::run(read, writer, session.as_mut(), &peer, net, self.shutdown)).await)
     }
 
     async fn in_time<T>(&mut self, step: impl Future<Output = T>) -> Result<T, CloseReason> {
-        let limit = self.edge.limits.authentication_timeout;
+        let limit = self.net.limits.authentication_timeout;
         tokio::select! {
             biased;
             done = step => Ok(done),
             () = stopped(&mut self.shutdown) => Err(CloseReason::Stopping),
-            _dropped = &mut self.seat.displaced => Err(ConnectionDenial::Displaced.into()),
+            _dropped = &mut self.slot.displaced => Err(ConnectionDenial::Displaced.into()),
             () = sleep(limit.saturating_sub(self.since.elapsed())) => Err(ConnectionDenial::Timeout(limit).into()),
         }
     }

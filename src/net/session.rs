@@ -1,4 +1,4 @@
-//! The SASL state of one connection: its first authentication, and each further one (KIP-368).
+//! The SASL state of one connection, for authentication and re-authentication (KIP-368).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::denial::ConnectionDenial;
+use super::close::ConnectionDenial;
 use super::listener::Network;
 use crate::api::service::Incoming;
 use crate::auth::{Authenticator, Exchange, Identity, Step};
@@ -17,32 +17,30 @@ use crate::engine::access::Principal;
 use crate::metrics::{AuthenticationResult, Credential};
 use crate::wire::{Api, sasl};
 
-/// The least time between two re-authentications (S-816), unless sessions are shorter than twice that.
+/// The minimum time between two re-authentications (S-816). It is capped at half the session's lifetime.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(1);
-/// Clients turn a lifetime into nanoseconds or 32 bits of milliseconds; a token that is valid for years must not overflow.
+/// Clients convert a lifetime to nanoseconds or to 32-bit milliseconds, which a long-lived token would overflow.
 const LONGEST_SESSION: Duration = Duration::from_millis(i32::MAX as u64);
 
 /// The SASL settings of a listener.
 pub struct Sasl {
     /// The listener's protocol, for the log.
     pub protocol: Protocol,
-    /// What clients may choose from.
     pub mechanisms: Vec<Mechanism>,
-    /// Checks their credentials.
     pub authenticator: Arc<Authenticator>,
-    /// How long a session lasts at most.
+    /// The maximum lifetime of a session.
     pub max_lifetime: Option<Duration>,
-    /// How long after a wrong credential the client is told.
+    /// The delay before the response to a wrong credential.
     pub failure_delay: Duration,
 }
 
 pub(super) struct SaslSession<'a> {
     sasl: &'a Sasl,
-    edge: &'a Network,
+    net: &'a Network,
     address: SocketAddr,
     state: State,
     /// The last authentication that succeeded.
-    granted: Option<SessionIdentity>,
+    current: Option<SessionIdentity>,
 }
 
 enum State {
@@ -61,59 +59,59 @@ struct SessionIdentity {
     renewable_from: Instant,
 }
 
-/// The body of an answer, and why the connection is closed after it, if it is.
+/// A response body, and the reason to close the connection after it, if any.
 pub(super) type SaslResponse = (Bytes, Option<ConnectionDenial>);
 
 impl<'a> SaslSession<'a> {
-    pub(super) const fn new(sasl: &'a Sasl, edge: &'a Network, address: SocketAddr) -> Self {
-        Self { sasl, edge, address, state: State::New, granted: None }
+    pub(super) const fn new(sasl: &'a Sasl, net: &'a Network, address: SocketAddr) -> Self {
+        Self { sasl, net, address, state: State::New, current: None }
     }
 
     pub(super) fn principal(&self) -> Option<&Principal> {
-        self.granted.as_ref().map(|grant| &grant.principal)
+        self.current.as_ref().map(|current| &current.principal)
     }
 
-    /// Why the exchange has failed, if the client has yet to acknowledge it. Some leave instead.
+    /// Takes a failure that the client has not acknowledged yet. Some clients disconnect instead of acknowledging.
     pub(super) fn take_failure(&mut self) -> Option<ConnectionDenial> {
         if let State::Failing(denial) = std::mem::replace(&mut self.state, State::Closed) { Some(denial) } else { None }
     }
 
-    /// Whether the session answers such requests itself.
+    /// Whether the session handles this API itself.
     pub(super) const fn handles(api: Api) -> bool {
         matches!(api, Api::SaslHandshake | Api::SaslAuthenticate)
     }
 
-    /// Whether such a request may be read now. Every request of a SASL listener passes here.
+    /// Checks that the session's state allows this request. Every request on a SASL listener is checked here.
     pub(super) fn admit(&self, api: Api, length: usize) -> Result<(), ConnectionDenial> {
-        if Self::handles(api) && length > self.edge.limits.unauthenticated_bytes {
+        if Self::handles(api) && length > self.net.limits.unauthenticated_bytes {
             return Err(ConnectionDenial::LongFrame(length));
         }
-        let is_live = |grant: &SessionIdentity| grant.expires.is_none_or(|end| Instant::now() < end);
+        let is_live = |current: &SessionIdentity| current.expires.is_none_or(|end| Instant::now() < end);
         match self.state {
             State::New if matches!(api, Api::ApiVersions | Api::SaslHandshake) => Ok(()),
             State::New => Err(ConnectionDenial::Unauthenticated { api, protocol: self.sasl.protocol }),
             State::Exchanging(..) | State::Failing(_) if api == Api::SaslAuthenticate => Ok(()),
             State::Exchanging(..) | State::Failing(_) | State::Closed => Err(ConnectionDenial::OutOfOrder(api)),
-            State::Authenticated if api == Api::SaslHandshake || self.granted.as_ref().is_some_and(is_live) => Ok(()),
+            State::Authenticated if api == Api::SaslHandshake || self.current.as_ref().is_some_and(is_live) => Ok(()),
             State::Authenticated => Err(ConnectionDenial::Expired),
         }
     }
 
-    /// Answers a SaslHandshake or SaslAuthenticate that was admitted.
+    /// Handles a SaslHandshake or SaslAuthenticate request that `admit` has accepted.
     pub(super) async fn respond(&mut self, request: Incoming) -> Result<SaslResponse, ConnectionDenial> {
         let Incoming { api, version, body, .. } = request;
-        let answer = if api == Api::SaslHandshake {
+        let response = if api == Api::SaslHandshake {
             self.handshake(version, body)
         } else {
             self.authenticate(version, body).await
         };
-        answer.ok_or(ConnectionDenial::OutOfOrder(api))
+        response.ok_or(ConnectionDenial::OutOfOrder(api))
     }
 
     fn handshake(&mut self, version: i16, body: Bytes) -> Option<SaslResponse> {
         let name = sasl::mechanism(version, body)?;
-        if let Some(grant) = &self.granted
-            && (version == 0 || grant.expires.is_none() || Instant::now() < grant.renewable_from)
+        if let Some(current) = &self.current
+            && (version == 0 || current.expires.is_none() || Instant::now() < current.renewable_from)
         {
             let expired = self.admit(Api::SaslAuthenticate, 0).err();
             return Some((sasl::handshake(Some(Refusal::IllegalSaslState), [])?, expired));
@@ -126,7 +124,7 @@ impl<'a> SaslSession<'a> {
                 Some(ConnectionDenial::Mechanism(name)),
             ));
         };
-        self.state = if self.granted.as_ref().is_some_and(|grant| grant.mechanism != mechanism) {
+        self.state = if self.current.as_ref().is_some_and(|current| current.mechanism != mechanism) {
             self.count(mechanism, AuthenticationResult::Failed);
             State::Failing(ConnectionDenial::Changed("mechanisms"))
         } else {
@@ -152,7 +150,7 @@ impl<'a> SaslSession<'a> {
         Some((sasl::refused(version, Refusal::SaslAuthenticationFailed, why)?, Some(denial)))
     }
 
-    /// Takes a message of the mechanism. Gives the server's, and the session's lifetime in milliseconds or 0.
+    /// Processes a client message. Returns the server's message, and the session's lifetime in milliseconds or 0.
     pub(super) async fn exchange(&mut self, message: &[u8]) -> Result<(Vec<u8>, i64), ConnectionDenial> {
         let (mechanism, exchange) = match std::mem::replace(&mut self.state, State::Closed) {
             State::Exchanging(mechanism, exchange) => (mechanism, exchange),
@@ -185,14 +183,14 @@ impl<'a> SaslSession<'a> {
 
     fn complete(&mut self, mechanism: Mechanism, Identity { principal, lifetime }: Identity) -> i64 {
         let lifetime = lifetime.into_iter().chain(self.sasl.max_lifetime).min().map(|time| time.min(LONGEST_SESSION));
-        let (result, pause) = match self.granted {
+        let (result, pause) = match self.current {
             None => (AuthenticationResult::Succeeded, Duration::ZERO),
             Some(_) => (AuthenticationResult::Reauthenticated, RENEWAL_PAUSE.min(lifetime.unwrap_or_default() / 2)),
         };
         self.count(mechanism, result);
         tracing::debug!(address = %self.address, principal = principal.as_str(), mechanism = mechanism.as_str(), "authenticated");
         let now = Instant::now();
-        self.granted = Some(SessionIdentity {
+        self.current = Some(SessionIdentity {
             principal,
             mechanism,
             expires: lifetime.map(|time| now + time),
@@ -209,6 +207,6 @@ impl<'a> SaslSession<'a> {
             Mechanism::ScramSha512 => Credential::ScramSha512,
             Mechanism::OAuthBearer => Credential::OAuthBearer,
         };
-        self.edge.observer.authenticated(credential, result);
+        self.net.observer.authenticated(credential, result);
     }
 }

@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
-/// A service whose replies the test makes: it is told of every request when it starts and when it is dropped.
+/// A service whose replies the test supplies. It reports when each request starts and when it is dropped.
 struct Scripted {
     events: mpsc::UnboundedSender<Event>,
     waiting: Mutex<BTreeMap<i32, oneshot::Sender<Reply>>>,
@@ -68,12 +68,12 @@ impl Observer for Scripted {
     }
 }
 
-/// A broker of which only the edge is real.
+/// A real network layer in front of a scripted service.
 struct Broker {
     address: std::net::SocketAddr,
     script: Arc<Scripted>,
     events: mpsc::UnboundedReceiver<Event>,
-    edge: Arc<Network>,
+    net: Arc<Network>,
     stop: watch::Sender<bool>,
     serving: JoinHandle<()>,
 }
@@ -82,14 +82,13 @@ impl Broker {
     async fn start(limits: NetLimits) -> Self {
         let (sender, events) = mpsc::unbounded_channel();
         let script = Arc::new(Scripted { events: sender, waiting: Mutex::default() });
-        let edge = Network::new(script.clone(), script.clone(), limits);
+        let net = Network::new(script.clone(), script.clone(), limits);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopping) = watch::channel(false);
         #[expect(clippy::disallowed_methods, reason = "the listener runs beside the test")]
-        let serving =
-            tokio::spawn(serve(listener, ListenerName::External, Security::default(), edge.clone(), stopping));
-        Self { address, script, events, edge, stop, serving }
+        let serving = tokio::spawn(serve(listener, ListenerName::External, Security::default(), net.clone(), stopping));
+        Self { address, script, events, net, stop, serving }
     }
 
     async fn connect(&self) -> TcpStream {
@@ -107,7 +106,8 @@ impl Broker {
         }
     }
 
-    /// Nothing happens for a while. Too short a while could only miss what is wrong, never blame what is right.
+    /// Asserts that no event arrives for a while. A wait that is too short can miss a bug, but cannot fail correct
+    /// code.
     async fn expect_quiet(&mut self) {
         tokio::time::sleep(Duration::from_millis(30)).await;
         assert_eq!(self.events.try_recv().ok(), None);
@@ -118,8 +118,8 @@ impl Broker {
         assert!(waiting.expect("a request that waits").send(reply).is_ok(), "request {id} was dropped");
     }
 
-    fn answer(&self, id: i32) {
-        self.reply(id, Reply::Response(vec![Bytes::from(format!("answer {id}"))]));
+    fn respond(&self, id: i32) {
+        self.reply(id, Reply::Response(vec![Bytes::from(format!("response {id}"))]));
     }
 
     async fn stopped(self) {
@@ -149,12 +149,12 @@ fn produce(id: i32, records: usize) -> Vec<u8> {
     frame(Api::Produce, 7, id, &body)
 }
 
-/// A Heartbeat of version 0: stands for every request that runs alone.
+/// A Heartbeat of version 0, as an example of a request that is not pipelined.
 fn alone(id: i32) -> Vec<u8> {
     frame(Api::Heartbeat, 0, id, &[0, 1, b'g', 0, 0, 0, 1, 0, 1, b'm'])
 }
 
-async fn read_answer(stream: &mut TcpStream) -> Option<(i32, String)> {
+async fn read_response(stream: &mut TcpStream) -> Option<(i32, String)> {
     let read = async {
         let length = stream.read_i32().await.ok()?;
         let id = stream.read_i32().await.ok()?;
@@ -162,16 +162,16 @@ async fn read_answer(stream: &mut TcpStream) -> Option<(i32, String)> {
         stream.read_exact(&mut body).await.ok()?;
         Some((id, String::from_utf8_lossy(&body).into_owned()))
     };
-    tokio::time::timeout(Duration::from_secs(20), read).await.expect("an answer or the end in time")
+    tokio::time::timeout(Duration::from_secs(20), read).await.expect("a response or a close in time")
 }
 
-async fn expect_answers(stream: &mut TcpStream, ids: impl IntoIterator<Item = i32>) {
+async fn expect_responses(stream: &mut TcpStream, ids: impl IntoIterator<Item = i32>) {
     for id in ids {
-        assert_eq!(read_answer(stream).await, Some((id, format!("answer {id}"))));
+        assert_eq!(read_response(stream).await, Some((id, format!("response {id}"))));
     }
 }
 
-/// V-131, V-133: Produces start in order beside each other, are finished in any order, and answered in theirs.
+/// V-131, V-133: Produce requests start in order and may finish in any order. Responses keep the request order.
 #[tokio::test]
 async fn produces_run_ahead_and_are_answered_in_order() {
     let mut broker = Broker::start(NetLimits::default()).await;
@@ -180,15 +180,15 @@ async fn produces_run_ahead_and_are_answered_in_order() {
     client.write_all(&all).await.unwrap();
     broker.expect_started(1..=5).await;
     for id in [3, 5, 2, 4] {
-        broker.answer(id);
+        broker.respond(id);
     }
     broker.expect_quiet().await;
-    broker.answer(1);
-    expect_answers(&mut client, 1..=5).await;
+    broker.respond(1);
+    expect_responses(&mut client, 1..=5).await;
     broker.stopped().await;
 }
 
-/// V-131, V-132: whatever is not a Produce waits for all before it and holds back all behind it.
+/// V-131, V-132: any other request waits for all earlier ones and blocks all later ones.
 #[tokio::test]
 async fn other_requests_run_alone() {
     let mut broker = Broker::start(NetLimits::default()).await;
@@ -196,56 +196,56 @@ async fn other_requests_run_alone() {
     let all = [produce(1, 10), produce(2, 10), alone(3), produce(4, 10), alone(5), alone(6)].concat();
     client.write_all(&all).await.unwrap();
     broker.expect_started([1, 2]).await;
-    broker.answer(2);
+    broker.respond(2);
     broker.expect_quiet().await;
-    broker.answer(1);
+    broker.respond(1);
     broker.expect_started([3]).await;
     broker.expect_quiet().await;
     for (id, next) in [(3, 4), (4, 5), (5, 6)] {
-        broker.answer(id);
+        broker.respond(id);
         broker.expect_started([next]).await;
     }
-    broker.answer(6);
-    expect_answers(&mut client, 1..=6).await;
+    broker.respond(6);
+    expect_responses(&mut client, 1..=6).await;
     broker.stopped().await;
 }
 
 #[tokio::test]
-async fn no_more_run_ahead_than_may() {
+async fn pipelining_is_limited() {
     let mut broker = Broker::start(NetLimits { max_ahead: 3, ..NetLimits::default() }).await;
     let mut client = broker.connect().await;
     let all: Vec<u8> = (1..=5).flat_map(|id| produce(id, 10)).collect();
     client.write_all(&all).await.unwrap();
     broker.expect_started(1..=3).await;
     broker.expect_quiet().await;
-    broker.answer(1);
+    broker.respond(1);
     broker.expect_started([4]).await;
     broker.expect_quiet().await;
     broker.stop.send(true).unwrap();
     for id in 2..=4 {
-        broker.answer(id);
+        broker.respond(id);
     }
-    expect_answers(&mut client, 1..=4).await;
-    assert_eq!(read_answer(&mut client).await, None, "5 had not been started when the broker stopped");
+    expect_responses(&mut client, 1..=4).await;
+    assert_eq!(read_response(&mut client).await, None, "5 had not been started when the broker stopped");
 }
 
-/// V-120, C-108: the answer is in version 0, whatever follows the correlation id, and the connection goes on.
+/// V-120, C-108: the response uses version 0, the request body is ignored, and the connection stays open.
 #[tokio::test]
-async fn a_future_api_versions_is_told_our_range() {
+async fn an_unknown_api_versions_version_gets_the_supported_range() {
     let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     let mut future = frame(Api::ApiVersions, 3, 1, b"\xff\xff\xff\xff garbage");
     future[6..8].copy_from_slice(&127_i16.to_be_bytes());
     client.write_all(&[future, alone(2)].concat()).await.unwrap();
-    let mut answer = [0; 20];
-    client.read_exact(&mut answer).await.unwrap();
-    assert_eq!(answer, [0, 0, 0, 16, 0, 0, 0, 1, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4]);
+    let mut response = [0; 20];
+    client.read_exact(&mut response).await.unwrap();
+    assert_eq!(response, [0, 0, 0, 16, 0, 0, 0, 1, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4]);
     broker.expect_started([2]).await;
-    broker.answer(2);
-    expect_answers(&mut client, [2]).await;
+    broker.respond(2);
+    expect_responses(&mut client, [2]).await;
 }
 
-/// V-101, V-104, C-107, C-112: closed without an answer, and others are served as before.
+/// V-101, V-104, C-107, C-112: the connection is closed without a response, and others are unaffected.
 #[tokio::test]
 async fn hostile_frames_close_their_connection_and_no_other() {
     let mut broker = Broker::start(NetLimits::default()).await;
@@ -272,30 +272,30 @@ async fn hostile_frames_close_their_connection_and_no_other() {
     for (id, (cause, bytes)) in (100..).zip(table) {
         let mut bad = broker.connect().await;
         bad.write_all(&bytes).await.unwrap();
-        assert_eq!(read_answer(&mut bad).await, None, "{cause}");
+        assert_eq!(read_response(&mut bad).await, None, "{cause}");
         broker.expect(Event::Ended(cause)).await;
         good.write_all(&alone(id)).await.unwrap();
         broker.expect_started([id]).await;
-        broker.answer(id);
-        expect_answers(&mut good, [id]).await;
+        broker.respond(id);
+        expect_responses(&mut good, [id]).await;
     }
     broker.stopped().await;
 }
 
-/// A frame that is cut off is never started; its share of the budget comes back.
+/// A truncated frame never starts, and its memory is released.
 #[tokio::test]
 async fn a_truncated_frame_is_forgotten() {
     let mut broker = Broker::start(NetLimits::default()).await;
-    let free = broker.edge.budget().free_bytes();
+    let free = broker.net.budget().free_bytes();
     let mut client = broker.connect().await;
     let whole = produce(1, 200_000);
     client.write_all(&whole[..150_000]).await.unwrap();
     drop(client);
     broker.expect(Event::Ended("left")).await;
-    assert_eq!(broker.edge.budget().free_bytes(), free);
+    assert_eq!(broker.net.budget().free_bytes(), free);
 }
 
-/// V-134: a parked request is dropped when the client is gone, also behind requests that came after it.
+/// V-134: a waiting request is dropped when the client disconnects, even if later requests are buffered.
 #[tokio::test]
 async fn a_parked_request_is_dropped_with_its_client() {
     let mut broker = Broker::start(NetLimits { linger: Duration::from_millis(20), ..NetLimits::default() }).await;
@@ -309,25 +309,25 @@ async fn a_parked_request_is_dropped_with_its_client() {
     }
 }
 
-/// A client may shut down its side and wait: what it asked before is answered, if it does not take too long.
+/// A client that half-closes its socket still gets the responses that are ready within `linger`.
 #[tokio::test]
-async fn a_half_closed_client_gets_its_answers() {
+async fn a_half_closed_client_gets_its_responses() {
     let mut broker = Broker::start(NetLimits { linger: Duration::from_secs(20), ..NetLimits::default() }).await;
     let mut client = broker.connect().await;
     client.write_all(&[produce(1, 10), alone(2), produce(3, 10)].concat()).await.unwrap();
     client.shutdown().await.unwrap();
     for id in 1..=3 {
         broker.expect_started([id]).await;
-        broker.answer(id);
+        broker.respond(id);
     }
-    expect_answers(&mut client, 1..=3).await;
-    assert_eq!(read_answer(&mut client).await, None);
+    expect_responses(&mut client, 1..=3).await;
+    assert_eq!(read_response(&mut client).await, None);
     broker.expect(Event::Ended("left")).await;
 }
 
-/// V-135, T-312: acks = 0 gets no answer, and its error closes the connection behind the answers before it.
+/// V-135, T-312: acks=0 gets no response, and an error closes the connection after the earlier responses.
 #[tokio::test]
-async fn what_has_no_answer_gets_none() {
+async fn acks_0_gets_no_response() {
     let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     let all: Vec<u8> = (1..=4).flat_map(|id| produce(id, 10)).collect();
@@ -335,27 +335,27 @@ async fn what_has_no_answer_gets_none() {
     broker.expect_started(1..=4).await;
     broker.reply(1, Reply::Nothing);
     broker.reply(3, Reply::Close("NOT_LEADER_OR_FOLLOWER for a Produce with acks = 0".into()));
-    broker.answer(4);
-    broker.answer(2);
-    expect_answers(&mut client, [2]).await;
-    assert_eq!(read_answer(&mut client).await, None);
+    broker.respond(4);
+    broker.respond(2);
+    expect_responses(&mut client, [2]).await;
+    assert_eq!(read_response(&mut client).await, None);
     broker.expect(Event::Ended("refused")).await;
 }
 
-/// A full budget stops reading, short frames have room of their own, and what is given back serves the next.
+/// A full budget stops reading, short frames have their own pool, and released memory goes to the next frame.
 #[tokio::test]
-async fn the_budget_holds() {
+async fn a_full_budget_stops_reading() {
     let limits = NetLimits {
         in_flight_bytes: 4 << 20,
         frame: crate::wire::frame::FrameLimits { max_bytes: 3 << 20, plain_max_bytes: 1 << 20 },
         ..NetLimits::default()
     };
     let mut broker = Broker::start(limits).await;
-    let free = broker.edge.budget().free_bytes();
+    let free = broker.net.budget().free_bytes();
     let (mut first, mut second, mut third) = (broker.connect().await, broker.connect().await, broker.connect().await);
     first.write_all(&produce(1, 2 << 20)).await.unwrap();
     broker.expect_started([1]).await;
-    let held = free[1] - broker.edge.budget().free_bytes()[1];
+    let held = free[1] - broker.net.budget().free_bytes()[1];
     assert_eq!(held, produce(1, 2 << 20).len() - 4, "a frame is counted to the byte");
     let sending = async {
         second.write_all(&produce(2, 2 << 20)).await.unwrap();
@@ -365,23 +365,23 @@ async fn the_budget_holds() {
         broker.expect_quiet().await;
         third.write_all(&alone(3)).await.unwrap();
         broker.expect_started([3]).await;
-        broker.answer(3);
-        expect_answers(&mut third, [3]).await;
-        broker.answer(1);
-        expect_answers(&mut first, [1]).await;
+        broker.respond(3);
+        expect_responses(&mut third, [3]).await;
+        broker.respond(1);
+        expect_responses(&mut first, [1]).await;
         broker.expect_started([2]).await;
-        broker.answer(2);
+        broker.respond(2);
         broker
     };
     let (mut second, broker) = tokio::join!(sending, busy);
-    expect_answers(&mut second, [2]).await;
-    assert_eq!(broker.edge.budget().free_bytes(), free);
+    expect_responses(&mut second, [2]).await;
+    assert_eq!(broker.net.budget().free_bytes(), free);
     broker.stopped().await;
 }
 
-/// Large answers in several pieces arrive whole though the socket takes them bit by bit.
+/// A large response in several pieces arrives intact despite partial writes.
 #[tokio::test]
-async fn answers_in_pieces_arrive_whole() {
+async fn responses_in_pieces_arrive_intact() {
     let mut broker = Broker::start(NetLimits::default()).await;
     let mut client = broker.connect().await;
     client.write_all(&alone(1)).await.unwrap();
@@ -389,12 +389,12 @@ async fn answers_in_pieces_arrive_whole() {
     let pieces: Vec<Bytes> = (0..200_u8).map(|n| Bytes::from(vec![b'a' + n % 26; usize::from(n) * 400])).collect();
     let whole = pieces.concat();
     broker.reply(1, Reply::Response(pieces));
-    let (id, body) = read_answer(&mut client).await.unwrap();
+    let (id, body) = read_response(&mut client).await.unwrap();
     assert_eq!((id, body.len()), (1, whole.len()));
     assert!(body.as_bytes() == whole, "the pieces are in order");
 }
 
-/// Stopping lets what is in flight finish, within its time, and accepts nothing more.
+/// Shutdown accepts no more connections, and lets requests in flight finish within the drain timeout.
 #[tokio::test]
 async fn stopping_drains() {
     let mut broker = Broker::start(NetLimits { drain: Duration::from_millis(200), ..NetLimits::default() }).await;
@@ -406,18 +406,18 @@ async fn stopping_drains() {
     broker.stop.send(true).unwrap();
     broker.expect(Event::Ended("stopping")).await;
     drop(idle);
-    broker.answer(1);
-    expect_answers(&mut quick, [1]).await;
+    broker.respond(1);
+    expect_responses(&mut quick, [1]).await;
     broker.expect(Event::Ended("stopping")).await;
     broker.expect(Event::Dropped(2)).await;
     broker.expect(Event::Ended("stopping")).await;
-    assert_eq!(read_answer(&mut slow).await, None);
+    assert_eq!(read_response(&mut slow).await, None);
     broker.serving.await.unwrap();
     assert!(TcpStream::connect(broker.address).await.is_err());
 }
 
 #[tokio::test]
-async fn no_more_connections_than_may() {
+async fn connections_are_limited() {
     let mut broker = Broker::start(NetLimits { max_connections: 1, ..NetLimits::default() }).await;
     let mut first = broker.connect().await;
     first.write_all(&alone(1)).await.unwrap();
@@ -425,21 +425,21 @@ async fn no_more_connections_than_may() {
     let mut second = broker.connect().await;
     second.write_all(&alone(2)).await.unwrap();
     broker.expect_quiet().await;
-    broker.answer(1);
+    broker.respond(1);
     drop(first);
     broker.expect(Event::Ended("left")).await;
     broker.expect_started([2]).await;
-    broker.answer(2);
-    expect_answers(&mut second, [2]).await;
+    broker.respond(2);
+    expect_responses(&mut second, [2]).await;
 }
 
 mod memory;
 
-/// V-141, and a frame that dribbles in: over a pipe, in time that the test moves.
+/// Tests the idle timeout (V-141) and the frame timeout over a pipe, with a paused clock.
 mod in_paused_time {
     use super::*;
     use crate::net::connection;
-    use crate::net::outlet::ResponseWriter;
+    use crate::net::responses::ResponseWriter;
     use std::net::SocketAddr;
     use tokio::io::{DuplexStream, ReadHalf, WriteHalf};
     use tokio::time::Instant;
@@ -465,14 +465,14 @@ mod in_paused_time {
         ends(Arc::new(Never), sent, pause, async |_| {}).await
     }
 
-    /// Why and when a connection ends of which the client sends this, and then does that.
+    /// Runs a connection against a scripted client, and returns why and when it closes.
     pub(super) async fn ends(
         service: Arc<dyn Service>,
         sent: Vec<Vec<u8>>,
         pause: Duration,
         then: impl AsyncFnOnce(&mut DuplexStream),
     ) -> (&'static str, Duration) {
-        let edge = Network::new(service, Arc::new(NoopObserver), NetLimits::default());
+        let net = Network::new(service, Arc::new(NoopObserver), NetLimits::default());
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
         let peer = Arc::new(Peer {
             address,
@@ -492,15 +492,16 @@ mod in_paused_time {
             then(&mut client).await;
             std::future::pending::<()>().await;
         };
+        let writer = ResponseWriter { stream: write, socket: None };
         let end = tokio::select! {
-            end = connection::run((read, ResponseWriter { stream: write, socket: None }), None, &peer, &edge, stopping) => end,
+            end = connection::run(read, writer, None, &peer, &net, stopping) => end,
             () = writing => unreachable!("the client stays"),
         };
         (end.cause(), started.elapsed())
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silence_ends_a_connection() {
+    async fn an_idle_connection_is_closed() {
         let minutes = |n: u64| Duration::from_secs(60 * n);
         let table = [
             (vec![], minutes(1), "idle", minutes(10), "nothing was ever sent"),
@@ -513,9 +514,9 @@ mod in_paused_time {
         }
     }
 
-    /// 30 s and one for every megabyte: one byte a second does not hold a place in the budget for ever.
+    /// The timeout is 30 s plus 1 s per MiB, so a slow sender cannot hold budget memory forever.
     #[tokio::test(start_paused = true)]
-    async fn a_frame_that_dribbles_in_is_given_up() {
+    async fn a_slow_frame_times_out() {
         let whole = produce(1, 5 << 20);
         let dribble: Vec<Vec<u8>> = whole.chunks(1000).map(<[u8]>::to_vec).collect();
         assert_eq!(ends_after(dribble, Duration::from_secs(1)).await, ("slow_frame", Duration::from_secs(35)));

@@ -1,13 +1,13 @@
-//! The version table: every API that is offered, in which versions. The only place that knows.
+//! The version table, which is the only list of the supported APIs and their versions.
 
 use std::fmt;
 
-/// How a request stands to its neighbours on the same connection (V-131, V-133).
+/// Whether a request can be pipelined with others on its connection (V-131, V-133).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// May be started while earlier requests of the same kind are unanswered; a producer's batches then share a sync.
+    /// The request may start while earlier ones of its kind are in flight, so a producer's batches can share a flush.
     Ahead,
-    /// Starts when everything before it is answered, and holds back what is behind it.
+    /// The request waits for all earlier responses, and blocks later requests.
     Alone,
 }
 
@@ -16,22 +16,20 @@ pub enum Order {
 pub struct Versions {
     /// The lowest version that ApiVersions lists.
     pub listed: i16,
-    /// The lowest version that is served; a lower one closes the connection (V-104). Only Produce lists more than it
-    /// serves (T-001, V-124).
+    /// The lowest version that is served. A lower one closes the connection (V-104). Only Produce lists more versions
+    /// than it serves (T-001, V-124).
     pub lowest: i16,
     /// The highest version, listed and served.
     pub highest: i16,
-    /// The first version with compact lengths and tag sections, in body and headers (KIP-482); above `highest` when
-    /// no offered version has them.
+    /// The first version with compact lengths and tagged fields (KIP-482). It exceeds `highest` if none has them.
     pub flexible: i16,
-    /// Whether requests may run ahead of unanswered ones.
     pub order: Order,
 }
 
 macro_rules! apis {
     ($($name:ident = $key:literal: listed $listed:literal, served $lowest:literal ..= $highest:literal,
        flexible $flexible:literal, $order:ident;)+) => {
-        /// An API that is offered, by Kafka's own name; its number is the key on the wire.
+        /// A supported API. The discriminant is its key on the wire.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[repr(i16)]
         pub enum Api {
@@ -42,7 +40,6 @@ macro_rules! apis {
             /// Every API, in the order of the keys.
             pub const ALL: &[Self] = &[$(Self::$name,)+];
 
-            /// The API with this key, if it is offered.
             #[must_use]
             pub const fn from_key(key: i16) -> Option<Self> {
                 match key {
@@ -51,7 +48,6 @@ macro_rules! apis {
                 }
             }
 
-            /// The key on the wire.
             #[must_use]
             pub const fn key(self) -> i16 {
                 match self {
@@ -59,7 +55,7 @@ macro_rules! apis {
                 }
             }
 
-            /// Kafka's name, as metrics and logs show it.
+            /// Returns Kafka's name of the API, which metrics and logs use.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -67,7 +63,6 @@ macro_rules! apis {
                 }
             }
 
-            /// This API's row of the table.
             #[must_use]
             pub const fn versions(self) -> Versions {
                 match self {
@@ -84,9 +79,9 @@ macro_rules! apis {
     };
 }
 
-// Produce ends at 9 and Fetch at 12, short of topic ids in place of names, so that clients keep to the classic
-// transaction protocol; the transaction APIs end before `transaction.version` 2. Everything else goes at least as far as
-// clients go that are told a Kafka version instead of asking for ours.
+// Produce ends at 9 and Fetch at 12, before topic ids replace names. Produce and the transaction APIs end before
+// `transaction.version` 2, so clients use the classic transaction protocol. The other APIs reach at least the versions
+// used by clients that are configured with a Kafka version instead of negotiating one.
 apis! {
     Produce = 0: listed 0, served 3..=9, flexible 9, Ahead;
     Fetch = 1: listed 4, served 4..=12, flexible 12, Alone;
@@ -150,27 +145,26 @@ apis! {
 }
 
 impl Api {
-    /// Whether requests of this version are served.
     #[must_use]
     pub const fn serves(self, version: i16) -> bool {
         let versions = self.versions();
         versions.lowest <= version && version <= versions.highest
     }
 
-    /// Whether this version has compact lengths and tag sections, hence request header 2 (V-102).
+    /// Whether this version has compact lengths and tagged fields, and so uses request header version 2 (V-102).
     #[must_use]
     pub const fn is_flexible(self, version: i16) -> bool {
         version >= self.versions().flexible
     }
 
-    /// Whether the response header of this version ends in a tag section; that of ApiVersions never does (V-103).
+    /// Whether the response header ends with tagged fields. The header of ApiVersions never does (V-103).
     #[must_use]
     pub const fn has_response_tags(self, version: i16) -> bool {
         self.is_flexible(version) && !matches!(self, Self::ApiVersions)
     }
 
-    /// Whether a client of this version understands PRODUCER_FENCED (90); others, Produce and TxnOffsetCommit in
-    /// every version, are told INVALID_PRODUCER_EPOCH (47) (T-116, T-243, T-251, T-361; KIP-588).
+    /// Whether this version supports PRODUCER_FENCED (KIP-588). Older versions, and all versions of Produce and
+    /// TxnOffsetCommit, get INVALID_PRODUCER_EPOCH instead (T-116, T-243, T-251, T-361).
     #[must_use]
     pub const fn knows_producer_fenced(self, version: i16) -> bool {
         match self {

@@ -1,30 +1,29 @@
-//! Refusal to Kafka's error code.
+//! Maps each `Refusal` to Kafka's error code.
 
 use kafka_protocol::ResponseError;
 
 use super::apis::Api;
 use crate::engine::refusal::Refusal;
 
-/// No error.
 pub const NONE: i16 = 0;
 
-/// UNKNOWN_SERVER_ERROR: ours, not the client's (V-107).
+/// The code for a failure of the broker that the client did not cause (V-107).
 pub const UNKNOWN_SERVER_ERROR: i16 = -1;
 
-/// DUPLICATE_SEQUENCE_NUMBER: producers take it as a success, for the batch is stored already.
+/// Producers treat this code as success, because the batch is already stored.
 pub const DUPLICATE_SEQUENCE_NUMBER: i16 = 46;
 
 #[cfg(not(feature = "mutant"))]
 const INVALID_TXN_STATE: i16 = 48;
 
-/// Wrong, to show that it would be noticed.
+/// A deliberately wrong code, which shows that the tests detect it.
 #[cfg(feature = "mutant")]
 const INVALID_TXN_STATE: i16 = 49;
 
 #[cfg(all(feature = "mutant", not(debug_assertions)))]
 compile_error!("the feature `mutant` is for tests of the tests and is not shipped");
 
-/// Kafka's number of each refusal, whoever asks.
+/// Returns Kafka's code for a refusal. Responses use [`code_for`], which adapts it to the API and version.
 #[must_use]
 #[expect(clippy::too_many_lines, reason = "a table: one line for each refusal")]
 pub const fn code(refusal: Refusal) -> i16 {
@@ -108,35 +107,35 @@ pub const fn code(refusal: Refusal) -> i16 {
     }
 }
 
-/// Kafka's name of each refusal, as its documentation has it: `CONCURRENT_TRANSACTIONS`.
+/// Returns Kafka's name for a refusal, such as `CONCURRENT_TRANSACTIONS`.
 #[must_use]
 pub fn name(refusal: Refusal) -> String {
     name_of(code(refusal)).unwrap_or_else(|| snake(&format!("{refusal:?}")))
 }
 
-/// Kafka's name of an error code; `None` for a number that it has not given.
+/// Returns Kafka's name for an error code, or `None` if Kafka does not define such an error.
 #[must_use]
 pub fn name_of(code: i16) -> Option<String> {
     let known = ResponseError::try_from_code(code).filter(|error| !matches!(error, ResponseError::Unknown(_)))?;
     Some(snake(&format!("{known:?}")))
 }
 
-/// The error code that Kafka calls so, or has given this number: `NOT_COORDINATOR`, `16`. That nothing is wrong is no error.
+/// Parses an error's name or number, such as `NOT_COORDINATOR` or `16`. `NONE` and 0 are not accepted.
 #[must_use]
-pub fn from_name(said: &str) -> Option<i16> {
-    if let Ok(code) = said.parse::<i16>() {
+pub fn from_name(text: &str) -> Option<i16> {
+    if let Ok(code) = text.parse::<i16>() {
         return name_of(code).map(|_| code);
     }
-    (UNKNOWN_SERVER_ERROR..=LAST_CODE).find(|code| name_of(*code).is_some_and(|name| name.eq_ignore_ascii_case(said)))
+    (UNKNOWN_SERVER_ERROR..=LAST_CODE).find(|code| name_of(*code).is_some_and(|name| name.eq_ignore_ascii_case(text)))
 }
 
-/// Whether clients send a request again that was answered with this code, because it may succeed then.
+/// Whether clients retry a request that fails with this code.
 #[must_use]
 pub fn is_retriable(code: i16) -> bool {
     ResponseError::try_from_code(code).is_some_and(|error| error.is_retriable())
 }
 
-/// No code of Kafka's is higher, for a while.
+/// An upper bound for Kafka's error codes, with a margin for new ones.
 const LAST_CODE: i16 = 255;
 
 fn snake(camel: &str) -> String {
@@ -150,19 +149,17 @@ fn snake(camel: &str) -> String {
     name
 }
 
-/// What a fenced producer is told: PRODUCER_FENCED where the version of its request knows it, else
-/// INVALID_PRODUCER_EPOCH ([`Api::knows_producer_fenced`]).
+/// Returns the code for a fenced producer. See [`Api::knows_producer_fenced`].
 #[must_use]
 pub const fn fenced(version_knows_90: bool) -> i16 {
     if version_knows_90 { code(Refusal::ProducerFenced) } else { code(Refusal::InvalidProducerEpoch) }
 }
 
-/// The number that a request of this API and version is answered with: [`code`], but for what old clients do not know
-/// and what the transaction coordinator's answers become on their way through Produce (T-373), TxnOffsetCommit (T-243)
-/// and WriteTxnMarkers (T-409, T-840).
+/// Returns the code to send in this API and version. It differs from [`code`] where old clients do not know a code, and
+/// where Produce (T-373), TxnOffsetCommit (T-243) or WriteTxnMarkers (T-409, T-840) translate an error.
 #[must_use]
 pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
-    let said = match (api, refusal) {
+    let translated = match (api, refusal) {
         (_, Refusal::ProducerFenced) => return fenced(api.knows_producer_fenced(version)),
         (
             Api::Produce,
@@ -171,7 +168,7 @@ pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
             | Refusal::CoordinatorNotAvailable
             | Refusal::NotCoordinator,
         ) => Refusal::NotEnoughReplicas,
-        // A tool asks again for this one alone.
+        // Admin tools retry only on NOT_LEADER_OR_FOLLOWER.
         (
             Api::WriteTxnMarkers,
             Refusal::ConcurrentTransactions
@@ -186,7 +183,7 @@ pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
         (Api::TxnOffsetCommit, Refusal::NotLeaderOrFollower | Refusal::KafkaStorageError) => Refusal::NotCoordinator,
         (_, other) => other,
     };
-    code(said)
+    code(translated)
 }
 
 #[cfg(test)]

@@ -1,41 +1,31 @@
-//! Reads bytes that nobody has checked yet.
+//! A bounds-checked reader for untrusted bytes.
 
-/// Why bytes are not the request they claim to be (V-105, V-106).
+/// Why bytes are not a valid request (V-105, V-106).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// The bytes end inside a value.
     #[error("it ends inside a value")]
     Truncated,
     /// A length or count below -1.
     #[error("a length is negative")]
     NegativeLength,
-    /// Null where this version has no null.
-    #[error("a value is null that may not be")]
+    #[error("a non-nullable value is null")]
     ForbiddenNull,
-    /// An array with more elements than the bytes behind its count could hold.
     #[error("an array claims more elements than the frame has bytes for")]
     CountBeyondFrame,
-    /// A string above 32767 bytes.
     #[error("a string is longer than 32767 bytes")]
     StringTooLong,
-    /// A string that is not UTF-8.
     #[error("a string is not UTF-8")]
     NotUtf8,
-    /// A variable-length number of more than 32 bits.
     #[error("a variable-length number has more than 32 bits")]
     VarintTooLong,
-    /// More unknown tagged fields than a request may carry.
     #[error("it carries too many tagged fields")]
     TooManyTags,
-    /// A known tagged field whose size is not that of its value.
     #[error("a tagged field has the wrong size")]
     TagSize,
-    /// Decoded, its arrays would take more memory than a request may.
     #[error("its arrays would take too much memory")]
     TooManyElements,
 }
 
-/// What is left to read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cursor<'a> {
     rest: &'a [u8],
@@ -70,8 +60,8 @@ impl<'a> Cursor<'a> {
         self.exactly().map(i32::from_be_bytes)
     }
 
-    /// An unsigned number of at most five bytes with seven bits each, the lowest first. A fifth byte may hold only
-    /// the four bits that are left: what a lenient reader would make of more is not for us to guess.
+    /// Reads an unsigned varint of at most five bytes. A value above 32 bits is refused, because the codec might read
+    /// it differently.
     pub(super) fn varint(&mut self) -> Result<u32, Malformed> {
         let mut value = 0_u32;
         for shift in [0, 7, 14, 21, 28] {
@@ -87,7 +77,7 @@ impl<'a> Cursor<'a> {
         Ok(value)
     }
 
-    /// The length in front of a string, byte string or array; `None` is null.
+    /// Reads the length prefix of a string, byte string or array. `None` means null.
     pub(super) fn length(&mut self, width: Width) -> Result<Option<usize>, Malformed> {
         let length = match width {
             Width::Compact => i64::from(self.varint()?) - 1,
@@ -100,8 +90,7 @@ impl<'a> Cursor<'a> {
         usize::try_from(length).map(Some).map_err(|_| Malformed::NegativeLength)
     }
 
-    /// The tag section of a header or struct whose every tag is unknown; `left` is how many the request may still
-    /// carry.
+    /// Skips a section of tagged fields. `left` is the number of tags that the request may still carry.
     pub(super) fn skip_tags(&mut self, left: &mut u32) -> Result<(), Malformed> {
         for _ in 0..self.tag_count(left)? {
             self.varint()?;
@@ -111,7 +100,7 @@ impl<'a> Cursor<'a> {
         Ok(())
     }
 
-    /// The number of tagged fields that follow, taken off `left`.
+    /// Reads the number of tagged fields and subtracts it from `left`.
     pub(super) fn tag_count(&mut self, left: &mut u32) -> Result<u32, Malformed> {
         let count = self.varint()?;
         *left = left.checked_sub(count).ok_or(Malformed::TooManyTags)?;
@@ -122,7 +111,7 @@ impl<'a> Cursor<'a> {
 /// How a length is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Width {
-    /// A variable-length number, one more than the length.
+    /// A varint that holds the length plus one.
     Compact,
     /// Two bytes.
     Short,
@@ -131,7 +120,6 @@ pub(super) enum Width {
 }
 
 impl Width {
-    /// The fewest bytes a length takes.
     pub(super) const fn min_bytes(self) -> usize {
         match self {
             Self::Compact => 1,

@@ -1,22 +1,20 @@
-//! The answer to Fetch (versions 4 to 12), written by hand so that records go out as the very bytes that were read.
+//! Encodes Fetch responses (versions 4 to 12) without the codec, which would copy the records.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::Api;
 use crate::engine::Offset;
 
-/// Records of at most this many bytes are copied in between: cheaper than a piece of their own.
+/// Records up to this size are copied, because that is cheaper than a separate piece.
 const INLINE_BYTES: usize = 512;
 
-/// Bytes of the tagged field that names a diverging epoch: its two numbers and an empty tag section.
+/// The size of the diverging-epoch tagged field: an epoch, an offset and an empty tag section.
 const DIVERGING_BYTES: u8 = 13;
 
-/// A piece of an answer. Its bytes need not be in memory.
+/// A piece of a response, whose bytes need not be in memory.
 pub trait Payload: From<Bytes> {
-    /// Its length in bytes.
     fn size(&self) -> usize;
 
-    /// Its bytes, if they are in memory.
     fn in_memory(&self) -> Option<&Bytes>;
 }
 
@@ -30,29 +28,24 @@ impl Payload for Bytes {
     }
 }
 
-/// One partition of the answer.
+/// One partition of the response. Its three offsets are -1 if it has an error (T-511).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Partition<P = Bytes> {
-    /// Its number.
     pub index: i32,
-    /// Kafka's error code.
     pub error_code: i16,
-    /// End of what is on disk, -1 with an error (T-511).
     pub high_watermark: Offset,
-    /// End of what is decided, -1 with an error.
     pub last_stable_offset: Offset,
-    /// First offset, -1 with an error (v5+).
     pub log_start_offset: Offset,
-    /// The epoch, and its end, at which the client's log parted from ours (v12, F-731).
+    /// The epoch at which the client's log diverged from the broker's, and its end offset (v12, F-731).
     pub diverging: Option<(i32, Offset)>,
-    /// Producer id and first offset of each aborted transaction among the records; `None` is null (T-513).
+    /// The producer id and first offset of each aborted transaction in the records. `None` means null (T-513).
     pub aborted: Option<Vec<(i64, Offset)>>,
     /// Whole batches.
     pub records: P,
 }
 
 impl<P: Payload> Partition<P> {
-    /// A partition that is refused (F-733).
+    /// Builds the entry of a refused partition (F-733).
     #[must_use]
     pub fn refused(index: i32, error_code: i16, aborted: Option<Vec<(i64, Offset)>>) -> Self {
         Self {
@@ -68,7 +61,7 @@ impl<P: Payload> Partition<P> {
     }
 }
 
-/// Writes an answer, topic after topic.
+/// Writes a response, one topic at a time.
 #[derive(Debug)]
 pub struct Writer<P> {
     version: i16,
@@ -78,9 +71,9 @@ pub struct Writer<P> {
 }
 
 impl<P: Payload> Writer<P> {
-    /// Begins the answer to a request of this version; `session_id` is 0 for none (v7+).
+    /// Begins a response. `session_id` is 0 without a session (v7+).
     #[must_use]
-    pub fn begin(version: i16, (error_code, session_id): (i16, i32), topics: usize) -> Self {
+    pub fn begin(version: i16, error_code: i16, session_id: i32, topics: usize) -> Self {
         let flexible = Api::Fetch.is_flexible(version);
         let mut writer = Self { version, flexible, pieces: Vec::new(), head: BytesMut::with_capacity(256) };
         writer.head.put_i32(0);
@@ -92,18 +85,17 @@ impl<P: Payload> Writer<P> {
         writer
     }
 
-    /// The whole answer to a request that is refused as such (v7+).
+    /// Builds a complete response with only a top-level error code (v7+).
     #[must_use]
     pub fn refusal(version: i16, error_code: i16) -> Vec<P> {
-        Self::begin(version, (error_code, 0), 0).end()
+        Self::begin(version, error_code, 0, 0).end()
     }
 
-    /// Writes one topic.
     pub fn topic(&mut self, name: &str, partitions: impl ExactSizeIterator<Item = Partition<P>>) {
         if self.flexible {
             self.count(Some(name.len()));
         } else {
-            // Names come out of a request, where none is longer.
+            // The name comes from a request, so its length fits.
             self.head.put_i16(i16::try_from(name.len()).unwrap_or(i16::MAX));
         }
         self.head.put_slice(name.as_bytes());
@@ -157,7 +149,7 @@ impl<P: Payload> Writer<P> {
         self.pieces.extend([head.into(), records]);
     }
 
-    /// A count or length; `None` is null. What is counted came out of memory, so no count exceeds 32 bits.
+    /// Writes a count or length, or null for `None`. The counts of a response always fit in 32 bits.
     fn count(&mut self, count: Option<usize>) {
         let count = count.map(|count| u32::try_from(count).unwrap_or(u32::MAX));
         if !self.flexible {
@@ -178,7 +170,7 @@ impl<P: Payload> Writer<P> {
         }
     }
 
-    /// The answer's body, in pieces.
+    /// Returns the pieces of the response body.
     #[must_use]
     pub fn end(mut self) -> Vec<P> {
         self.tags();

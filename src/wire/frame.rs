@@ -1,13 +1,13 @@
-//! Length-prefixed frames, judged by their first eight bytes: before anything is allocated for them.
+//! Classifies a length-prefixed frame by its first eight bytes, before any memory is allocated for it.
 
 use super::apis::Api;
 
 /// How long a frame may be (V-101).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FrameLimits {
-    /// Of a Produce request, in bytes; Kafka's `socket.request.max.bytes`.
+    /// The limit for a Produce request, like Kafka's `socket.request.max.bytes`.
     pub max_bytes: usize,
-    /// Of any other request, in bytes: nothing but records needs to be long.
+    /// The limit for every other request, since only records need long frames.
     pub plain_max_bytes: usize,
 }
 
@@ -17,19 +17,17 @@ impl Default for FrameLimits {
     }
 }
 
-/// What the first bytes of a frame say it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FrameKind {
-    /// A request that is served.
+    /// A supported API and version.
     Request(Api, i16),
-    /// ApiVersions in a version we do not know: answered without a look at its body (V-120).
+    /// An ApiVersions request of an unknown version. Its body is ignored (V-120).
     UnknownApiVersions,
-    /// A Produce of this version that is too long: read without its records, and refused.
+    /// An oversized Produce request of this version. It is read without its records and refused.
     LongProduce(i16),
 }
 
 impl FrameKind {
-    /// What is asked.
     #[must_use]
     pub const fn api(self) -> Api {
         match self {
@@ -40,62 +38,41 @@ impl FrameKind {
     }
 }
 
-/// Why a frame is not a request to us; the connection is closed without an answer (V-101, V-104).
+/// Why a frame is not a supported request. The connection is closed without a response (V-101, V-104).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// Somebody speaks HTTP.
     #[error("an HTTP request on the Kafka port; metrics and health have a port of their own")]
     Http,
-    /// Somebody speaks TLS.
     #[error("a TLS handshake on a listener without TLS; the client's security.protocol must be PLAINTEXT here")]
     Tls,
-    /// A proxy announces its client.
     #[error("a PROXY protocol header; the load balancer in front must not send one")]
     Proxy,
-    /// The length is below zero.
     #[error("a frame of negative length {0}")]
     Negative(i32),
-    /// The length is above the limit.
     #[error("a frame of {length} bytes; {limit} are allowed")]
-    TooLong {
-        /// What the frame claims, in bytes.
-        length: usize,
-        /// What is allowed, in bytes.
-        limit: usize,
-    },
-    /// The length is below that of the shortest request.
+    TooLong { length: usize, limit: usize },
     #[error("a frame of {0} bytes, too short for a request")]
     TooShort(usize),
-    /// No API that is offered has this key.
     #[error("a request with the unknown API key {0}")]
     UnknownApi(i16),
-    /// The API is offered, not in this version.
     #[error("{api} in version {version}, which is not offered")]
-    UnsupportedVersion {
-        /// What is asked for.
-        api: Api,
-        /// In which version.
-        version: i16,
-    },
+    UnsupportedVersion { api: Api, version: i16 },
 }
 
-/// Bytes in front of a frame that hold its length.
+/// The size of a frame's length prefix.
 pub const LENGTH_BYTES: usize = 4;
 
-/// A Produce that is too long is still answered up to this length; beyond, the connection is closed.
+/// An oversized Produce request gets a response up to this length. A longer one closes the connection.
 const MAX_REFUSED_BYTES: usize = 1 << 30;
 
-/// Key, version, correlation id and the length of the client id: no request is shorter.
+/// The size of the shortest request: API key, version, correlation id and the length of the client id.
 const SHORTEST_BYTES: usize = 10;
 
-/// The length of a frame from its first four bytes. [`classify`] knows the limit of its kind.
-///
-/// # Errors
-/// When no request of ours has such a length.
+/// Parses and checks a frame's length prefix. [`classify`] then applies the limit of its API.
 pub fn length(first: [u8; LENGTH_BYTES], limits: &FrameLimits) -> Result<usize, FrameError> {
-    let said = i32::from_be_bytes(first);
-    let Ok(length) = usize::try_from(said) else {
-        return Err(FrameError::Negative(said));
+    let declared = i32::from_be_bytes(first);
+    let Ok(length) = usize::try_from(declared) else {
+        return Err(FrameError::Negative(declared));
     };
     if length < SHORTEST_BYTES {
         return Err(FrameError::TooShort(length));
@@ -111,10 +88,7 @@ pub fn length(first: [u8; LENGTH_BYTES], limits: &FrameLimits) -> Result<usize, 
     Ok(length)
 }
 
-/// What a frame of this length is, from the key and version behind its length.
-///
-/// # Errors
-/// When it is nothing that is offered, or too long for what it is.
+/// Classifies a frame by the API key and version that follow its length prefix.
 pub fn classify(first: [u8; 4], length: usize, limits: &FrameLimits) -> Result<FrameKind, FrameError> {
     let [key_high, key_low, version_high, version_low] = first;
     let key = i16::from_be_bytes([key_high, key_low]);
@@ -136,7 +110,7 @@ pub fn classify(first: [u8; 4], length: usize, limits: &FrameLimits) -> Result<F
     Err(FrameError::UnsupportedVersion { api, version })
 }
 
-/// What other protocols begin with; read as a length, each is above a hundred million.
+/// Recognizes other protocols by their first bytes. Read as a length, each prefix exceeds a hundred million.
 fn foreign_protocol(first: [u8; LENGTH_BYTES]) -> Option<FrameError> {
     match &first {
         b"GET " | b"POST" | b"HEAD" | b"PUT " | b"DELE" | b"OPTI" | b"PATC" | b"CONN" | b"PRI " => {

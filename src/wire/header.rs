@@ -6,28 +6,24 @@ use super::cursor::{Cursor, Malformed, Width};
 use crate::engine::refusal::Refusal;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// Tagged fields that a header may carry. No client sends any today; a newer one may send a few.
+/// The maximum number of tagged fields in a header. Current clients send none, but newer ones may.
 const HEADER_TAGS: u32 = 64;
 
-/// Key and version, which were judged as the frame's opening.
-const OPENING_BYTES: usize = 4;
+/// The size of the API key and version, which `frame::classify` has already checked.
+const KEY_AND_VERSION_BYTES: usize = 4;
 
-/// What a request header says beyond key and version.
+/// The fields of a request header after the API key and version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestHeader {
-    /// Given back with the answer.
     pub correlation_id: i32,
-    /// The client's name for itself, which it may leave out. Never a compact string, in no version (V-102).
+    /// The client id is not a compact string even in flexible versions (V-102).
     pub client_id: Option<String>,
 }
 
-/// Takes the header off a frame (without its length); what remains is the body.
-///
-/// # Errors
-/// When the frame does not begin with a header of this API and version.
+/// Removes the header from a frame that has no length prefix, and leaves the body in `frame`.
 pub fn take_request(api: Api, version: i16, frame: &mut Bytes) -> Result<RequestHeader, Malformed> {
     let mut cursor = Cursor::new(frame);
-    cursor.take(OPENING_BYTES)?;
+    cursor.take(KEY_AND_VERSION_BYTES)?;
     let correlation_id = cursor.i32()?;
     let client_id = match cursor.length(Width::Short)? {
         Some(length) => {
@@ -44,17 +40,14 @@ pub fn take_request(api: Api, version: i16, frame: &mut Bytes) -> Result<Request
     Ok(RequestHeader { correlation_id, client_id })
 }
 
-/// The correlation id of a frame of which nothing more need be understood.
-///
-/// # Errors
-/// When the frame is too short to hold one.
+/// Reads only the correlation id of a frame.
 pub fn correlation_id(frame: &[u8]) -> Result<i32, Malformed> {
     let mut cursor = Cursor::new(frame);
-    cursor.take(OPENING_BYTES)?;
+    cursor.take(KEY_AND_VERSION_BYTES)?;
     cursor.i32()
 }
 
-/// Length and response header in front of a body of this many bytes; `None` when no length can say it (V-136).
+/// Encodes the length prefix and header of a response. Returns `None` if the length overflows the prefix (V-136).
 #[must_use]
 pub fn response(api: Api, version: i16, correlation_id: i32, body_bytes: usize) -> Option<Bytes> {
     let tags = api.has_response_tags(version);
@@ -68,8 +61,8 @@ pub fn response(api: Api, version: i16, correlation_id: i32, body_bytes: usize) 
     Some(header.freeze())
 }
 
-/// The answer to ApiVersions in a version we do not know: a body of version 0, UNSUPPORTED_VERSION, and one entry, the
-/// range of ApiVersions itself. Clients take its maximum and ask again on the same connection (V-120, KIP-511).
+/// Encodes the response to an ApiVersions request of an unknown version. It is a version 0 body with
+/// UNSUPPORTED_VERSION and the range of ApiVersions, so the client can retry on the same connection (V-120, KIP-511).
 #[must_use]
 pub fn unsupported_api_versions() -> Bytes {
     let range = Api::ApiVersions.versions();

@@ -1,8 +1,7 @@
-//! Kafka's bytes: frames, headers, the version table, refusal to code. Knows nothing of our state.
+//! Kafka's wire format: frames, headers, the version table and error codes. It knows nothing of the broker's state.
 //!
-//! A frame's way in: [`frame`] judges its length and its first four bytes before anything is allocated, [`header`]
-//! takes the header off, [`guard`] proves that decoding the body cannot ask for more memory than a limit says. Only
-//! then may `api` hand the body to `kafka_protocol`.
+//! [`frame`] checks a request's length, API key and version before anything is allocated. [`header`] removes the
+//! header, and [`guard`] checks that decoding stays within a memory limit. Only then may `api` decode the body.
 
 pub mod apis;
 pub mod codes;

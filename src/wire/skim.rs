@@ -1,77 +1,71 @@
-//! A Produce request that is longer than a request may be, read without its records: they pass by, and what remains says
-//! what has to be refused.
+//! Reads an oversized Produce request and discards its records, so that each partition can still get an error code.
 
 use super::Api;
 use super::cursor::{Cursor, Malformed, Width};
 use std::ops::Range;
 
-/// Names and numbers that are kept at most.
+/// The maximum size of the request without its records.
 pub const KEPT_BYTES: usize = 16 << 10;
 
-/// What was kept so far.
 #[derive(Debug)]
 pub struct Skim {
     version: i16,
-    most_bytes: usize,
+    max_bytes: usize,
     kept: Vec<u8>,
-    /// Bytes of records that are still to pass.
-    passing: usize,
+    /// The record bytes that remain to be discarded.
+    to_discard: usize,
 }
 
 impl Skim {
-    /// Reads a frame of this version, its length taken off, where `most_bytes` are allowed.
+    /// Starts reading a frame after its length prefix. `max_bytes` is the request size limit.
     #[must_use]
-    pub const fn new(version: i16, most_bytes: usize) -> Self {
-        Self { version, most_bytes, kept: Vec::new(), passing: 0 }
+    pub const fn new(version: i16, max_bytes: usize) -> Self {
+        Self { version, max_bytes, kept: Vec::new(), to_discard: 0 }
     }
 
-    /// The version it reads.
     #[must_use]
     pub const fn version(&self) -> i16 {
         self.version
     }
 
-    /// Takes the next bytes of the frame.
-    ///
-    /// # Errors
-    /// When they are no Produce, or one with more than [`KEPT_BYTES`] beside its records.
+    /// Consumes the next bytes of the frame. Fails if they are malformed, or if more than [`KEPT_BYTES`] remain.
     pub fn take(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-        let passed = self.pass(bytes.len());
-        self.kept.extend_from_slice(bytes.get(passed..).unwrap_or_default());
-        while let Some((place, length)) = self.records()? {
-            // Records that alone are too many leave an empty string, the others null.
-            let is_too_long = length.saturating_add(KEPT_BYTES) > self.most_bytes;
-            let instead: &[u8] = match (Api::Produce.is_flexible(self.version), is_too_long) {
+        let discarded = self.discard(bytes.len());
+        self.kept.extend_from_slice(bytes.get(discarded..).unwrap_or_default());
+        while let Some((prefix, length)) = self.records()? {
+            // Oversized records are replaced by an empty byte string, and the others by null.
+            let is_too_long = length.saturating_add(KEPT_BYTES) > self.max_bytes;
+            let replacement: &[u8] = match (Api::Produce.is_flexible(self.version), is_too_long) {
                 (true, true) => &[1],
                 (true, false) => &[0],
                 (false, true) => &[0; 4],
                 (false, false) => &[0xff; 4],
             };
-            let behind = self.kept.len().saturating_sub(place.end);
-            self.passing = length;
-            let passed = self.pass(behind);
-            let end = place.end.saturating_add(passed);
-            self.kept.splice(place.start..end, instead.iter().copied());
+            let buffered = self.kept.len().saturating_sub(prefix.end);
+            self.to_discard = length;
+            let discarded = self.discard(buffered);
+            let end = prefix.end.saturating_add(discarded);
+            self.kept.splice(prefix.start..end, replacement.iter().copied());
         }
         if self.kept.len() > KEPT_BYTES { Err(Malformed::TooManyElements) } else { Ok(()) }
     }
 
-    /// The frame without its records. What is too long by itself has an empty string of them, all else null.
+    /// Returns the frame. Records that exceed the limit on their own have become empty, and all others null.
     #[must_use]
     pub fn end(self) -> Vec<u8> {
         self.kept
     }
 
-    fn pass(&mut self, bytes: usize) -> usize {
-        let passed = self.passing.min(bytes);
-        self.passing = self.passing.saturating_sub(passed);
-        passed
+    fn discard(&mut self, bytes: usize) -> usize {
+        let discarded = self.to_discard.min(bytes);
+        self.to_discard = self.to_discard.saturating_sub(discarded);
+        discarded
     }
 
-    /// The first records that are still there: where their length stands, and how many bytes they are.
+    /// Finds the first records that are not discarded yet. Returns the position of their length prefix and their size.
     fn records(&self) -> Result<Option<(Range<usize>, usize)>, Malformed> {
         match self.walk() {
-            // The rest has not come yet.
+            // The rest has not arrived yet.
             Err(Malformed::Truncated) => Ok(None),
             found => found,
         }
@@ -83,7 +77,7 @@ impl Skim {
         let mut cursor = Cursor::new(&self.kept);
         let mut tags = u32::MAX;
         let mut skip_tags = |cursor: &mut Cursor<'_>| if is_flexible { cursor.skip_tags(&mut tags) } else { Ok(()) };
-        // Key, version and correlation id; the client's name is never compact.
+        // Skip the API key, version and correlation id. The client id is never a compact string.
         cursor.take(8)?;
         skip_text(&mut cursor, Width::Short)?;
         skip_tags(&mut cursor)?;

@@ -1,11 +1,11 @@
-use super::sort_out;
-use crate::api::words::tests::catalog;
+use super::resolve_all;
+use crate::api::convert::tests::catalog;
 use crate::engine::{PartitionId, Refusal as R};
 
 fn check(named: &[(&str, i32)], expected: Result<&[i64], &[R]>, rule: &str) {
     let expected = expected.map(|parts| parts.iter().copied().map(PartitionId).collect());
-    let expected = expected.map_err(|told| told.iter().copied().map(Some).collect());
-    assert_eq!(sort_out(&catalog(), named.iter().copied(), |_| Ok(())), expected, "{rule}");
+    let expected = expected.map_err(|reported| reported.iter().copied().map(Some).collect());
+    assert_eq!(resolve_all(&catalog(), named.iter().copied(), |_| Ok(())), expected, "{rule}");
 }
 
 #[test]

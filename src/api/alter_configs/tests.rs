@@ -1,10 +1,10 @@
-use super::wanted;
+use super::to_change;
 use crate::engine::catalog::{Change, ChangeConfigs};
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::protocol::StrBytes;
 
 #[test]
-fn what_is_asked_for() {
+fn the_request_is_converted() {
     let text = StrBytes::from_static_str;
     let config = |name, value: Option<&'static str>| {
         AlterableConfig::default().with_name(text(name)).with_value(value.map(text))
@@ -16,5 +16,5 @@ fn what_is_asked_for() {
     let pair = |name: &str, value: Option<&str>| (name.to_owned(), value.map(str::to_owned));
     let given = vec![pair("a", Some("1")), pair("b", None), pair("a", Some(""))];
     let expected = ChangeConfigs { kind: 2, name: "t".to_owned(), change: Change::All(given) };
-    assert_eq!(wanted(&resource), expected, "A-318: nothing is left out, for the engine judges it");
+    assert_eq!(to_change(&resource), expected, "A-318: nothing is left out, because the engine validates it");
 }

@@ -14,7 +14,7 @@ fn software_names() {
     }
 }
 
-/// V-124, T-001: librdkafka takes compression away from a broker that does not list the oldest Produce (C-110).
+/// V-124, T-001: librdkafka disables compression if the broker does not list Produce version 0 (C-110).
 #[test]
 fn produce_is_listed_from_0() {
     let rows = offered();

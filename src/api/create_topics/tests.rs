@@ -14,7 +14,7 @@ fn text(text: &'static str) -> StrBytes {
 }
 
 #[test]
-fn what_is_asked_for() {
+fn the_request_is_converted() {
     let topic = CreatableTopic::default()
         .with_name(text("orders").into())
         .with_num_partitions(-1)
@@ -38,9 +38,9 @@ fn what_is_asked_for() {
     assert_eq!(spec(&topic, true), expected);
 }
 
-/// M-226 in every version, and C-113: what a version has no field for is left out, not refused by the codec.
+/// M-226, C-113: the codec omits the fields that a version lacks, instead of failing.
 #[test]
-fn answers_in_every_version() {
+fn the_response_encodes_in_every_version() {
     let defaults =
         Defaults { partitions: 1, node_id: 1, replication: Replication::Refuse, levels: BrokerLevels::default() };
     let created = CreatedTopic { name: TopicName::from("orders"), id: TopicId([7; 16]), partitions: 6 };
@@ -51,16 +51,16 @@ fn answers_in_every_version() {
         let mut bytes = BytesMut::new();
         response.encode(&mut bytes, version).unwrap();
         let decoded = CreateTopicsResponse::decode(&mut bytes.freeze(), version).unwrap();
-        let [made, refused] = decoded.topics.as_slice() else { panic!("two topics") };
-        assert_eq!((made.error_code, &made.error_message), (0, &None), "version {version}");
+        let [results, refused] = decoded.topics.as_slice() else { panic!("two topics") };
+        assert_eq!((results.error_code, &results.error_message), (0, &None), "version {version}");
         assert_eq!((refused.error_code, refused.num_partitions, refused.replication_factor), (36, -1, -1));
         assert_eq!(refused.topic_id.as_bytes(), &[0; 16]);
-        assert_eq!(made.topic_id.as_bytes(), if version >= 7 { &[7; 16] } else { &[0; 16] }, "version {version}");
+        assert_eq!(results.topic_id.as_bytes(), if version >= 7 { &[7; 16] } else { &[0; 16] }, "version {version}");
         if version < 5 {
             continue;
         }
-        assert_eq!((made.num_partitions, made.replication_factor), (6, 1), "version {version}");
-        let configs = made.configs.as_ref().unwrap();
+        assert_eq!((results.num_partitions, results.replication_factor), (6, 1), "version {version}");
+        let configs = results.configs.as_ref().unwrap();
         assert!(configs.is_sorted_by_key(|config| config.name.to_string()), "M-226: sorted by name");
         let policy = configs.iter().find(|config| config.name.as_str() == "cleanup.policy").unwrap();
         assert_eq!((policy.value.as_deref(), policy.config_source), (Some("compact"), 1), "M-226");

@@ -1,9 +1,9 @@
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::protocol::StrBytes;
 
-use super::once;
+use super::distinct;
 
-/// A partition that stands there twice is cut once, as Kafka does it: at the offset named last.
+/// As in Kafka, a repeated partition is truncated once, at the last offset in the request.
 #[test]
 fn repeated_partitions() {
     let topic = |name: &'static str, partitions: &[(i32, i64)]| {
@@ -14,8 +14,10 @@ fn repeated_partitions() {
             .with_name(StrBytes::from_static_str(name).into())
             .with_partitions(partitions.iter().map(partition).collect())
     };
-    let asked = [topic("b", &[(1, 5), (0, 9), (1, 4)]), topic("a", &[]), topic("b", &[(0, 3), (2, -1)])];
-    let found: Vec<(&str, Vec<(i32, i64)>)> =
-        once(&asked).into_iter().map(|(name, partitions)| (name.as_str(), partitions.into_iter().collect())).collect();
+    let requested = [topic("b", &[(1, 5), (0, 9), (1, 4)]), topic("a", &[]), topic("b", &[(0, 3), (2, -1)])];
+    let found: Vec<(&str, Vec<(i32, i64)>)> = distinct(&requested)
+        .into_iter()
+        .map(|(name, partitions)| (name.as_str(), partitions.into_iter().collect()))
+        .collect();
     assert_eq!(found, [("a", vec![]), ("b", vec![(0, 3), (1, 4), (2, -1)])], "M-246");
 }

@@ -1,4 +1,4 @@
-use super::{DeleteTarget, no, shown, sort_out};
+use super::{DeleteTarget, error_result, split_invalid, topic_result};
 use crate::engine::catalog::{Catalog, Topic, TopicSettings};
 use crate::engine::{PartitionId, TopicId, TopicName};
 use crate::runtime::messages::TopicKey;
@@ -7,21 +7,21 @@ use kafka_protocol::messages::DeleteTopicsResponse;
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 const A: TopicId = TopicId([1; 16]);
-const NOBODY: TopicId = TopicId([9; 16]);
+const UNKNOWN_ID: TopicId = TopicId([9; 16]);
 
 fn name(name: &'static str) -> DeleteTarget {
     DeleteTarget::Name(StrBytes::from_static_str(name).into())
 }
 
-/// M-231: a topic that stands there twice is deleted not even once, and each way to name it is answered once.
+/// M-231: a repeated topic is not deleted, and each distinct entry for it gets one error.
 #[test]
 fn repeated_topics() {
     let parts = vec![PartitionId(1)];
     let catalog = Catalog::of([Topic { id: A, name: TopicName::from("a"), parts, settings: TopicSettings::default() }]);
-    let check = |asked: &[DeleteTarget], once: &[DeleteTarget], refused: &[DeleteTarget]| {
-        let (found, no) = sort_out(asked.to_vec(), &catalog);
-        assert_eq!(found.iter().map(|(_, named)| named.clone()).collect::<Vec<_>>(), once, "{asked:?}");
-        assert_eq!(no.into_keys().collect::<Vec<_>>(), refused, "{asked:?}");
+    let check = |requested: &[DeleteTarget], valid: &[DeleteTarget], refused: &[DeleteTarget]| {
+        let (found, error_result) = split_invalid(requested.to_vec(), &catalog);
+        assert_eq!(found.iter().map(|(_, named)| named.clone()).collect::<Vec<_>>(), valid, "{requested:?}");
+        assert_eq!(error_result.into_keys().collect::<Vec<_>>(), refused, "{requested:?}");
     };
     let badly = || DeleteTarget::Invalid(None, TopicId([0; 16]));
     check(&[], &[], &[]);
@@ -31,21 +31,21 @@ fn repeated_topics() {
     check(&[DeleteTarget::Id(A), name("b")], &[DeleteTarget::Id(A), name("b")], &[]);
     check(&[DeleteTarget::Id(A), name("a")], &[], &[name("a"), DeleteTarget::Id(A)]);
     check(
-        &[DeleteTarget::Id(NOBODY), DeleteTarget::Id(NOBODY), DeleteTarget::Id(A)],
+        &[DeleteTarget::Id(UNKNOWN_ID), DeleteTarget::Id(UNKNOWN_ID), DeleteTarget::Id(A)],
         &[DeleteTarget::Id(A)],
-        &[DeleteTarget::Id(NOBODY)],
+        &[DeleteTarget::Id(UNKNOWN_ID)],
     );
     check(&[badly(), badly(), name("a")], &[name("a")], &[badly()]);
-    let (found, _) = sort_out(vec![DeleteTarget::Id(A), name("b")], &catalog);
+    let (found, _) = split_invalid(vec![DeleteTarget::Id(A), name("b")], &catalog);
     let keys: Vec<TopicKey> = found.into_iter().map(|(key, _)| key).collect();
     assert_eq!(keys, [TopicKey::Id(A), TopicKey::Name(TopicName::from("b"))]);
 }
 
-/// C-113: what a version has no field for is left out, not refused by the codec.
+/// C-113: the codec omits the fields that a version lacks, instead of failing.
 #[test]
-fn answers_in_every_version() {
+fn the_response_encodes_in_every_version() {
     let orders = Some(StrBytes::from_static_str("orders").into());
-    let responses = vec![shown(orders.clone(), A), no(name("none"), 3, "There is no such topic.")];
+    let responses = vec![topic_result(orders.clone(), A), error_result(name("none"), 3, "There is no such topic.")];
     let response = DeleteTopicsResponse::default().with_responses(responses);
     for version in 1..=6 {
         let mut bytes = BytesMut::new();

@@ -1,4 +1,4 @@
-use super::{distinct, shown};
+use super::{config_result, distinct};
 use crate::engine::catalog::{ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym};
 use bytes::BytesMut;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -23,8 +23,8 @@ fn entry(value: ConfigValue) -> ConfigEntry {
 fn values() {
     let bare = DescribeConfigsRequest::default();
     let check = |value, expected: Option<&str>, sensitive| {
-        let shown = shown(entry(value), &bare);
-        assert_eq!((shown.value.as_deref(), shown.is_sensitive), (expected, sensitive), "A-305");
+        let config_result = config_result(entry(value), &bare);
+        assert_eq!((config_result.value.as_deref(), config_result.is_sensitive), (expected, sensitive), "A-305");
     };
     check(ConfigValue::Text("5".to_owned()), Some("5"), false);
     check(ConfigValue::Absent, None, false);
@@ -39,17 +39,17 @@ fn extras_in_every_version() {
     {
         let request =
             DescribeConfigsRequest::default().with_include_synonyms(synonyms).with_include_documentation(documentation);
-        let configs = vec![shown(entry(ConfigValue::Text("5".to_owned())), &request)];
+        let configs = vec![config_result(entry(ConfigValue::Text("5".to_owned())), &request)];
         let result = DescribeConfigsResult::default().with_configs(configs);
         let mut bytes = BytesMut::new();
         DescribeConfigsResponse::default().with_results(vec![result]).encode(&mut bytes, version).unwrap();
         let decoded = DescribeConfigsResponse::decode(&mut bytes.freeze(), version).unwrap();
-        let shown = &decoded.results[0].configs[0];
-        assert_eq!(shown.config_source, 5);
-        assert_eq!(shown.synonyms.len(), usize::from(synonyms), "version {version}");
+        let config_result = &decoded.results[0].configs[0];
+        assert_eq!(config_result.config_source, 5);
+        assert_eq!(config_result.synonyms.len(), usize::from(synonyms), "version {version}");
         if version >= 3 {
-            assert_eq!(shown.config_type, 5);
-            assert_eq!(shown.documentation.is_some(), documentation, "version {version}");
+            assert_eq!(config_result.config_type, 5);
+            assert_eq!(config_result.documentation.is_some(), documentation, "version {version}");
         }
     }
 }
@@ -60,7 +60,7 @@ fn a_resource_is_described_once() {
         let one = DescribeConfigsResource::default().with_resource_type(code);
         one.with_resource_name(StrBytes::from_static_str(name))
     };
-    let asked = [resource(2, "b"), resource(4, "b"), resource(2, "b"), resource(2, "a")];
-    let names: Vec<_> = distinct(&asked).map(|one| (one.resource_type, one.resource_name.as_str())).collect();
+    let requested = [resource(2, "b"), resource(4, "b"), resource(2, "b"), resource(2, "a")];
+    let names: Vec<_> = distinct(&requested).map(|one| (one.resource_type, one.resource_name.as_str())).collect();
     assert_eq!(names, [(2, "b"), (4, "b"), (2, "a")]);
 }

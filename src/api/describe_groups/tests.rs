@@ -6,14 +6,14 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 #[test]
 fn each_group_once() {
-    let asked = ["b", "a", "b", "", "a", ""].map(|id| StrBytes::from_static_str(id).into());
-    let ids = distinct(&asked);
+    let requested = ["b", "a", "b", "", "a", ""].map(|id| StrBytes::from_static_str(id).into());
+    let ids = distinct(&requested);
     assert_eq!(ids.iter().map(|id| id.as_str()).collect::<Vec<_>>(), ["b", "a", ""]);
 }
 
-/// G-461 in every version, and C-113: what a version has no field for is left out, not refused by the codec.
+/// G-461, C-113: the codec omits the fields that a version lacks, instead of failing.
 #[test]
-fn answers_in_every_version() {
+fn the_response_encodes_in_every_version() {
     let member = MemberDescription {
         member: "m-1".into(),
         instance: Some("i".into()),
@@ -37,8 +37,8 @@ fn answers_in_every_version() {
         DescribeGroupsResponse::default().with_groups(groups).encode(&mut bytes, version).unwrap();
         let decoded = DescribeGroupsResponse::decode(&mut bytes.freeze(), version).unwrap();
         let [group, dead] = decoded.groups.as_slice() else { panic!("two groups") };
-        let shown = (group.group_state.as_str(), group.protocol_type.as_str(), group.protocol_data.as_str());
-        assert_eq!(shown, ("Stable", "consumer", "range"), "G-461, version {version}");
+        let actual = (group.group_state.as_str(), group.protocol_type.as_str(), group.protocol_data.as_str());
+        assert_eq!(actual, ("Stable", "consumer", "range"), "G-461, version {version}");
         let member = &group.members[0];
         assert_eq!((member.member_id.as_str(), member.client_host.as_str()), ("m-1", "/10.0.0.1"));
         assert_eq!((&member.member_metadata[..], &member.member_assignment[..]), (&b"meta"[..], &b"share"[..]));

@@ -1,5 +1,5 @@
-use super::{distinct, show};
-use crate::api::words::tests::catalog;
+use super::{distinct, to_response};
+use crate::api::convert::tests::catalog;
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 use crate::engine::{PartitionId, Producer, TransactionalId};
 
@@ -10,7 +10,7 @@ fn an_id_named_twice_is_described_once() {
 }
 
 #[test]
-fn partitions_are_shown_by_topic() {
+fn partitions_are_grouped_by_topic() {
     let described = TxnDescription {
         id: TransactionalId::from("t"),
         state: KafkaTxnState::PrepareCommit,
@@ -22,12 +22,12 @@ fn partitions_are_shown_by_topic() {
         groups: Vec::new(),
         client: None,
     };
-    let shown = show(&catalog(), described);
-    assert_eq!(shown.error_code, 0, "T-802");
-    assert_eq!((&*shown.transactional_id.0, &*shown.transaction_state), ("t", "PrepareCommit"), "T-802");
-    assert_eq!((shown.producer_id.0, shown.producer_epoch), (4, 2), "T-802");
-    assert_eq!((shown.transaction_timeout_ms, shown.transaction_start_time_ms), (60_000, 17), "T-802");
+    let actual = to_response(&catalog(), described);
+    assert_eq!(actual.error_code, 0, "T-802");
+    assert_eq!((&*actual.transactional_id.0, &*actual.transaction_state), ("t", "PrepareCommit"), "T-802");
+    assert_eq!((actual.producer_id.0, actual.producer_epoch), (4, 2), "T-802");
+    assert_eq!((actual.transaction_timeout_ms, actual.transaction_start_time_ms), (60_000, 17), "T-802");
     let topics: Vec<(&str, &[i32])> =
-        shown.topics.iter().map(|topic| (&*topic.topic.0, topic.partitions.as_slice())).collect();
+        actual.topics.iter().map(|topic| (&*topic.topic.0, topic.partitions.as_slice())).collect();
     assert_eq!(topics, [("a", &[0, 1][..]), ("b", &[0][..])], "T-802");
 }

@@ -1,4 +1,4 @@
-//! The partitions of a Fetch: opened once, looked at as often as they change.
+//! Opens the partitions of a Fetch once, and checks the client's position against each view that they publish.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +18,7 @@ use crate::runtime::readable::{Readable, bounds_at};
 
 /// One partition of the request.
 pub(super) enum FetchTarget {
-    /// It cannot be read.
     Refused(Refusal),
-    /// It can.
     Open(Box<OpenTarget>),
 }
 
@@ -29,20 +27,19 @@ pub(super) struct OpenTarget {
     pub(super) readable: Readable,
     watch: watch::Receiver<Published>,
     pub(super) position: FetchPosition,
-    /// Bytes that the client wants of it.
     pub(super) max_bytes: usize,
-    /// What has been counted of it while the request waits.
+    /// The progress towards `min_bytes` while the request waits.
     pub(super) counted: CountedBytes,
 }
 
-/// Bytes known to be there, up to an offset.
+/// The number of bytes between the fetch offset and `to`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct CountedBytes {
     pub(super) bytes: usize,
     pub(super) to: Offset,
 }
 
-/// What one look found of a partition.
+/// The client's position in one published view of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TargetState {
     Refused(Refusal),
@@ -51,7 +48,6 @@ pub(super) enum TargetState {
 }
 
 impl FetchTarget {
-    /// Which partition it is, if it can be read.
     pub(super) fn part(&self) -> Option<PartitionId> {
         match self {
             Self::Refused(_) => None,
@@ -59,7 +55,6 @@ impl FetchTarget {
         }
     }
 
-    /// To be told of changes.
     pub(super) fn watch(&mut self) -> Option<&mut watch::Receiver<Published>> {
         match self {
             Self::Refused(_) => None,
@@ -69,7 +64,7 @@ impl FetchTarget {
 }
 
 impl TargetState {
-    /// Whether waiting cannot better it: it is answered at once (F-727).
+    /// Whether waiting cannot change the result, so the response is sent at once (F-727).
     pub(super) fn is_final(&self) -> bool {
         match self {
             Self::Refused(_) | Self::Diverged { .. } => true,
@@ -77,7 +72,7 @@ impl TargetState {
         }
     }
 
-    /// Whether there is something below the limit.
+    /// Whether records are available at the client's position and isolation level.
     pub(super) fn has_records(&self) -> bool {
         match self {
             Self::Refused(_) | Self::Diverged { .. } => false,
@@ -86,55 +81,57 @@ impl TargetState {
     }
 }
 
-/// Opens all these partitions, those that must be loaded side by side. Whatever is not open in time is refused alone.
+/// Opens the partitions, and loads the unloaded ones concurrently. A timeout fails only the affected partition.
 pub(super) async fn open(
     ctx: &Ctx,
     rights: Rights<'_>,
-    wanted: &[&PartitionFetch],
+    requested: &[&PartitionFetch],
     max_wait: Duration,
 ) -> Vec<FetchTarget> {
-    let mut asked = Vec::with_capacity(wanted.len());
+    let mut targets = Vec::with_capacity(requested.len());
     let mut unloaded: Vec<(usize, PartitionId, &PartitionFetch)> = Vec::new();
-    for (at, (part, wanted)) in named(&ctx.broker.catalog(), rights, wanted).enumerate() {
+    for (at, (part, requested)) in resolve(&ctx.broker.catalog(), rights, requested).enumerate() {
         let opened = part.map_or_else(|refusal| Some(Err(refusal)), |part| ctx.broker.readable_now(part));
         if let (None, Ok(part)) = (&opened, part) {
-            unloaded.push((at, part, wanted));
+            unloaded.push((at, part, requested));
         }
-        asked.push(opened.map_or(FetchTarget::Refused(Refusal::NotLeaderOrFollower), |opened| of(opened, wanted)));
+        targets.push(
+            opened.map_or(FetchTarget::Refused(Refusal::NotLeaderOrFollower), |opened| new_target(opened, requested)),
+        );
     }
     let load = |part: PartitionId| ctx.broker.readable_within(part, max_wait);
     let loaded = join_all(unloaded.iter().map(|(_, part, _)| load(*part)).collect()).await;
-    for ((at, _, wanted), opened) in unloaded.into_iter().zip(loaded) {
-        if let Some(place) = asked.get_mut(at) {
-            *place = of(opened, wanted);
+    for ((at, _, requested), opened) in unloaded.into_iter().zip(loaded) {
+        if let Some(slot) = targets.get_mut(at) {
+            *slot = new_target(opened, requested);
         }
     }
-    asked
+    targets
 }
 
-/// The partitions that stand under the names now. A topic is looked up once for those of it that follow one another.
-/// Read is checked on every request, also for the partitions that only the session names.
-fn named<'a>(
+/// Resolves names to partition ids. Consecutive partitions of a topic share one lookup. The Read permission is checked
+/// on every request, also for partitions that only the session lists.
+fn resolve<'a>(
     catalog: &Catalog,
     rights: Rights<'_>,
-    wanted: &[&'a PartitionFetch],
+    requested: &[&'a PartitionFetch],
 ) -> impl Iterator<Item = (Result<PartitionId, Refusal>, &'a PartitionFetch)> {
     let find = move |name: &str| {
         rights.topic(Operation::Read, name)?;
         catalog.topic(name).ok_or(Refusal::UnknownTopicOrPartition)
     };
     let mut last: Option<(&TopicName, Result<&Arc<Topic>, Refusal>)> = None;
-    wanted.iter().map(move |wanted| {
+    requested.iter().map(move |requested| {
         let known = match last {
-            Some((name, known)) if *name == wanted.topic => known,
-            Some(_) | None => find(wanted.topic.as_str()),
+            Some((name, known)) if *name == requested.topic => known,
+            Some(_) | None => find(requested.topic.as_str()),
         };
-        last = Some((&wanted.topic, known));
-        (known.and_then(|topic| topic.part(wanted.index).ok_or(Refusal::UnknownTopicOrPartition)), *wanted)
+        last = Some((&requested.topic, known));
+        (known.and_then(|topic| topic.part(requested.index).ok_or(Refusal::UnknownTopicOrPartition)), *requested)
     })
 }
 
-fn of(opened: Result<Readable, Refusal>, wanted: &PartitionFetch) -> FetchTarget {
+fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> FetchTarget {
     let readable = match opened {
         Ok(readable) => readable,
         Err(refusal) => return FetchTarget::Refused(refusal),
@@ -142,23 +139,23 @@ fn of(opened: Result<Readable, Refusal>, wanted: &PartitionFetch) -> FetchTarget
     FetchTarget::Open(Box::new(OpenTarget {
         watch: readable.watch(),
         readable,
-        position: wanted.position,
-        max_bytes: wanted.max_bytes,
-        counted: CountedBytes { bytes: 0, to: wanted.position.offset },
+        position: requested.position,
+        max_bytes: requested.max_bytes,
+        counted: CountedBytes { bytes: 0, to: requested.position.offset },
     }))
 }
 
-/// Takes one view of every partition and judges the client's position by it (T-503).
-pub(super) fn snapshot(ctx: &Ctx, asked: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
+/// Takes one view of every partition and validates the client's position against it (T-503).
+pub(super) fn snapshot(ctx: &Ctx, targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
     let current = ctx.broker.identity().incarnation;
-    let seen = |asked: &mut FetchTarget| match asked {
+    let state = |target: &mut FetchTarget| match target {
         FetchTarget::Refused(refusal) => TargetState::Refused(*refusal),
         FetchTarget::Open(open) => {
             let view = *open.watch.borrow_and_update();
             target_state(open, &view, current, isolation).unwrap_or_else(TargetState::Refused)
         }
     };
-    asked.iter_mut().map(seen).collect()
+    targets.iter_mut().map(state).collect()
 }
 
 fn target_state(

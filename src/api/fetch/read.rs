@@ -1,4 +1,4 @@
-//! Reads what a Fetch is answered with.
+//! Reads the records of a Fetch response.
 
 use bytes::Bytes;
 
@@ -12,37 +12,41 @@ use crate::engine::{Offset, Refusal};
 use crate::runtime::reading::{Batches, Portion, ReadRange, Reserved, Selected};
 use crate::wire::fetch_response::Payload;
 
-/// Bytes that are read at a time for being counted.
+/// The size of each read while counting towards `min_bytes`.
 const COUNT_BYTES: usize = 256 << 10;
 
-/// Bytes that are copied from memory before other connections get their turn on the thread.
+/// After reading this many bytes, the task yields its thread to other connections.
 const YIELD_BYTES: usize = 1 << 20;
 
 const ZSTD: i16 = 4;
 
-/// The first version whose clients can unpack it. For older ones the records are read and searched for it.
+/// The first version that supports zstd. For older versions, the records are copied and searched for zstd batches.
 const ZSTD_VERSION: i16 = 10;
 
-/// What one partition is answered with.
+/// The contents of the response for one partition.
 pub(super) enum FetchData {
     Refused(Refusal),
     Diverged { bounds: ReadBounds, epoch: i32, end: Offset, aborted: Option<Vec<(i64, Offset)>> },
     Records { bounds: ReadBounds, aborted: Option<Vec<(i64, Offset)>>, records: Piece },
 }
 
-/// Counts the bytes below the limits, no further than to `enough`. What cannot be read counts as enough: the answer
-/// will say why.
-pub(super) async fn count(ctx: &Ctx, asked: &mut [FetchTarget], seen: &[TargetState], enough: usize) -> usize {
+/// Counts the readable bytes until there are `enough`. A read error counts as enough, so the response reports it.
+pub(super) async fn count(ctx: &Ctx, targets: &mut [FetchTarget], states: &[TargetState], enough: usize) -> usize {
     let mut total = 0_usize;
-    let room = ctx.broker.reads().reserve(COUNT_BYTES).await;
-    for (asked, seen) in asked.iter_mut().zip(seen) {
-        let (FetchTarget::Open(open), TargetState::Valid { bounds, isolation, .. }) = (asked, seen) else { continue };
+    let reserved = ctx.broker.reads().reserve(COUNT_BYTES).await;
+    for (target, state) in targets.iter_mut().zip(states) {
+        let (FetchTarget::Open(open), TargetState::Valid { bounds, isolation, .. }) = (target, state) else { continue };
         let limit = bounds.limit(*isolation);
         while open.counted.to < limit && open.counted.bytes < open.max_bytes.max(1) && total < enough {
             let from = open.counted.to;
-            let span =
-                ReadRange { from, limit, max_bytes: room.bytes(), at_least_one: true, reserved_bytes: room.bytes() };
-            let (bytes, to) = match ctx.broker.read(&open.readable, span).await {
+            let range = ReadRange {
+                from,
+                limit,
+                max_bytes: reserved.bytes(),
+                at_least_one: true,
+                reserved_bytes: reserved.bytes(),
+            };
+            let (bytes, to) = match ctx.broker.read(&open.readable, range).await {
                 Ok(Portion::Batches(Batches { bytes, next_offset })) => (bytes.len(), next_offset),
                 Ok(Portion::Larger(header)) => (header.size().unwrap_or(0), header.next_offset()),
                 Err(_) => return enough,
@@ -61,58 +65,57 @@ pub(super) async fn count(ctx: &Ctx, asked: &mut [FetchTarget], seen: &[TargetSt
     total
 }
 
-/// Reads partition after partition until the request's share of memory, or its own limit, is used up.
+/// Reads the partitions in order until the reserved memory or the request's `max_bytes` is used up.
 pub(super) async fn read(
     ctx: &Ctx,
     call: &Call,
-    asked: &[FetchTarget],
-    seen: Vec<TargetState>,
-    wishes: &FetchLimits,
+    targets: &[FetchTarget],
+    states: Vec<TargetState>,
+    limits: &FetchLimits,
 ) -> Vec<FetchData> {
-    let wanted = wanted(asked, &seen, wishes);
-    let mut reserved = match wanted {
+    let bytes_needed = bytes_needed(targets, &states, limits);
+    let mut reserved = match bytes_needed {
         0 => None,
-        wanted => Some(ctx.broker.reads().reserve(wanted).await),
+        bytes_needed => Some(ctx.broker.reads().reserve(bytes_needed).await),
     };
-    let mut room = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(wanted));
-    let mut served = Vec::with_capacity(seen.len());
-    let mut since_turn = 0_usize;
-    for (asked, seen) in asked.iter().zip(seen) {
-        let one = match (asked, seen, &mut reserved) {
-            (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if seen.has_records() => {
-                let offer = room.allowance(open.max_bytes);
-                let one = TargetReader { ctx, call, open, reserved }.serve(seen, offer).await;
+    let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
+    let mut served = Vec::with_capacity(states.len());
+    let mut since_yield = 0_usize;
+    for (target, state) in targets.iter().zip(states) {
+        let one = match (target, state, &mut reserved) {
+            (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() => {
+                let allowance = remaining.allowance(open.max_bytes);
+                let one = TargetReader { ctx, call, open, reserved }.serve(state, allowance).await;
                 one.unwrap_or_else(FetchData::Refused)
             }
-            (_, seen, _) => empty(seen),
+            (_, state, _) => empty(state),
         };
         let bytes = one.bytes();
-        room.consume(bytes);
+        remaining.consume(bytes);
         served.push(one);
-        since_turn = since_turn.saturating_add(bytes);
-        if since_turn >= YIELD_BYTES {
-            since_turn = 0;
+        since_yield = since_yield.saturating_add(bytes);
+        if since_yield >= YIELD_BYTES {
+            since_yield = 0;
             tokio::task::yield_now().await;
         }
     }
     served
 }
 
-/// Bytes that the answer can take: no more than the limits of those partitions that have something, and never nothing
-/// while one has (F-725).
-fn wanted(asked: &[FetchTarget], seen: &[TargetState], wishes: &FetchLimits) -> usize {
-    let with_records = asked.iter().zip(seen).filter(|(_, seen)| seen.has_records());
-    let mut wanted = None;
-    for (asked, _) in with_records {
-        let FetchTarget::Open(open) = asked else { continue };
-        wanted = Some(wanted.unwrap_or(0_usize).saturating_add(open.max_bytes));
+/// Sums the limits of the partitions that have records, up to `max_bytes`. If any has, the sum is at least 1 (F-725).
+fn bytes_needed(targets: &[FetchTarget], states: &[TargetState], limits: &FetchLimits) -> usize {
+    let with_records = targets.iter().zip(states).filter(|(_, state)| state.has_records());
+    let mut bytes_needed = None;
+    for (target, _) in with_records {
+        let FetchTarget::Open(open) = target else { continue };
+        bytes_needed = Some(bytes_needed.unwrap_or(0_usize).saturating_add(open.max_bytes));
     }
-    wanted.map_or(0, |wanted| wanted.min(wishes.max_bytes).max(1))
+    bytes_needed.map_or(0, |bytes_needed| bytes_needed.min(limits.max_bytes).max(1))
 }
 
-/// A partition without records: the list of aborted transactions is null or empty, as the isolation asks (T-515).
-fn empty(seen: TargetState) -> FetchData {
-    match seen {
+/// Builds a result without records. Its aborted list is empty for `read_committed` and otherwise null (T-515).
+fn empty(state: TargetState) -> FetchData {
+    match state {
         TargetState::Refused(refusal) => FetchData::Refused(refusal),
         TargetState::Diverged { bounds, epoch, end, isolation } => {
             FetchData::Diverged { bounds, epoch, end, aborted: no_aborted(isolation) }
@@ -139,7 +142,6 @@ impl FetchData {
     }
 }
 
-/// One partition being read.
 struct TargetReader<'a> {
     ctx: &'a Ctx,
     call: &'a Call,
@@ -148,13 +150,13 @@ struct TargetReader<'a> {
 }
 
 impl TargetReader<'_> {
-    async fn serve(&mut self, seen: TargetState, offer: Option<ReadAllowance>) -> Result<FetchData, Refusal> {
-        let (TargetState::Valid { bounds, from, isolation }, Some(offer)) = (seen, offer) else {
-            return Ok(empty(seen));
+    async fn serve(&mut self, state: TargetState, allowance: Option<ReadAllowance>) -> Result<FetchData, Refusal> {
+        let (TargetState::Valid { bounds, from, isolation }, Some(allowance)) = (state, allowance) else {
+            return Ok(empty(state));
         };
-        let (records, next_offset) = self.batches(from, bounds.limit(isolation), offer).await?;
+        let (records, next_offset) = self.batches(from, bounds.limit(isolation), allowance).await?;
         if records.size() == 0 {
-            return Ok(empty(seen));
+            return Ok(empty(state));
         }
         if self.call.version < ZSTD_VERSION && records.in_memory().is_some_and(|bytes| has_zstd(bytes)) {
             return Err(Refusal::UnsupportedCompressionType);
@@ -166,16 +168,21 @@ impl TargetReader<'_> {
         Ok(FetchData::Records { bounds, aborted, records })
     }
 
-    /// Reads within the offer. A first batch larger than what is set apart is read once there is room for it. While
-    /// waiting for that the request holds nothing: only the first records of an answer may be larger than its room.
-    async fn batches(&mut self, from: Offset, limit: Offset, offer: ReadAllowance) -> Result<(Piece, Offset), Refusal> {
-        let ReadAllowance { max_bytes, at_least_one } = offer;
-        let mut span = ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes: self.reserved.bytes() };
+    /// Reads batches within `allowance`. If the first batch exceeds the reservation, the request releases its memory and
+    /// waits for more. It holds no records then, because only the first batch of a response may exceed the limits.
+    async fn batches(
+        &mut self,
+        from: Offset,
+        limit: Offset,
+        allowance: ReadAllowance,
+    ) -> Result<(Piece, Offset), Refusal> {
+        let ReadAllowance { max_bytes, at_least_one } = allowance;
+        let mut range = ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes: self.reserved.bytes() };
         loop {
             let selected = if self.call.version < ZSTD_VERSION {
-                Selected::Read(self.ctx.broker.read(&self.open.readable, span).await?)
+                Selected::Read(self.ctx.broker.read(&self.open.readable, range).await?)
             } else {
-                self.ctx.broker.select(&self.open.readable, span, self.reserved).await?
+                self.ctx.broker.select(&self.open.readable, range, self.reserved).await?
             };
             let bytes = match selected {
                 Selected::File(transfer, next_offset) => return Ok((Piece::File(transfer), next_offset)),
@@ -188,12 +195,12 @@ impl TargetReader<'_> {
                 self.reserved.release();
                 *self.reserved = self.ctx.broker.reads().reserve_exact(bytes).await;
             }
-            span = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..span };
+            range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
         }
     }
 }
 
-/// Whether a batch is packed in a way that clients before version 10 cannot unpack (F-737).
+/// Whether any batch uses zstd, which clients before version 10 cannot decompress (F-737).
 fn has_zstd(mut batches: &[u8]) -> bool {
     while let Some(header) = Header::read(batches) {
         if header.codec() == ZSTD {

@@ -7,8 +7,8 @@ use crate::engine::Refusal;
 use crate::engine::fetch::{FETCH_MAX_BYTES, Isolation};
 
 #[test]
-fn wishes_are_held_to_what_may_be_wished() {
-    for (rule, asked, expected) in [
+fn request_limits_are_clamped() {
+    for (rule, requested, expected) in [
         ("as asked", (1 << 20, 1000, 500), (1 << 20, 1000, 500)),
         ("F-721", (i32::MAX, 1, 500), (FETCH_MAX_BYTES, 1, 500)),
         ("F-722", (100, 1000, 500), (100, 100, 500)),
@@ -16,7 +16,7 @@ fn wishes_are_held_to_what_may_be_wished() {
         ("F-725", (0, 1, 10), (0, 0, 10)),
         ("negative", (-1, -1, i32::MIN), (0, 0, 0)),
     ] {
-        let (max_bytes, min_bytes, max_wait_ms) = asked;
+        let (max_bytes, min_bytes, max_wait_ms) = requested;
         let request =
             FetchRequest::default().with_max_bytes(max_bytes).with_min_bytes(min_bytes).with_max_wait_ms(max_wait_ms);
         let (max_bytes, min_bytes, max_wait_ms) = expected;

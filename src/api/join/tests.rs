@@ -15,21 +15,21 @@ async fn all_begin_in_order_before_any_is_waited_for() {
             receiver.await.unwrap()
         }
     });
-    let answers = async {
+    let sending = async {
         tokio::task::yield_now().await;
         assert_eq!(*begun.borrow(), [0, 1, 2]);
-        for (sender, answer) in senders.into_iter().zip(10..13).rev() {
-            sender.send(answer).unwrap();
+        for (sender, value) in senders.into_iter().zip(10..13).rev() {
+            sender.send(value).unwrap();
             tokio::task::yield_now().await;
         }
     };
-    let (outcomes, ()) = tokio::join!(join_all(parts.collect()), answers);
+    let (outcomes, ()) = tokio::join!(join_all(parts.collect()), sending);
     assert_eq!(outcomes, [10, 11, 12]);
     assert_eq!(join_all(Vec::<std::future::Ready<()>>::new()).await, []);
 }
 
 #[tokio::test]
-async fn the_first_to_be_done_counts() {
+async fn first_returns_the_earliest_output() {
     let (one, two) = (oneshot::channel::<u32>(), oneshot::channel::<u32>());
     two.0.send(2).unwrap();
     assert_eq!(first(vec![one.1, two.1]).await, Ok(2));

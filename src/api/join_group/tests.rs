@@ -2,13 +2,13 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::JoinGroupResponse;
 use kafka_protocol::protocol::{Decodable, Encodable};
 
-use super::show;
+use super::to_response;
 use crate::engine::group::{JoinReply, JoinedMember};
 use crate::engine::{InstanceId, MemberId, Refusal};
 
 fn over_the_wire(joined: &JoinReply, version: i16) -> JoinGroupResponse {
     let mut bytes = BytesMut::new();
-    show(joined, version).encode(&mut bytes, version).unwrap();
+    to_response(joined, version).encode(&mut bytes, version).unwrap();
     let mut bytes = bytes.freeze();
     let read = JoinGroupResponse::decode(&mut bytes, version).unwrap();
     assert!(bytes.is_empty(), "version {version}");
@@ -16,7 +16,7 @@ fn over_the_wire(joined: &JoinReply, version: i16) -> JoinGroupResponse {
 }
 
 #[test]
-fn a_leader_is_told_of_everyone_in_every_version() {
+fn the_leader_gets_all_members_in_every_version() {
     let member = JoinedMember {
         member: MemberId::from("m"),
         instance: Some(InstanceId::from("i")),

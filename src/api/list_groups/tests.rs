@@ -8,7 +8,7 @@ fn group(state: &'static str, protocol_type: &str) -> GroupListing {
     GroupListing { state, protocol_type: protocol_type.to_owned() }
 }
 
-/// `kept`: which of a stable, a simple and a rebalancing group pass.
+/// Filters a stable, a simple and a rebalancing group, and expects those in `kept`.
 fn check(states: &[&'static str], types: &[&'static str], kept: &[&str]) {
     let texts = |all: &[&'static str]| all.iter().map(|text| StrBytes::from_static_str(text)).collect();
     let request = ListGroupsRequest::default().with_states_filter(texts(states)).with_types_filter(texts(types));
@@ -36,9 +36,9 @@ fn filters_are_joined_by_and() {
     check(&["Stable"], &["Consumer"], &[]);
 }
 
-/// C-113: what a version has no field for is left out, not refused by the codec.
+/// C-113: the codec omits the fields that a version lacks, instead of failing.
 #[test]
-fn answers_in_every_version() {
+fn the_response_encodes_in_every_version() {
     for version in 0..=5 {
         let response = ListGroupsResponse::default().with_groups(vec![listed(&"g".into(), group("Empty", ""))]);
         let mut bytes = BytesMut::new();

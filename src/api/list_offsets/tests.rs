@@ -2,11 +2,11 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::{ListOffsetsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-use super::{OffsetQuery, repeated, wish};
+use super::{OffsetQuery, parse_query, repeated};
 use crate::engine::Refusal;
 
 #[test]
-fn timestamps_mean_what_their_version_knows() {
+fn special_timestamps_depend_on_the_version() {
     let unsupported = Err(Refusal::UnsupportedVersion);
     for (rule, timestamp, version, is_repeated, expected) in [
         ("T-520", -1, 1, false, Ok(OffsetQuery::Latest)),
@@ -22,7 +22,7 @@ fn timestamps_mean_what_their_version_knows() {
         ("T-528 comes first", -9, 8, true, Err(Refusal::InvalidRequest)),
     ] {
         let partition = ListOffsetsPartition::default().with_timestamp(timestamp);
-        assert_eq!(wish(&partition, version, is_repeated), expected, "{rule}");
+        assert_eq!(parse_query(&partition, version, is_repeated), expected, "{rule}");
     }
 }
 

@@ -5,7 +5,7 @@ use super::Filter;
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 use crate::engine::{Producer, TransactionalId};
 
-/// `kept`: which of an Ongoing id of producer 1, an Empty one of 2, and a CompleteAbort one of 3 pass.
+/// Filters the producers 1 (Ongoing), 2 (Empty) and 3 (CompleteAbort), and expects those in `kept`.
 fn check(states: &[&'static str], producer_ids: &[i64], kept: &[i64], unknown: &[&str], rule: &str) {
     let request = ListTransactionsRequest::default()
         .with_state_filters(states.iter().map(|name| StrBytes::from_static_str(name)).collect())
@@ -35,7 +35,7 @@ fn filters_are_exact_and_joined_by_and() {
     check(&["Ongoing", "Empty"], &[], &[1, 2], &[], "T-811");
     check(&["ongoing"], &[], &[], &["ongoing"], "T-811: case counts; only unknown names match nothing");
     check(&["Gone", "CompleteAbort"], &[], &[3], &["Gone"], "T-811");
-    check(&["Dead", "PrepareEpochFence"], &[], &[], &[], "T-811, T-011: names of states, and nobody is in them");
+    check(&["Dead", "PrepareEpochFence"], &[], &[], &[], "T-811, T-011: valid states that no id is in");
     check(&[], &[3, 9, 2], &[2, 3], &[], "T-812");
     check(&["Ongoing"], &[2, 3], &[], &[], "T-814");
 }

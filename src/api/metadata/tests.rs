@@ -1,4 +1,4 @@
-use super::{RequestedTopic, TopicSelection, asked, complete};
+use super::{RequestedTopic, TopicSelection, describe_topic, select_topics};
 use crate::engine::catalog::{Topic, TopicSettings};
 use crate::engine::{PartitionId, TopicId, TopicName};
 use crate::runtime::broker::Identity;
@@ -16,10 +16,10 @@ fn request(names: Option<&[&'static str]>) -> MetadataRequest {
 #[test]
 fn which_topics() {
     let check = |rule: &str, version, names: Option<&[&'static str]>, expected: Option<&[&'static str]>| {
-        let wanted = |name: &&'static str| RequestedTopic::Name(StrBytes::from_static_str(name));
+        let requested = |name: &&'static str| RequestedTopic::Name(StrBytes::from_static_str(name));
         let expected =
-            expected.map_or(TopicSelection::All, |names| TopicSelection::Listed(names.iter().map(wanted).collect()));
-        assert_eq!(asked(&request(names), version), expected, "{rule}, version {version}");
+            expected.map_or(TopicSelection::All, |names| TopicSelection::Listed(names.iter().map(requested).collect()));
+        assert_eq!(select_topics(&request(names), version), expected, "{rule}, version {version}");
     };
     check("M-204", 0, Some(&[]), None);
     for version in 1..=13 {
@@ -29,7 +29,7 @@ fn which_topics() {
     }
 }
 
-/// M-205: an id stands before a name, and versions that have room for one do not take it.
+/// M-205: an id takes precedence over a name, and versions 10 and 11 refuse it.
 #[test]
 fn by_id() {
     let id = uuid::Uuid::from_u128(7);
@@ -40,14 +40,14 @@ fn by_id() {
     };
     let topics = vec![topic(id, None), topic(id, Some("a")), topic(uuid::Uuid::nil(), None)];
     let request = MetadataRequest::default().with_topics(Some(topics));
-    let wanted = vec![RequestedTopic::Id(TopicId(id.into_bytes())), RequestedTopic::Neither];
+    let requested = vec![RequestedTopic::Id(TopicId(id.into_bytes())), RequestedTopic::Neither];
     for version in 10..=13 {
-        let expected = if version < 12 { TopicSelection::Invalid } else { TopicSelection::Listed(wanted.clone()) };
-        assert_eq!(asked(&request, version), expected, "version {version}");
+        let expected = if version < 12 { TopicSelection::Invalid } else { TopicSelection::Listed(requested.clone()) };
+        assert_eq!(select_topics(&request, version), expected, "version {version}");
     }
 }
 
-/// M-208, and C-113: what a version has no field for is left out, not refused by the codec.
+/// M-208, C-113: the codec omits the fields that a version lacks, instead of failing.
 #[test]
 fn a_topic_is_complete_in_every_version() {
     let topic = Topic {
@@ -57,7 +57,7 @@ fn a_topic_is_complete_in_every_version() {
         settings: TopicSettings::default(),
     };
     let identity = Identity { cluster_id: String::new(), node_id: 1, incarnation: 3, auto_create: true };
-    let response = MetadataResponse::default().with_topics(vec![complete(&topic, &identity)]);
+    let response = MetadataResponse::default().with_topics(vec![describe_topic(&topic, &identity)]);
     for version in 0..=13 {
         let mut bytes = BytesMut::new();
         response.encode(&mut bytes, version).unwrap();

@@ -1,7 +1,7 @@
 use super::verdicts;
 use crate::engine::{PartitionId, Refusal};
 
-/// G-466: partitions that there are not keep their place among those that were asked for.
+/// G-466: unknown partitions keep their position in the response.
 #[test]
 fn verdicts_are_in_the_order_of_the_request() {
     let unknown = Some(Refusal::UnknownTopicOrPartition);

@@ -5,9 +5,9 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafka_protocol::messages::{GroupId, OffsetFetchRequest};
 use kafka_protocol::protocol::StrBytes;
 
-use super::show::{PartitionEntry, lines};
-use super::{RefusedGroup, Topic, all, distinct, put_back, questions, resolve};
-use crate::api::words::tests::catalog;
+use super::response::{PartitionEntry, entries};
+use super::{RefusedGroup, Topic, all, distinct, in_request_order, queries, resolve};
+use crate::api::convert::tests::catalog;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{PartitionId, Refusal as R};
@@ -26,8 +26,8 @@ fn at(offset: i64) -> OffsetLookup {
 
 #[test]
 fn the_named_form_keeps_the_order_of_the_request() {
-    let asked = [topic("b", &[0]), topic("gone", &[0]), topic("a", &[1, 5, 0])];
-    let ids = resolve(&catalog(), &asked);
+    let requested = [topic("b", &[0]), topic("gone", &[0]), topic("a", &[1, 5, 0])];
+    let ids = resolve(&catalog(), &requested);
     let known: Vec<PartitionId> =
         ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
     assert_eq!(known, [7, 2, 1].map(PartitionId));
@@ -41,11 +41,11 @@ fn the_named_form_keeps_the_order_of_the_request() {
         topic("gone", &[(0, OffsetLookup::Absent)]),
         topic("a", &[(1, OffsetLookup::Unstable), (5, OffsetLookup::Absent), (0, OffsetLookup::Absent)]),
     ];
-    assert_eq!(put_back(ids, seen), expected, "O-622");
+    assert_eq!(in_request_order(ids, seen), expected, "O-622");
 }
 
 #[test]
-fn the_all_form_leaves_out_what_has_no_offset() {
+fn fetching_all_omits_partitions_without_an_offset() {
     let seen = vec![
         (PartitionId(7), OffsetLookup::Unstable),
         (PartitionId(2), at(20)),
@@ -58,8 +58,8 @@ fn the_all_form_leaves_out_what_has_no_offset() {
 
 #[test]
 fn each_partition_is_answered_once() {
-    let asked = [topic("a", &[0, 1, 0]), topic("b", &[0]), topic("a", &[1, 2])];
-    assert_eq!(distinct(asked.into_iter()), [topic("a", &[0, 1]), topic("b", &[0]), topic("a", &[2])]);
+    let requested = [topic("a", &[0, 1, 0]), topic("b", &[0]), topic("a", &[1, 2])];
+    assert_eq!(distinct(requested.into_iter()), [topic("a", &[0, 1]), topic("b", &[0]), topic("a", &[2])]);
 }
 
 #[test]
@@ -67,10 +67,10 @@ fn one_group_or_many() {
     let one = OffsetFetchRequest::default().with_group_id(GroupId("g".into())).with_topics(Some(vec![
         OffsetFetchRequestTopic::default().with_name(name("a")).with_partition_indexes(vec![1]),
     ]));
-    let asked = questions(7, one.clone());
-    assert_eq!((asked.len(), &*asked[0].group), (1, "g"), "O-631");
-    assert_eq!(asked[0].topics, Some(vec![topic("a", &[1])]));
-    assert_eq!(questions(2, one.with_topics(None))[0].topics, None, "O-625");
+    let requested = queries(7, one.clone());
+    assert_eq!((requested.len(), &*requested[0].group), (1, "g"), "O-631");
+    assert_eq!(requested[0].topics, Some(vec![topic("a", &[1])]));
+    assert_eq!(queries(2, one.with_topics(None))[0].topics, None, "O-625");
 
     let named = OffsetFetchRequestTopics::default().with_name(name("b")).with_partition_indexes(vec![0, 0]);
     let many = OffsetFetchRequest::default().with_groups(vec![
@@ -78,13 +78,13 @@ fn one_group_or_many() {
         OffsetFetchRequestGroup::default().with_group_id(GroupId("h".into())).with_topics(None),
         OffsetFetchRequestGroup::default().with_group_id(GroupId("i".into())).with_topics(Some(Vec::new())),
     ]);
-    let asked: Vec<_> = questions(8, many).into_iter().map(|one| (one.group.to_string(), one.topics)).collect();
+    let requested: Vec<_> = queries(8, many).into_iter().map(|one| (one.group.to_string(), one.topics)).collect();
     let expected = [("g", Some(vec![topic("b", &[0])])), ("h", None), ("i", Some(Vec::new()))];
-    assert_eq!(asked, expected.map(|(group, topics)| (group.to_owned(), topics)), "O-625, O-626, O-631");
+    assert_eq!(requested, expected.map(|(group, topics)| (group.to_owned(), topics)), "O-625, O-626, O-631");
 }
 
 #[test]
-fn a_line_for_whatever_is_known() {
+fn every_offset_state_has_an_entry() {
     let check = |seen, (offset, leader_epoch, metadata): (i64, i32, &str), refusal, rule: &str| {
         let expected = PartitionEntry { index: 4, offset, leader_epoch, metadata: metadata.to_owned(), refusal };
         assert_eq!(PartitionEntry::of(4, seen), expected, "{rule}");
@@ -95,13 +95,13 @@ fn a_line_for_whatever_is_known() {
 }
 
 #[test]
-fn a_refused_group_says_so_where_its_version_can() {
+fn the_position_of_a_group_error_depends_on_the_version() {
     for (version, on_each) in [(1, true), (2, false), (7, false), (8, false)] {
-        let refused = RefusedGroup { refusal: R::NotCoordinator, asked: vec![topic("a", &[0, 1])] };
-        let (topics, refusal) = lines(version, Err(refused));
-        let told: Vec<_> = topics.iter().flat_map(|topic| topic.parts.iter().map(|line| line.refusal)).collect();
+        let refused = RefusedGroup { refusal: R::NotCoordinator, requested: vec![topic("a", &[0, 1])] };
+        let (topics, refusal) = entries(version, Err(refused));
+        let reported: Vec<_> = topics.iter().flat_map(|topic| topic.parts.iter().map(|entry| entry.refusal)).collect();
         let expected = if on_each { vec![Some(R::NotCoordinator); 2] } else { Vec::new() };
-        assert_eq!(told, expected, "O-621 version {version}");
+        assert_eq!(reported, expected, "O-621 version {version}");
         assert_eq!(refusal, (!on_each).then_some(R::NotCoordinator), "O-621 version {version}");
     }
 }

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 
-use super::sent::first_batch;
+use super::validate::first_batch;
 use super::{Validated, is_transactional, require_one_producer};
 use crate::engine::batch::check::{Keys, Rules, TimestampType, check};
 use crate::engine::batch::samples::{assemble, header};
@@ -43,9 +43,9 @@ fn a_request_writes_for_one_transactional_producer() {
         ("T-306 two epochs", vec![transactional(1, 0), plain, transactional(1, 1)], true),
         ("none", vec![], false),
     ] {
-        let judged = headers.into_iter().zip(1..).map(|(header, part)| accepted(part, header));
-        for judged in require_one_producer(judged.collect()) {
-            match judged {
+        let validated = headers.into_iter().zip(1..).map(|(header, part)| accepted(part, header));
+        for validated in require_one_producer(validated.collect()) {
+            match validated {
                 Validated::Accepted(..) => assert!(!refused, "{rule}"),
                 Validated::Refused(why) => {
                     assert!(refused, "{rule}");

@@ -1,4 +1,4 @@
-//! Requests of groups, and about them and their offsets.
+//! Error responses for the group and offset APIs.
 
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
@@ -22,9 +22,9 @@ use kafka_protocol::protocol::StrBytes;
 use super::{ErrorResponse, unless_empty};
 use crate::api::{Call, find_coordinator, offset_fetch};
 
-/// The first version of OffsetFetch with a code beside the partitions (O-621).
-const OFFSETS_AS_A_WHOLE: i16 = 2;
-/// The first version of JoinGroup in which no protocol need be named.
+/// The first version of OffsetFetch with a top-level error code (O-621).
+const TOP_LEVEL_CODE_SINCE: i16 = 2;
+/// The first version of JoinGroup with a nullable protocol name.
 const JOIN_WITHOUT_PROTOCOL: i16 = 7;
 
 pub(super) fn offset_commit(call: &Call, code: i16) -> ErrorResponse {
@@ -32,7 +32,7 @@ pub(super) fn offset_commit(call: &Call, code: i16) -> ErrorResponse {
     let topics = request.topics.into_iter().map(|topic| {
         let partition =
             |index| OffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code);
-        let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         OffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
     });
     Ok(unless_empty(topics.collect(), |topics| call.encode(&OffsetCommitResponse::default().with_topics(topics))))
@@ -43,7 +43,7 @@ pub(super) fn txn_offset_commit(call: &Call, code: i16) -> ErrorResponse {
     let topics = request.topics.into_iter().map(|topic| {
         let partition =
             |index| TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code);
-        let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
     });
     Ok(unless_empty(topics.collect(), |topics| call.encode(&TxnOffsetCommitResponse::default().with_topics(topics))))
@@ -53,10 +53,10 @@ pub(super) fn offset_fetch(call: &Call, code: i16) -> ErrorResponse {
     let request: OffsetFetchRequest = call.decode()?;
     if call.version >= offset_fetch::BATCHED {
         let group = |id| OffsetFetchResponseGroup::default().with_group_id(id).with_error_code(code);
-        let groups = request.groups.into_iter().map(|asked| group(asked.group_id)).collect();
+        let groups = request.groups.into_iter().map(|requested| group(requested.group_id)).collect();
         return Ok(unless_empty(groups, |groups| call.encode(&OffsetFetchResponse::default().with_groups(groups))));
     }
-    if call.version >= OFFSETS_AS_A_WHOLE {
+    if call.version >= TOP_LEVEL_CODE_SINCE {
         return Ok(Some(call.encode(&OffsetFetchResponse::default().with_error_code(code))));
     }
     let topics = request.topics.unwrap_or_default().into_iter().map(|topic| {
@@ -76,28 +76,28 @@ pub(super) fn offset_fetch(call: &Call, code: i16) -> ErrorResponse {
 pub(super) fn find_coordinator(call: &Call, code: i16) -> ErrorResponse {
     let request: FindCoordinatorRequest = call.decode()?;
     if call.version < find_coordinator::BATCHED {
-        let nowhere = FindCoordinatorResponse::default().with_node_id((-1).into()).with_port(-1);
-        return Ok(Some(call.encode(&nowhere.with_error_code(code))));
+        let no_coordinator = FindCoordinatorResponse::default().with_node_id((-1).into()).with_port(-1);
+        return Ok(Some(call.encode(&no_coordinator.with_error_code(code))));
     }
     let coordinator =
         |key| Coordinator::default().with_key(key).with_node_id((-1).into()).with_port(-1).with_error_code(code);
     let coordinators = request.coordinator_keys.into_iter().map(coordinator).collect();
-    let answer = |coordinators| call.encode(&FindCoordinatorResponse::default().with_coordinators(coordinators));
-    Ok(unless_empty(coordinators, answer))
+    let response = |coordinators| call.encode(&FindCoordinatorResponse::default().with_coordinators(coordinators));
+    Ok(unless_empty(coordinators, response))
 }
 
 pub(super) fn join_group(call: &Call, code: i16) -> ErrorResponse {
     let request: JoinGroupRequest = call.decode()?;
     let protocol = (call.version < JOIN_WITHOUT_PROTOCOL).then(StrBytes::new);
-    let answer = JoinGroupResponse::default()
+    let response = JoinGroupResponse::default()
         .with_error_code(code)
         .with_generation_id(-1)
         .with_protocol_name(protocol)
         .with_member_id(request.member_id);
-    Ok(Some(call.encode(&answer)))
+    Ok(Some(call.encode(&response)))
 }
 
-/// Later versions have a code for each member as well, but who reads it looks at the one for all first.
+/// Later versions also have a code for each member, but clients check the top-level code first.
 pub(super) fn leave_group(call: &Call, code: i16) -> ErrorResponse {
     let request: LeaveGroupRequest = call.decode()?;
     let member = |member: kafka_protocol::messages::leave_group_request::MemberIdentity| {

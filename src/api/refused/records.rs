@@ -1,4 +1,4 @@
-//! Requests about partitions and what is in them.
+//! Error responses for the APIs that address partitions.
 
 use kafka_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
@@ -21,17 +21,17 @@ use kafka_protocol::messages::{
 
 use super::{ErrorResponse, unless_empty};
 use crate::api::service::Reply;
-use crate::api::{Call, Ctx, metadata, words};
+use crate::api::{Call, Ctx, convert, metadata};
 use crate::wire::fetch_response::{Partition, Writer};
 
-/// The first version of Fetch with a code for the whole answer.
-const FETCH_AS_A_WHOLE: i16 = 7;
+/// The first version of Fetch with a top-level error code.
+const TOP_LEVEL_CODE_SINCE: i16 = 7;
 
-/// Without acknowledgement there is no answer: the connection is closed, as for every other error (T-312).
+/// With acks=0 there is no response, so the error closes the connection (T-312).
 pub(super) fn produce(call: &Call, code: i16) -> ErrorResponse {
     let request: ProduceRequest = call.decode()?;
     if request.acks == 0 {
-        return Err(Reply::Close(format!("acks=0, and it is to be refused with {code}").into()));
+        return Err(Reply::Close(format!("a Produce with acks=0 was refused with error code {code}").into()));
     }
     let topics = request.topic_data.into_iter().map(|topic| {
         let partition = |index| {
@@ -48,15 +48,15 @@ pub(super) fn produce(call: &Call, code: i16) -> ErrorResponse {
     Ok(unless_empty(topics.collect(), |topics| call.encode(&ProduceResponse::default().with_responses(topics))))
 }
 
-/// Partitions that the request names carry the code each, for consumers look there; a request that goes by its session names
-/// none, and is refused as a whole.
+/// Each listed partition carries the code, because consumers look there. An incremental request that lists no partition
+/// gets a top-level code.
 pub(super) fn fetch(call: &Call, code: i16) -> ErrorResponse {
     let request: FetchRequest = call.decode()?;
     if request.topics.is_empty() {
-        let whole = call.version >= FETCH_AS_A_WHOLE;
+        let whole = call.version >= TOP_LEVEL_CODE_SINCE;
         return Ok(whole.then(|| Reply::Response(Writer::refusal(call.version, code))));
     }
-    let mut writer = Writer::begin(call.version, (0, 0), request.topics.len());
+    let mut writer = Writer::begin(call.version, 0, 0, request.topics.len());
     for topic in &request.topics {
         let partitions = topic.partitions.iter();
         writer.topic(&topic.topic, partitions.map(|partition| Partition::refused(partition.partition, code, None)));
@@ -74,7 +74,7 @@ pub(super) fn list_offsets(call: &Call, code: i16) -> ErrorResponse {
                 .with_offset(-1)
                 .with_timestamp(-1)
         };
-        let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
     });
     Ok(unless_empty(topics.collect(), |topics| call.encode(&ListOffsetsResponse::default().with_topics(topics))))
@@ -84,14 +84,14 @@ pub(super) fn offset_for_leader_epoch(call: &Call, code: i16) -> ErrorResponse {
     let request: OffsetForLeaderEpochRequest = call.decode()?;
     let topics = request.topics.into_iter().map(|topic| {
         let partition = |index| EpochEndOffset::default().with_partition(index).with_error_code(code);
-        let partitions = topic.partitions.iter().map(|asked| partition(asked.partition)).collect();
+        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition)).collect();
         OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
     });
-    let answer = |topics| call.encode(&OffsetForLeaderEpochResponse::default().with_topics(topics));
-    Ok(unless_empty(topics.collect(), answer))
+    let response = |topics| call.encode(&OffsetForLeaderEpochResponse::default().with_topics(topics));
+    Ok(unless_empty(topics.collect(), response))
 }
 
-/// Where the broker is stays true; each topic that is asked for carries the code. Who asks for all is told it of all that it may describe.
+/// The broker is described as usual, and each topic carries the code. "All topics" means those visible to the client.
 pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
     let request: MetadataRequest = call.decode()?;
     let named = request.topics.filter(|topics| !topics.is_empty() || call.version > 0);
@@ -104,7 +104,7 @@ pub(super) fn metadata(ctx: &Ctx, call: &Call, code: i16) -> ErrorResponse {
         }
         None => {
             let (all, rights) = (ctx.broker.catalog(), call.rights(ctx));
-            let topic = |name| MetadataResponseTopic::default().with_name(Some(words::topic(name)));
+            let topic = |name| MetadataResponseTopic::default().with_name(Some(convert::topic(name)));
             metadata::visible(rights, all.iter()).map(|known| topic(&known.name)).collect()
         }
     };
@@ -121,7 +121,7 @@ pub(super) fn delete_records(call: &Call, code: i16) -> ErrorResponse {
                 .with_low_watermark(-1)
                 .with_error_code(code)
         };
-        let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions)
     });
     Ok(unless_empty(topics.collect(), |topics| call.encode(&DeleteRecordsResponse::default().with_topics(topics))))
@@ -136,9 +136,9 @@ pub(super) fn add_partitions_to_txn(call: &Call, code: i16) -> ErrorResponse {
         let partitions = topic.partitions.into_iter().map(partition).collect();
         AddPartitionsToTxnTopicResult::default().with_name(topic.name).with_results_by_partition(partitions)
     });
-    let answer =
+    let response =
         |topics| call.encode(&AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics));
-    Ok(unless_empty(topics.collect(), answer))
+    Ok(unless_empty(topics.collect(), response))
 }
 
 pub(super) fn write_txn_markers(call: &Call, code: i16) -> ErrorResponse {

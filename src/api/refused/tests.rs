@@ -10,10 +10,10 @@ use crate::api::service::Reply;
 use crate::wire::Api;
 use crate::wire::guard::tests::sample;
 
-/// A code that stands nowhere else in an answer.
+/// A value that occurs nowhere else in a response.
 const CODE: i16 = 77;
 
-/// Whether the answer to a request with one of everything carries the code, in each version.
+/// Checks in each version that the response carries the code, for a request with one element in every array.
 fn check<R: Request>(bench: &Bench, checked: &mut BTreeSet<Api>)
 where
     R::Response: Debug + Decodable,
@@ -25,10 +25,10 @@ where
         let reply = refused(&bench.ctx(), &call, CODE);
         let Ok(Some(Reply::Response(pieces))) = reply else { panic!("{api} {version}: {reply:?}") };
         let mut body = bytes::Bytes::from(pieces.concat());
-        let answer = R::Response::decode(&mut body, version).unwrap();
+        let response = R::Response::decode(&mut body, version).unwrap();
         assert!(body.is_empty(), "{api} {version}: {} bytes too many", body.len());
-        let shown = format!("{answer:?}");
-        assert!(shown.contains(&format!("error_code: {CODE}")), "{api} {version}: {shown}");
+        let actual = format!("{response:?}");
+        assert!(actual.contains(&format!("error_code: {CODE}")), "{api} {version}: {actual}");
     }
 }
 
@@ -41,7 +41,7 @@ macro_rules! check_all {
 }
 
 #[tokio::test]
-async fn every_api_has_a_place_for_a_code_in_every_version() {
+async fn every_api_carries_the_code_in_every_version() {
     let bench = Bench::new().await;
     let checked = check_all!(bench:
         ProduceRequest FetchRequest ListOffsetsRequest MetadataRequest OffsetCommitRequest OffsetFetchRequest
@@ -56,9 +56,9 @@ async fn every_api_has_a_place_for_a_code_in_every_version() {
     assert_eq!(checked, refused, "all that can be refused, and no others");
 }
 
-/// Without acknowledgement there is no answer, and a request that names nothing has no place for a code.
+/// A request with acks=0 has no response, and an empty request has no entry that could carry a code.
 #[tokio::test]
-async fn what_cannot_carry_a_code() {
+async fn acks_0_and_empty_requests_carry_no_code() {
     let bench = Bench::new().await;
     let unacknowledged = bench.encoded(Api::Produce, 9, &ProduceRequest::default().with_acks(0));
     assert!(matches!(refused(&bench.ctx(), &unacknowledged, CODE), Err(Reply::Close(_))));

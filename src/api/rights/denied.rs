@@ -1,4 +1,4 @@
-//! Answers to requests that are denied as a whole, in the shapes that Kafka gives them. They only echo the request.
+//! Responses to requests that are denied as a whole. They match Kafka's, and only echo the request.
 
 use std::collections::BTreeSet;
 
@@ -43,7 +43,7 @@ fn message() -> Option<StrBytes> {
     Some(StrBytes::from_static_str(DENIED))
 }
 
-/// The API's usual answer with one code. It is empty if the request names nothing that could carry the code.
+/// Builds the API's usual error response. It is empty if the request has no entry that could carry the code.
 pub(super) fn as_usual<Response: Encodable + Default>(ctx: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     Ok(refused(ctx, call, code)?.unwrap_or_else(|| call.encode(&Response::default())))
 }
@@ -121,7 +121,7 @@ pub(super) fn list_config_resources(_: &Ctx, call: &Call, code: i16) -> DeniedRe
 
 pub(super) fn describe_log_dirs(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<DescribeLogDirsRequest>()?;
-    // Before version 3 the answer has no code and is just empty (S-910).
+    // Before version 3 the response has no top-level code and is just empty (S-910).
     let code = if call.version < 3 { 0 } else { code };
     Ok(call.encode(&DescribeLogDirsResponse::default().with_error_code(code)))
 }
@@ -152,7 +152,7 @@ pub(super) fn alter_partition_reassignments(_: &Ctx, call: &Call, code: i16) -> 
     let request: AlterPartitionReassignmentsRequest = call.decode()?;
     let partition = |index| ReassignablePartitionResponse::default().with_partition_index(index).with_error_code(code);
     let topics = request.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+        let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         ReassignableTopicResponse::default().with_name(topic.name).with_partitions(partitions)
     });
     let response = AlterPartitionReassignmentsResponse::default().with_error_code(code).with_error_message(message());

@@ -1,4 +1,4 @@
-//! What each API needs. The match has no wildcard, so a new API does not compile without a row.
+//! The rights that each API requires. The match has no wildcard, so a new API does not compile without a row.
 
 use kafka_protocol::messages as kafka;
 
@@ -17,25 +17,25 @@ use crate::wire::Api;
 /// Checks a request. The error closes the connection of one that cannot be decoded.
 type Check = fn(Rights<'_>) -> Result<Verdict, Reply>;
 
-/// Makes the answer that carries the code of a denial.
+/// Builds the response to a denied request.
 type BuildDenial = fn(&Ctx, &Call, i16) -> Result<Reply, Reply>;
 
 /// One row of the table.
 pub(super) struct RequiredRights {
-    /// Without this the handler is not called.
+    /// The check that must pass before the handler is called.
     pub(super) whole: Option<(Check, BuildDenial)>,
-    /// What the handler checks entry by entry. An injected fault takes the handler's place, and asks this first.
+    /// A copy of the handler's checks for each entry. Fault injection runs it, because a fault replaces the handler.
     pub(super) each: Option<Check>,
 }
 
-/// The answer holds nothing that ACLs protect.
+/// The response holds nothing that ACLs protect.
 const NOTHING: RequiredRights = RequiredRights { whole: None, each: None };
 
-/// Every principal may ask, and the handler leaves out what it may not describe.
+/// Every principal may send the request, and the handler omits resources that the principal may not describe.
 const FILTERED: RequiredRights = NOTHING;
 
-fn whole(check: Check, answer: BuildDenial) -> RequiredRights {
-    RequiredRights { whole: Some((check, answer)), each: None }
+fn whole(check: Check, response: BuildDenial) -> RequiredRights {
+    RequiredRights { whole: Some((check, response)), each: None }
 }
 
 fn each(check: Check) -> RequiredRights {

@@ -3,7 +3,7 @@ use kafka_protocol::messages::SyncGroupRequest;
 use super::is_complete;
 
 #[test]
-fn protocol_and_its_type_are_due_from_version_5_on() {
+fn protocol_name_and_type_are_required_from_version_5() {
     let check = |protocol_type: Option<&'static str>, protocol: Option<&'static str>, version, expected| {
         let request = SyncGroupRequest::default()
             .with_protocol_type(protocol_type.map(Into::into))

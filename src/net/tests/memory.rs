@@ -1,14 +1,14 @@
-//! What is larger than there is memory for.
+//! Requests and responses that exceed the memory limits.
 
 use super::*;
 use crate::wire::frame::FrameLimits;
 
-/// A frame that is longer than the budget waits until it is alone, and passes; short ones do not wait for it.
+/// A frame longer than the budget waits until it can take the whole pool. Short frames do not wait for it.
 #[tokio::test]
 async fn a_long_frame_passes_alone() {
     let frame = FrameLimits { max_bytes: 3 << 20, plain_max_bytes: 1 << 20 };
     let mut broker = Broker::start(NetLimits { in_flight_bytes: 1 << 20, frame, ..NetLimits::default() }).await;
-    let free = broker.edge.budget().free_bytes();
+    let free = broker.net.budget().free_bytes();
     let (mut first, mut second, mut third) = (broker.connect().await, broker.connect().await, broker.connect().await);
     first.write_all(&produce(1, 100_000)).await.unwrap();
     broker.expect_started([1]).await;
@@ -19,39 +19,39 @@ async fn a_long_frame_passes_alone() {
         broker.expect_quiet().await;
         third.write_all(&alone(3)).await.unwrap();
         broker.expect_started([3]).await;
-        broker.answer(3);
-        broker.answer(1);
+        broker.respond(3);
+        broker.respond(1);
         broker.expect_started([2]).await;
-        assert_eq!(broker.edge.budget().free_bytes()[1], 0, "nobody is with it");
-        broker.answer(2);
+        assert_eq!(broker.net.budget().free_bytes()[1], 0, "it holds the whole pool");
+        broker.respond(2);
     };
     tokio::join!(sending, busy);
-    expect_answers(&mut first, [1]).await;
-    expect_answers(&mut second, [2]).await;
-    expect_answers(&mut third, [3]).await;
-    assert_eq!(broker.edge.budget().free_bytes(), free);
+    expect_responses(&mut first, [1]).await;
+    expect_responses(&mut second, [2]).await;
+    expect_responses(&mut third, [3]).await;
+    assert_eq!(broker.net.budget().free_bytes(), free);
     broker.stopped().await;
 }
 
-/// A Produce above the limit is refused in its turn, without its records, and the connection goes on.
+/// An oversized Produce is refused in request order, without its records, and the connection stays open.
 #[tokio::test]
 async fn a_produce_that_is_too_long_is_answered() {
     let frame = FrameLimits { max_bytes: 1 << 20, plain_max_bytes: 1 << 20 };
     let mut broker = Broker::start(NetLimits { in_flight_bytes: 1 << 20, frame, ..NetLimits::default() }).await;
     let mut client = broker.connect().await;
     client.write_all(&[produce(1, 3 << 20), produce(2, 10)].concat()).await.unwrap();
-    let (id, body) = read_answer(&mut client).await.unwrap();
+    let (id, body) = read_response(&mut client).await.unwrap();
     let without_records = &produce(1, 0)[14..];
     assert_eq!((id, body.as_bytes()), (1, &*String::from_utf8_lossy(without_records).into_owned().into_bytes()));
     broker.expect_started([2]).await;
-    broker.answer(2);
-    expect_answers(&mut client, [2]).await;
+    broker.respond(2);
+    expect_responses(&mut client, [2]).await;
     broker.stopped().await;
 }
 
-/// Answers with more than a pipe holds; whether others wait for the memory is said by the test.
+/// A service whose responses exceed the pipe's capacity. The test sets whether others wait for memory.
 struct Large {
-    is_wanted: bool,
+    has_waiters: bool,
 }
 
 const LARGE_BYTES: usize = 5 << 20;
@@ -66,21 +66,21 @@ impl Service for Large {
     }
 
     fn has_memory_waiters(&self) -> bool {
-        self.is_wanted
+        self.has_waiters
     }
 }
 
-/// A client that does not read its answer is left alone until others need the memory; one that is only slow stays.
+/// A client that does not read is disconnected only when others need the memory. A slow reader stays connected.
 #[tokio::test(start_paused = true)]
-async fn a_reader_that_does_not_read_holds_nobody_up() {
+async fn a_stalled_reader_is_closed_when_others_need_memory() {
     let seconds = Duration::from_secs;
     let table = [
         (true, 0, ("slow_reader", seconds(20)), "the first ten seconds filled the pipe"),
-        (false, 0, ("idle", seconds(610)), "nobody needs the memory"),
+        (false, 0, ("idle", seconds(610)), "no request needs the memory"),
         (true, 20_000, ("idle", seconds(809)), "200 kB in ten seconds are enough, and it takes all"),
     ];
-    for (is_wanted, bytes_a_second, ends, name) in table {
-        let service = Arc::new(Large { is_wanted });
+    for (has_waiters, bytes_a_second, ends, name) in table {
+        let service = Arc::new(Large { has_waiters });
         let reading = async |client: &mut tokio::io::DuplexStream| {
             let mut left = if bytes_a_second == 0 { 0 } else { LARGE_BYTES };
             while left > 0 {

@@ -1,7 +1,7 @@
 use super::{Api, Order};
 use kafka_protocol::messages::ApiKey;
 
-/// Our headers and names are those of an independent codec, for every API and version (V-102, V-103).
+/// Header versions and names match an independent codec for every API and version (V-102, V-103).
 #[test]
 fn the_table_agrees_with_the_codec() {
     for &api in Api::ALL {

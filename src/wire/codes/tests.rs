@@ -3,7 +3,7 @@ use crate::engine::refusal::Refusal;
 use crate::wire::Api;
 use kafka_protocol::ResponseError;
 
-/// Our numbers against another's: the codec's name of each number is our variant's name.
+/// The codec's name for each error code matches the name of the `Refusal` variant.
 #[test]
 fn the_names_behind_the_numbers_agree_with_the_codec() {
     for refusal in ALL {
@@ -16,7 +16,7 @@ fn the_names_behind_the_numbers_agree_with_the_codec() {
 }
 
 #[test]
-fn old_clients_are_told_what_they_know() {
+fn old_versions_get_codes_that_they_know() {
     use Refusal as R;
     let check = |api, version, refusal, expected: i16, rule: &str| {
         assert_eq!(code_for(api, version, refusal), expected, "{api} {version} {refusal}: {rule}");

@@ -36,7 +36,7 @@ fn topics() -> Vec<(String, Vec<Partition>)> {
     ]
 }
 
-/// What a client of this version reads of a partition.
+/// Returns the partition as a client of this version decodes it.
 fn as_read(mut partition: Partition, version: i16) -> Partition {
     if version < 5 {
         partition.log_start_offset = -1;
@@ -48,10 +48,10 @@ fn as_read(mut partition: Partition, version: i16) -> Partition {
 }
 
 #[test]
-fn every_version_reads_as_it_was_meant() {
+fn the_codec_decodes_every_version() {
     let versions = Api::Fetch.versions();
     for version in versions.lowest..=versions.highest {
-        let mut writer = Writer::begin(version, (0, 77), topics().len());
+        let mut writer = Writer::begin(version, 0, 77, topics().len());
         for (name, partitions) in topics() {
             writer.topic(&name, partitions.into_iter());
         }
@@ -88,7 +88,7 @@ fn every_version_reads_as_it_was_meant() {
 
 /// F-707: no topics, no session.
 #[test]
-fn a_refusal_reads_as_one() {
+fn the_codec_decodes_a_top_level_error() {
     for version in 7..=12 {
         let mut body = joined(&Writer::refusal(version, 70));
         let read = FetchResponse::decode(&mut body, version).unwrap();
@@ -100,7 +100,7 @@ fn a_refusal_reads_as_one() {
 fn records_are_not_copied() {
     let records = Bytes::from(vec![1; INLINE_BYTES + 1]);
     let at = records.as_ptr();
-    let mut writer = Writer::begin(12, (0, 0), 1);
+    let mut writer = Writer::begin(12, 0, 0, 1);
     writer.topic("t", [Partition { records, ..served(0, 0, None) }].into_iter());
     assert!(writer.end().iter().any(|piece| piece.as_ptr() == at));
 }

@@ -2,7 +2,7 @@ use super::{FrameError, FrameKind, FrameLimits, classify, length};
 use crate::wire::Api;
 
 #[test]
-fn a_length_is_judged_before_anything_is_allocated() {
+fn a_length_is_checked_before_anything_is_allocated() {
     let limits = FrameLimits::default();
     let too_long = |length, limit| Err(FrameError::TooLong { length, limit });
     let table: [([u8; 4], Result<usize, FrameError>); 14] = [
@@ -27,7 +27,7 @@ fn a_length_is_judged_before_anything_is_allocated() {
 }
 
 #[test]
-fn what_is_not_offered_is_told_from_its_first_bytes() {
+fn unsupported_requests_are_recognized_by_their_first_bytes() {
     let limits = FrameLimits::default();
     let check = |key: i16, version: i16, length: usize, expected: Result<FrameKind, FrameError>, rule: &str| {
         let ([a, b], [c, d]) = (key.to_be_bytes(), version.to_be_bytes());

@@ -1,13 +1,13 @@
-//! Proves, before a request body is decoded, that decoding it cannot ask for more memory than a limit says.
+//! Checks, before a request body is decoded, that decoding it stays within a memory limit.
 //!
-//! The codec reserves room for as many elements as an array's count claims, and keeps every unknown tagged field in a
-//! tree: thirty bytes could ask for a hundred gigabytes. The guard walks the same bytes along a table of shapes, reads
-//! every count before it is believed, and adds up what the decoded arrays will take. It allocates nothing, looks at
-//! each byte at most once and goes no deeper than the shapes do. What it lets through, the codec either decodes from
-//! exactly the bytes the guard walked or refuses (a string that is not UTF-8).
+//! The codec allocates as many elements as an array's count claims, and keeps every unknown tagged field in a tree, so
+//! thirty bytes could request a hundred gigabytes. The guard walks the body along a table of shapes, validates every
+//! count and adds up the size of the decoded arrays. It allocates nothing, reads each byte at most once and recurses no
+//! deeper than the shapes. If a body passes, the codec either decodes exactly the same bytes or refuses them, for
+//! example for invalid UTF-8.
 //!
-//! It also refuses what the codec would let pass: null where a version has none (V-108), strings above 32767 bytes
-//! (V-105), numbers of more than 32 bits. Bytes behind the body are ignored, as Kafka ignores them (V-105).
+//! The guard also refuses input that the codec would accept: null where the version allows none (V-108), strings above
+//! 32767 bytes (V-105) and varints above 32 bits. Trailing bytes are ignored, as in Kafka (V-105).
 
 mod shapes;
 
@@ -15,36 +15,32 @@ use super::apis::Api;
 use super::cursor::{Cursor, Malformed, Width};
 use shapes::{Field, Kind, Shape};
 
-/// Unknown tagged fields that a request may carry in all; no client sends one on purpose.
+/// The maximum number of unknown tagged fields in a request. No client sends any on purpose.
 pub const MAX_UNKNOWN_TAGS: u32 = 64;
 
-/// Memory that the decoded arrays of one request may take, in bytes: a quarter of a million partitions.
+/// The memory limit for the decoded arrays of one request. It allows a quarter of a million partitions.
 pub const MAX_DECODED_BYTES: usize = 32 << 20;
 
-/// What one element of an array takes when decoded, in bytes; a struct never more than this (a test holds it).
+/// An upper bound for the size of a decoded array element. A test checks it against the codec's structs.
 const STRUCT_BYTES: usize = 128;
 const TEXT_BYTES: usize = 32;
 
-/// What one unknown tagged field takes at most: each could open a tree of its own.
+/// An upper bound for the memory of one unknown tagged field, which may allocate its own tree.
 const TAG_BYTES: usize = 512;
 
-/// No string is longer, however its length is written (V-105).
+/// The maximum length of a string in every encoding (V-105).
 const MAX_TEXT_BYTES: usize = 32767;
 
-/// What the guard found in a body it lets through.
+/// The sizes of a body that passed the guard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BodySize {
-    /// The bytes of the body; what is behind them is not part of the request.
+    /// The length of the body without trailing bytes.
     pub consumed: usize,
-    /// The most that decoding will allocate, in bytes. Strings and records are slices of the frame and cost nothing.
+    /// The most that decoding allocates. Strings and records are slices of the frame and are not counted.
     pub decoded_bytes: usize,
 }
 
-/// Walks a request body, the bytes behind the header, in a version that is served.
-///
-/// # Errors
-/// When the body is not a request of this API and version, or would take too much memory. The connection is closed
-/// (V-104).
+/// Checks the body of a request in a supported version. After an error the caller closes the connection (V-104).
 pub fn check(api: Api, version: i16, body: &[u8]) -> Result<BodySize, Malformed> {
     let mut walk = Walk {
         cursor: Cursor::new(body),
@@ -80,7 +76,7 @@ impl Walk<'_> {
     fn field(&mut self, field: &'static Field) -> Result<(), Malformed> {
         let width = match field.kind {
             Kind::Fixed(width) => return self.cursor.take(width).map(drop),
-            // The codec takes every other byte for null.
+            // The codec reads any byte other than 1 as null.
             Kind::Maybe(_) if self.cursor.take(1)? == [1] => return self.content(field.kind, 1),
             Kind::Maybe(_) => return Ok(()),
             Kind::Text => self.text_width(),
@@ -93,7 +89,7 @@ impl Walk<'_> {
         }
     }
 
-    /// What is behind a length or count.
+    /// Walks the value that follows a length or count.
     fn content(&mut self, kind: Kind, length: usize) -> Result<(), Malformed> {
         match kind {
             Kind::Text => self.text(length),
@@ -128,9 +124,9 @@ impl Walk<'_> {
         self.cursor.take(length).map(drop)
     }
 
-    /// Believes a count only if the bytes behind it could hold that many elements and memory may.
-    fn reserve(&mut self, count: usize, least_bytes: usize, decoded_bytes: usize) -> Result<(), Malformed> {
-        if count > self.cursor.remaining() / least_bytes.max(1) {
+    /// Accepts a count only if the remaining bytes can hold that many elements and the memory limit allows them.
+    fn reserve(&mut self, count: usize, min_bytes: usize, decoded_bytes: usize) -> Result<(), Malformed> {
+        if count > self.cursor.remaining() / min_bytes.max(1) {
             return Err(Malformed::CountBeyondFrame);
         }
         self.charge(count.saturating_mul(decoded_bytes))
@@ -141,7 +137,7 @@ impl Walk<'_> {
         if self.decoded_bytes > MAX_DECODED_BYTES { Err(Malformed::TooManyElements) } else { Ok(()) }
     }
 
-    /// A tag section. The codec reads a known tag's value without regard to its size, so the two must agree.
+    /// Walks a tag section. The codec ignores the declared size of a known tag, so that size must match the value.
     fn tags(&mut self, known: &'static [(u32, Field)]) -> Result<(), Malformed> {
         for _ in 0..self.cursor.tag_count(&mut self.tags_left)? {
             let tag = self.cursor.varint()?;

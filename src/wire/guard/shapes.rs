@@ -4,14 +4,12 @@ mod tools;
 
 use crate::wire::apis::Api;
 
-/// What a field is made of.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
     /// This many bytes.
     Fixed(usize),
-    /// A string.
     Text,
-    /// Bytes with their length in front.
+    /// Length-prefixed bytes.
     Blob,
     /// An array of values of this many bytes each.
     FixedList(usize),
@@ -19,7 +17,7 @@ pub(super) enum Kind {
     TextList,
     /// An array of structs.
     List(&'static Shape),
-    /// One struct, or null, with a byte in front that says which.
+    /// A nullable struct, preceded by a presence byte.
     Maybe(&'static Shape),
 }
 
@@ -33,7 +31,7 @@ pub(super) struct Field {
     pub(super) null_since: i16,
 }
 
-/// A struct: its fields, and the tagged ones we know by number.
+/// The fields of a struct, and its known tagged fields by number.
 #[derive(Debug)]
 pub(super) struct Shape {
     fields: &'static [Field],
@@ -45,7 +43,7 @@ impl Shape {
         self.fields.iter().filter(move |field| field.since <= version && version <= field.until)
     }
 
-    /// The fewest bytes that a value of this shape takes on the wire.
+    /// Returns the minimum encoded size of a value of this shape.
     pub(super) fn min_bytes(&self, version: i16, flexible: bool) -> usize {
         let fields: usize = self
             .fields_in(version)
@@ -177,7 +175,7 @@ const PRODUCE: Shape = shape(&[TEXT.nullable(), SHORT, INT, list(&PRODUCE_TOPIC)
 const PRODUCE_TOPIC: Shape = shape(&[TEXT, list(&PRODUCE_PARTITION)]);
 const PRODUCE_PARTITION: Shape = shape(&[INT, BLOB.nullable()]);
 
-// Replica, longest wait, least bytes, most bytes, isolation, session and its epoch, topics, forgotten topics, rack.
+// Replica, max wait, min bytes, max bytes, isolation, session id and epoch, topics, forgotten topics, rack.
 const FETCH: Shape = Shape {
     fields: &[
         INT,
@@ -195,7 +193,7 @@ const FETCH: Shape = Shape {
     tags: &[(0, TEXT.nullable())],
 };
 const FETCH_TOPIC: Shape = shape(&[TEXT, list(&FETCH_PARTITION)]);
-// Partition, leader epoch, offset, last fetched epoch, log start, most bytes.
+// Partition, leader epoch, offset, last fetched epoch, log start, max bytes.
 const FETCH_PARTITION: Shape = shape(&[INT, INT.since(9), LONG, INT.since(12), LONG.since(5), INT]);
 const FORGOTTEN_TOPIC: Shape = shape(&[TEXT, INTS]);
 
@@ -228,10 +226,10 @@ const OFFSET_FETCH: Shape = shape(&[
 const OFFSET_FETCH_TOPIC: Shape = shape(&[TEXT, INTS]);
 const OFFSET_FETCH_GROUP: Shape = shape(&[TEXT, list(&OFFSET_FETCH_TOPIC).nullable()]);
 
-// Key, kind of key, keys.
+// Key, key type, keys.
 const FIND_COORDINATOR: Shape = shape(&[TEXT.until(3), BYTE.since(1), TEXTS.since(4)]);
 
-// Group, session and rebalance timeouts, member, instance, kind of protocol, protocols, reason.
+// Group, session and rebalance timeouts, member, instance, protocol type, protocols, reason.
 const JOIN_GROUP: Shape = shape(&[
     TEXT,
     INT,
@@ -252,7 +250,7 @@ const LEAVE_GROUP: Shape = shape(&[TEXT, TEXT.until(2), list(&LEAVE_GROUP_MEMBER
 // Member, instance, reason.
 const LEAVE_GROUP_MEMBER: Shape = shape(&[TEXT, TEXT.nullable(), TEXT.since(5).nullable()]);
 
-// Group, generation, member, instance, kind and name of the protocol, assignments.
+// Group, generation, member, instance, protocol type and name, assignments.
 const SYNC_GROUP: Shape = shape(&[
     TEXT,
     INT,
@@ -289,7 +287,7 @@ const DELETE_TOPICS_TOPIC: Shape = shape(&[TEXT.nullable(), UUID]);
 // Topics, timeout.
 const DELETE_RECORDS: Shape = shape(&[list(&DELETE_RECORDS_TOPIC), INT]);
 const DELETE_RECORDS_TOPIC: Shape = shape(&[TEXT, list(&DELETE_RECORDS_PARTITION)]);
-// Partition, first offset that stays.
+// Partition, new log start offset.
 const DELETE_RECORDS_PARTITION: Shape = shape(&[INT, LONG]);
 
 // Transactional id, timeout, producer id and epoch.
@@ -298,7 +296,7 @@ const INIT_PRODUCER_ID: Shape = shape(&[TEXT.nullable(), INT, LONG.since(3), SHO
 // Replica, topics.
 const OFFSET_FOR_LEADER_EPOCH: Shape = shape(&[INT.since(3), list(&OFFSET_FOR_LEADER_TOPIC)]);
 const OFFSET_FOR_LEADER_TOPIC: Shape = shape(&[TEXT, list(&OFFSET_FOR_LEADER_PARTITION)]);
-// Partition, current epoch, epoch asked for.
+// Partition, current epoch, requested epoch.
 const OFFSET_FOR_LEADER_PARTITION: Shape = shape(&[INT, INT, INT]);
 
 // Transactional id, producer id and epoch, topics.
@@ -365,7 +363,7 @@ const OFFSET_DELETE_TOPIC: Shape = shape(&[TEXT, INTS]);
 const DESCRIBE_LOG_DIRS: Shape = shape(&[list(&DESCRIBE_LOG_DIRS_TOPIC).nullable()]);
 const DESCRIBE_LOG_DIRS_TOPIC: Shape = shape(&[TEXT, INTS]);
 
-// Authorized operations, kind of endpoint, fenced brokers.
+// Authorized operations, endpoint type, fenced brokers.
 const DESCRIBE_CLUSTER: Shape = shape(&[BYTE, BYTE.since(1), BYTE.since(2)]);
 
 const DESCRIBE_PRODUCERS: Shape = shape(&[list(&DESCRIBE_PRODUCERS_TOPIC)]);

@@ -6,7 +6,7 @@ use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use proptest::prelude::*;
 
-/// What the codec made of a body: the bytes it read, and what it writes for what it read.
+/// The number of bytes that the codec decoded, and its encoding of the decoded request.
 #[derive(Debug)]
 struct Decoded {
     consumed: usize,
@@ -96,9 +96,9 @@ struct Writer {
     bytes: BytesMut,
     api: Api,
     version: i16,
-    /// Elements of every array.
+    /// The number of elements in every array.
     elements: usize,
-    /// Whether what may be null is null.
+    /// Whether nullable fields are null.
     nulls: bool,
     noise: u8,
     counts: Vec<usize>,
@@ -131,7 +131,7 @@ impl Writer {
         self.bytes.clone().freeze()
     }
 
-    /// Bytes that are neither zero nor alike, and text when read as text.
+    /// Writes varied nonzero bytes that are also valid text.
     fn noise(&mut self, length: usize) {
         for _ in 0..length {
             self.noise = (self.noise + 1) % 26;
@@ -206,8 +206,8 @@ pub(crate) fn sample(api: Api, version: i16) -> Bytes {
     Writer::write(api, version, 1, false).body()
 }
 
-/// Bodies that the codec itself wrote, for every API and version, arrays of 0, 1 and 3 elements, with and without
-/// nulls: the guard walks each to its last byte, and cutting it anywhere is refused.
+/// The guard consumes each valid body completely and refuses every truncation. The bodies cover all APIs and versions,
+/// with arrays of 0, 1 and 3 elements, with and without nulls.
 #[test]
 fn whole_bodies_pass_and_cut_ones_do_not() {
     for (api, version) in every_version() {
@@ -230,7 +230,7 @@ fn whole_bodies_pass_and_cut_ones_do_not() {
     }
 }
 
-/// Puts another length in the place of the one at `at`, which is one byte long where lengths are compact.
+/// Replaces the length prefix at `at`, which is one byte long in flexible versions.
 fn replace(body: &Bytes, at: usize, old_bytes: usize, new: &[u8]) -> Bytes {
     [&body[..at], new, &body[at + old_bytes..]].concat().into()
 }
@@ -241,7 +241,7 @@ const VARINT_TOO_LONG: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 0xff];
 
 /// C-107, V-105, V-106.
 #[test]
-fn no_count_is_believed_beyond_the_frame() {
+fn counts_beyond_the_frame_are_refused() {
     for (api, version) in every_version() {
         let writer = Writer::write(api, version, 3, false);
         let body = writer.body();
@@ -268,7 +268,7 @@ fn no_count_is_believed_beyond_the_frame() {
 }
 
 #[test]
-fn no_length_is_believed_beyond_the_frame() {
+fn lengths_beyond_the_frame_are_refused() {
     for (api, version) in every_version() {
         let writer = Writer::write(api, version, 1, false);
         let body = writer.body();
@@ -286,8 +286,7 @@ fn no_length_is_believed_beyond_the_frame() {
     }
 }
 
-/// Every null that a version does not have (V-108): the codec refuses it too, or would read a null where we expect
-/// none.
+/// V-108: the guard refuses every null that a version forbids, including those that the codec would accept.
 #[test]
 fn forbidden_nulls_are_refused() {
     use Malformed::ForbiddenNull;
@@ -299,7 +298,7 @@ fn forbidden_nulls_are_refused() {
     check_null(Api::Metadata, 0, &null_list, Err(ForbiddenNull), "V-108");
     check_null(Api::Metadata, 1, &null_list, Ok(4), "M-204");
     check_null(Api::OffsetFetch, 1, &[&[0, 1, b'g'][..], &null_list].concat(), Err(ForbiddenNull), "V-108");
-    check_null(Api::OffsetFetch, 2, &[&[0, 1, b'g'][..], &null_list].concat(), Ok(7), "O-6xx");
+    check_null(Api::OffsetFetch, 2, &[&[0, 1, b'g'][..], &null_list].concat(), Ok(7), "O-625");
     check_null(Api::Heartbeat, 4, &[0, 0, 0, 0, 0, 2, b'm', 0, 0], Err(ForbiddenNull), "compact 0 is null");
     check_null(Api::DescribeTransactions, 0, &[2, 0, 0], Err(ForbiddenNull), "a null id in a list");
 }
@@ -349,7 +348,7 @@ fn requests_built_with_the_codec_pass() {
     check_built(Api::OffsetFetch, 8, &several);
 }
 
-/// Unknown tags pass up to their number, in the body and inside a struct, and their sizes are checked.
+/// The number and sizes of unknown tags are checked, both in the body and inside a struct.
 #[test]
 fn unknown_tags_are_bounded() {
     let with_tags = |count: u8, size: u8| {
@@ -376,7 +375,7 @@ fn unknown_tags_are_bounded() {
     assert_eq!(check(Api::Metadata, 9, &truncated), Err(Malformed::Truncated));
 }
 
-/// The codec ignores the size of a tag it knows; where size and value differ, the two would read different requests.
+/// The codec ignores a known tag's size. If the size were wrong, guard and codec would read different requests.
 #[test]
 fn a_known_tag_has_the_size_of_its_value() {
     let mut head = BytesMut::new();
@@ -389,7 +388,7 @@ fn a_known_tag_has_the_size_of_its_value() {
     }
 }
 
-/// A frame of a few hundred kilobytes may not become tens of megabytes (P8).
+/// A frame of a few hundred kilobytes must not decode to tens of megabytes.
 #[test]
 fn small_elements_do_not_multiply_into_much_memory() {
     let count = MAX_DECODED_BYTES / STRUCT_BYTES;
@@ -401,13 +400,13 @@ fn small_elements_do_not_multiply_into_much_memory() {
         }
         body.freeze()
     };
-    let most = topics(count);
-    let passed = BodySize { consumed: most.len(), decoded_bytes: MAX_DECODED_BYTES };
-    assert_eq!(check(Api::Metadata, 0, &most), Ok(passed));
+    let max = topics(count);
+    let passed = BodySize { consumed: max.len(), decoded_bytes: MAX_DECODED_BYTES };
+    assert_eq!(check(Api::Metadata, 0, &max), Ok(passed));
     assert_eq!(check(Api::Metadata, 0, &topics(count + 1)), Err(Malformed::TooManyElements));
 }
 
-/// The charge for an element is not less than what the codec makes of it.
+/// The guard charges at least the size of the decoded element.
 #[test]
 #[expect(clippy::too_many_lines, reason = "a list: one line for each struct")]
 fn decoded_elements_take_no_more_than_they_are_charged() {
@@ -499,8 +498,8 @@ fn shapes_are_shallow() {
     }
 }
 
-/// What the guard lets through, the codec reads from the very same bytes or refuses; a count the guard had not seen
-/// would end this process in a failed allocation.
+/// If the guard accepts a body, the codec must decode the same bytes or refuse them. A count that the guard missed
+/// would abort this process with a failed allocation.
 fn agrees(api: Api, version: i16, body: &Bytes) -> Result<(), TestCaseError> {
     if let Ok(passed) = check(api, version, body)
         && let Ok(decoded) = codec(api, version, body)
@@ -522,7 +521,7 @@ proptest! {
         agrees(api, version, &body.into())?;
     }
 
-    /// Small numbers are lengths and counts that fit, so these go deeper.
+    /// Small bytes often form valid lengths and counts, so these inputs reach nested fields.
     #[test]
     fn random_small_bytes((api, version) in any_version(), body in proptest::collection::vec(0_u8..4, 0..300)) {
         agrees(api, version, &body.into())?;

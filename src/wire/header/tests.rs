@@ -76,7 +76,7 @@ fn response_headers_are_read_by_an_independent_codec() {
     assert_eq!(response(Api::Fetch, 4, 0, 1 << 31), None);
 }
 
-/// V-120: exactly one entry, our range of key 18, in a version 0 body.
+/// V-120: the version 0 body has exactly one entry, the range of ApiVersions.
 #[test]
 fn a_future_api_versions_is_answered_in_version_0() {
     let mut body = unsupported_api_versions();

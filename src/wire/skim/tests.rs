@@ -29,21 +29,21 @@ fn frame(version: i16, lengths: &[Option<usize>]) -> Vec<u8> {
 
 #[test]
 fn only_the_records_are_left_out() {
-    let most = 2 * KEPT_BYTES;
+    let max = 2 * KEPT_BYTES;
     let long = Some(KEPT_BYTES + 1);
     for version in 3..=9 {
         let whole = frame(version, &[Some(1), None, Some(3000), long, Some(200)]);
-        let want = frame(version, &[None, None, None, Some(0), None]);
+        let expected = frame(version, &[None, None, None, Some(0), None]);
         for piece in [1, 2, 7, 100, 8192, whole.len()] {
-            let mut skim = Skim::new(version, most);
+            let mut skim = Skim::new(version, max);
             whole.chunks(piece).for_each(|piece| skim.take(piece).unwrap());
-            assert_eq!(skim.end(), want, "version {version}, {piece} bytes at a time");
+            assert_eq!(skim.end(), expected, "version {version}, {piece} bytes at a time");
         }
     }
 }
 
 #[test]
-fn what_is_no_produce_is_given_up() {
+fn a_malformed_produce_is_refused() {
     let mut skim = Skim::new(9, 100);
     let names = frame(9, &vec![None; 2000]);
     assert_eq!(skim.take(&names), Err(Malformed::TooManyElements));

@@ -1,4 +1,4 @@
-//! The shapes of requests that tools send, about what is off or has one answer on a single node.
+//! The shapes of the requests for security, cluster administration and unsupported features.
 
 use super::{BLOB, BYTE, Field, INT, INTS, Kind, LONG, SHORT, Shape, TEXT, TEXTS, UUID, list, shape};
 
@@ -13,21 +13,21 @@ pub(super) const CREATE_ACLS: Shape = shape(&[list(&CREATE_ACLS_ENTRY)]);
 const CREATE_ACLS_ENTRY: Shape = shape(&[BYTE, TEXT, BYTE, TEXT, TEXT, BYTE, BYTE]);
 pub(super) const DELETE_ACLS: Shape = shape(&[list(&DESCRIBE_ACLS)]);
 
-// Directories, each with the partitions that are to be there.
+// Directories, each with the partitions to move there.
 pub(super) const ALTER_REPLICA_LOG_DIRS: Shape = shape(&[list(&ALTER_REPLICA_LOG_DIR)]);
 const ALTER_REPLICA_LOG_DIR: Shape = shape(&[TEXT, list(&TOPIC_PARTITIONS)]);
 const TOPIC_PARTITIONS: Shape = shape(&[TEXT, INTS]);
 
-// Owner's kind and name, renewers, longest life.
+// Owner's type and name, renewers, max lifetime.
 pub(super) const CREATE_DELEGATION_TOKEN: Shape =
     shape(&[TEXT.since(3).nullable(), TEXT.since(3).nullable(), list(&PRINCIPAL), LONG]);
 const PRINCIPAL: Shape = shape(&[TEXT, TEXT]);
-// Token's hash, new end.
+// Token's HMAC, period.
 pub(super) const RENEW_DELEGATION_TOKEN: Shape = shape(&[BLOB, LONG]);
 pub(super) const EXPIRE_DELEGATION_TOKEN: Shape = shape(&[BLOB, LONG]);
 pub(super) const DESCRIBE_DELEGATION_TOKEN: Shape = shape(&[list(&PRINCIPAL).nullable()]);
 
-// Kind of election, partitions, timeout.
+// Election type, partitions, timeout.
 pub(super) const ELECT_LEADERS: Shape = shape(&[BYTE.since(1), list(&TOPIC_PARTITIONS).nullable(), INT]);
 
 // Timeout, whether the number of replicas may change, topics.
@@ -38,9 +38,9 @@ const REASSIGNED_PARTITION: Shape = shape(&[INT, INTS.nullable()]);
 // Timeout, topics.
 pub(super) const LIST_PARTITION_REASSIGNMENTS: Shape = shape(&[INT, list(&TOPIC_PARTITIONS).nullable()]);
 
-// Components, whether others are left out.
+// Components, strict.
 pub(super) const DESCRIBE_CLIENT_QUOTAS: Shape = shape(&[list(&QUOTA_COMPONENT), BYTE]);
-// Kind of entity, way of matching, name.
+// Entity type, match type, name.
 const QUOTA_COMPONENT: Shape = shape(&[TEXT, BYTE, TEXT.nullable()]);
 // Entries, validate only.
 pub(super) const ALTER_CLIENT_QUOTAS: Shape = shape(&[list(&QUOTA_ENTRY), BYTE]);
@@ -65,7 +65,7 @@ const QUORUM_PARTITION: Shape = shape(&[INT]);
 
 // Timeout, updates, validate only.
 pub(super) const UPDATE_FEATURES: Shape = shape(&[INT, list(&FEATURE_UPDATE), BYTE.since(1)]);
-// Feature, level, whether it may go down, which way it goes.
+// Feature, level, allow downgrade, upgrade type.
 const FEATURE_UPDATE: Shape = shape(&[TEXT, SHORT, BYTE.until(0), BYTE.since(1)]);
 
 // Broker.
@@ -88,11 +88,11 @@ const OWNED_PARTITIONS: Shape = shape(&[UUID, INTS]);
 // Groups, authorized operations.
 pub(super) const CONSUMER_GROUP_DESCRIBE: Shape = shape(&[TEXTS, BYTE]);
 
-// Kinds.
+// Resource types.
 pub(super) const LIST_CONFIG_RESOURCES: Shape = shape(&[BYTES.since(1)]);
 const BYTES: Field = Field::of(Kind::FixedList(1));
 
-// Topics, most partitions, where to go on.
+// Topics, partition limit, cursor.
 pub(super) const DESCRIBE_TOPIC_PARTITIONS: Shape =
     shape(&[list(&USER), INT, Field::of(Kind::Maybe(&TOPIC_PARTITIONS_CURSOR)).nullable()]);
 // Topic, partition.

@@ -4,8 +4,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 #[test]
-fn of_one_cause_one_line_in_ten_seconds() {
-    let complaints = ConnectionLog::default();
+fn each_cause_is_logged_once_in_ten_seconds() {
+    let log = ConnectionLog::default();
     let start = Instant::now();
     let second = Duration::from_secs(1);
     let table = [
@@ -18,12 +18,12 @@ fn of_one_cause_one_line_in_ten_seconds() {
         ("http", start + 3 * LOG_INTERVAL, Some(1)),
     ];
     for (cause, now, expected) in table {
-        assert_eq!(complaints.should_log(cause, now), expected, "{cause} after {:?}", now.duration_since(start));
+        assert_eq!(log.should_log(cause, now), expected, "{cause} after {:?}", now.duration_since(start));
     }
 }
 
 #[test]
-fn a_line_says_what_to_do_and_shows_no_control_characters() {
+fn messages_give_advice_and_escape_control_characters() {
     let http = CloseReason::from(FrameError::Http).to_string();
     assert!(http.starts_with("an HTTP request on the Kafka port"), "{http}");
     let client = "x\n2026-01-01 INFO fake \u{1b}[2J".to_owned();

@@ -1,9 +1,15 @@
 use super::{CommitEntries, CommitEntry};
-use crate::api::words::tests::catalog;
+use crate::api::convert::tests::catalog;
 use crate::engine::Refusal as R;
 
-/// What the coordinator is asked about (partition ids; `None`: it is not asked), and what each partition is told.
-fn check(named: &[(&str, i32, &str)], verdict: Result<(), R>, asked: Option<&[i64]>, told: &[Option<R>], rule: &str) {
+/// Checks the partition ids sent to the coordinator (`None` if it is skipped), and each partition's error.
+fn check(
+    named: &[(&str, i32, &str)],
+    verdict: Result<(), R>,
+    requested: Option<&[i64]>,
+    reported: &[Option<R>],
+    rule: &str,
+) {
     let named = named.iter().map(|(topic, index, metadata)| CommitEntry {
         topic,
         index: *index,
@@ -11,23 +17,22 @@ fn check(named: &[(&str, i32, &str)], verdict: Result<(), R>, asked: Option<&[i6
         leader_epoch: -1,
         metadata: Some(metadata),
     });
-    let mut positions = CommitEntries::of(&catalog(), named, 4096, |_| Ok(()));
-    let taken =
-        positions.take_accepted().map(|offsets| offsets.into_iter().map(|(part, _)| part.0).collect::<Vec<_>>());
-    assert_eq!(taken.as_deref(), asked, "{rule}");
-    assert_eq!(positions.verdicts(verdict).collect::<Vec<_>>(), told, "{rule}");
+    let mut entries = CommitEntries::of(&catalog(), named, 4096, |_| Ok(()));
+    let taken = entries.take_accepted().map(|offsets| offsets.into_iter().map(|(part, _)| part.0).collect::<Vec<_>>());
+    assert_eq!(taken.as_deref(), requested, "{rule}");
+    assert_eq!(entries.verdicts(verdict).collect::<Vec<_>>(), reported, "{rule}");
 }
 
 #[test]
-fn each_partition_is_told_its_own() {
+fn each_partition_gets_its_own_error() {
     let (fits, long) = ("m".repeat(4096), "m".repeat(4097));
-    // 4096 units of two bytes each; 4098 units of a pair for every four bytes.
+    // The first text has 4096 UTF-16 units of two bytes each. The second has 4098 units in surrogate pairs.
     let (umlauts, pairs) = ("ü".repeat(4096), "😀".repeat(2049));
     let (unknown, too_long) = (Some(R::UnknownTopicOrPartition), Some(R::OffsetMetadataTooLarge));
     let fenced = Some(R::FencedInstanceId);
     let refused = Err(R::FencedInstanceId);
     check(&[], Ok(()), None, &[], "O-605 nothing named");
-    check(&[("c", 0, ""), ("a", 2, ""), ("a", -1, "")], refused, None, &[unknown; 3], "O-605, T-241 row 6");
+    check(&[("c", 0, ""), ("a", 2, ""), ("a", -1, "")], refused, None, &[unknown; 3], "O-605, T-241");
     check(&[("a", 0, ""), ("c", 0, ""), ("b", 0, "")], Ok(()), Some(&[1, 7]), &[None, unknown, None], "O-604");
     check(&[("a", 1, &fits), ("a", 0, &long)], Ok(()), Some(&[2]), &[None, too_long], "O-614");
     check(&[("a", 1, &umlauts), ("a", 0, &pairs)], Ok(()), Some(&[2]), &[None, too_long], "O-614 UTF-16");
@@ -36,10 +41,10 @@ fn each_partition_is_told_its_own() {
         refused,
         Some(&[2]),
         &[fenced, fenced, unknown],
-        "T-241 9, 10",
+        "T-241: mixed errors",
     );
-    check(&[("a", 0, &long)], refused, Some(&[]), &[fenced], "T-241 row 9 before 10");
-    check(&[("a", 0, &long)], Ok(()), Some(&[]), &[too_long], "T-241 row 10");
+    check(&[("a", 0, &long)], refused, Some(&[]), &[fenced], "T-241: fencing comes first");
+    check(&[("a", 0, &long)], Ok(()), Some(&[]), &[too_long], "T-241: oversized metadata");
 }
 
 #[test]

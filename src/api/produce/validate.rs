@@ -1,4 +1,4 @@
-//! The records that a request holds for one partition, on their way to a batch that can be stored.
+//! Validates one partition's records, and recompresses them if the topic requires it.
 
 use bytes::{Bytes, BytesMut};
 
@@ -8,64 +8,63 @@ use crate::engine::batch::{CodecBudget, Header, RecordsError};
 use crate::engine::{PartitionId, TransactionalId};
 use crate::runtime::broker::Batch;
 
-/// Records, and all that they are judged by.
+/// One partition's records and the rules that apply to them.
 #[derive(Debug, Clone)]
 pub(super) struct PartitionRecords {
     pub(super) part: PartitionId,
     pub(super) records: Option<Bytes>,
     pub(super) rules: Rules,
-    /// How the topic stores it.
-    pub(super) packing: CompressionType,
+    /// The topic's `compression.type`.
+    pub(super) compression: CompressionType,
     /// The transactional id that the request names.
     pub(super) id: Option<TransactionalId>,
-    /// Whether the answer waits for the disk (acks=all).
+    /// Whether the response waits for the flush (acks=all).
     pub(super) durable: bool,
 }
 
 impl PartitionRecords {
-    /// The header as it was sent.
     pub(super) fn header(&self) -> Option<Header> {
         header(self.records.as_ref())
     }
 
-    /// Whether the batch is to be recompressed: that takes long.
     pub(super) fn needs_recompression(&self) -> bool {
-        self.packing != CompressionType::AsSent
-            && self.header().is_some_and(|header| self.packing.instead_of(header.codec()).is_some())
+        self.compression != CompressionType::AsSent
+            && self.header().is_some_and(|header| self.compression.instead_of(header.codec()).is_some())
     }
 
-    /// The same as [`validate`](Self::validate) where others wait; `None` also for what is to be recompressed.
-    pub(super) fn validate_inline(&self, reach: &mut CodecBudget) -> Option<Result<Batch, Rejection>> {
-        if self.needs_recompression() { None } else { self.validate(reach) }
+    /// Validates on the connection's thread. Also returns `None` if the batch needs recompression, which is slow.
+    pub(super) fn validate_inline(&self, budget: &mut CodecBudget) -> Option<Result<Batch, Rejection>> {
+        if self.needs_recompression() { None } else { self.validate(budget) }
     }
 
-    /// The batch to store, or why it is not taken. `None` where `reach` ends before that is known; it is less afterwards.
-    pub(super) fn validate(&self, reach: &mut CodecBudget) -> Option<Result<Batch, Rejection>> {
-        let whole = *reach;
-        let checked = match check(self.records.as_deref(), &self.rules, reach).transpose()? {
+    /// Returns the batch to store or its rejection. Decompression uses up `budget`, and `None` means that it ran out.
+    pub(super) fn validate(&self, budget: &mut CodecBudget) -> Option<Result<Batch, Rejection>> {
+        let whole = *budget;
+        let (header, bytes) = match check(self.records.as_deref(), &self.rules, budget).transpose()? {
             Ok(header) => first_batch(self.records.as_ref(), header),
             Err(why) => return Some(Err(why)),
         };
-        Some(self.recompressed(checked, whole).transpose()?.map(|(header, bytes)| {
+        Some(self.recompressed(header, bytes, whole).transpose()?.map(|(header, bytes)| {
             let id = self.id.clone().filter(|_| header.is_transactional());
             Batch { header, bytes, id, durable: self.durable, timestamp_type: self.rules.times }
         }))
     }
 
-    /// The batch as its topic wants it packed.
+    /// Converts the batch to the topic's codec, if that is a different one.
     fn recompressed(
         &self,
-        (header, bytes): (Header, Bytes),
-        reach: CodecBudget,
+        header: Header,
+        bytes: Bytes,
+        budget: CodecBudget,
     ) -> Result<Option<(Header, Bytes)>, Rejection> {
-        if self.packing.instead_of(header.codec()).is_none() {
+        if self.compression.instead_of(header.codec()).is_none() {
             return Ok(Some((header, bytes)));
         }
-        let most_bytes = usize::try_from(self.rules.max_message_bytes).unwrap_or(usize::MAX);
-        match recompress(&bytes, self.packing, most_bytes, reach) {
+        let max_bytes = usize::try_from(self.rules.max_message_bytes).unwrap_or(usize::MAX);
+        match recompress(&bytes, self.compression, max_bytes, budget) {
             Ok(Recompressed::Batch(bytes)) => Ok(Header::read(&bytes).map(|header| (header, Bytes::from(bytes)))),
             Ok(Recompressed::TooLarge) => Err(Rejection::too_large()),
-            // All its records were read a moment ago, so it can only be this.
+            // The records were just validated, so the only possible cause is the decompression limit.
             Err(
                 RecordsError::OverBudget
                 | RecordsError::Compression
@@ -76,12 +75,12 @@ impl PartitionRecords {
     }
 }
 
-/// What stands at the front of a record set, if that is a header of version 2; nothing in it is checked.
+/// Reads the first batch header without validating it. Returns `None` unless its magic is 2.
 pub(super) fn header(records: Option<&Bytes>) -> Option<Header> {
     Header::read(records?).filter(|header| header.magic == 2)
 }
 
-/// The one batch at the front of the records, without being copied unless its largest timestamp is put right.
+/// Returns the first batch. It is copied only if its maximum timestamp must be corrected.
 pub(super) fn first_batch(records: Option<&Bytes>, header: Header) -> (Header, Bytes) {
     let records = records.cloned().unwrap_or_default();
     let size = header.size().unwrap_or(0).min(records.len());

@@ -17,9 +17,9 @@ fn damaged(at: usize) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_sent_again() {
+fn only_batches_that_will_be_retried_are_reported() {
     let lines = [
-        ("no room on the disk", batch(1), 56, true),
+        ("disk full", batch(1), 56, true),
         ("too few replicas", batch(1), 19, true),
         ("too large: it comes in pieces", batch(2), TOO_LARGE, true),
         ("a single record that is too large", batch(1), TOO_LARGE, false),
@@ -33,8 +33,8 @@ fn what_is_sent_again() {
         ("nothing", Vec::new(), 56, false),
     ];
     for (what, bytes, code, comes) in lines {
-        let noted =
+        let reported =
             retried_header(Some(&Bytes::from(bytes)), code).map(|header| (header.producer_id, header.base_sequence));
-        assert_eq!(noted, comes.then_some((7, 3)), "{what}");
+        assert_eq!(reported, comes.then_some((7, 3)), "{what}");
     }
 }

@@ -1,67 +1,63 @@
-//! The positions of OffsetCommit and TxnOffsetCommit: which of them the coordinator is asked about, and what each
-//! partition is told afterwards (O-601 to O-614, T-241).
+//! Validates the partitions of OffsetCommit and TxnOffsetCommit, and combines their errors with the coordinator's
+//! result (O-601 to O-614, T-241).
 
 use super::rights::Verdict;
 use crate::engine::catalog::Catalog;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{PartitionId, Refusal};
 
-/// One partition as the request has it.
+/// One partition of the request.
 pub(super) struct CommitEntry<'a> {
-    /// The topic.
     pub(super) topic: &'a str,
-    /// The partition's number.
     pub(super) index: i32,
-    /// Next offset to read.
+    /// The next offset to read.
     pub(super) offset: i64,
-    /// Leader epoch of the last record read, -1 for none.
+    /// The leader epoch of the last record read, or -1.
     pub(super) leader_epoch: i32,
-    /// The consumer's own text.
     pub(super) metadata: Option<&'a str>,
 }
 
-/// What becomes of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum EntryStatus {
-    /// Goes to the coordinator.
+    /// The offset is sent to the coordinator.
     Accepted,
-    /// Is left out of what goes there, and told so only if the coordinator accepts the rest.
+    /// The offset is not sent. This error is reported only if the coordinator accepts the commit.
     MetadataTooLong,
-    /// Is denied, or does not exist.
+    /// The partition is denied or does not exist.
     Refused(Refusal),
 }
 
-/// A commit, its partitions sorted out.
+/// The validated partitions of one commit.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct CommitEntries {
-    fates: Vec<EntryStatus>,
+    statuses: Vec<EntryStatus>,
     offsets: Vec<(PartitionId, ConsumerOffset)>,
 }
 
 impl CommitEntries {
-    /// Looks every partition up. Metadata may have `most_units` in UTF-16 (O-614).
+    /// Validates every partition. Metadata may have at most `max_units` UTF-16 code units (O-614).
     pub(super) fn of<'a>(
         catalog: &Catalog,
         named: impl Iterator<Item = CommitEntry<'a>>,
-        most_units: usize,
+        max_units: usize,
         mut authorize: impl FnMut(&'a str) -> Verdict,
     ) -> Self {
-        let mut positions = Self { fates: Vec::new(), offsets: Vec::new() };
+        let mut entries = Self { statuses: Vec::new(), offsets: Vec::new() };
         for named in named {
-            let fate = authorize(named.topic)
-                .map_or_else(EntryStatus::Refused, |()| positions.take(catalog, &named, most_units));
-            positions.fates.push(fate);
+            let status =
+                authorize(named.topic).map_or_else(EntryStatus::Refused, |()| entries.take(catalog, &named, max_units));
+            entries.statuses.push(status);
         }
-        positions
+        entries
     }
 
-    fn take(&mut self, catalog: &Catalog, named: &CommitEntry<'_>, most_units: usize) -> EntryStatus {
+    fn take(&mut self, catalog: &Catalog, named: &CommitEntry<'_>, max_units: usize) -> EntryStatus {
         let Some(part) = catalog.part_id(named.topic, named.index) else {
             return EntryStatus::Refused(Refusal::UnknownTopicOrPartition);
         };
         let metadata = named.metadata.unwrap_or("");
         // No text has more UTF-16 units than bytes.
-        if metadata.len() > most_units && metadata.encode_utf16().count() > most_units {
+        if metadata.len() > max_units && metadata.encode_utf16().count() > max_units {
             return EntryStatus::MetadataTooLong;
         }
         let (offset, leader_epoch) = (named.offset, named.leader_epoch);
@@ -69,17 +65,16 @@ impl CommitEntries {
         EntryStatus::Accepted
     }
 
-    /// What to commit, if the coordinator is to be asked at all: a request that names only unknown partitions is
-    /// answered without (O-605, T-241 row 6), one whose metadata is all too long is not, so that a fenced member hears
-    /// of it.
+    /// Takes the offsets to commit. Returns `None` if every partition is unknown or denied, and the coordinator is then
+    /// skipped (O-605, T-241). Oversized metadata does not skip it, so that a fenced member learns that it is fenced.
     pub(super) fn take_accepted(&mut self) -> Option<Vec<(PartitionId, ConsumerOffset)>> {
-        let asks = self.fates.iter().any(|fate| !matches!(fate, EntryStatus::Refused(_)));
-        asks.then(|| std::mem::take(&mut self.offsets))
+        let needs_coordinator = self.statuses.iter().any(|status| !matches!(status, EntryStatus::Refused(_)));
+        needs_coordinator.then(|| std::mem::take(&mut self.offsets))
     }
 
-    /// What each partition is told, in the order of the request, after this verdict of the coordinator.
+    /// Returns each partition's error in request order, given the coordinator's result.
     pub(super) fn verdicts(&self, verdict: Result<(), Refusal>) -> impl Iterator<Item = Option<Refusal>> {
-        self.fates.iter().map(move |fate| match (fate, verdict) {
+        self.statuses.iter().map(move |status| match (status, verdict) {
             (EntryStatus::Refused(refusal), _) => Some(*refusal),
             (EntryStatus::Accepted | EntryStatus::MetadataTooLong, Err(refusal)) => Some(refusal),
             (EntryStatus::Accepted, Ok(())) => None,

@@ -2,7 +2,7 @@ use super::by_topic;
 use crate::engine::catalog::{Catalog, Topic, TopicSettings};
 use crate::engine::{PartitionId, TopicId, TopicName};
 
-/// "a" with the parts 1 and 2, "b" with part 7.
+/// A catalog in which topic "a" has the partition ids 1 and 2, and topic "b" has 7.
 pub(in crate::api) fn catalog() -> Catalog {
     let topic = |name: &str, number: u8, parts: &[i64]| Topic {
         id: TopicId([number; 16]),
@@ -14,12 +14,12 @@ pub(in crate::api) fn catalog() -> Catalog {
 }
 
 #[test]
-fn parts_are_shown_by_topic_and_number_and_deleted_ones_not_at_all() {
+fn by_topic_groups_partitions_and_omits_deleted_ones() {
     let parts = [(PartitionId(7), 'x'), (PartitionId(2), 'y'), (PartitionId(99), 'z'), (PartitionId(1), 'w')];
     let topics = by_topic(&catalog(), parts);
-    let shown: Vec<(&str, Vec<(i32, char)>)> = topics
+    let actual: Vec<(&str, Vec<(i32, char)>)> = topics
         .iter()
-        .map(|(name, parts)| (name.as_str(), parts.iter().map(|(index, known)| (*index, *known)).collect()))
+        .map(|(name, parts)| (name.as_str(), parts.iter().map(|(index, value)| (*index, *value)).collect()))
         .collect();
-    assert_eq!(shown, [("a", vec![(0, 'w'), (1, 'y')]), ("b", vec![(0, 'x')])]);
+    assert_eq!(actual, [("a", vec![(0, 'w'), (1, 'y')]), ("b", vec![(0, 'x')])]);
 }

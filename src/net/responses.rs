@@ -1,0 +1,321 @@
+//! The writing half of a connection: starts each request and writes the responses in request order.
+//!
+//! [`write()`] drives the requests in flight, [`send`] frames their responses, and [`ResponseWriter`] writes the bytes
+//! from memory or from segment files.
+
+use super::budget::BudgetPermit;
+use super::close::CloseReason;
+use super::connection::Activity;
+use super::listener::Network;
+use super::requests::{FrameAction, ReadyRequest};
+use crate::api::service::{Peer, Piece, Reply, ReplyFuture};
+use crate::wire::fetch_response::Payload;
+use crate::wire::{Api, header};
+use bytes::Buf;
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::time::{Instant, timeout_at};
+
+/// Starts requests as they arrive and writes their responses, until the reader has stopped and none is in flight.
+pub(super) async fn write<W: AsyncWrite + Unpin>(
+    mut writer: ResponseWriter<W>,
+    mut requests: mpsc::Receiver<ReadyRequest>,
+    peer: &Arc<Peer>,
+    net: &Network,
+    activity: &Activity,
+) -> CloseReason {
+    let mut in_flight = InFlightRequests::default();
+    let mut more = true;
+    while more || !in_flight.0.is_empty() {
+        tokio::select! {
+            biased;
+            done = in_flight.next_completed(), if !in_flight.0.is_empty() => {
+                if let Err(end) = send(&mut writer, done, net, activity).await {
+                    return end;
+                }
+                activity.touch();
+            }
+            ready = requests.recv(), if more => match ready {
+                Some(ready) => in_flight.0.push_back(start(ready, peer, net)),
+                None => more = false,
+            },
+        }
+    }
+    CloseReason::ClientClosed
+}
+
+fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, RequestState) {
+    let (api, version, correlation_id, state, decoded) = match ready.action {
+        FrameAction::Dispatch { request, decoded, is_long } => {
+            let (api, version, correlation_id) = (request.api, request.version, request.correlation_id);
+            let reply = if is_long {
+                net.log.long_request(peer, ready.frame_bytes, net.limits.frame.max_bytes);
+                net.service.refuse_long(peer, request)
+            } else {
+                net.service.call(peer, request)
+            };
+            (api, version, correlation_id, RequestState::Running(reply), Some(decoded))
+        }
+        FrameAction::Respond { api, version, correlation_id, body } => {
+            (api, version, correlation_id, RequestState::Done(Reply::Response(vec![body])), None)
+        }
+    };
+    net.observer.started(api, ready.frame_bytes);
+    let since = Instant::now();
+    (RequestSlot { api, version, correlation_id, since, decoded, _permit: ready.permit }, state)
+}
+
+/// A request's position in the order of responses. Dropping it after the response is written releases its permit.
+struct RequestSlot {
+    api: Api,
+    version: i16,
+    correlation_id: i32,
+    since: Instant,
+    /// Released as soon as the response is built, so a client that does not read cannot hold this memory.
+    decoded: Option<BudgetPermit>,
+    _permit: OwnedSemaphorePermit,
+}
+
+enum RequestState {
+    Running(ReplyFuture),
+    Done(Reply),
+}
+
+/// The requests that have started and whose responses are not written yet, oldest first.
+#[derive(Default)]
+struct InFlightRequests(VecDeque<(RequestSlot, RequestState)>);
+
+impl InFlightRequests {
+    /// Polls every request, and returns the completed ones at the front as soon as the oldest completes. Requests are
+    /// first polled here, so they start in order.
+    async fn next_completed(&mut self) -> Vec<(RequestSlot, Reply)> {
+        poll_fn(|context| {
+            for (slot, state) in &mut self.0 {
+                state.poll(context);
+                if matches!(state, RequestState::Done(_)) {
+                    slot.decoded = None;
+                }
+            }
+            let done = self.take_done();
+            if done.is_empty() { Poll::Pending } else { Poll::Ready(done) }
+        })
+        .await
+    }
+
+    fn take_done(&mut self) -> Vec<(RequestSlot, Reply)> {
+        let mut done = Vec::new();
+        while let Some((_, RequestState::Done(_))) = self.0.front()
+            && let Some((slot, RequestState::Done(reply))) = self.0.pop_front()
+        {
+            done.push((slot, reply));
+        }
+        done
+    }
+}
+
+impl RequestState {
+    fn poll(&mut self, context: &mut Context<'_>) {
+        if let Self::Running(reply) = self
+            && let Poll::Ready(reply) = reply.as_mut().poll(context)
+        {
+            *self = Self::Done(reply);
+        }
+    }
+}
+
+/// Writes responses with as few system calls as possible, up to the first reply that closes the connection.
+async fn send<W: AsyncWrite + Unpin>(
+    writer: &mut ResponseWriter<W>,
+    done: Vec<(RequestSlot, Reply)>,
+    net: &Network,
+    activity: &Activity,
+) -> Result<(), CloseReason> {
+    let mut pieces = VecDeque::new();
+    let mut end = None;
+    let mut slots = Vec::with_capacity(done.len());
+    for (slot, reply) in done {
+        let bytes = match reply {
+            Reply::Response(body) => push_response(&mut pieces, &slot, body),
+            Reply::WithFiles(body) => push_response(&mut pieces, &slot, body),
+            Reply::Nothing => Ok(0),
+            Reply::Close(reason) => Err(CloseReason::Refused(reason)),
+        };
+        match bytes {
+            Ok(bytes) => net.observer.responded(slot.api, slot.since.elapsed(), bytes),
+            Err(reason) => {
+                end = Some(reason);
+                break;
+            }
+        }
+        slots.push(slot);
+    }
+    writer.write(pieces, net, activity).await?;
+    end.map_or(Ok(()), Err)
+}
+
+/// Appends the length, header and body of a response to `pieces`, and returns their size in bytes.
+fn push_response<P: Payload + Into<Piece>>(
+    pieces: &mut VecDeque<Piece>,
+    slot: &RequestSlot,
+    body: Vec<P>,
+) -> Result<usize, CloseReason> {
+    let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.size()));
+    let head = header::response(slot.api, slot.version, slot.correlation_id, body_bytes)
+        .ok_or(CloseReason::ResponseTooLong(slot.api))?;
+    let bytes = head.len().saturating_add(body_bytes);
+    pieces.push_back(head.into());
+    pieces.extend(body.into_iter().filter(|piece| piece.size() > 0).map(Into::into));
+    Ok(bytes)
+}
+
+/// The maximum number of pieces in one vectored write.
+const SLICES: usize = 64;
+
+/// Writes the pieces of responses at the pace of the client.
+pub(super) struct ResponseWriter<W> {
+    pub(super) stream: W,
+    /// The socket for `sendfile`. It is set only if the stream neither encrypts nor buffers.
+    pub(super) socket: Option<Socket>,
+}
+
+impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
+    /// Writes all pieces and releases each as it is written. [`stall`](super::NetLimits::stall) limits slow clients.
+    pub(super) async fn write(
+        &mut self,
+        mut pieces: VecDeque<Piece>,
+        net: &Network,
+        activity: &Activity,
+    ) -> Result<(), CloseReason> {
+        let remaining = |pieces: &VecDeque<Piece>| pieces.iter().map(Piece::size).sum::<usize>();
+        let mut before = remaining(&pieces);
+        let min_progress = (before / 30).max(1);
+        while !self.write_until(&mut pieces, Instant::now() + net.limits.stall).await? {
+            let taken = before.saturating_sub(remaining(&pieces));
+            before -= taken;
+            if taken > 0 {
+                activity.touch();
+            }
+            let is_deleted = |piece: &Piece| matches!(piece, Piece::File(transfer) if transfer.is_deleted());
+            if taken < min_progress && (net.service.has_memory_waiters() || pieces.iter().any(is_deleted)) {
+                return Err(CloseReason::SlowReader);
+            }
+        }
+        self.stream.flush().await.map_err(CloseReason::Broken)
+    }
+
+    /// Returns whether everything was written. The deadline applies only to waits for the client, because a transfer
+    /// must not be interrupted.
+    async fn write_until(&mut self, pieces: &mut VecDeque<Piece>, deadline: Instant) -> Result<bool, CloseReason> {
+        let mut direct = self.socket.as_ref();
+        while let Some(front) = pieces.front_mut() {
+            match (front, direct) {
+                (front, _) if front.size() == 0 => drop(pieces.pop_front()),
+                (Piece::Bytes(_), _) => {
+                    let write = poll_fn(|context| write_front(&mut self.stream, pieces, context));
+                    let Ok(written) = timeout_at(deadline, write).await else { return Ok(false) };
+                    written.map_err(CloseReason::Broken)?;
+                }
+                (Piece::File(transfer), Some(socket)) => {
+                    let Ok(ready) = timeout_at(deadline, socket.as_ref().writable()).await else { return Ok(false) };
+                    ready.map_err(CloseReason::Broken)?;
+                    if let Err(error) = transfer.send(socket.clone()).await {
+                        tracing::debug!("records are copied, because sendfile failed: {error}");
+                        direct = None;
+                    }
+                }
+                (Piece::File(transfer), None) => {
+                    let failed =
+                        |error| CloseReason::Refused(format!("the rest of a response cannot be read: {error}").into());
+                    let chunk = transfer.chunk().await.map_err(failed)?;
+                    pieces.push_front(Piece::Bytes(chunk));
+                }
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Writes the leading in-memory pieces with one call, and removes the written bytes from `pieces`.
+fn write_front<W: AsyncWrite + Unpin>(
+    stream: &mut W,
+    pieces: &mut VecDeque<Piece>,
+    context: &mut Context<'_>,
+) -> Poll<io::Result<()>> {
+    let (mut slices, mut filled) = ([IoSlice::new(&[]); SLICES], 0);
+    for (slice, bytes) in slices.iter_mut().zip(pieces.iter().map_while(Piece::in_memory)) {
+        *slice = IoSlice::new(bytes);
+        filled += 1;
+    }
+    let mut written = ready!(Pin::new(stream).poll_write_vectored(context, slices.get(..filled).unwrap_or_default()))?;
+    if written == 0 {
+        return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
+    }
+    while let Some(Piece::Bytes(front)) = pieces.front_mut() {
+        if written < front.len() {
+            front.advance(written);
+            break;
+        }
+        written -= front.len();
+        pieces.pop_front();
+    }
+    Poll::Ready(Ok(()))
+}
+
+/// The writing half of a socket, which another thread can share without a second descriptor.
+#[derive(Clone)]
+pub(super) struct Socket(Arc<OwnedWriteHalf>);
+
+impl Socket {
+    pub(super) fn split(stream: TcpStream) -> (OwnedReadHalf, Self) {
+        let (read, write) = stream.into_split();
+        (read, Self(Arc::new(write)))
+    }
+}
+
+impl AsRef<TcpStream> for Socket {
+    fn as_ref(&self) -> &TcpStream {
+        (*self.0).as_ref()
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let stream = (*self).as_ref();
+        loop {
+            ready!(stream.poll_write_ready(context))?;
+            match stream.try_write_vectored(slices) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                written => return Poll::Ready(written),
+            }
+        }
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    /// The half shuts down when its last clone is dropped.
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
