@@ -6,14 +6,15 @@
 //!
 //! # Why a Produce gets INVALID_TXN_STATE
 //!
-//! This file never chooses that error. It has three causes:
+//! This file never chooses that error. The partition's checks are all in `engine/partition/produce.rs`. The causes are:
 //!
 //! 1. **The partition is not in an open transaction of the producer.** This is the usual cause: the client skipped
 //!    AddPartitionsToTxn, or the batch arrived after its transaction had ended. `Partition::check_grant` finds no
 //!    matching grant, so `Broker::verify_partition` (`runtime/broker.rs`) sends `Command::Verify` to the coordinator.
-//!    There [`CoordinatorState::verify_partition`] calls [`Txn::may_write`], which refuses (T-222, T-373).
+//!    `Coordinator::verify_partition` (`runtime/coordinator/open_txn.rs`) calls [`CoordinatorState::verify_partition`],
+//!    which calls [`Txn::may_write`] (`engine/txn/mod.rs`). That function refuses (T-222, T-373).
 //! 2. **The batch is not transactional, but its producer has an open transaction in the partition.** `check_writer`,
-//!    which [`Partition::admit`] runs, refuses it. Both are in `engine/partition/mod.rs`.
+//!    which [`Partition::admit`] runs, refuses it.
 //! 3. **The batch is not transactional, but its producer id has a grant or a marker in the partition.**
 //!    [`Partition::check_ownership`] refuses it. This check runs only with `acl.enabled`.
 //!
