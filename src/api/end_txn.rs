@@ -1,7 +1,7 @@
 //! EndTxn commits or aborts a transaction of the classic protocol (T-251 to T-254).
 //!
 //! `Broker::end_txn` passes the request to the coordinator, which seals the partitions, stores the decision and has the
-//! markers written.
+//! markers written. `runtime/coordinator/end_txn.rs` describes those steps.
 
 use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse};
 
