@@ -16,6 +16,8 @@ use super::{Admin, Caller, Gate, build_response, health, text};
 use crate::engine::access::{Operation, ResourceType};
 use crate::metrics;
 
+type RouteResult = Result<Response<Full<Bytes>>, ApiError>;
+
 #[derive(Debug, PartialEq, Eq)]
 enum Route<'a> {
     Metrics,
@@ -118,7 +120,7 @@ async fn admit<B: Sync>(
     route: Route<'_>,
     request: &Request<B>,
     remote: &Remote,
-) -> Result<Response<Full<Bytes>>, ApiError> {
+) -> RouteResult {
     gate.refuse_other_pages(request, remote)?;
     if route == Route::Live {
         return Ok(health::live());
@@ -139,7 +141,7 @@ async fn admit<B: Sync>(
             tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "refused to an operator");
         }
     })?;
-    Ok(serve(admin, route, request, caller).await)
+    serve(admin, route, request, caller).await
 }
 
 async fn serve<B: Sync>(
@@ -147,27 +149,27 @@ async fn serve<B: Sync>(
     route: Route<'_>,
     request: &Request<B>,
     caller: Caller,
-) -> Response<Full<Bytes>> {
+) -> RouteResult {
     let admin = &**shared;
-    match route {
+    Ok(match route {
         Route::Metrics => scrape(admin).await,
         Route::Live => health::live(),
         Route::Ready => health::ready(&admin.readiness().redacted_for(Some(&caller))),
-        Route::Transactions => transactions(admin, request.uri().query().unwrap_or_default(), caller).await,
-        Route::Transaction(id) => transaction(admin, id, &caller).await,
+        Route::Transactions => transactions(admin, request.uri().query().unwrap_or_default(), caller).await?,
+        Route::Transaction(id) => transaction(admin, id, &caller).await?,
         Route::Blocked => match admin.blocked(caller).await {
             Ok(page) => json(StatusCode::OK, &page),
             Err(why) => error_response(why),
         },
         Route::Listeners => json(StatusCode::OK, &admin.listeners()),
-        Route::Act(id, action) => act(shared, id, action, request, caller).await,
+        Route::Act(id, action) => act(shared, id, action, request, caller).await?,
         Route::Faults => match admin.faults() {
             Some(page) => json(StatusCode::OK, &page),
             None => problem(StatusCode::FORBIDDEN, faults::DISABLED),
         },
-        Route::Fault(name) => fault(shared, name, request, caller).await,
-        Route::Backup(name) => backup(shared, name, request, caller).await,
-    }
+        Route::Fault(name) => fault(shared, name, request, caller).await?,
+        Route::Backup(name) => backup(shared, name, request, caller).await?,
+    })
 }
 
 const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked and /v1/listeners \
@@ -181,29 +183,23 @@ async fn scrape(admin: &dyn Admin) -> Response<Full<Bytes>> {
     }
 }
 
-async fn transactions(admin: &dyn Admin, query: &str, caller: Caller) -> Response<Full<Bytes>> {
-    let filter = match Filter::of(query) {
-        Ok(filter) => filter,
-        Err(why) => return problem(StatusCode::BAD_REQUEST, why),
-    };
-    match admin.transactions(filter, caller).await {
+async fn transactions(admin: &dyn Admin, query: &str, caller: Caller) -> RouteResult {
+    let filter = Filter::of(query).map_err(ApiError::invalid)?;
+    Ok(match admin.transactions(filter, caller).await {
         Ok(page) => json(StatusCode::OK, &page),
         Err(why) => error_response(why),
-    }
+    })
 }
 
-async fn transaction(admin: &dyn Admin, id: &str, caller: &Caller) -> Response<Full<Bytes>> {
-    let id = match decoded(id) {
-        Ok(id) => id,
-        Err(why) => return problem(StatusCode::BAD_REQUEST, why),
-    };
-    match admin.transaction(id).await {
+async fn transaction(admin: &dyn Admin, id: &str, caller: &Caller) -> RouteResult {
+    let id = decoded(id).map_err(ApiError::invalid)?;
+    Ok(match admin.transaction(id).await {
         Ok(mut transaction) => {
             caller.redact(&mut transaction);
             json(StatusCode::OK, &transaction)
         }
         Err(why) => error_response(why),
-    }
+    })
 }
 
 /// Identifies the sender of a change for the audit log. Browsers and requests without an operator name are refused.
@@ -229,41 +225,24 @@ async fn act<B: Sync>(
     action: Action,
     request: &Request<B>,
     caller: Caller,
-) -> Response<Full<Bytes>> {
-    let requester = match requester(request, &caller) {
-        Ok(requester) => requester,
-        Err(why) => return problem(StatusCode::FORBIDDEN, why),
-    };
-    let id = match decoded(id) {
-        Ok(id) => id,
-        Err(why) => return problem(StatusCode::BAD_REQUEST, why),
-    };
+) -> RouteResult {
+    let requester = requester(request, &caller).map_err(ApiError::forbidden)?;
+    let id = decoded(id).map_err(ApiError::invalid)?;
     let admin = Arc::clone(admin);
-    match run_detached(async move { admin.act(action, id, requester, caller).await }).await {
+    Ok(match run_detached(async move { admin.act(action, id, requester, caller).await }).await {
         Some(result) => acted(result),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
-    }
+    })
 }
 
-async fn fault<B: Sync>(
-    admin: &Arc<dyn Admin>,
-    name: &str,
-    request: &Request<B>,
-    caller: Caller,
-) -> Response<Full<Bytes>> {
+async fn fault<B: Sync>(admin: &Arc<dyn Admin>, name: &str, request: &Request<B>, caller: Caller) -> RouteResult {
     if admin.faults().is_none() {
-        return problem(StatusCode::FORBIDDEN, faults::DISABLED);
+        return Err(ApiError::forbidden(faults::DISABLED));
     }
-    let requester = match requester(request, &caller) {
-        Ok(requester) => requester,
-        Err(why) => return problem(StatusCode::FORBIDDEN, why),
-    };
-    let spec = match FaultRequest::of(name, request.uri().query().unwrap_or_default()) {
-        Ok(spec) => spec,
-        Err(why) => return problem(StatusCode::BAD_REQUEST, why),
-    };
+    let requester = requester(request, &caller).map_err(ApiError::forbidden)?;
+    let spec = FaultRequest::of(name, request.uri().query().unwrap_or_default()).map_err(ApiError::invalid)?;
     let admin = Arc::clone(admin);
-    match run_detached(async move { admin.fault(spec, requester).await }).await {
+    Ok(match run_detached(async move { admin.fault(spec, requester).await }).await {
         Some(Ok(mut done)) => {
             if let FaultResponse::Acted(acted) = &mut done {
                 caller.redact(&mut acted.transaction);
@@ -272,29 +251,18 @@ async fn fault<B: Sync>(
         }
         Some(Err(why)) => error_response(why),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
-    }
+    })
 }
 
-async fn backup<B: Sync>(
-    admin: &Arc<dyn Admin>,
-    name: &str,
-    request: &Request<B>,
-    caller: Caller,
-) -> Response<Full<Bytes>> {
-    let requester = match requester(request, &caller) {
-        Ok(requester) => requester,
-        Err(why) => return problem(StatusCode::FORBIDDEN, why),
-    };
-    let step = match BackupStep::of(name, request.uri().query().unwrap_or_default()) {
-        Ok(step) => step,
-        Err(why) => return problem(StatusCode::BAD_REQUEST, why),
-    };
+async fn backup<B: Sync>(admin: &Arc<dyn Admin>, name: &str, request: &Request<B>, caller: Caller) -> RouteResult {
+    let requester = requester(request, &caller).map_err(ApiError::forbidden)?;
+    let step = BackupStep::of(name, request.uri().query().unwrap_or_default()).map_err(ApiError::invalid)?;
     let admin = Arc::clone(admin);
-    match run_detached(async move { admin.backup(step, requester).await }).await {
+    Ok(match run_detached(async move { admin.backup(step, requester).await }).await {
         Some(Ok(response)) => json(StatusCode::OK, &response),
         Some(Err(why)) => error_response(why),
         None => problem(StatusCode::SERVICE_UNAVAILABLE, SHUTTING_DOWN),
-    }
+    })
 }
 
 #[cfg(test)]

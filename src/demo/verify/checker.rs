@@ -187,7 +187,7 @@ impl Checker {
     pub(super) fn finish(mut self, starts: &[i64; PARTS], ends: &[i64; PARTS]) -> Findings {
         let shorter = |series: &Series| series.at.iter().zip(ends).any(|(at, end)| at >= end);
         if self.series.values().any(|(series, _)| shorter(series)) {
-            let why = "the log ends before records that were answered: the topic was deleted and recreated, or the data \
+            let why = "the log ends before records that were answered: the topic was deleted and made again, or the data \
                        directory is an older copy. If that was intended, remove the file of this command (--state)";
             self.findings.report(why.to_owned());
         }
