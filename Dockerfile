@@ -1,4 +1,4 @@
-# The image: one static binary and the few files it needs, on nothing.
+# Builds a scratch image with one static binary and the few files that it needs.
 #
 #   docker build -t oncelog .                        needs BuildKit, which is the default since Docker 23
 #   docker build --build-arg LIBC=gnu -t oncelog .   where rustup cannot add the musl target
@@ -10,7 +10,7 @@ ARG DEBIAN=bookworm
 
 FROM rust:${RUST_VERSION}-${DEBIAN} AS build
 SHELL ["/bin/bash", "-o", "pipefail", "-c"]
-# musl's by default. The other one is glibc's, linked statically as well.
+# musl or gnu (glibc). Both are linked statically.
 ARG LIBC=musl
 WORKDIR /src
 
@@ -19,12 +19,12 @@ RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
     && rm -rf /var/lib/apt/lists/*
 RUN target="$(uname -m)-unknown-linux-${LIBC}" \
     && { test -d "$(rustc --print sysroot)/lib/rustlib/${target}" || rustup target add "${target}"; }
-# Writes the list of dependencies into the binary itself, where scanners for vulnerable ones look for it.
+# cargo-auditable embeds the dependency list in the binary for vulnerability scanners.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     cargo install --quiet --locked cargo-auditable@0.7.7
 
 COPY . .
-# Says which commit it is, in `oncelog_build_info` and in a label.
+# The commit, reported in `oncelog_build_info` and in an image label.
 ARG REVISION=unknown
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
@@ -39,35 +39,35 @@ RUN apt-get update && apt-get install -y --no-install-recommends busybox-static 
     && rm -rf /var/lib/apt/lists/* \
     && docker/shell/rootfs /bin/busybox /rootfs
 
-# All that is not a file.
+# Metadata shared by all images.
 FROM scratch AS frame
 ARG REVISION=unknown
 ARG VERSION=0.1.0
 ARG CREATED=unknown
-# Where the source is kept, which a build cannot know by itself.
+# The URL of the source repository.
 ARG SOURCE=unknown
 LABEL org.opencontainers.image.title="oncelog" \
-      org.opencontainers.image.description="A Kafka-protocol broker in one binary whose heart is exactly-once transactions" \
+      org.opencontainers.image.description="A Kafka-protocol broker in one binary, built for exactly-once transactions" \
       org.opencontainers.image.source="${SOURCE}" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}" \
       org.opencontainers.image.created="${CREATED}"
-# The data directory, the listeners, the admin port and the console's are in this file, which docker/rootfs makes: settings
-# that stood here would win over the user's KAFKA_ variables and configuration file.
+# docker/rootfs writes the image's default settings to this file. As ENV lines they would override the user's KAFKA_
+# variables and configuration file.
 ENV ONCELOG_DEFAULTS=/usr/share/oncelog/defaults.toml
 EXPOSE 9092 29092 9644 9645
-# A number, so that Kubernetes can see that it is not root.
+# The user is numeric so that Kubernetes can verify runAsNonRoot.
 USER 65532:65532
 STOPSIGNAL SIGTERM
-# Asks the broker whether transactions can be served, which it says only when its ledger is loaded and nothing is owed
-# that it could not write. There is no start period: in one, Docker 25 and later ask every 5 s only, unless told otherwise
-# by a flag with which older ones do not build. The retries leave time for a start that has much to verify after a crash.
+# The broker is healthy when the coordinator's state is loaded and no marker write is failing. There is no start period,
+# because during one Docker 25 and later check only every 5 s, and older versions reject the flag that changes this. The
+# retries allow for a long recovery after a crash.
 HEALTHCHECK --interval=1s --timeout=10s --retries=60 CMD ["/oncelog", "healthcheck"]
 ENTRYPOINT ["/oncelog"]
 CMD ["serve"]
 
-# The same broker with a small shell and the start scripts of Kafka's images, for what is made to start those.
+# Adds a small shell and the start scripts of Kafka's images, for tools that expect them.
 FROM frame AS shell-frame
 # The shell is busybox, as Debian builds it.
 LABEL org.opencontainers.image.licenses="Apache-2.0 AND GPL-2.0-only"

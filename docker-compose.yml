@@ -1,4 +1,4 @@
-# oncelog with Prometheus and Grafana, all set up, on this machine only.
+# Runs oncelog with a preconfigured Prometheus and Grafana. All ports are published on loopback only.
 #
 #   docker compose up --wait                      broker at localhost:9092, its console at http://localhost:9645,
 #                                                 Grafana at http://localhost:3000
@@ -19,10 +19,11 @@ services:
         REVISION: ${ONCELOG_REVISION:-unknown}
     hostname: oncelog
     environment:
-      # What clients are told must be what they can reach: the published port for those outside, the name for those inside.
+      # Clients must be able to reach the advertised address: the published port from the host, the service name from
+      # containers.
       ONCELOG_LISTENERS__EXTERNAL__ADVERTISED: localhost:${ONCELOG_PORT:-9092}
       ONCELOG_LISTENERS__INTERNAL__ADVERTISED: oncelog:29092
-      # The image's console only reads. This one is published to this machine alone, so it may change things too.
+      # The image's console is read-only by default. Here it is published only on loopback, so it allows changes.
       ONCELOG_CONSOLE__READ_ONLY: ${ONCELOG_CONSOLE__READ_ONLY-false}
       ONCELOG_DURABILITY: ${ONCELOG_DURABILITY:-}
       ONCELOG_TOPICS__DEFAULT_PARTITIONS: ${ONCELOG_TOPICS__DEFAULT_PARTITIONS:-}
@@ -36,7 +37,7 @@ services:
       - 127.0.0.1:${ONCELOG_CONSOLE_PORT:-${ONCELOG_ADMIN_PORT:+19600-1}9645}:9645
     volumes:
       - data:/var/lib/oncelog
-    # The image brings its own health check: healthy means that transactions can be served.
+    # The image has its own health check, which passes when the broker can serve transactions.
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
@@ -53,7 +54,7 @@ services:
       - 127.0.0.1:${PROMETHEUS_PORT:-9090}:9090
     volumes:
       - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro
-      - ./alerts:/etc/prometheus/alerts:ro
+      - ./helm/oncelog/files/alerts:/etc/prometheus/alerts:ro
       - prometheus:/prometheus
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:9090/-/ready"]
@@ -77,7 +78,7 @@ services:
       - 127.0.0.1:${GRAFANA_PORT:-3000}:3000
     volumes:
       - ./compose/grafana:/etc/grafana/provisioning:ro
-      - ./dashboards:/dashboards:ro
+      - ./helm/oncelog/files/dashboards:/dashboards:ro
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:3000/api/health"]
       interval: 2s
@@ -92,7 +93,7 @@ services:
     profiles: [demo]
     image: ${ONCELOG_IMAGE:-oncelog:dev}
     command: [demo, --bootstrap, "oncelog:29092"]
-    # The image's health check asks a broker, which does not run here.
+    # The image's health check needs a broker, and this container runs none.
     healthcheck:
       disable: true
     read_only: true

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: oncelog
-description: A Kafka-protocol broker in one binary whose heart is exactly-once transactions
+description: A Kafka-protocol broker in one binary, built for exactly-once transactions
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -1,36 +1,34 @@
-# Every value, its default and what it is for. Names that are not here are refused (values.schema.json).
+# All values with their defaults. values.schema.json rejects unknown names.
 
-## What runs ---------------------------------------------------------------------------------------------------------
+## Image and names ---------------------------------------------------------------------------------------------------
 
 image:
-  # Your registry, such as registry.example.com/team, put before the repository for every Pod: there is no public image.
+  # Your registry, such as registry.example.com/team. It applies to every Pod. There is no public image.
   registry: ""
-  # The image's name.
   repository: oncelog
-  # The chart's appVersion unless set.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # sha256:…; wins over the tag.
+  # A sha256:… digest, which overrides the tag.
   digest: ""
-  # When nodes ask the registry: Always, IfNotPresent or Never.
+  # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-# Secrets of the registry, as a list of {name: …}.
+# Registry credentials, as a list of {name: …}.
 imagePullSecrets: []
 
-# Instead of the chart's name in the names of objects.
+# Replaces the chart name in object names.
 nameOverride: ""
-# The whole of that name.
+# Replaces both the release name and the chart name in object names.
 fullnameOverride: ""
-# The domain of the cluster's DNS, part of what clients are told to connect to.
+# The cluster's DNS domain, used in the advertised address.
 clusterDomain: cluster.local
 
-# One, and nothing else: oncelog is one node, without replication. More would be brokers that know nothing of each other.
+# 1, or 0 to stop the broker. oncelog is a single node without replication.
 replicas: 1
 
-## How the broker is set ---------------------------------------------------------------------------------------------
+## Broker configuration ----------------------------------------------------------------------------------------------
 
-# oncelog's own settings by their own names, as in oncelog.toml; they become environment variables. `oncelog config`
-# lists them all. The data directory, the listeners, the admin port and the console are the chart's. A change is a change of
-# the Pod, so that no checksum of a ConfigMap is needed to have it restarted.
+# Broker settings, named as in oncelog.toml. `oncelog config` lists them all. They become environment variables, so a
+# change restarts the Pod. The data directory, listeners, admin port and console have their own values below.
 #
 # config:
 #   durability: strict
@@ -43,24 +41,25 @@ listeners:
   internal:
     # The container's port.
     port: 9092
-    # What they are then told to connect to. pod: the Pod's own name, which stays reachable while the broker is not
-    # ready. service: the client Service, which only leads to a ready broker, and whose address no client caches too long.
+    # The address advertised to clients:
+    #   pod:     the Pod's DNS name, which stays reachable while the broker is not ready.
+    #   service: the client Service, which keeps its IP address across restarts but routes only to a ready broker.
     advertise: pod
-    # A name of your own instead, such as kafka.example.com or kafka.example.com:9092.
+    # Overrides the advertised address, for example kafka.example.com or kafka.example.com:9092.
     advertised: ""
-    # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. Unless set, it has TLS if there is a certificate, and SASL if there are
-    # users or config.sasl.oauth.jwks.
+    # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. By default the listener uses TLS if a certificate is configured, and
+    # SASL if users or config.sasl.oauth.jwks are.
     protocol: ""
-    # Whether clients show a certificate: none, requested or required.
+    # Client certificates: none, requested or required.
     clientAuth: none
   # For clients outside the cluster.
   external:
-    # On, the broker has a second door, with a Service of its own.
+    # Exposes a second listener through its own Service.
     enabled: false
     # The container's port.
     port: 9094
-    # What they are told to connect to: host or host:port. {node_ip}, {pod_name}, {pod_ip} and {ordinal} are filled in.
-    # Needed, except with a NodePort Service, where it is {node_ip} and the node port unless set.
+    # The advertised address, as host or host:port. {node_ip}, {pod_name}, {pod_ip} and {ordinal} are substituted.
+    # Required, except with a NodePort Service, where it defaults to {node_ip} and nodePort.
     advertised: ""
     # As for the internal listener.
     protocol: ""
@@ -68,15 +67,13 @@ listeners:
     service:
       # LoadBalancer, NodePort or ClusterIP.
       type: LoadBalancer
-      # The port of the Service.
       port: 9094
-      # A port of the nodes; the cluster chooses one unless set.
+      # Kubernetes assigns a node port unless you set one.
       nodePort: null
-      # For the cloud's controller, usually.
       annotations: {}
-      # Which controller makes the load balancer, where there are several.
+      # Selects the load balancer controller if the cluster has several.
       loadBalancerClass: ""
-      # Networks that may come in, as CIDRs; all unless set.
+      # The CIDRs that may connect. An empty list allows all.
       loadBalancerSourceRanges: []
       # Cluster or Local; the cluster's default unless set.
       externalTrafficPolicy: ""
@@ -87,102 +84,95 @@ admin:
 
 # The web page that shows records, groups and transactions. Other Pods must sign in if the broker is secured.
 console:
-  # Off, the broker has no console, and there is no Service for it.
   enabled: true
-  # The container's port. If other values use 9645, there is no console until this names another one.
+  # The container's port. If another value uses 9645, the console is disabled until you change this port.
   port: 9645
-  # true or false. Unless set, it only reads if it has the Service and the broker is not secured.
+  # true or false. By default the console is read-only if it has a Service and the broker is not secured.
   readOnly: null
-  # Host names that browsers may use for it, such as that of an Ingress; without scheme and port. localhost, IP addresses
-  # and the names of its Service are always allowed.
+  # Additional allowed host names, such as that of an Ingress, without scheme or port. localhost, IP addresses and the
+  # Service's names are always allowed.
   hosts: []
   service:
-    # On, other Pods reach it at the Service …-console. Off, it listens on the Pod's loopback, for `kubectl port-forward`.
+    # Creates the Service …-console. Without it the console listens only on loopback, for `kubectl port-forward`.
     enabled: false
-    # The port of the Service.
     port: 9645
-    # Of the Service.
     annotations: {}
 
 service:
-  # The client Service.
-  # The Service's port, at which clients of this cluster bootstrap.
+  # The port of the client Service, where clients in this cluster bootstrap.
   port: 9092
-  # Of the client Service.
   annotations: {}
 
 # More environment variables, as in a Pod: lists of {name, value} and of {configMapRef} or {secretRef}.
 extraEnv: []
 extraEnvFrom: []
-# Put after `serve`.
+# Arguments appended to `oncelog serve`.
 extraArgs: []
-# More volumes and where the broker finds them.
+# Additional volumes, and their mounts in the broker's container.
 extraVolumes: []
 extraVolumeMounts: []
-# More containers beside the broker, and before it.
+# Sidecar and init containers.
 extraContainers: []
 extraInitContainers: []
-# Whole objects; templates in them are filled in.
+# Additional Kubernetes objects, rendered as templates.
 extraObjects: []
 
 ## Security ----------------------------------------------------------------------------------------------------------
 
-# Mechanisms, OAuth, mapping rules and limits are in `config`. No password or key is ever a value.
+# SASL mechanisms, OAuth, mapping rules and limits go in `config`. Passwords and keys always come from Secrets.
 security:
   tls:
     # A Secret with tls.crt and tls.key. A renewed certificate is used without a restart.
     existingSecret: ""
-    # Or a Certificate of cert-manager, for the Services and advertised addresses that have TLS.
+    # Alternatively, a cert-manager Certificate for the Services and advertised addresses that use TLS.
     certManager:
       # Such as {name: company-ca, kind: ClusterIssuer}.
       issuerRef: {}
       # More host names and IP addresses.
       extraHosts: []
-    # The key of that Secret with the CA that clients trust; "" for a public CA.
+    # The key in the TLS Secret that holds the CA certificate. Use "" for a public CA.
     caKey: ca.crt
-    # A Secret whose ca.crt has signed the certificates of clients; needed for a listener's clientAuth.
+    # A Secret whose ca.crt verifies client certificates. A listener's clientAuth requires it.
     clientCaSecret: ""
-    # HTTPS on the admin port, which probes and monitors then use, and for the console.
+    # Enables HTTPS on the admin port (including probes and monitors) and on the console.
     admin: false
     console: false
   users:
-    # A Secret whose keys are user names and whose values are passwords. It is read at each start.
+    # A Secret whose keys are user names and whose values are passwords. It is read at startup.
     existingSecret: ""
   acl:
-    # On, a client may do only what a rule allows.
+    # If true, a client may do only what a rule allows.
     enabled: false
     # Principals that may do everything, such as User:admin.
     superUsers: []
-    # Rules that are put in place at each start, such as: allow shop Read,Write topic orders-*
+    # Rules applied at startup, such as: allow shop Read,Write topic orders-*
     rules: []
   adminToken:
-    # A Secret with a bearer token for the admin port, and its key. It is read at each start.
+    # The Secret and key that hold a bearer token for the admin port. The token is read at startup.
     existingSecret: ""
     key: token
 
-## Where data is kept ------------------------------------------------------------------------------------------------
+## Storage -----------------------------------------------------------------------------------------------------------
 
 persistence:
-  # Off, data goes with the Pod.
+  # If false, the data is deleted with the Pod.
   enabled: true
-  # Of the claim. It may be raised where the storage class allows it.
+  # The size of the PersistentVolumeClaim. README.md explains how to increase it later.
   size: 10Gi
   # The cluster's default unless set; "-" for none.
   storageClass: ""
-  # One node writes.
   accessModes: [ReadWriteOnce]
-  # Of the claim.
   annotations: {}
-  # A claim that exists, instead of one made here.
+  # Uses an existing claim instead of creating one.
   existingClaim: ""
-  # What becomes of the claim when the StatefulSet is deleted or scaled down: Retain or Delete.
+  # What happens to the claim when the StatefulSet is deleted or scaled down: Retain or Delete.
   whenDeleted: Retain
   whenScaled: Retain
 
-## How it is run -----------------------------------------------------------------------------------------------------
+## Pod ---------------------------------------------------------------------------------------------------------------
 
-# What the broker may use. It keeps within the limit, from 64Mi on; what it leaves is the page cache, which readers at the
-# tail live on. docs/sizing.md says what each size can do.
+# The broker stays within a memory limit of 64Mi or more. Memory that it does not use is page cache, which serves
+# consumers of recent records. See docs/sizing.md.
 resources:
   requests:
     cpu: 100m
@@ -190,29 +180,28 @@ resources:
   limits:
     memory: 1Gi
 
-# Startup is over when the recovery is, for which it has 600 seconds: nothing listens before that, so the other two wait.
-# Startup and liveness ask for nothing but an answer: a broker that is not ready, because a partition is damaged for
-# instance, still serves the others and must not be killed for it.
+# No port is open during recovery, so the startup probe allows 600 seconds. The startup and liveness probes only check
+# that the broker responds. A broker with a damaged partition is not ready, but it still serves the other partitions and
+# must not be restarted.
 probes:
   startup: {periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 600}
   readiness: {periodSeconds: 2, timeoutSeconds: 3, failureThreshold: 2}
   liveness: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
 
-# SIGTERM finishes what is under way and flushes, which takes a second or so; no preStop hook is needed.
+# On SIGTERM the broker finishes running requests and flushes, in about a second. It needs no preStop hook.
 terminationGracePeriodSeconds: 60
-# How long a Pod is ready before it counts, and how many former revisions are kept for a rollback.
 minReadySeconds: 0
 revisionHistoryLimit: 10
-# RollingUpdate replaces the Pod when something changes, OnDelete waits for you.
+# RollingUpdate replaces the Pod after a change. OnDelete waits until you delete it.
 updateStrategy:
   type: RollingUpdate
 
-# What an eviction may take away at once: with one Pod it lets a node be drained, with a pause.
+# maxUnavailable: 1 lets the node be drained, at the cost of a short outage.
 podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
-# Fits the Pod security standard "restricted".
+# These defaults meet the "restricted" Pod Security Standard.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -227,60 +216,59 @@ securityContext:
   capabilities:
     drop: [ALL]
 
-# The broker asks nothing of Kubernetes: no token is mounted.
+# The broker does not use the Kubernetes API, so no token is mounted.
 serviceAccount:
   create: true
   # The chart's full name unless set.
   name: ""
   annotations: {}
 
-# Of the Pod; commonLabels are on every object.
+# commonLabels are added to every object.
 podLabels: {}
 podAnnotations: {}
 commonLabels: {}
-# Where the Pod may run. There is one, so nothing is to be spread.
+# Pod scheduling.
 nodeSelector: {}
 tolerations: []
 affinity: {}
 topologySpreadConstraints: []
-# Which Pods give way to it.
 priorityClassName: ""
-# Merged over the Pod's spec, for whatever has no value of its own, such as hostUsers: false. Lists are replaced.
+# Merged into the Pod spec, for fields without a value of their own, such as hostUsers: false. Lists are replaced.
 podSpec: {}
 
 networkPolicy:
-  # On, only these may come in. The Pod of `helm test` always may.
+  # Allows only the traffic listed below. Each list of sources holds NetworkPolicy peers. The `helm test` Pod is always
+  # allowed.
   enabled: false
-  # Who may use the listener for this cluster; a list of NetworkPolicy peers. Empty: Pods of the same namespace with
-  # the label that NOTES name.
+  # Sources for the internal listener, in addition to Pods of this namespace that have the client label shown in the
+  # release notes.
   clients: []
-  # Who may use the listener for outside; empty: everybody.
+  # Sources for the external listener. An empty list allows all.
   externalClients: []
-  # Who may use the admin port: Prometheus, usually. Empty: the same namespace.
+  # Sources for the admin port, usually Prometheus. An empty list allows this namespace.
   admin: []
-  # Who may use the console, if it has a Service. Empty: Pods of the same namespace with the label of clients.
+  # Sources for the console's Service. An empty list allows Pods of this namespace that have the client label.
   console: []
-  # Where the broker may go; DNS always. It needs nothing else but the collector of traces, if there is one.
+  # Egress rules, for example for a trace collector or a JWKS URL. DNS is always allowed.
   egress: []
 
-## How it is watched -------------------------------------------------------------------------------------------------
+## Monitoring --------------------------------------------------------------------------------------------------------
 
 metrics:
-  # Of the two, one is enough.
+  # Enable either serviceMonitor or podMonitor.
   serviceMonitor:
     enabled: false
-    # Where the object is made; the release's namespace unless set.
+    # Defaults to the release's namespace.
     namespace: ""
-    # Often what the Prometheus operator selects by, such as release: kube-prometheus-stack.
+    # The labels that your Prometheus operator selects by, such as release: kube-prometheus-stack.
     labels: {}
     annotations: {}
-    # How often Prometheus asks, and how long it waits.
     interval: 15s
     scrapeTimeout: 10s
-    # As the operator has them, before and after the scrape.
+    # Relabeling rules applied before and after the scrape.
     relabelings: []
     metricRelabelings: []
-  # The same, by the Pod instead of the admin Service.
+  # Like serviceMonitor, but selects the Pod instead of the admin Service.
   podMonitor:
     enabled: false
     namespace: ""
@@ -290,38 +278,37 @@ metrics:
     scrapeTimeout: 10s
     relabelings: []
     metricRelabelings: []
-  # The project's alerts.
+  # The alerts in files/alerts.
   prometheusRule:
     enabled: false
-    # Where the object is made, and what Prometheus selects it by.
+    # As for serviceMonitor.
     namespace: ""
     labels: {}
     annotations: {}
-    # Alerts left out, by name: those you do not want, or replace with a threshold of your own in extraGroups.
+    # Names of alerts to omit, for example to redefine them in extraGroups.
     excludeRules: []
     # Labels added to each alert.
     ruleLabels: {}
-    # Put before the paths in alerts: where docs/runbooks is to be read, and where Grafana is.
+    # URL prefixes for the links in alerts: your copy of this repository, and your Grafana.
     runbookBase: ""
     dashboardBase: ""
     # Groups of your own, as in a rules file.
     extraGroups: []
   # Grafana dashboards, one ConfigMap each, for the sidecar of the Grafana chart.
   dashboards:
-    # On, they are there for every Grafana that looks for the label.
     enabled: false
     namespace: ""
-    # What the sidecar looks for, and the folder it puts them in.
+    # The label that the sidecar selects by, and the Grafana folder.
     labels:
       grafana_dashboard: "1"
     annotations:
       grafana_folder: oncelog
-    # The same for the Grafana operator: an object of kind GrafanaDashboard each.
+    # One GrafanaDashboard object per dashboard, for the Grafana operator.
     grafanaDashboard:
       enabled: false
       namespace: ""
       labels: {}
-      # Which Grafana takes them.
+      # Selects the Grafana instances.
       instanceSelector:
         matchLabels:
           dashboards: grafana
@@ -329,13 +316,13 @@ metrics:
       allowCrossNamespaceImport: true
       folder: oncelog
 
-# `helm test` commits a transaction, aborts another and reads back what must be there, from a Pod of its own.
+# `helm test` commits one transaction, aborts another and verifies the result from a separate Pod.
 test:
   enabled: true
   timeoutSeconds: 60
-  # Asks the external listener as well. Its advertised address must then be reachable from within the cluster.
+  # Also tests the external listener. Its advertised address must then be reachable from within the cluster.
   external: false
-  # Its user, a key of security.users.existingSecret; the first super user unless set.
+  # The test's user, a key of security.users.existingSecret. Defaults to the first super user.
   user: ""
   # A Secret with tls.crt and tls.key, for a listener that asks for a client certificate.
   clientCertSecret: ""

@@ -9,9 +9,9 @@ datasources:
     isDefault: true
     editable: false
     jsonData:
-      # How often it scrapes: rates over less than a few of these would be empty.
+      # Must match the scrape interval. Otherwise Grafana may choose rate windows that hold too few samples.
       timeInterval: 5s
-  # Answers with the profile `tracing` only.
+  # Available only with the `tracing` profile.
   - name: Jaeger
     uid: jaeger
     type: jaeger

@@ -1,4 +1,4 @@
-# The console behind a proxy of yours that asks who is there. Only the proxy's namespace reaches it.
+# The console behind your authenticating proxy. Only the proxy's namespace can reach it.
 console:
   readOnly: false
   hosts: [oncelog.example.com]

@@ -1,4 +1,4 @@
-# For tests of an application: quick, and nothing is kept.
+# A broker without persistence, for application tests.
 persistence:
   enabled: false
 config:

@@ -1,4 +1,4 @@
-# What the other files leave alone.
+# The values that the other examples do not cover.
 image:
   registry: registry.example.com/team
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef

@@ -1,4 +1,4 @@
-# Only those who are named here reach the broker. The cluster's network plugin must enforce NetworkPolicies.
+# Only the listed sources can reach the broker. The cluster's network plugin must enforce NetworkPolicies.
 networkPolicy:
   enabled: true
   # Besides Pods of the release's own namespace that have the label orders-oncelog-client: "true".
@@ -18,7 +18,7 @@ listeners:
     enabled: true
     advertised: kafka.example.com:9094
     service:
-      # The load balancer refuses everybody else too, where the cloud's can.
+      # The load balancer filters too, if the cloud provider supports it.
       loadBalancerSourceRanges: [10.20.0.0/16]
       # Otherwise connections may seem to come from a node, which is not in the range.
       externalTrafficPolicy: Local

@@ -7,7 +7,7 @@
 {{- include "oncelog.settings" (dict "prefix" (printf "%s__" $name) "tree" $value) }}
 {{- else if not (kindIs "invalid" $value) }}
 - name: {{ $name }}
-  {{- /* Whole numbers of YAML come as floating point, which would be written 1e+09. */}}
+  {{- /* Helm parses YAML integers as floats, which would print as 1e+09. */}}
   {{- $whole := and (kindIs "float64" $value) (eq (float64 (int64 $value)) $value) }}
   value: {{ ternary (printf "%d" (int64 $value)) (toString $value) $whole | quote }}
 {{- end }}
@@ -32,7 +32,7 @@
 {{- else if and (eq $l.service.type "NodePort") $l.service.nodePort -}}
 {node_ip}:{{ $l.service.nodePort | int }}
 {{- else -}}
-{{ fail "listeners.external.enabled needs to know where its clients can reach it: set listeners.external.advertised (kafka.example.com:9094), or service.type NodePort and service.nodePort, whose nodes' addresses are then advertised" }}
+{{ fail "listeners.external.enabled needs an address to advertise: set listeners.external.advertised (kafka.example.com:9094), or service.type NodePort and service.nodePort, whose nodes' addresses are then advertised" }}
 {{- end }}
 {{- end }}
 
@@ -78,7 +78,7 @@ httpGet: {path: {{ .path }}, port: admin{{ if eq .scheme "https" }}, scheme: HTT
 {{- $secrets := include "oncelog.secrets" . | fromYaml -}}
 serviceAccountName: {{ include "oncelog.serviceAccount" . }}
 automountServiceAccountToken: false
-# The variables Kubernetes would make for Services look like settings.
+# The broker would mistake Kubernetes' Service variables for settings.
 enableServiceLinks: false
 terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
 securityContext:

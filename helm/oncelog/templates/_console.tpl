@@ -1,6 +1,6 @@
 {{/*
-The values of the console as YAML, complete: `helm upgrade --reuse-values` gives a release none of the defaults that
-its own chart did not have. `takenBy` names what else in the Pod has the port, `runs` says whether there is a console.
+The console values as YAML. Defaults are repeated here because `helm upgrade --reuse-values` ignores new defaults.
+`takenBy` names any other user of the port in the Pod. `runs` is true if the console is started.
 */}}
 {{- define "oncelog.console" -}}
 {{- $given := .Values.console | default dict -}}
@@ -45,8 +45,8 @@ service:
 {{- end }}
 
 {{/*
-An empty bind takes away the image's 0.0.0.0 and leaves the broker's own default, 127.0.0.1:9645. Unlike that address
-spelled out, it does not stop the start where the port is taken, or where the image is one without a console.
+An empty bind resets the image's 0.0.0.0 to the broker's default, 127.0.0.1:9645. Unlike an explicit address, it does
+not fail startup if the port is taken or the image has no console.
 */}}
 {{- define "oncelog.consoleEnv" -}}
 {{- $console := include "oncelog.console" . | fromYaml -}}

@@ -2,7 +2,7 @@
 {{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" }}
 {{- end }}
 
-{{/* Short enough that what is put behind it, and the Pod's ordinal, still fit a name of 63 letters. */}}
+{{/* Truncated so that suffixes and the Pod's ordinal still fit in 63 characters. */}}
 {{- define "oncelog.fullname" -}}
 {{- $name := default .Chart.Name .Values.nameOverride -}}
 {{- $full := ternary .Release.Name (printf "%s-%s" .Release.Name $name) (contains $name .Release.Name) -}}
@@ -13,7 +13,7 @@
 {{- include "oncelog.fullname" . }}-headless
 {{- end }}
 
-{{/* A name in this namespace, complete. */}}
+{{/* The fully qualified DNS name of a Service in this namespace. */}}
 {{- define "oncelog.fqdn" -}}
 {{- printf "%s.%s.svc.%s" .name .root.Release.Namespace .root.Values.clusterDomain }}
 {{- end }}
@@ -22,7 +22,7 @@
 {{- include "oncelog.fqdn" (dict "name" (include "oncelog.fullname" .) "root" .) }}:{{ .Values.service.port }}
 {{- end }}
 
-{{/* Never anything here that an upgrade changes: selectors and claim templates are immutable. */}}
+{{/* These labels must not change in an upgrade, because selectors and claim templates are immutable. */}}
 {{- define "oncelog.selector" -}}
 app.kubernetes.io/name: {{ include "oncelog.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}

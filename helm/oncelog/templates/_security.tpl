@@ -1,6 +1,6 @@
 {{/*
-The security values as YAML, complete and checked. The defaults are repeated here because `helm upgrade --reuse-values`
-gives a release none that its own chart did not have.
+The validated security values as YAML. Defaults are repeated here because `helm upgrade --reuse-values` ignores new
+defaults.
 */}}
 {{- define "oncelog.security" -}}
 {{- $given := .Values.security | default dict -}}

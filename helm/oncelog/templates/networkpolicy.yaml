@@ -45,7 +45,7 @@ spec:
         {{- if .console }}
         {{- toYaml .console | nindent 8 }}
         {{- else }}
-        {{- /* It shows records, so not the whole namespace as for the admin port. */}}
+        {{- /* The console shows records, so unlike the admin port it is not open to the whole namespace. */}}
         - podSelector:
             matchLabels:
               {{ include "oncelog.clientLabel" $ }}: "true"

@@ -19,7 +19,7 @@ spec:
     {{- $excluded := .excludeRules }}
     {{- $labels := .ruleLabels }}
     {{- $bases := dict "runbook_url" .runbookBase "dashboard" .dashboardBase }}
-    {{- range $path, $_ := $.Files.Glob "files/alerts/*.yml" }}
+    {{- range $path, $_ := $.Files.Glob "files/alerts/*.rules.yml" }}
     {{- range (fromYaml ($.Files.Get $path)).groups }}
     {{- $kept := list }}
     {{- range .rules }}

@@ -1,4 +1,4 @@
-# Gives the Pod its name. A broker that is not ready, because it recovers, is still found by those who know it.
+# Gives the Pod a stable DNS name that also resolves while the broker is not ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -14,7 +14,7 @@ spec:
   ports:
     - {name: kafka, port: {{ .Values.listeners.internal.port }}, targetPort: kafka}
 ---
-# Where clients of this cluster bootstrap. Kafka only.
+# The bootstrap address for Kafka clients in this cluster.
 apiVersion: v1
 kind: Service
 metadata:
@@ -42,7 +42,7 @@ metadata:
     {{- include "oncelog.labels" . | nindent 4 }}
     oncelog.service: admin
 spec:
-  # What is being scraped should be seen most of all when it is not ready.
+  # Metrics matter most when the broker is not ready.
   publishNotReadyAddresses: true
   selector:
     {{- include "oncelog.selector" . | nindent 4 }}
@@ -51,7 +51,7 @@ spec:
 {{- with .Values.listeners.external }}
 {{- if .enabled }}
 ---
-# Where clients from outside bootstrap.
+# The bootstrap address for clients outside the cluster.
 apiVersion: v1
 kind: Service
 metadata:
@@ -101,7 +101,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  # Its pages say why a broker is not ready.
+  # The console shows why a broker is not ready.
   publishNotReadyAddresses: true
   selector:
     {{- include "oncelog.selector" $ | nindent 4 }}

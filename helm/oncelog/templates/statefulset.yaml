@@ -18,7 +18,7 @@ spec:
       {{- include "oncelog.selector" . | nindent 6 }}
   template:
     metadata:
-      # No version of the chart: a new one that changes nothing of the Pod does not restart it.
+      # The chart version is omitted so that a chart upgrade alone does not restart the Pod.
       labels:
         {{- include "oncelog.selector" . | nindent 8 }}
         {{- with .Values.podLabels }}

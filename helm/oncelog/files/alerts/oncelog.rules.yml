@@ -1,6 +1,6 @@
-# Alerts of one oncelog broker. Prometheus calls the job `oncelog`; docs/runbooks has a page for each alert.
-# Where a rule takes the last value of three minutes, a restart of the broker does not end the alert for a moment.
-# Paths in annotations are of this repository and of Grafana: put your own addresses before them when you load the file.
+# Alerts for an oncelog broker scraped as job `oncelog`. docs/runbooks has a page for each alert.
+# Some rules use last_over_time(...[3m]) so that a broker restart does not briefly resolve the alert.
+# Links in annotations are relative to this repository and to Grafana. Prefix them with your own URLs.
 groups:
   - name: oncelog.recording
     rules:
@@ -18,11 +18,11 @@ groups:
           sum by (job, instance) (rate(oncelog_transaction_marker_writes_total[5m]))
       - record: instance:oncelog_fsync_duration_seconds:p99_rate5m
         expr: histogram_quantile(0.99, sum by (job, instance, file, le) (rate(oncelog_fsync_duration_seconds_bucket[5m])))
-      # Hours until free disk space reaches the mark below which records are refused, if it goes on falling as in the
-      # last half hour. No value: it does not fall, or there is less than half an hour of history. What falls is the
-      # lowest of the last quarter hour, compared with the lowest of the six hours before: space that retention gives
-      # back now and then is not lost. If records were refused in those hours, only half an hour ago counts. More free
-      # space than in the whole hour before ends the forecast: somebody has made room.
+      # Hours until the broker refuses records, if free space keeps falling as in the last half hour. There is no value
+      # if it is not falling, or with less than half an hour of history. The rule compares the minimum of the last 15
+      # minutes with that of six earlier hours, so space that retention frees periodically does not count as lost. If
+      # records were refused in those hours, it compares with the value 30 minutes ago. The forecast ends when free
+      # space exceeds the maximum of the previous hour.
       - record: instance:oncelog_disk_low_in_hours:half_hour
         expr: |-
           0.5 * clamp_min(min_over_time(oncelog_disk_free_bytes[15m]) - last_over_time(oncelog_disk_low_free_bytes[15m]), 0)
@@ -96,7 +96,7 @@ groups:
           summary: Commit and abort markers cannot be written
           description: >-
             {{ $labels.instance }}: {{ $value | humanizePercentage }} of the attempts to write a commit or
-            abort marker fail, and are repeated. Nothing is lost, but read_committed consumers do not get the
+            abort marker fail, and are retried. Nothing is lost, but read_committed consumers do not get the
             records of these transactions yet.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogMarkerWritesRetrying.md
@@ -110,13 +110,13 @@ groups:
           summary: Commit or abort not visible to readers for over a minute
           description: >-
             {{ $labels.instance }}: a transaction was committed or aborted {{ $value | humanizeDuration }}
-            ago, and the marker that says so is still not written in all its partitions. read_committed
+            ago, and its marker is still not written in all its partitions. read_committed
             consumers of those partitions are blocked.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogMarkersStuck.md
 
       - alert: OncelogFencingStorm
-        # A producer that loses its id may be counted once more when it notices, and so is one that ran out of time.
+        # A producer that was fenced or timed out may be counted again on its next request.
         expr: |-
           60
           * (
@@ -133,7 +133,7 @@ groups:
           summary: Producers fence each other
           description: >-
             {{ $labels.instance }}: {{ $value | humanize }} times a minute a producer is fenced. Most likely
-            two running producers use the same transactional.id, and neither gets its transactions through.
+            two running producers use the same transactional.id, and neither can commit.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogFencingStorm.md
 
@@ -151,11 +151,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Producers have been fenced again and again for half an hour
+          summary: Producers have been fenced repeatedly for 30 minutes
           description: >-
             {{ $labels.instance }}: {{ $value | humanize }} times a minute a producer is fenced, and its
             transaction is aborted. Two running producers use the same transactional.id, or an application
-            restarts again and again, or its transactions take longer than transaction.timeout.ms.
+            keeps restarting, or its transactions take longer than transaction.timeout.ms.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogFencingPersistent.md
 
@@ -208,15 +208,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Broker took long to start
+          summary: Broker startup was slow
           description: >-
-            {{ $labels.instance }}: the last start took {{ $value | humanizeDuration }}. Clients could not
+            {{ $labels.instance }}: the last startup took {{ $value | humanizeDuration }}. Clients could not
             connect during that time; now they can.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogStartSlow.md
 
-      # A failure is one event, so the alert stays for an hour. What a start finds is counted before the first scrape,
-      # where increase() does not see it.
+      # A failure is a single event, so the alert stays for an hour. Failures at startup are counted before the first
+      # scrape, where increase() misses them.
       - alert: OncelogInvariantViolated
         expr: |-
           sum by (job, instance, invariant) (increase(oncelog_invariant_violations_total[1h])) > 0
@@ -267,7 +267,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A consumer group falls further and further behind
+          summary: Consumer group lag keeps growing
           description: >-
             {{ $labels.instance }}: group {{ $labels.group }} has at least {{ $value | humanize }} records to
             read, and has been falling behind for half an hour. Its consumers are too slow or stuck; no
@@ -313,11 +313,11 @@ groups:
           summary: Disk almost full, records are refused
           description: >-
             {{ $labels.instance }} refuses new records and new topics until there is enough free disk space
-            again. Consumers can go on reading.
+            again. Consumers can still read.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
 
-      # One burst of writing is no forecast for hours: that takes two half hours in a row.
+      # A forecast of more than an hour must hold for two half hours in a row, so that one burst does not fire it.
       - alert: OncelogDiskFullSoon
         expr: |-
           instance:oncelog_disk_low_in_hours:half_hour < 1
@@ -330,12 +330,12 @@ groups:
         annotations:
           summary: Disk will soon be too full to accept records
           description: >-
-            {{ $labels.instance }}: if free disk space goes on falling as in the last half hour, the broker
+            {{ $labels.instance }}: if free disk space keeps falling as in the last half hour, the broker
             refuses records in about {{ printf "%.1f" $value }} hours.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogDiskFullSoon.md
 
-      # Where records are refused at more than 10 % free already, it warns 5 % of the disk earlier than that.
+      # Fires at 15 % free, or 5 percentage points above storage.low_free_bytes if that is higher.
       - alert: OncelogDiskNearlyFull
         expr: |-
           last_over_time(oncelog_disk_free_bytes[3m]) / last_over_time(oncelog_disk_total_bytes[3m])

@@ -1,4 +1,4 @@
-{{- /* A Pod for each address: `helm test --logs` reads Pods of one container only. */}}
+{{- /* There is one Pod per address, because `helm test --logs` supports only single-container Pods. */}}
 {{- if .Values.test.enabled }}
 {{- $name := include "oncelog.fullname" . }}
 {{- $addresses := dict (printf "%s-test" $name) (include "oncelog.bootstrap" .) }}
@@ -15,7 +15,7 @@ kind: Pod
 metadata:
   name: {{ $pod }}
   namespace: {{ $.Release.Namespace }}
-  # Not the broker's labels: no Service may lead here.
+  # The labels differ from the broker's so that no Service selects this Pod.
   labels:
     app.kubernetes.io/name: {{ include "oncelog.name" $ }}
     app.kubernetes.io/instance: {{ $.Release.Name }}

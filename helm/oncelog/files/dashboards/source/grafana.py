@@ -1,7 +1,6 @@
-"""Pieces of a Grafana dashboard in its classic JSON, and how they are laid out.
+"""Builds and lays out Grafana dashboards in the classic JSON model.
 
-In a query, `@` stands for the matchers of job and instance, and `[~]` for a range as long as a rate needs at the zoom
-that is looked at. Everything that all our dashboards have in common is said here and nowhere else.
+In a query, `@` expands to the job and instance matchers, and `[~]` to `[$__rate_interval]`.
 """
 
 PREFIX = "oncelog-"
@@ -58,7 +57,7 @@ def panel(kind, title, description, width, height, **rest):
 
 
 def nan_says(text):
-    """What is shown where there is nothing to divide by."""
+    """Shows `text` instead of NaN, the result of 0 / 0."""
     return [{"type": "special", "options": {"match": "nan", "result": {"text": text, "color": PLAIN, "index": 0}}}]
 
 
@@ -157,7 +156,7 @@ def series(title, description, queries, unit="short", width=12, stack=False, at=
 
 
 def bars(title, description, query, unit="short", width=12, at=None, height=8):
-    """What is largest right now."""
+    """A bar gauge of current values."""
     return panel(
         "bargauge",
         title,
@@ -193,7 +192,7 @@ def bars(title, description, query, unit="short", width=12, at=None, height=8):
 
 
 def table(title, description, queries, hidden=(), named=None, unit="none", width=12, height=8):
-    """One line a series, its labels as columns."""
+    """A table with one row per series and one column per label."""
     return panel(
         "table",
         title,
@@ -242,7 +241,7 @@ def text(title, description, content, width=12, height=8):
 
 
 def laid_out(rows):
-    """Gives every panel its place and number: rows from top to bottom, panels from left to right."""
+    """Assigns panel positions and ids, top to bottom and left to right."""
     found, y = [], 0
     for title, panels in rows:
         found.append(
@@ -309,7 +308,7 @@ def variables(*more):
     ]
 
 
-# Both lists of topics have a series for what is folded together from the start, so neither is ever empty.
+# The "(other)" series exist from startup, so these lists are never empty.
 TOPIC = ("topic", "Topic", "label_values(oncelog_produced_records_total{@}, topic)")
 GROUP = ("group", "Group", "label_values(oncelog_group_lag_records{@}, group)")
 

@@ -6,7 +6,7 @@ ENDED = "oncelog_transactions_completed_total"
 DURATION = "oncelog_transaction_duration_seconds"
 PHASE = "oncelog_transaction_commit_phase_seconds"
 VERIFYING = "oncelog_transaction_verification_seconds"
-ASKED = "InitProducerId|AddPartitionsToTxn|AddOffsetsToTxn|TxnOffsetCommit|EndTxn"
+TRANSACTION_APIS = "InitProducerId|AddPartitionsToTxn|AddOffsetsToTxn|TxnOffsetCommit|EndTxn"
 
 
 HEALTHY = [
@@ -39,7 +39,7 @@ HEALTHY = [
     ),
     stat(
         "Producers fenced per minute",
-        "Producers that were shut out because another one uses their transactional.id, or because their transaction "
+        "Producers that were fenced because another one uses their transactional.id, or because their transaction "
         "timed out. Many mean that two running producers share an id.",
         "60 * sum(rate(oncelog_fencing_events_total{@}[~]))",
         unit="opm",
@@ -47,7 +47,7 @@ HEALTHY = [
         decimals=1,
     ),
     stat(
-        "Commit rate",
+        "Commit ratio",
         "Share of the finished transactions that were committed.",
         f'sum(rate({ENDED}{{@,outcome="commit"}}[~])) / sum(rate({ENDED}{{@}}[~]))',
         unit="percentunit",
@@ -57,7 +57,7 @@ HEALTHY = [
     ),
 ]
 
-WHO = """Transactional ids are not stored in metrics. Ask the broker:
+FIND_TRANSACTION = """Transactional ids are not stored in metrics. Ask the broker:
 
 ```sh
 oncelog txn blocked          # partition, transactional id, client, age, time left
@@ -73,27 +73,27 @@ HOLDING = [
     series(
         "Records blocked by open transactions",
         "Records that are written but cannot be read with read_committed yet. Worst partition of each topic; the "
-        "ten topics with most.",
+        "top ten topics.",
         [('topk(10, max by (topic) (oncelog_partition_lso_lag_records{@,topic=~"$topic"}))', "{{topic}}")],
         width=8,
     ),
     series(
-        "Blocked for",
+        "Time blocked by open transactions",
         "How long an open transaction has been blocking read_committed consumers. Worst partition of each topic; "
-        "the ten topics with the longest time.",
+        "the top ten topics.",
         [('topk(10, max by (topic) (oncelog_partition_lso_lag_seconds{@,topic=~"$topic"}))', "{{topic}}")],
         unit="s",
         width=8,
     ),
     text(
-        "Which transaction is it?",
+        "Find the blocking transaction",
         "How to find the transactional.id, the client and its address.",
-        WHO,
+        FIND_TRANSACTION,
         width=8,
     ),
     series(
         "Age of the oldest open transaction",
-        "With the longest timeout allowed (transactions.max_timeout_ms).",
+        "The dashed line is the maximum timeout (transactions.max_timeout_ms).",
         [
             ("max by (instance) (oncelog_transaction_open_age_seconds_max{@})", "{{instance}}"),
             ("max(oncelog_transaction_max_timeout_seconds{@})", "longest allowed"),
@@ -139,7 +139,7 @@ COMMITTING = [
         width=8,
     ),
     series(
-        "Commit and abort phases, average",
+        "Commit latency by phase, average",
         "prepare: until the commit or abort is written. markers: until it is on disk with its markers, and the "
         "client is answered. complete: zero unless a marker is still pending after that.",
         [
@@ -153,15 +153,15 @@ COMMITTING = [
         stack=True,
     ),
     series(
-        "Commit and abort phases, 99th percentile",
-        "One in a hundred commits and aborts takes longer than this in the phase.",
+        "Commit latency by phase, p99",
+        "The 99th percentile of each phase, over commits and aborts.",
         [(quantile(0.99, PHASE, by="phase, le"), "{{phase}}")],
         unit="s",
         width=8,
     ),
     series(
         "Marker writes",
-        "Commit and abort markers written a second, and attempts that failed. Failed ones are repeated until they "
+        "Commit and abort markers written per second, and attempts that failed. Failed ones are retried until they "
         "succeed.",
         [("sum by (type, result) (rate(oncelog_transaction_marker_writes_total{@}[~]))", "{{type}} {{result}}")],
         unit="ops",
@@ -169,7 +169,7 @@ COMMITTING = [
     ),
     series(
         "Failed marker writes",
-        "Failed attempts a second, by cause. Transactions stay committed or aborted, but read_committed consumers "
+        "Failed attempts per second, by cause. Transactions stay committed or aborted, but read_committed consumers "
         "of the partition are blocked.",
         [("sum by (error) (rate(oncelog_transaction_marker_write_retries_total{@}[~]))", "{{error}}")],
         unit="ops",
@@ -196,7 +196,7 @@ OUTCOMES = [
     series(
         "Finished transactions",
         "Commits, and aborts by reason: the client asked for it, the transaction timed out, a new producer took "
-        "over its transactional.id (fenced), an operator aborted it (admin), or a start of the broker found it open "
+        "over its transactional.id (fenced), an operator aborted it (admin), or it was open at startup "
         "(failover).",
         [
             (f'sum(rate({ENDED}{{@,outcome="commit"}}[~]))', "commit"),
@@ -215,14 +215,14 @@ OUTCOMES = [
     ),
     series(
         "Transaction requests",
-        "Requests a second of transactional producers, by type.",
-        [(f'sum by (api) (rate(oncelog_requests_total{{@,api=~"{ASKED}"}}[~]))', "{{api}}")],
+        "Requests per second of transactional producers, by type.",
+        [(f'sum by (api) (rate(oncelog_requests_total{{@,api=~"{TRANSACTION_APIS}"}}[~]))', "{{api}}")],
         unit="reqps",
         width=8,
     ),
     series(
         "Share of bytes aborted",
-        "Share of the bytes written to a topic that belong to aborted transactions. The ten topics with most.",
+        "Share of the bytes written to a topic that belong to aborted transactions. The top ten topics.",
         [
             (
                 'topk(10, sum by (topic) (rate(oncelog_aborted_bytes_total{@,topic=~"$topic"}[~])) / '
@@ -235,7 +235,7 @@ OUTCOMES = [
     ),
     series(
         "Aborted batches",
-        "Batches a second whose transaction was aborted. They take disk space, and read_committed consumers skip "
+        "Batches per second whose transaction was aborted. They take disk space, and read_committed consumers skip "
         "them.",
         [('topk(10, sum by (topic) (rate(oncelog_aborted_batches_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="ops",
@@ -254,7 +254,7 @@ OUTCOMES = [
 ZOMBIES = [
     series(
         "Producers fenced by reason",
-        "Producers fenced a second. init_producer_id: a new producer with the same transactional.id started while a "
+        "Producers fenced per second. init_producer_id: a new producer with the same transactional.id started while a "
         "transaction was open. stale_epoch: the old producer came back and was refused. timeout_bump: the "
         "transaction timed out.",
         [("sum by (reason) (rate(oncelog_fencing_events_total{@}[~]))", "{{reason}}")],
@@ -263,7 +263,7 @@ ZOMBIES = [
     ),
     series(
         "Transactional ids taken over",
-        "Times a second that a client starts to use the transactional.id of another one. connected: the previous "
+        "Times per second that a client starts to use the transactional.id of another one. connected: the previous "
         "client is still running, so two use the same id. gone: it had left or timed out. same: a client came back "
         "after a restart.",
         [("sum by (previous) (rate(oncelog_transactional_id_takeovers_total{@}[~]))", "{{previous}}")],
@@ -272,14 +272,14 @@ ZOMBIES = [
     ),
     series(
         "Batches refused",
-        "Batches a second refused because of their sequence number, producer epoch or transaction state.",
+        "Batches per second refused because of their sequence number, producer epoch or transaction state.",
         [("sum by (error) (rate(oncelog_producer_sequence_errors_total{@}[~]))", "{{error}}")],
         unit="ops",
         width=6,
     ),
     series(
         "Offset commits without group generation",
-        "Transactional offset commits a second that do not say which generation of the consumer group they belong "
+        "Transactional offset commits per second that do not say which generation of the consumer group they belong "
         "to. A paused instance can then overwrite newer offsets, and records are processed twice. The log names the "
         "groups.",
         [("sum(rate(oncelog_unguarded_transactional_offset_commits_total{@}[~]))", "commits")],
@@ -295,7 +295,7 @@ ZOMBIES = [
         decimals=0,
     ),
     stat(
-        "Producer epochs nearly used up",
+        "Producer epochs near exhaustion",
         "Transactional ids with fewer than 1000 producer epochs left. They get a new producer id by themselves.",
         "sum(oncelog_producer_epochs_near_exhaustion{@})",
         width=6,
@@ -319,7 +319,7 @@ ZOMBIES = [
 CONSUMERS = [
     series(
         "Blocked fetches",
-        "Partitions a second for which a read_committed fetch returned nothing although there are newer records: a "
+        "Partitions per second for which a read_committed fetch returned nothing although there are newer records: a "
         "transaction is open before them.",
         [("sum(rate(oncelog_read_committed_fetches_held_total{@}[~]))", "fetches")],
         unit="ops",
@@ -327,7 +327,7 @@ CONSUMERS = [
     ),
     series(
         "Aborted transactions skipped",
-        "Aborted transactions a second that read_committed consumers were told to skip.",
+        "Aborted transactions per second that read_committed consumers were told to skip.",
         [("sum(rate(oncelog_aborted_ranges_sent_total{@}[~]))", "transactions")],
         unit="ops",
         width=6,
@@ -358,7 +358,7 @@ COORDINATOR = [
         width=6,
     ),
     stat(
-        "Last start took",
+        "Last startup duration",
         "Time from starting the process until clients could connect.",
         "max(oncelog_start_duration_seconds{@})",
         unit="s",
@@ -394,21 +394,21 @@ COORDINATOR = [
     ),
     series(
         "Writes to meta.db refused: disk full",
-        "Failed attempts a second to store the state of transactions or groups because the disk is full.",
+        "Failed attempts per second to store the state of transactions or groups because the disk is full.",
         [("sum(rate(oncelog_transaction_log_append_retries_total{@}[~]))", "failed")],
         unit="ops",
         width=6,
     ),
     series(
-        "Batches checked with the coordinator",
-        "Batches a second for which a partition had to ask the coordinator whether the producer has an open "
+        "Transaction verifications",
+        "Batches per second for which a partition had to ask the coordinator whether the producer has an open "
         "transaction.",
         [("sum by (result) (rate(oncelog_transaction_verifications_total{@}[~]))", "{{result}}")],
         unit="ops",
         width=6,
     ),
     series(
-        "Duration of checks with the coordinator",
+        "Transaction verification latency",
         "Average time until the coordinator answers; 0 when it was not asked, which is normal.",
         [
             (
@@ -426,10 +426,10 @@ DASHBOARD = dashboard(
     "Exactly-once transactions: their health, what blocks consumers, how long commits take, and which producers were "
     "fenced.",
     [
-        ("Are transactions healthy?", HEALTHY),
-        ("What blocks read_committed consumers?", HOLDING),
-        ("Where does a commit spend its time?", COMMITTING),
-        ("How do transactions end?", OUTCOMES),
+        ("Health", HEALTHY),
+        ("Blocked read_committed consumers", HOLDING),
+        ("Commit latency and markers", COMMITTING),
+        ("Commits and aborts", OUTCOMES),
         ("Fencing and duplicates", ZOMBIES),
         ("Consumers", CONSUMERS),
         ("Transaction coordinator", COORDINATOR),

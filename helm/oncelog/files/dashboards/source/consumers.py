@@ -5,12 +5,12 @@ from grafana import GROUP, TOPIC, YELLOW, bars, dashboard, quantile, series, sta
 LAG = "oncelog_group_lag_records"
 STABLE, WATERMARK = 'to="last_stable_offset"', 'to="watermark"'
 REQUESTS = "oncelog_requests_total"
-MINE = '@,group=~"$group"'
+SELECTED = '@,group=~"$group"'
 
 
 def held_back(by=""):
     return (
-        f"clamp_min(sum{by} ({LAG}{{{MINE},{WATERMARK}}}) - sum{by} ({LAG}{{{MINE},{STABLE}}}), 0)"
+        f"clamp_min(sum{by} ({LAG}{{{SELECTED},{WATERMARK}}}) - sum{by} ({LAG}{{{SELECTED},{STABLE}}}), 0)"
     )
 
 
@@ -34,7 +34,7 @@ GLANCE = [
     stat(
         "Largest lag",
         "Records that the slowest group has still to read, without those that open transactions block.",
-        f"max(sum by (group) ({LAG}{{{MINE},{STABLE}}}))",
+        f"max(sum by (group) ({LAG}{{{SELECTED},{STABLE}}}))",
     ),
     stat(
         "Blocked by transactions",
@@ -43,7 +43,7 @@ GLANCE = [
     ),
     stat(
         "Blocked fetches",
-        "Partitions a second for which a read_committed fetch returned nothing although there are newer records: a "
+        "Partitions per second for which a read_committed fetch returned nothing although there are newer records: a "
         "transaction is open before them.",
         "sum(rate(oncelog_read_committed_fetches_held_total{@}[~]))",
         unit="ops",
@@ -55,15 +55,14 @@ BEHIND = [
         "Lag to the last stable offset",
         "Records that a read_committed consumer could read and has not read yet: the lag that the group itself "
         "causes. Commit and abort markers count as records, so a group that has read everything may show 1 per "
-        "partition for a moment. The ten groups with most.",
-        [(f"topk(10, sum by (group) ({LAG}{{{MINE},{STABLE}}}))", "{{group}}")],
+        "partition for a moment. The top ten groups.",
+        [(f"topk(10, sum by (group) ({LAG}{{{SELECTED},{STABLE}}}))", "{{group}}")],
         width=8,
     ),
     series(
         "Lag to the end of the log",
-        "All records that the group has not read yet, including those that open transactions block. The ten groups "
-        "with most.",
-        [(f"topk(10, sum by (group) ({LAG}{{{MINE},{WATERMARK}}}))", "{{group}}")],
+        "All records that the group has not read yet, including those that open transactions block. The top ten groups.",
+        [(f"topk(10, sum by (group) ({LAG}{{{SELECTED},{WATERMARK}}}))", "{{group}}")],
         width=8,
     ),
     series(
@@ -75,12 +74,12 @@ BEHIND = [
     ),
     bars(
         "Groups with the largest lag",
-        "Records that each group could read now and has not read yet. The ten groups with most.",
-        (f"topk(10, sum by (group) ({LAG}{{{MINE},{STABLE}}}))", "{{group}}"),
+        "Records that each group could read now and has not read yet. The top ten groups.",
+        (f"topk(10, sum by (group) ({LAG}{{{SELECTED},{STABLE}}}))", "{{group}}"),
     ),
     series(
         "Offset commits",
-        "Offset commits a second: by the consumer itself (OffsetCommit), or as part of a transaction "
+        "Offset commits per second: by the consumer itself (OffsetCommit), or as part of a transaction "
         "(TxnOffsetCommit).",
         [(f'sum by (api) (rate({REQUESTS}{{@,api=~"OffsetCommit|TxnOffsetCommit"}}[~]))', "{{api}}")],
         unit="reqps",
@@ -110,7 +109,7 @@ GROUPS = [
     ),
     series(
         "Group membership requests",
-        "Requests a second of group members. Constant JoinGroup requests mean that a group keeps rebalancing: its "
+        "Requests per second of group members. Constant JoinGroup requests mean that a group keeps rebalancing: its "
         "members are too slow to poll, or crash.",
         [(f'sum by (api) (rate({REQUESTS}{{@,api=~"JoinGroup|SyncGroup|LeaveGroup|Heartbeat"}}[~]))', "{{api}}")],
         unit="reqps",
@@ -121,7 +120,7 @@ GROUPS = [
         "Groups that have committed offsets but have no members, and have committed nothing in the last ten minutes: "
         "their application is stopped, or they are abandoned. Their lag raises no alert.",
         [
-            (f'sum(oncelog_group_active{{{MINE},group!="(other)"}} == bool 0) or vector(0)', "not active"),
+            (f'sum(oncelog_group_active{{{SELECTED},group!="(other)"}} == bool 0) or vector(0)', "not active"),
         ],
         width=6,
     ),
@@ -130,7 +129,7 @@ GROUPS = [
 READING = [
     series(
         "Bytes read by topic",
-        "Bytes a second sent to consumers. The ten topics with most.",
+        "Bytes per second sent to consumers. The top ten topics.",
         [('topk(10, sum by (topic) (rate(oncelog_fetched_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="Bps",
         width=8,
@@ -138,14 +137,14 @@ READING = [
     series(
         "Records blocked by open transactions",
         "Records that are written but cannot be read with read_committed yet. Worst partition of each topic; the "
-        "ten topics with most.",
+        "top ten topics.",
         [('topk(10, max by (topic) (oncelog_partition_lso_lag_records{@,topic=~"$topic"}))', "{{topic}}")],
         width=8,
     ),
     series(
         "Blocked fetches, and aborted transactions skipped",
-        "Partitions a second for which a read_committed fetch returned nothing because of an open transaction; and "
-        "aborted transactions a second that consumers were told to skip.",
+        "Partitions per second for which a read_committed fetch returned nothing because of an open transaction; and "
+        "aborted transactions per second that consumers were told to skip.",
         [
             ("sum(rate(oncelog_read_committed_fetches_held_total{@}[~]))", "blocked fetches"),
             ("sum(rate(oncelog_aborted_ranges_sent_total{@}[~]))", "aborted transactions skipped"),
@@ -169,7 +168,7 @@ READING = [
     ),
     series(
         "Fetch sessions evicted",
-        "Fetch sessions a second closed to make room for others. Their consumers go on with a full request, which "
+        "Fetch sessions per second evicted from the full cache. Their consumers send a full request, which "
         "only costs time.",
         [("sum(rate(oncelog_fetch_sessions_evicted_total{@}[~]))", "evicted")],
         unit="ops",

@@ -1,4 +1,4 @@
-# Each alert fires for the instance that is ill, not before its time, and stays quiet for the others.
+# Checks that each alert fires for the unhealthy instance only, and not too early.
 rule_files:
   - oncelog.rules.yml
 
@@ -203,7 +203,7 @@ tests:
             exp_annotations:
               summary: Commit and abort markers cannot be written
               description: >-
-                a: 20% of the attempts to write a commit or abort marker fail, and are repeated. Nothing is lost,
+                a: 20% of the attempts to write a commit or abort marker fail, and are retried. Nothing is lost,
                 but read_committed consumers do not get the records of these transactions yet.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogMarkerWritesRetrying.md
@@ -229,7 +229,7 @@ tests:
             exp_annotations:
               summary: Commit or abort not visible to readers for over a minute
               description: >-
-                a: a transaction was committed or aborted 6m 0s ago, and the marker that says so is still not
+                a: a transaction was committed or aborted 6m 0s ago, and its marker is still not
                 written in all its partitions. read_committed consumers of those partitions are blocked.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogMarkersStuck.md
@@ -264,7 +264,7 @@ tests:
               summary: Producers fence each other
               description: >-
                 a: 10 times a minute a producer is fenced. Most likely two running producers use the same
-                transactional.id, and neither gets its transactions through.
+                transactional.id, and neither can commit.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogFencingStorm.md
 
@@ -298,10 +298,10 @@ tests:
               job: oncelog
               instance: a
             exp_annotations:
-              summary: Producers have been fenced again and again for half an hour
+              summary: Producers have been fenced repeatedly for 30 minutes
               description: >-
                 a: 2 times a minute a producer is fenced, and its transaction is aborted. Two running producers use
-                the same transactional.id, or an application restarts again and again, or its transactions take
+                the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogFencingPersistent.md
@@ -310,10 +310,10 @@ tests:
               job: oncelog
               instance: d
             exp_annotations:
-              summary: Producers have been fenced again and again for half an hour
+              summary: Producers have been fenced repeatedly for 30 minutes
               description: >-
                 d: 1 times a minute a producer is fenced, and its transaction is aborted. Two running producers use
-                the same transactional.id, or an application restarts again and again, or its transactions take
+                the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogFencingPersistent.md
@@ -325,10 +325,10 @@ tests:
               job: oncelog
               instance: a
             exp_annotations:
-              summary: Producers have been fenced again and again for half an hour
+              summary: Producers have been fenced repeatedly for 30 minutes
               description: >-
                 a: 2 times a minute a producer is fenced, and its transaction is aborted. Two running producers use
-                the same transactional.id, or an application restarts again and again, or its transactions take
+                the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogFencingPersistent.md
@@ -337,10 +337,10 @@ tests:
               job: oncelog
               instance: d
             exp_annotations:
-              summary: Producers have been fenced again and again for half an hour
+              summary: Producers have been fenced repeatedly for 30 minutes
               description: >-
                 d: 1 times a minute a producer is fenced, and its transaction is aborted. Two running producers use
-                the same transactional.id, or an application restarts again and again, or its transactions take
+                the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogFencingPersistent.md
@@ -461,9 +461,9 @@ tests:
               job: oncelog
               instance: a
             exp_annotations:
-              summary: Broker took long to start
+              summary: Broker startup was slow
               description: >-
-                a: the last start took 45s. Clients could not connect during that time; now they can.
+                a: the last startup took 45s. Clients could not connect during that time; now they can.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogStartSlow.md
 
@@ -627,7 +627,7 @@ tests:
               instance: a
               group: slow
             exp_annotations:
-              summary: A consumer group falls further and further behind
+              summary: Consumer group lag keeps growing
               description: >-
                 a: group slow has at least 21k records to read, and has been falling behind for half an hour. Its
                 consumers are too slow or stuck; no transaction blocks them.
@@ -642,7 +642,7 @@ tests:
               instance: a
               group: slow
             exp_annotations:
-              summary: A consumer group falls further and further behind
+              summary: Consumer group lag keeps growing
               description: >-
                 a: group slow has at least 95k records to read, and has been falling behind for half an hour. Its
                 consumers are too slow or stuck; no transaction blocks them.
@@ -666,7 +666,7 @@ tests:
               instance: a
               group: slow
             exp_annotations:
-              summary: A consumer group falls further and further behind
+              summary: Consumer group lag keeps growing
               description: >-
                 a: group slow has at least 50k records to read, and has been falling behind for half an hour. Its
                 consumers are too slow or stuck; no transaction blocks them.
@@ -770,8 +770,8 @@ tests:
             exp_annotations:
               summary: Disk almost full, records are refused
               description: >-
-                a refuses new records and new topics until there is enough free disk space again. Consumers can go
-                on reading.
+                a refuses new records and new topics until there is enough free disk space again. Consumers can still
+                read.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
 
@@ -791,8 +791,8 @@ tests:
             exp_annotations:
               summary: Disk almost full, records are refused
               description: >-
-                a refuses new records and new topics until there is enough free disk space again. Consumers can go
-                on reading.
+                a refuses new records and new topics until there is enough free disk space again. Consumers can still
+                read.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
       - alertname: OncelogDiskSpaceLow
@@ -805,8 +805,8 @@ tests:
             exp_annotations:
               summary: Disk almost full, records are refused
               description: >-
-                a refuses new records and new topics until there is enough free disk space again. Consumers can go
-                on reading.
+                a refuses new records and new topics until there is enough free disk space again. Consumers can still
+                read.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
       - alertname: OncelogDiskSpaceLow
@@ -819,8 +819,8 @@ tests:
             exp_annotations:
               summary: Disk almost full, records are refused
               description: >-
-                a refuses new records and new topics until there is enough free disk space again. Consumers can go
-                on reading.
+                a refuses new records and new topics until there is enough free disk space again. Consumers can still
+                read.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
       - alertname: OncelogDiskSpaceLow
@@ -833,8 +833,8 @@ tests:
             exp_annotations:
               summary: Disk almost full, records are refused
               description: >-
-                a refuses new records and new topics until there is enough free disk space again. Consumers can go
-                on reading.
+                a refuses new records and new topics until there is enough free disk space again. Consumers can still
+                read.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
       - alertname: OncelogDiskSpaceLow
@@ -872,7 +872,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                a: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 3.8 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -883,7 +883,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                b: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 3.8 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -897,7 +897,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                a: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -908,7 +908,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                b: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -944,7 +944,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                a: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.7 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -955,7 +955,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                b: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.7 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -969,7 +969,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                a: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -980,7 +980,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                b: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -1075,7 +1075,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                d: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                d: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 1.7 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -1089,7 +1089,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                d: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                d: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.8 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -1174,7 +1174,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                a: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -1185,7 +1185,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                b: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md
@@ -1205,7 +1205,7 @@ tests:
             exp_annotations:
               summary: Disk will soon be too full to accept records
               description: >-
-                a: if free disk space goes on falling as in the last half hour, the broker refuses records in about
+                a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.8 hours.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogDiskFullSoon.md

@@ -1,4 +1,4 @@
-"""Broker: its health, what clients ask of it, disk and process."""
+"""The Broker dashboard: health, requests, disk and process."""
 
 from grafana import (
     GREEN,
@@ -18,16 +18,16 @@ from grafana import (
 
 REQUESTS = "oncelog_requests_total"
 ERRORS = "oncelog_request_errors_total"
-TOOK = "oncelog_request_duration_seconds"
+LATENCY = "oncelog_request_duration_seconds"
 SYNC = "oncelog_fsync_duration_seconds"
-# Those that answer when they can; the others wait for records or for other members.
+# Excludes requests that wait for records or for other group members.
 WORKING = '@,api!~"Fetch|JoinGroup|SyncGroup"'
 
-# No error has ever happened is 0, not nothing: the family has no series before its first one.
+# The metric has no series before the first error, and the panel should show 0 until then.
 ERROR_RATE = f"(sum(rate({ERRORS}{{@}}[~])) or vector(0))"
 
-# The forecast of instance:oncelog_disk_low_in_hours:half_hour in alerts/oncelog.rules.yml, in seconds and for a day at
-# most; rules need not be loaded for it.
+# The forecast of instance:oncelog_disk_low_in_hours:half_hour in alerts/oncelog.rules.yml, in seconds and capped at one
+# day. It is repeated here so that the panel works without the recording rules.
 FREE, LOW, DAY = "oncelog_disk_free_bytes{@}", "last_over_time(oncelog_disk_low_free_bytes{@}[15m])", 86400
 LOWEST = f"min_over_time({FREE}[15m])"
 LOWEST_BEFORE = f"(min_over_time({FREE}[6h] offset 30m) > {LOW} or {FREE} offset 30m)"
@@ -38,7 +38,7 @@ UNTIL_REFUSED = (
 )
 
 
-WELL = [
+HEALTH = [
     stat(
         "Ready",
         "Whether all selected brokers can serve clients.",
@@ -91,7 +91,7 @@ WELL = [
     ),
     stat(
         "Requests",
-        "Requests a second, all types together.",
+        "Requests per second, all types together.",
         f"sum(rate({REQUESTS}{{@}}[~]))",
         unit="reqps",
         width=3,
@@ -112,21 +112,21 @@ WELL = [
 TRAFFIC = [
     series(
         "Bytes written by topic",
-        "Bytes a second from producers, compressed as they were sent. The ten topics with most.",
+        "Bytes per second from producers, compressed as they were sent. The top ten topics.",
         [('topk(10, sum by (topic) (rate(oncelog_produced_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="Bps",
         width=8,
     ),
     series(
         "Bytes read by topic",
-        "Bytes a second sent to consumers. The ten topics with most.",
+        "Bytes per second sent to consumers. The top ten topics.",
         [('topk(10, sum by (topic) (rate(oncelog_fetched_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="Bps",
         width=8,
     ),
     series(
         "Records written by topic",
-        "Records a second from producers. The ten topics with most.",
+        "Records per second from producers. The top ten topics.",
         [('topk(10, sum by (topic) (rate(oncelog_produced_records_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="ops",
         width=8,
@@ -157,33 +157,33 @@ TRAFFIC = [
     ),
     series(
         "Authentications",
-        "Authentications a second with SASL or a client certificate, by result. The log says why one failed.",
+        "Authentications per second with SASL or a client certificate, by result. The log says why one failed.",
         [("sum by (result) (rate(oncelog_authentications_total{@}[~]))", "{{result}}")],
         width=12,
     ),
     series(
         "Connections refused",
-        "Connections a second that were closed because they did not authenticate, or because their address has too "
+        "Connections per second that were closed because they did not authenticate, or because their address has too "
         "many. The log names the address.",
         [("sum by (reason) (rate(oncelog_connections_refused_total{@}[~]))", "{{reason}}")],
         width=12,
     ),
     series(
         "Denied requests",
-        "Requests a second that ACLs denied, by the type of resource. The log names the principal and the right.",
+        "Requests per second that ACLs denied, by the type of resource. The log names the principal and the right.",
         [("sum by (resource_type) (rate(oncelog_authorization_denials_total{@}[~]))", "{{resource_type}}")],
         width=24,
     ),
     series(
         "Connections to the wrong listener",
-        "Connections a second from other machines to a listener that advertises an address of this machine only. "
+        "Connections per second from other machines to a listener that advertises a loopback address. "
         "Such clients connect once and then cannot reach the broker. The log names the setting to change.",
         [("sum by (listener) (rate(oncelog_wrong_door_connections_total{@}[~]))", "{{listener}}")],
         width=12,
     ),
     series(
         "Trace spans lost",
-        "Trace spans a second that did not reach the collector, because it is down or too slow. Only tracing is "
+        "Trace spans per second that did not reach the collector, because it is down or too slow. Only tracing is "
         "affected.",
         [("sum by (instance) (rate(oncelog_trace_spans_dropped_total{@}[~]))", "{{instance}}")],
         width=12,
@@ -193,14 +193,14 @@ TRAFFIC = [
 REQUEST = [
     series(
         "Requests by type",
-        "Requests a second. The ten types with most.",
+        "Requests per second. The top ten types.",
         [(f"topk(10, sum by (api) (rate({REQUESTS}{{@}}[~])))", "{{api}}")],
         unit="reqps",
         stack=True,
     ),
     series(
         "Errors by type",
-        "Responses a second with an error code, by request type and error. The line \"none\" is always 0, so that the "
+        "Responses per second with an error code, by request type and error. The line \"none\" is always 0, so that the "
         "panel is not empty when there are no errors.",
         [
             (f"topk(10, sum by (api, error) (rate({ERRORS}{{@}}[~])))", "{{api}} {{error}}"),
@@ -213,7 +213,7 @@ REQUEST = [
         "Time from reading the request until its response is ready. With acks=all that includes writing the records "
         "to disk.",
         [
-            (quantile(q, TOOK, matchers='@,api="Produce"'), name)
+            (quantile(q, LATENCY, matchers='@,api="Produce"'), name)
             for q, name in ((0.5, "p50"), (0.99, "p99"), (0.999, "p99.9"))
         ],
         unit="s",
@@ -222,25 +222,25 @@ REQUEST = [
     series(
         "Fetch latency",
         "Includes waiting for new records: an idle consumer shows its fetch.max.wait.ms.",
-        [(quantile(q, TOOK, matchers='@,api="Fetch"'), name) for q, name in ((0.5, "p50"), (0.99, "p99"))],
+        [(quantile(q, LATENCY, matchers='@,api="Fetch"'), name) for q, name in ((0.5, "p50"), (0.99, "p99"))],
         unit="s",
         width=8,
     ),
     series(
         "Commit and abort latency (EndTxn)",
         "Time from reading the request until the transaction is committed or aborted and the response is ready.",
-        [(quantile(q, TOOK, matchers='@,api="EndTxn"'), name) for q, name in ((0.5, "p50"), (0.99, "p99"))],
+        [(quantile(q, LATENCY, matchers='@,api="EndTxn"'), name) for q, name in ((0.5, "p50"), (0.99, "p99"))],
         unit="s",
         width=8,
     ),
     bars(
         "Slowest request types",
         "99th percentile by type over the last few minutes, without the types that wait on purpose.",
-        (f"topk(10, {quantile(0.99, TOOK, by='api, le', matchers=WORKING)} > 0)", "{{api}}"),
+        (f"topk(10, {quantile(0.99, LATENCY, by='api, le', matchers=WORKING)} > 0)", "{{api}}"),
         unit="s",
     ),
     series(
-        "Waiting for request memory",
+        "Request queue time",
         "How long requests wait before the broker reads them because requests in progress use all of "
         "net.request_memory_bytes.",
         [(quantile(q, "oncelog_request_queue_seconds"), name) for q, name in ((0.5, "p50"), (0.99, "p99"))],
@@ -263,7 +263,7 @@ STORAGE = [
     ),
     series(
         "fsync calls",
-        "fsync calls a second, for the journal, partition logs (log) and meta.db (ledger).",
+        "fsync calls per second, for the journal, partition logs (log) and meta.db (ledger).",
         [(f"sum by (file) (rate({SYNC}_count{{@}}[~]))", "{{file}}")],
         unit="ops",
         width=6,
@@ -282,7 +282,7 @@ STORAGE = [
     ),
     series(
         "Time until records are refused",
-        "Forecast: when free disk space reaches the mark below which the broker refuses records, if it goes on falling "
+        "Forecast: when free disk space reaches the level below which the broker refuses records, if it keeps falling "
         "as in the last half hour. One day means a day or more, or that free space is not falling.",
         [(f"min by (instance) ({UNTIL_REFUSED})", "{{instance}}")],
         unit="s",
@@ -291,41 +291,41 @@ STORAGE = [
     ),
     series(
         "Size of partition logs",
-        "Bytes in the logs of the partitions that have been used since the start.",
+        "Bytes in the logs of the partitions that have been used since startup.",
         [("sum by (instance) (oncelog_log_bytes{@})", "{{instance}}")],
         unit="bytes",
         width=6,
     ),
     series(
         "Log segments",
-        "Segment files of the partitions that have been used since the start.",
+        "Segment files of the partitions that have been used since startup.",
         [("sum by (instance) (oncelog_log_segments{@})", "{{instance}}")],
         width=6,
     ),
     series(
         "Bytes deleted",
-        "Bytes a second deleted from partition logs, by retention or because a client asked for it.",
+        "Bytes per second deleted from partition logs, by retention or because a client asked for it.",
         [("sum by (instance) (rate(oncelog_log_bytes_removed_total{@}[~]))", "{{instance}}")],
         unit="Bps",
         width=6,
     ),
     series(
         "Segments deleted",
-        "Segment files a second deleted from partition logs. Retention always deletes whole segments.",
+        "Segment files per second deleted from partition logs. Retention always deletes whole segments.",
         [("sum by (instance) (rate(oncelog_log_segments_removed_total{@}[~]))", "{{instance}}")],
         unit="ops",
         width=6,
     ),
     stat(
-        "To verify after a crash",
-        "Bytes of partition logs that the next start would have to verify if the broker crashed now.",
+        "Unverified bytes",
+        "Bytes of partition logs that recovery would have to verify if the broker crashed now.",
         "sum(oncelog_checkpoint_debt_bytes{@})",
         unit="bytes",
         width=6,
     ),
     stat(
-        "Verified by the last start",
-        "Bytes of partition logs that the last start had to verify because the broker had not been shut down "
+        "Bytes verified at startup",
+        "Bytes of partition logs that the last startup had to verify because the broker had not been shut down "
         "cleanly.",
         "sum(oncelog_log_verified_bytes_total{@})",
         unit="bytes",
@@ -333,7 +333,7 @@ STORAGE = [
         width=6,
     ),
     stat(
-        "Last start took",
+        "Last startup duration",
         "Time from starting the process until clients could connect.",
         "max(oncelog_start_duration_seconds{@})",
         unit="s",
@@ -353,7 +353,7 @@ STORAGE = [
     ),
     series(
         "Journal stalls",
-        "Times a second that writes waited because the journal was full. A few are normal while it grows after a "
+        "Times per second that writes waited because the journal was full. A few are normal while it grows after a "
         "start. If they continue, raise storage.journal_bytes or use a faster disk.",
         [("sum by (instance) (rate(oncelog_journal_stalls_total{@}[~]))", "{{instance}}")],
         unit="ops",
@@ -424,7 +424,7 @@ DASHBOARD = dashboard(
     "broker",
     "One broker: traffic, requests, disk and process.",
     [
-        ("Health", WELL),
+        ("Health", HEALTH),
         ("Traffic", TRAFFIC),
         ("Requests", REQUEST),
         ("Storage", STORAGE),
