@@ -1,4 +1,4 @@
-//! What can be read of a restored broker, held against what producers were told before the backup began.
+//! Compares a restored broker with what was acknowledged before the backup began.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,17 @@ use crate::load::{RECORDS, TOPICS, Writer};
 use crate::raw::Client;
 use crate::raw::data::Isolation;
 
-/// What is wrong.
 #[derive(Debug, Default, Clone, Copy)]
-pub(crate) struct Wrong {
-    /// Transactions of which a part is there.
+pub(crate) struct Violations {
+    /// Partially present transactions.
     pub(crate) torn: usize,
-    /// Transactions that were answered before, and are not there; or an offset that does not stand with its records.
+    /// Missing acknowledged transactions, and group offsets that do not match their records.
     pub(crate) lost: usize,
     /// Records of transactions that were aborted.
     pub(crate) aborted: usize,
 }
 
-impl Wrong {
+impl Violations {
     pub(crate) fn nothing(&self) -> bool {
         self.torn + self.lost + self.aborted == 0
     }
@@ -28,21 +27,21 @@ impl Wrong {
     }
 }
 
-/// Looks at each writer's transactions; `before` has the last one of each that was answered when the backup began.
-pub(crate) fn check(server: &Server, writers: &[Writer], before: &[u32]) -> Wrong {
+/// Checks each writer's transactions. `before` holds its last acknowledged one when the backup began.
+pub(crate) fn check(server: &Server, writers: &[Writer], before: &[u32]) -> Violations {
     let mut client = server.connect();
-    // Ends what was open at the moment, so that readers see all that is decided.
+    // Aborts open transactions so that they do not hide committed ones.
     for writer in writers {
         client.owner(&writer.name);
     }
-    let mut wrong = Wrong::default();
+    let mut wrong = Violations::default();
     for (writer, before) in writers.iter().zip(before) {
         wrong = wrong.and(of(&mut client, writer, *before));
     }
     wrong
 }
 
-fn of(client: &mut Client, writer: &Writer, before: u32) -> Wrong {
+fn of(client: &mut Client, writer: &Writer, before: u32) -> Violations {
     let mut found: BTreeMap<u32, [usize; TOPICS.len()]> = BTreeMap::new();
     for (at, (topic, part)) in writer.places().into_iter().enumerate() {
         eventually("a last stable offset at the log's end", || {
@@ -56,7 +55,7 @@ fn of(client: &mut Client, writer: &Writer, before: u32) -> Wrong {
             found.entry(number).or_default()[at] += 1;
         }
     }
-    let mut wrong = Wrong::default();
+    let mut wrong = Violations::default();
     let whole = [RECORDS; TOPICS.len()];
     for (transaction, records) in &found {
         if !Writer::commits(*transaction) {
@@ -68,7 +67,7 @@ fn of(client: &mut Client, writer: &Writer, before: u32) -> Wrong {
         }
     }
     let last = found.keys().last().copied().unwrap_or(0);
-    // One after the other: whatever is there, all before it must be.
+    // A writer's transactions are sequential, so all commits before the last visible one must be present.
     for transaction in (1..=last.max(before)).filter(|number| Writer::commits(*number) && !found.contains_key(number)) {
         eprintln!(
             "WRONG: {} lacks {transaction}; {before} was answered before the backup, {last} is there",

@@ -10,12 +10,11 @@ use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::txn::Member;
 
-/// Each has so many partitions.
 pub(crate) const TOPICS: [&str; 2] = ["left", "right"];
 pub(crate) const PARTITIONS: i32 = 3;
 /// Records that a transaction writes to each topic.
 pub(crate) const RECORDS: usize = 3;
-/// Every so many transactions one is aborted.
+/// Every nth transaction is aborted.
 const ABORTED: u32 = 5;
 /// Bytes of a record, so that segments are full now and then.
 const PADDING: usize = 1_500;
@@ -32,12 +31,12 @@ pub(crate) struct Writer {
 #[derive(Default)]
 pub(crate) struct Answers(Vec<(Instant, Duration)>);
 
-/// What the load felt, in milliseconds.
+/// The stalls that the writers observed, in milliseconds.
 #[derive(Debug, Default, Clone, Copy)]
-pub(crate) struct Felt {
-    /// Longest time in which nobody was answered anything.
+pub(crate) struct Stalls {
+    /// The longest time in which no writer got a response.
     pub(crate) silence: f64,
-    /// Longest time that anybody waited for an answer.
+    /// The slowest single response.
     pub(crate) wait: f64,
     pub(crate) answers: usize,
 }
@@ -106,13 +105,13 @@ impl Answers {
         answer
     }
 
-    /// What all felt together.
-    pub(crate) fn felt(all: &[Self]) -> Felt {
+    /// Combines the measurements of all writers.
+    pub(crate) fn stalls(all: &[Self]) -> Stalls {
         let mut moments: Vec<Instant> = all.iter().flat_map(|own| own.0.iter().map(|(at, _)| *at)).collect();
         moments.sort_unstable();
         let silence = moments.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default();
         let wait = all.iter().flat_map(|own| own.0.iter().map(|(_, took)| *took)).max().unwrap_or_default();
-        Felt { silence: ms(silence), wait: ms(wait), answers: moments.len() }
+        Stalls { silence: ms(silence), wait: ms(wait), answers: moments.len() }
     }
 }
 

@@ -1,5 +1,4 @@
-//! Backs up a broker under a load of transactions, restores the copy elsewhere, and holds what can be read there against what
-//! producers had been told. `README.md` beside this says more.
+//! Backs up a broker under transactional load, restores the backup and checks it. See `README.md`.
 //!
 //! usage: backups --broker PROGRAM [--rounds N] [--seconds S] [--writers N] [--megabytes N] [--target DIR]
 
@@ -25,9 +24,9 @@ use lexopt::Arg::{Long, Short, Value};
 use lexopt::ValueExt;
 use tempfile::TempDir;
 
-use check::{Wrong, check};
+use check::{Violations, check};
 use child::{Server, quiet};
-use load::{Answers, Felt, PARTITIONS, TOPICS, Writer};
+use load::{Answers, PARTITIONS, Stalls, TOPICS, Writer};
 use raw::batch::Batch;
 
 /// Segments of this size are full after a second or so.
@@ -39,7 +38,7 @@ struct Options {
     /// How long the load runs without a backup, and as long again with one.
     length: Duration,
     writers: i32,
-    /// What else there is to copy.
+    /// The amount of extra data to copy.
     megabytes: usize,
     /// Where backups are made, if not beside the broker's data.
     target: Option<PathBuf>,
@@ -76,10 +75,9 @@ fn parse() -> Result<Options, lexopt::Error> {
     Ok(options)
 }
 
-/// Every round on a broker of its own. Each second one is killed before its backup: the logs of such a one are looked into
-/// while the copy is made.
+/// Runs each round on a new broker. Every second one is killed first, so that its logs are opened during the backup.
 fn run(options: &Options) -> ExitCode {
-    let (mut wrong, mut quiet_felt, mut felt) = (Wrong::default(), Vec::new(), Vec::new());
+    let (mut wrong, mut quiet_felt, mut stalls) = (Violations::default(), Vec::new(), Vec::new());
     for round in 1..=options.rounds {
         let (found, quietly, meanwhile) = play(options, round.is_multiple_of(2));
         eprintln!(
@@ -88,7 +86,7 @@ fn run(options: &Options) -> ExitCode {
         );
         wrong = wrong.and(found);
         quiet_felt.push(quietly);
-        felt.push(meanwhile);
+        stalls.push(meanwhile);
     }
     let said = writeln!(
         std::io::stdout(),
@@ -97,16 +95,16 @@ fn run(options: &Options) -> ExitCode {
         wrong.torn,
         wrong.lost,
         wrong.aborted,
-        spread(&quiet_felt, |felt| felt.silence),
-        spread(&felt, |felt| felt.silence),
-        spread(&quiet_felt, |felt| felt.wait),
-        spread(&felt, |felt| felt.wait),
+        spread(&quiet_felt, |stalls| stalls.silence),
+        spread(&stalls, |stalls| stalls.silence),
+        spread(&quiet_felt, |stalls| stalls.wait),
+        spread(&stalls, |stalls| stalls.wait),
     );
     if said.is_ok() && wrong.nothing() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// The median over all rounds, and the worst.
-fn spread(all: &[Felt], of: impl Fn(&Felt) -> f64) -> String {
+fn spread(all: &[Stalls], of: impl Fn(&Stalls) -> f64) -> String {
     let mut values: Vec<f64> = all.iter().map(of).collect();
     values.sort_by(f64::total_cmp);
     match values.as_slice() {
@@ -115,13 +113,13 @@ fn spread(all: &[Felt], of: impl Fn(&Felt) -> f64) -> String {
     }
 }
 
-fn play(options: &Options, killed: bool) -> (Wrong, Felt, Felt) {
+fn play(options: &Options, killed: bool) -> (Violations, Stalls, Stalls) {
     let mut server = Server::of(&options.broker, SETTINGS);
     let mut client = server.connect();
     for topic in TOPICS {
         assert_eq!(client.create_topic(topic, PARTITIONS), 0, "{topic}");
     }
-    // One segment that is still written to: it has to be copied whatever the file system can do.
+    // An active segment has to be copied on every file system.
     assert_eq!(client.create_topic_with("ballast", 1, &[("segment.bytes", "2000000000")]), 0);
     let mut ballast = Batch::plain(0);
     ballast.records = vec![(None, Some(vec![b'b'; 1_000_000]))];
@@ -136,7 +134,7 @@ fn play(options: &Options, killed: bool) -> (Wrong, Felt, Felt) {
     }
     let place = options.target.as_ref().map_or_else(TempDir::new, TempDir::new_in).unwrap();
     let backup = place.path().join("backup");
-    let (felt, before) = loaded(&server, &writers, || {
+    let (stalls, before) = loaded(&server, &writers, || {
         std::thread::sleep(options.length / 4);
         let before: Vec<u32> = writers.iter().map(|writer| writer.answered.load(Ordering::Acquire)).collect();
         let admin = server.admin();
@@ -150,7 +148,7 @@ fn play(options: &Options, killed: bool) -> (Wrong, Felt, Felt) {
     let wrong = check(&restored, &writers, &before);
     // The broker that was backed up has lost nothing either.
     let last: Vec<u32> = writers.iter().map(|writer| writer.answered.load(Ordering::Acquire)).collect();
-    (wrong.and(check(&server, &writers, &last)), quietly, felt)
+    (wrong.and(check(&server, &writers, &last)), quietly, stalls)
 }
 
 /// Runs the command, which must succeed.
@@ -161,8 +159,8 @@ fn say(options: &Options, words: &[&str]) {
     eprintln!();
 }
 
-/// Has all writers at work while something is done.
-fn loaded<T>(server: &Server, writers: &[Writer], what: impl FnOnce() -> T) -> (Felt, T) {
+/// Runs an action while all writers are working.
+fn loaded<T>(server: &Server, writers: &[Writer], what: impl FnOnce() -> T) -> (Stalls, T) {
     let (stop, address) = (AtomicBool::new(false), server.address());
     std::thread::scope(|scope| {
         let stop = &stop;
@@ -170,6 +168,6 @@ fn loaded<T>(server: &Server, writers: &[Writer], what: impl FnOnce() -> T) -> (
         let done = what();
         stop.store(true, Ordering::Relaxed);
         let answers: Vec<Answers> = working.into_iter().map(|writer| writer.join().unwrap()).collect();
-        (Answers::felt(&answers), done)
+        (Answers::stalls(&answers), done)
     })
 }

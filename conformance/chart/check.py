@@ -1,4 +1,4 @@
-"""See conformance/chart/check."""
+"""The chart checks. See `run` for usage."""
 
 import json
 import os
@@ -19,7 +19,7 @@ CHART = pathlib.Path("helm/oncelog")
 GOLDEN = pathlib.Path("conformance/chart/golden")
 OLDEST, NEWEST = "1.28", "1.37"
 UPDATE = sys.argv[1:] == ["--update"]
-# Fields the chart may use of the operator's kinds, whose schemas are not at hand here.
+# The fields that the chart may use in custom resources, whose schemas are not available offline.
 SELECTOR = {"namespaceSelector": {"matchNames": None}, "selector": {"matchLabels": None}, "jobLabel": None}
 ENDPOINT = dict.fromkeys(["port", "path", "scheme", "interval", "scrapeTimeout", "relabelings", "metricRelabelings"])
 ENDPOINT["tlsConfig"] = {"serverName": None, "ca": {"secret": {"name": None, "key": None}}}
@@ -63,33 +63,20 @@ def flat(objects):
 
 
 def update(path, text, what):
-    """A generated file: written, or compared."""
+    """Writes a generated file with --update, and otherwise checks that it is current."""
     if UPDATE:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
     elif not path.exists() or path.read_text() != text:
-        wrong(f"{path} is not current ({what}): conformance/chart/check --update")
+        wrong(f"{path} is not current ({what}): conformance/run chart --update")
 
 
 def generated():
-    """The chart cannot reach outside its own directory, so what it ships of the rest of the tree is a copy."""
-    files = 0
-    for source, pattern in [("alerts", "*.yml"), ("dashboards", "*.json")]:
-        target = CHART / "files" / source
-        wanted = {p.name: p for p in pathlib.Path(source).glob(pattern) if ".test." not in p.name}
-        for name, path in wanted.items():
-            update(target / name, path.read_text(), f"a copy of {path}")
-            files += 1
-        for path in target.glob("*"):
-            if path.name not in wanted and UPDATE:
-                path.unlink()
-            elif path.name not in wanted:
-                wrong(f"{path} has no original in {source}/")
+    """Generates the `config` part of the schema from the broker's settings."""
     path = CHART / "values.schema.json"
     whole = json.loads(path.read_text())
     whole["properties"]["config"] = settings.schema()
     update(path, json.dumps(whole, indent=2) + "\n", f"its config is made from {settings.SOURCE}")
-    shown("copies current", files)
 
 
 def keys_known(where, given, allowed):
@@ -123,7 +110,7 @@ def matches(selector, labels):
 
 
 def restricted(where, pod):
-    """What the Pod security standard of that name asks for, of our own container at least."""
+    """Checks the Pod and its first container against the "restricted" Pod Security Standard."""
     context, container = pod["securityContext"], pod["containers"][0]["securityContext"]
     asked = [
         context.get("runAsNonRoot") is True,
@@ -140,14 +127,14 @@ def restricted(where, pod):
 
 
 def startup_budget(where, probe):
-    """A long recovery is not ended by its probes, which would begin it anew for ever."""
+    """The startup probe must not kill a long recovery, or the broker would restart forever (C-80)."""
     budget = probe.get("initialDelaySeconds", 0) + probe.get("periodSeconds", 10) * probe.get("failureThreshold", 3)
     if budget < 600:
         wrong(f"{where}: a start that takes more than {budget} s is killed")
 
 
 def together(where, objects):
-    """What the objects must be to each other."""
+    """Checks the references between objects and returns the broker's environment."""
     documents = flat(objects)
     ids = [(d["kind"], d["metadata"].get("namespace"), d["metadata"]["name"]) for d in documents]
     if len(set(ids)) != len(ids):
@@ -186,7 +173,7 @@ def together(where, objects):
 
 
 def taken(where, env, binary):
-    """Does the broker take what is rendered?"""
+    """Checks that the broker accepts the rendered settings."""
     given = {name: value for name, value in env.items() if value is not None}
     given |= {"POD_NAME": "orders-oncelog-0", "POD_IP": "10.1.2.3", "NODE_IP": "10.9.8.7"}
     with tempfile.TemporaryDirectory() as secrets:
@@ -232,7 +219,7 @@ def rendered(chart):
         text = "".join(f"# {t}\n" + yaml.safe_dump_all(map(digest, d), width=120) for t, d in templates.items() if d)
         update(GOLDEN / f"{name}.yaml", text + commented(notes), "golden")
     shown(f"objects valid in Kubernetes {OLDEST} and {NEWEST}", objects)
-    shown("environments taken by the broker", asked)
+    shown("environments accepted by the broker", asked)
 
 
 def commented(notes):
@@ -240,10 +227,12 @@ def commented(notes):
 
 
 def digest(document):
-    """Dashboards and alerts have checks of their own: here it is enough that they are there."""
+    """Reduces dashboards and alerts to their names. The observe suite checks their content."""
     if document["kind"] == "PrometheusRule":
         groups = [group if group["name"] == "own" else group["name"] for group in document["spec"]["groups"]]
         return document | {"spec": {"groups": groups}}
+    if document["kind"] == "GrafanaDashboard":
+        return document | {"spec": document["spec"] | {"json": json.loads(document["spec"]["json"])["uid"]}}
     if "grafana_dashboard" in document["metadata"].get("labels", {}):
         return document | {"data": sorted(document["data"])}
     return document
@@ -293,7 +282,7 @@ def refused(chart):
         try:
             chart.validate_schema(given)
             chart.render(given, name="orders", namespace="shop")
-            wrong(f"taken, but must be refused: {given}")
+            wrong(f"accepted, but must be refused: {given}")
         except helm.HelmError as error:
             if because not in str(error):
                 wrong(f"{given} is refused without naming {because}: {error}")
@@ -301,7 +290,7 @@ def refused(chart):
 
 
 def upgrade(chart):
-    """A newer chart with other settings: the cluster refuses a StatefulSet whose immutable fields differ."""
+    """Checks that an upgrade keeps the StatefulSet's immutable fields."""
     with tempfile.TemporaryDirectory() as temporary:
         newer = pathlib.Path(temporary) / "oncelog"
         shutil.copytree(CHART, newer)
@@ -332,7 +321,7 @@ PUBLISHED = {"service": {"enabled": True}}
 SERVICE_NAMES = ",".join(f"orders-oncelog-console{rest}" for rest in ("", ".shop", ".shop.svc", ".shop.svc.cluster.local"))
 OPEN = {"BIND": "0.0.0.0:9645", "READ_ONLY": "true", "HOSTS": SERVICE_NAMES}
 BESIDE = {"name": "beside", "image": "beside:1", "ports": [{"containerPort": 9645}]}
-# Values, the ONCELOG_CONSOLE__ variables they make, and words of the notes. An empty bind is the broker's own, on loopback.
+# Values, the expected ONCELOG_CONSOLE__ variables, and expected text in the notes. An empty bind means loopback.
 CONSOLES = [
     ({}, {"BIND": ""}, "port-forward pod/orders-oncelog-0 9645"),
     ({"console": {"readOnly": True}}, {"BIND": "", "READ_ONLY": "true"}, "(read only)"),
@@ -416,7 +405,7 @@ def reuse_values(chart):
 
 def main():
     if sys.argv[1:] not in ([], ["--update"]):
-        sys.exit("usage: conformance/chart/check [--update]")
+        sys.exit("usage: conformance/run chart [--update]")
     generated()
     with helm.Chart.load(CHART) as chart:
         lint()
@@ -424,11 +413,11 @@ def main():
         refused(chart)
         upgrade(chart)
         reuse_values(chart)
-        # As a part of another chart, under the longest name that Helm takes.
+        # Renders as a subchart, with the longest release name that Helm accepts.
         for document in flat(render(chart, {"global": {"a": 1}, "enabled": True, "console": PUBLISHED}, name="a" * 53)[0]):
             if len(document["metadata"]["name"]) > 61:
                 wrong(f"{document['metadata']['name']} is too long for a Service or the Pod of a StatefulSet")
-    print(f"chart {'FAILED' if problems else 'passed'}: {sum(counts.values())} shown, {len(problems)} wrong")
+    print(f"chart {'FAILED' if problems else 'passed'}: {sum(counts.values())} checked, {len(problems)} failed")
     sys.exit(1 if problems else 0)
 
 

@@ -1,12 +1,12 @@
-"""The chart's `config` and the broker's settings: one table, in src/config/settings.rs, from which the schema's part is made."""
+"""Derives the schema of the chart's `config` from the settings table in src/config/settings.rs."""
 
 import pathlib
 import re
 
 SOURCE = pathlib.Path("src/config/settings.rs")
-# What the chart sets by itself.
+# Settings that the chart manages.
 OWN = ("data_dir", "listeners.", "admin.", "console.")
-# What `security` sets.
+# Settings that the `security` values manage.
 OWN += ("users", "acls", "acl.enabled", "acl.super_users", "tls.cert_file", "tls.key_file", "tls.client_", "tls.dev_")
 CONSTANTS = {"INT": 2**31 - 1, "YEARS": 10 * 365 * 24 * 3_600_000, "MIB": 1 << 20, "i64::MAX": 2**63 - 1}
 
@@ -31,7 +31,7 @@ def value_of(accepts):
     bounds = re.fullmatch(r'(ms|bytes|count)\((?:"[^"]*", )?(.+), (.+)\)', accepts)
     if bounds:
         schema = {"type": "integer", "minimum": number(bounds[2])}
-        # JSON carries numbers as floating point: beyond 2^53 there is nothing to compare.
+        # JSON numbers are floats, so a maximum above 2^53 would be inexact.
         return schema | ({"maximum": number(bounds[3])} if number(bounds[3]) < 2**53 else {})
     ratio = re.fullmatch(r"(Ratio|Fraction|Share).*", accepts)
     return {"type": "number", "minimum": 0, "maximum": 1} if ratio else {"type": "string"}

@@ -1,4 +1,4 @@
-# The client of this folder for a cluster that it is to run in: docker build -f client.Dockerfile conformance/docker
+# The test client as an image, for the kube suite: docker build -f client.Dockerfile conformance/docker
 FROM debian:bookworm-slim
 # hadolint ignore=DL3008
 RUN apt-get update \

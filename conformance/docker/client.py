@@ -17,15 +17,15 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 # Nothing waits longer than this for a broker.
-PATIENCE_S = 120
-# A copier waits no longer than this for one step; then it begins anew, which is always right.
+TIMEOUT_S = 120
+# The copier's timeout for one step. It then restarts, which is always safe.
 STEP_S = 10
 ABORT_EVERY = 5
 AT_ONCE = 200
 
 
-class Wrong(Exception):
-    """What was seen is not what must be."""
+class CheckFailed(Exception):
+    """A check failed."""
 
 
 def at(bootstrap):
@@ -36,13 +36,13 @@ def at(bootstrap):
 
 def create(bootstrap, topic, partitions=3):
     admin = AdminClient(at(bootstrap))
-    for future in admin.create_topics([NewTopic(topic, partitions, 1)], operation_timeout=PATIENCE_S).values():
-        future.result(PATIENCE_S)
+    for future in admin.create_topics([NewTopic(topic, partitions, 1)], operation_timeout=TIMEOUT_S).values():
+        future.result(TIMEOUT_S)
 
 
 def transactional(bootstrap, ident):
     producer = Producer(at(bootstrap) | {"transactional.id": ident, "transaction.timeout.ms": 60_000})
-    producer.init_transactions(PATIENCE_S)
+    producer.init_transactions(TIMEOUT_S)
     return producer
 
 
@@ -51,21 +51,21 @@ def write(bootstrap, topic, values, commit=True, ident=None):
     producer.begin_transaction()
     for value in values:
         producer.produce(topic, value=value)
-    producer.flush(PATIENCE_S)
-    producer.commit_transaction(PATIENCE_S) if commit else producer.abort_transaction(PATIENCE_S)
+    producer.flush(TIMEOUT_S)
+    producer.commit_transaction(TIMEOUT_S) if commit else producer.abort_transaction(TIMEOUT_S)
 
 
 def read(bootstrap, topic, isolation="read_committed"):
-    """All there is, from the beginning to the end as it is now."""
+    """Reads the topic up to its current end."""
     settings = at(bootstrap) | {"group.id": f"reader-{uuid.uuid4()}", "enable.auto.commit": False}
     consumer = Consumer(settings | {"isolation.level": isolation, "auto.offset.reset": "error"})
-    parts = [TopicPartition(topic, p, 0) for p in consumer.list_topics(topic, timeout=PATIENCE_S).topics[topic].partitions]
-    ends = {p.partition: consumer.get_watermark_offsets(p, timeout=PATIENCE_S)[1] for p in parts}
+    parts = [TopicPartition(topic, p, 0) for p in consumer.list_topics(topic, timeout=TIMEOUT_S).topics[topic].partitions]
+    ends = {p.partition: consumer.get_watermark_offsets(p, timeout=TIMEOUT_S)[1] for p in parts}
     consumer.assign(parts)
-    values, until = [], time.monotonic() + PATIENCE_S
+    values, until = [], time.monotonic() + TIMEOUT_S
     while any(max(position.offset, 0) < ends[position.partition] for position in consumer.position(parts)):
         if time.monotonic() > until:
-            raise Wrong(f"{topic} was not read to its end: {consumer.position(parts)} of {ends}")
+            raise CheckFailed(f"{topic} was not read to its end: {consumer.position(parts)} of {ends}")
         message = consumer.poll(0.2)
         if message and message.error():
             raise KafkaException(message.error())
@@ -78,7 +78,7 @@ def read(bootstrap, topic, isolation="read_committed"):
 def exactly(found, wanted, what):
     if sorted(found) != sorted(wanted):
         lost, twice = set(wanted) - set(found), len(found) - len(set(found))
-        raise Wrong(f"{what}: {len(wanted)} records expected, {len(found)} found, {len(lost)} lost, {twice} twice")
+        raise CheckFailed(f"{what}: {len(wanted)} records expected, {len(found)} found, {len(lost)} lost, {twice} twice")
 
 
 def numbers(count):
@@ -96,11 +96,11 @@ def once(bootstrap):
 
 
 class Copier:
-    """Reads, writes, and moves its offsets in the same transaction. Begins anew with whatever goes wrong."""
+    """A read-process-write loop that restarts after any error."""
 
     def __init__(self, bootstrap, source, target):
         self.bootstrap, self.source, self.target = bootstrap, source, target
-        self.commits = self.aborts = self.anew = 0
+        self.commits = self.aborts = self.restarts = 0
 
     def begin(self):
         producer = transactional(self.bootstrap, f"copier-{self.target}")
@@ -138,13 +138,13 @@ class Copier:
         copied, turn, until = 0, 0, None
         while not (end.is_set() and copied >= fed["count"]):
             if end.is_set():
-                until = until or time.monotonic() + PATIENCE_S
+                until = until or time.monotonic() + TIMEOUT_S
                 if time.monotonic() > until:
-                    raise Wrong(f"only {copied} of {fed['count']} records were copied")
+                    raise CheckFailed(f"only {copied} of {fed['count']} records were copied")
             producer = consumer = None
             try:
                 producer, consumer = self.begin()
-                # Whether a last commit came through is decided by now, and the group's offsets say how it was.
+                # The outcome of the last commit is now final, and the group's offsets show it.
                 copied = self.known()
                 while not (end.is_set() and copied >= fed["count"]):
                     turn += 1
@@ -152,33 +152,33 @@ class Copier:
                     if until and time.monotonic() > until:
                         break
             except KafkaException as error:
-                print(f"begins anew: {error}", file=sys.stderr, flush=True)
-                self.anew += 1
+                print(f"restarting: {error}", file=sys.stderr, flush=True)
+                self.restarts += 1
             finally:
-                # One that is left over must not go on in the background.
+                # The old producer must not keep running in the background.
                 if producer:
                     producer.purge()
                 if consumer:
                     consumer.close()
 
     def known(self):
-        """How far the group is, which is how many numbers have been copied."""
+        """Returns the group's progress, which equals the number of copied records."""
         asker = Consumer(at(self.bootstrap) | {"group.id": self.target})
         try:
-            count = len(asker.list_topics(self.source, timeout=PATIENCE_S).topics[self.source].partitions)
-            parts = asker.committed([TopicPartition(self.source, p) for p in range(count)], timeout=PATIENCE_S)
+            count = len(asker.list_topics(self.source, timeout=TIMEOUT_S).topics[self.source].partitions)
+            parts = asker.committed([TopicPartition(self.source, p) for p in range(count)], timeout=TIMEOUT_S)
             return sum(max(part.offset, 0) for part in parts)
         finally:
             asker.close()
 
 
 def feed(bootstrap, topic, fed, end):
-    producer = Producer(at(bootstrap) | {"enable.idempotence": True, "delivery.timeout.ms": PATIENCE_S * 1000})
+    producer = Producer(at(bootstrap) | {"enable.idempotence": True, "delivery.timeout.ms": TIMEOUT_S * 1000})
     while not end.is_set():
         producer.produce(topic, value=b"%d" % fed["sent"])
         fed["sent"] += 1
         producer.poll(0.01)
-    fed["left"] = producer.flush(PATIENCE_S)
+    fed["left"] = producer.flush(TIMEOUT_S)
     fed["count"] = fed["sent"]
 
 
@@ -211,10 +211,10 @@ def loop(bootstrap, until):
     if failures:
         raise failures[0]
     if fed["left"]:
-        raise Wrong(f"{fed['left']} records were never taken")
+        raise CheckFailed(f"{fed['left']} records were never taken")
     exactly(read(bootstrap, source), numbers(fed["sent"]), source)
     exactly(read(bootstrap, target), numbers(fed["sent"]), target)
-    done = f"{copier.commits} transactions committed, {copier.aborts} aborted, {copier.anew} times begun anew"
+    done = f"{copier.commits} transactions committed, {copier.aborts} aborted, {copier.restarts} restarts"
     print(f"{fed['sent']} records copied, each once; {done}")
 
 
@@ -237,5 +237,5 @@ def main():
 
 try:
     main()
-except (Wrong, KafkaException) as error:
+except (CheckFailed, KafkaException) as error:
     sys.exit(f"client: {error}")

@@ -27,7 +27,7 @@ def ask(url, body=None):
 
 
 def state(url):
-    """One of the three words, or what is wrong."""
+    """Returns "writable", "read-only", "closed" or a description of the problem."""
     try:
         status, page = ask(f"{url}/")
     except ConnectionRefusedError:

@@ -20,8 +20,8 @@ READY_S = 20
 CLIENT_S = 90
 
 
-class Wrong(Exception):
-    """What was seen is not what must be."""
+class CheckFailed(Exception):
+    """A check failed."""
 
 
 @dataclass
@@ -39,7 +39,7 @@ def run(*command: str, timeout: float = CLIENT_S) -> str:
     done = subprocess.run(command, capture_output=True, text=True, timeout=timeout, check=False)
     if done.returncode != 0:
         last = (done.stderr.strip() or done.stdout.strip()).splitlines()[-3:]
-        raise Wrong(f"{' '.join(command[:4])} …: {' '.join(last)}")
+        raise CheckFailed(f"{' '.join(command[:4])} …: {' '.join(last)}")
     return done.stdout
 
 
@@ -48,7 +48,7 @@ def docker(*command: str) -> str:
 
 
 def remove(*command: str) -> None:
-    """What is not there any more needs no removing."""
+    """Removes a Docker object if it still exists."""
     subprocess.run([os.environ.get("DOCKER", "docker"), *command], capture_output=True, check=False)
 
 
@@ -57,14 +57,14 @@ def client(*command: str) -> str:
 
 
 def free(published: str) -> None:
-    """Clients are told the port that the file names, so no other one will do."""
+    """The broker advertises the port in the compose file, so that exact port must be free."""
     port = int(published.split(":")[0])
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind(("127.0.0.1", port))
         except OSError as error:
-            raise Wrong(f"port {port} of this machine is taken: {error}") from error
+            raise CheckFailed(f"port {port} of this machine is taken: {error}") from error
 
 
 class Started:
@@ -85,11 +85,11 @@ class Started:
         remove("network", "rm", self.name)
 
     def down(self) -> None:
-        """Whatever has no name of its own goes along, as with `docker compose down`."""
+        """Removes the container and its anonymous volumes."""
         remove("rm", "--force", "--volumes", self.name)
 
     def up(self) -> int:
-        """Gives after how many ms it was ready."""
+        """Returns the milliseconds until the broker was ready."""
         own = self.environment
         options = ["--detach", "--name", self.name, "--hostname", own.service]
         options += ["--network", self.name, "--network-alias", own.service]
@@ -106,11 +106,11 @@ class Started:
             try:
                 docker("exec", self.name, "/oncelog", "healthcheck")
                 return round((time.monotonic() - began) * 1000)
-            except Wrong as wrong:
+            except CheckFailed as wrong:
                 running = json.loads(docker("inspect", "--format", "{{json .State.Running}}", self.name))
                 if not running or time.monotonic() - began > READY_S:
                     logs = subprocess.run(["docker", "logs", "--tail", "2", self.name], capture_output=True, text=True, check=False)
-                    raise Wrong(f"it does not start: {logs.stderr}{logs.stdout}".strip()) from wrong
+                    raise CheckFailed(f"it does not start: {logs.stderr}{logs.stdout}".strip()) from wrong
 
     def inside(self, *command: str) -> str:
         return docker("run", "--rm", "--network", self.name, self.image, *command)
@@ -121,7 +121,7 @@ def attempt(image: str, environment: Environment) -> str:
         told = [f"ready after {started.up()} ms"]
         said = started.inside("doctor", "--timeout-s", "30", "--transaction", "--bootstrap", environment.inside)
         if "read_committed has" not in said:
-            raise Wrong(f"no transaction inside: {said}")
+            raise CheckFailed(f"no transaction inside: {said}")
         told.append(f"a transaction inside at {environment.inside}")
         if environment.outside:
             client("once", environment.outside)
@@ -142,7 +142,7 @@ def main(image: str, text: str = "") -> None:
     for environment in (one for one in environments if text.lower() in one.name.lower()):
         try:
             print(f"ok    {environment.name}: {attempt(image, environment)}", flush=True)
-        except (Wrong, subprocess.TimeoutExpired) as wrong:
+        except (CheckFailed, subprocess.TimeoutExpired) as wrong:
             failed += 1
             print(f"WRONG {environment.name}: {wrong}", flush=True)
     if failed:

@@ -1,4 +1,4 @@
-//! What is done to the broker in the middle of a round.
+//! The faults injected in the middle of a round.
 
 use std::fmt;
 use std::fs::{File, remove_file};
@@ -16,19 +16,19 @@ use crate::process::{Broker, Failed};
 pub(crate) enum Fault {
     Kill,
     KillTwice,
-    /// Killed, and again in the middle of the start that follows.
+    /// SIGKILL, and again during the next startup.
     KillInStart,
-    /// Stopped for longer than any transaction may stay open, then let go on.
+    /// SIGSTOP for longer than the transaction timeout, then SIGCONT.
     Freeze,
-    /// Told to stop.
+    /// SIGTERM.
     Terminate,
-    /// No room for a while.
+    /// The disk is full for a while.
     Fill,
-    /// No room, and killed meanwhile.
+    /// SIGKILL while the disk is full.
     FillAndKill,
 }
 
-/// Ten rounds have them all.
+/// Every fault occurs within ten rounds.
 const ORDER: [Fault; 10] = [
     Fault::Kill,
     Fault::KillInStart,
@@ -50,8 +50,8 @@ impl fmt::Display for Fault {
             Self::KillInStart => "kill, kill in start",
             Self::Freeze => "freeze",
             Self::Terminate => "terminate",
-            Self::Fill => "no room",
-            Self::FillAndKill => "no room, kill",
+            Self::Fill => "full disk",
+            Self::FillAndKill => "full disk, kill",
         };
         f.pad(name)
     }
@@ -81,8 +81,8 @@ impl Fault {
         }
     }
 
-    /// Does it. Afterwards the broker serves again; while there is no room, `probe` looks what that means to a client.
-    pub(crate) fn strike(
+    /// Injects the fault and returns when the broker serves again. `probe` runs while the disk is full.
+    pub(crate) fn inject(
         self,
         broker: &mut Broker,
         dice: &mut Dice,
@@ -133,7 +133,7 @@ impl Fault {
                 broker.spawn();
                 std::thread::sleep(dice.ms(50, 500));
                 drop(ballast);
-                // Without room a start may be refused; it may not be when there is room.
+                // Startup may fail on a full disk, but it must succeed once there is space.
                 if broker.runs().is_err() {
                     broker.spawn();
                 }
@@ -148,7 +148,7 @@ fn start(broker: &mut Broker) -> Result<(), Failed> {
     broker.serves()
 }
 
-/// A file that takes all the room there is, until it is dropped.
+/// A file that fills the volume until it is dropped.
 struct Ballast(PathBuf);
 
 impl Ballast {
@@ -156,7 +156,7 @@ impl Ballast {
         let ballast = Self(volume.join("ballast"));
         let file = File::create(&ballast.0).unwrap();
         let mut end = 0;
-        // What is written meanwhile takes room too: as long as there is some, in ever smaller pieces.
+        // The broker writes concurrently, so the space is allocated in shrinking chunks until none is left.
         for shift in [30, 26, 22, 18, 14, 12] {
             let piece = 1 << shift;
             loop {

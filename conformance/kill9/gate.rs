@@ -1,4 +1,4 @@
-//! Lets the clients work, and brings them to rest between two attempts.
+//! Pauses and resumes the clients between attempts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,30 +14,28 @@ enum Phase {
     Over,
 }
 
-/// Where a client is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum ClientState {
     Working,
     Waiting,
     /// Its thread ended before the run did.
-    Fallen,
+    Exited,
 }
 
 #[derive(Debug)]
 struct Inside {
     phase: Phase,
-    places: BTreeMap<String, Place>,
+    places: BTreeMap<String, ClientState>,
 }
 
-/// One for all clients of a run.
 #[derive(Debug)]
 pub(crate) struct Gate {
     inside: Mutex<Inside>,
     changed: Condvar,
 }
 
-/// A client's place at the gate.
-pub(crate) struct Seat<'a> {
+/// A client's registration with the gate.
+pub(crate) struct Registration<'a> {
     gate: &'a Gate,
     name: String,
 }
@@ -48,16 +46,16 @@ impl Gate {
         Self { inside: Mutex::new(inside), changed: Condvar::new() }
     }
 
-    pub(crate) fn seat(&self, name: &str) -> Seat<'_> {
-        self.inside.lock().places.insert(name.to_owned(), Place::Waiting);
-        Seat { gate: self, name: name.to_owned() }
+    pub(crate) fn registration(&self, name: &str) -> Registration<'_> {
+        self.inside.lock().places.insert(name.to_owned(), ClientState::Waiting);
+        Registration { gate: self, name: name.to_owned() }
     }
 
     pub(crate) fn open(&self) {
         self.enter(Phase::Open);
     }
 
-    /// Ends it for all; whoever waits goes home.
+    /// Ends the run and wakes all waiting clients.
     pub(crate) fn close(&self) {
         self.enter(Phase::Over);
     }
@@ -67,13 +65,13 @@ impl Gate {
         self.changed.notify_all();
     }
 
-    /// Nobody begins anything new. Gives the names of those who are not at rest when the patience ends.
+    /// Pauses all clients. Returns the names of those that did not pause in time.
     pub(crate) fn shut(&self, patience: Duration) -> Vec<String> {
         self.enter(Phase::Shut);
         let began = now();
         let mut inside = self.inside.lock();
         loop {
-            let busy = inside.places.iter().filter(|(_, place)| **place != Place::Waiting);
+            let busy = inside.places.iter().filter(|(_, place)| **place != ClientState::Waiting);
             let busy: Vec<_> = busy.map(|(name, place)| format!("{name} ({place:?})")).collect();
             let left = patience.saturating_sub(began.elapsed());
             if busy.is_empty() || left.is_zero() {
@@ -84,7 +82,7 @@ impl Gate {
     }
 }
 
-impl Seat<'_> {
+impl Registration<'_> {
     /// Whether the next attempt may begin at once.
     pub(crate) fn is_open(&self) -> bool {
         self.gate.inside.lock().phase == Phase::Open
@@ -93,19 +91,19 @@ impl Seat<'_> {
     /// Waits until work may go on; false when the run is over.
     pub(crate) fn wait(&self) -> bool {
         let mut inside = self.gate.inside.lock();
-        inside.places.insert(self.name.clone(), Place::Waiting);
+        inside.places.insert(self.name.clone(), ClientState::Waiting);
         self.gate.changed.notify_all();
         while inside.phase == Phase::Shut {
             self.gate.changed.wait(&mut inside);
         }
-        inside.places.insert(self.name.clone(), Place::Working);
+        inside.places.insert(self.name.clone(), ClientState::Working);
         inside.phase == Phase::Open
     }
 }
 
-impl Drop for Seat<'_> {
+impl Drop for Registration<'_> {
     fn drop(&mut self) {
-        self.gate.inside.lock().places.insert(self.name.clone(), Place::Fallen);
+        self.gate.inside.lock().places.insert(self.name.clone(), ClientState::Exited);
         self.gate.changed.notify_all();
     }
 }

@@ -1,5 +1,4 @@
-//! Proves the broker's promises on its real process, which is killed again and again while clients work through a
-//! network that is as bad as networks are. `README.md` beside this says what is done and what is found.
+//! Repeatedly kills the real broker while clients work through a faulty network. See `README.md`.
 //!
 //! usage: kill9 --broker PROGRAM --dir DIR [--fill] [--rounds N] [--seconds-a-round S] [--seed N] [--clients N]
 
@@ -43,7 +42,7 @@ use process::{Broker, Failed};
 use proxy::Proxy;
 use rounds::{Plan, Rounds};
 
-/// Most anomalies that are printed; the first say most.
+/// The maximum number of anomalies to print.
 const PRINTED: usize = 20;
 
 struct Options {
@@ -138,7 +137,7 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
     Ok(play(&run, &plan, Rounds::new(&run, &plan, process)))
 }
 
-/// Everybody at once. Who does not come home after something went wrong is left behind: the process ends here.
+/// Runs all threads. After a failure the process exits without waiting for hung clients.
 fn play(run: &Run, plan: &Plan, mut rounds: Rounds<'_>) -> ExitCode {
     let over = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -162,7 +161,7 @@ fn play(run: &Run, plan: &Plan, mut rounds: Rounds<'_>) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// The last line, and before it whatever is wrong. Says whether nothing is.
+/// Prints the anomalies and the summary. Returns true if there are no anomalies.
 fn report(run: &Run, plan: &Plan, done: u32) -> bool {
     let history = run.history.lock();
     let (count, anomalies) = (history.count(), history.anomalies());

@@ -1,4 +1,4 @@
-//! The broker's process: started, stopped in every way there is, and started again on what it left.
+//! Starts, signals and restarts the broker's process.
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
@@ -11,7 +11,6 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::child::{PATIENCE, now, quiet};
 
-/// What makes a broker of this program, besides its settings.
 pub(crate) struct Broker {
     program: PathBuf,
     /// Holds `data`.
@@ -24,7 +23,7 @@ pub(crate) struct Broker {
     child: Option<Child>,
 }
 
-/// Why there is no broker.
+/// A failure of the broker's process.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Failed(String);
@@ -49,7 +48,7 @@ impl Broker {
         self.starts
     }
 
-    /// Starts the process and does not wait for what comes of it. Starts take turns with the journal's size.
+    /// Starts the process without waiting. Successive startups cycle through journal sizes.
     pub(crate) fn spawn(&mut self) {
         assert!(self.child.is_none(), "one broker at a time");
         self.starts += 1;
@@ -66,7 +65,7 @@ impl Broker {
             ("LISTENERS__EXTERNAL__ADVERTISED", self.advertised.to_string()),
             ("STORAGE__JOURNAL_BYTES", journal_bytes.to_string()),
             ("TOPICS__SEGMENT_BYTES", (1 << 20).to_string()),
-            // Batches made here carry an old timestamp, and a full disk has whatever has expired removed at once.
+            // The test's batches have old timestamps, and a full disk triggers retention immediately.
             ("TOPICS__RETENTION_MS", "-1".to_owned()),
             ("GROUPS__MIN_SESSION_TIMEOUT_MS", "1000".to_owned()),
         ];
@@ -100,7 +99,7 @@ impl Broker {
         }
     }
 
-    /// Whether nothing ended it that was not meant to.
+    /// Fails if the process has exited unexpectedly.
     pub(crate) fn runs(&mut self) -> Result<(), Failed> {
         match self.child.as_mut().unwrap().try_wait().unwrap() {
             None => Ok(()),
@@ -154,7 +153,7 @@ impl Drop for Broker {
     }
 }
 
-/// Whether an ApiVersions of nobody is answered.
+/// Returns whether the broker responds to ApiVersions.
 fn is_answered(address: SocketAddr) -> bool {
     const ASKED: &[u8] = &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff];
     let ask = || {

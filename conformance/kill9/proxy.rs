@@ -1,5 +1,4 @@
-//! The network between clients and broker: connections are cut, bytes come late, and whole requests of the raw clients
-//! come twice, or long after everybody has stopped to wait for them.
+//! A proxy that cuts connections and delays bytes. It also duplicates and delays whole requests of raw clients.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -12,10 +11,9 @@ use parking_lot::Mutex;
 
 use crate::dice::Dice;
 
-/// Requests that may come a second time at any later moment, since a broker can tell: Produce by its sequence,
-/// InitProducerId and AddPartitionsToTxn because they may be asked again.
+/// The APIs that are safe to repeat at any time: Produce (by its sequence), InitProducerId and AddPartitionsToTxn.
 const REPEATABLE: [i16; 3] = [0, 22, 24];
-/// Begins the client id of those whose frames are played with.
+/// The client id prefix of raw clients.
 const RAW: &[u8] = b"raw";
 /// No request here is larger.
 const LARGEST: usize = 1 << 20;
@@ -28,7 +26,7 @@ struct Network {
     over: AtomicBool,
 }
 
-/// Answers that are due twice and wanted once, by correlation id: whether the first has been seen.
+/// For each duplicated request, by correlation id, whether its first response has arrived.
 type Doubled = Mutex<BTreeMap<[u8; 4], bool>>;
 
 /// Listens until it is dropped.
@@ -56,7 +54,7 @@ impl Proxy {
 impl Drop for Proxy {
     fn drop(&mut self) {
         self.network.over.store(true, Ordering::Release);
-        // Wakes the one that accepts.
+        // Wakes the accepting thread.
         drop(TcpStream::connect(self.address));
     }
 }
@@ -67,7 +65,7 @@ impl Network {
             if self.over.load(Ordering::Acquire) {
                 return;
             }
-            // Who finds the broker away sees the connection end, as through any proxy.
+            // If the broker is down, the client's connection is closed.
             if let (Ok(client), Ok(broker)) = (client, TcpStream::connect(self.broker)) {
                 let network = Arc::clone(self);
                 std::thread::spawn(move || network.carry(client, broker));
@@ -75,7 +73,7 @@ impl Network {
         }
     }
 
-    /// Both directions, until one of them ends; then both do.
+    /// Forwards both directions until either closes.
     fn carry(self: Arc<Self>, client: TcpStream, broker: TcpStream) {
         let number = self.connections.fetch_add(2, Ordering::AcqRel);
         let begun = || -> io::Result<(TcpStream, TcpStream, Vec<u8>)> {
@@ -108,7 +106,7 @@ impl Network {
         }
     }
 
-    /// Bytes as they come, some of them late, until the end or the cut.
+    /// Forwards bytes with random delays until the connection closes or is cut.
     fn stream(&self, mut from: &TcpStream, mut to: &TcpStream, dice: &mut Dice) -> io::Result<()> {
         let mut bytes = [0; 16 << 10];
         loop {
@@ -162,7 +160,7 @@ impl Network {
         }
     }
 
-    /// On a connection of its own, whatever has become of its sender by then. The broker may be away.
+    /// Sends the frame later on a new connection. The broker may be down by then.
     fn deliver_later(self: &Arc<Self>, frame: Vec<u8>, after: Duration) {
         let network = Arc::clone(self);
         std::thread::spawn(move || {
@@ -170,14 +168,14 @@ impl Network {
             if let Ok(mut broker) = TcpStream::connect(network.broker) {
                 let told = broker.set_read_timeout(Some(Duration::from_secs(5)));
                 let told = told.and_then(|()| broker.write_all(&frame)).and_then(|()| read_frame(&mut broker));
-                // Nobody waits for the answer; that there is one is all that may be said of it.
+                // The sender no longer waits for the response.
                 drop(told);
             }
         });
     }
 }
 
-/// Answers to a raw client, the second ones left out.
+/// Forwards responses to a raw client and drops those to duplicates.
 fn answers(mut broker: &TcpStream, mut client: &TcpStream, doubled: &Doubled) -> io::Result<()> {
     loop {
         let frame = read_frame(&mut broker)?;
@@ -210,7 +208,7 @@ fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
     Ok(frame)
 }
 
-/// However it ended, it ends at both sides. That a side is gone already is no surprise.
+/// Closes both sides. Either may be closed already.
 fn end(client: &TcpStream, broker: &TcpStream, ended: io::Result<()>) {
     drop((ended, client.shutdown(Shutdown::Both), broker.shutdown(Shutdown::Both)));
 }

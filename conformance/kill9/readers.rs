@@ -1,4 +1,4 @@
-//! Those who read: a consumer of each view that runs all the time, and one who asks where everything stands.
+//! The readers: a long-running consumer per isolation level, and a poller of offsets.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,9 +8,9 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::{Message, Offset, TopicPartitionList};
 
-use crate::clients::{GROUP, INPUTS, Line, OUTPUTS, Run};
+use crate::clients::{GROUP, INPUTS, OUTPUTS, Reconnecting, Run};
 use crate::dice::Dice;
-use crate::history::{Part, Topic, View, What};
+use crate::history::{AnomalyKind, Part, Topic, View};
 use crate::librdkafka::is_passing;
 use crate::raw::admin::{offset_fetch_request, offset_fetched};
 use crate::raw::data::{Fetched, Isolation, LATEST, fetch_request, list_offsets_request};
@@ -50,42 +50,42 @@ pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
             Some(Err(KafkaError::PartitionEOF(_))) | None => {}
             Some(Err(error)) if is_passing(&error) => {}
             Some(Err(error)) => {
-                run.history.lock().wrong(What::Missed, None, format!("the {view:?} consumer: {error}"));
+                run.history.lock().wrong(AnomalyKind::Missed, None, format!("the {view:?} consumer: {error}"));
             }
         }
     }
 }
 
-/// Asks all the time where partitions end and the group stands, and reads here and there what others have read before.
+/// Continuously polls end offsets and committed offsets, and rereads random ranges.
 pub(crate) fn poll(run: &Run, over: &AtomicBool) {
-    let mut asker = Asker::new(run);
+    let mut poller = Poller::new(run);
     let mut dice = Dice::new(run.seed, 1 << 41);
     while !over.load(Ordering::Acquire) {
         for part in parts() {
-            let end = asker.end(part, View::Committed);
-            asker.end(part, View::Uncommitted);
+            let end = poller.end(part, View::Committed);
+            poller.end(part, View::Uncommitted);
             if let (Some(end @ 1..), true) = (end, dice.permille(100)) {
                 let from = i64::from(dice.roll(u32::try_from(end).unwrap()));
                 let view = if dice.permille(500) { View::Committed } else { View::Uncommitted };
-                asker.read(view, part, (from, end.min(from + 200)));
+                poller.read(view, part, (from, end.min(from + 200)));
             }
         }
         for number in 0..INPUTS {
-            asker.group(GROUP, number);
+            poller.group(GROUP, number);
         }
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
-/// Asks the broker itself, past the network. Whatever is not answered is `None`.
-pub(crate) struct Asker<'a> {
+/// Queries the broker directly, bypassing the proxy. A failed request returns `None`.
+pub(crate) struct Poller<'a> {
     run: &'a Run,
-    line: Line<'a>,
+    line: Reconnecting<'a>,
 }
 
-impl<'a> Asker<'a> {
+impl<'a> Poller<'a> {
     pub(crate) fn new(run: &'a Run) -> Self {
-        Self { run, line: Line::new(run, run.broker, "asker") }
+        Self { run, line: Reconnecting::new(run, run.broker, "asker") }
     }
 
     /// Where a partition ends in this view.
@@ -100,19 +100,18 @@ impl<'a> Asker<'a> {
         })
     }
 
-    /// Where a group stands in a partition of the topic that is read; -1 for nowhere.
+    /// Returns a group's committed offset in an input partition, or -1.
     pub(crate) fn group(&mut self, group: &str, number: i32) -> Option<i64> {
-        let known = self.run.history.lock().known_stand(group, number);
+        let known = self.run.history.lock().known_committed(group, number);
         let request = offset_fetch_request(group, Topic::In.name(), number, true);
         let (code, offset) = offset_fetched(&self.line.ask(8, &request)?);
         (code == 0).then(|| {
-            self.run.history.lock().group_stands(group, number, known, offset);
+            self.run.history.lock().record_committed(group, number, known, offset);
             offset
         })
     }
 
-    /// Reads from one offset up to another, which must be below the view's end, and tells the history; false without
-    /// an answer.
+    /// Reads an offset range below the view's end into the history. Returns false if the request fails.
     pub(crate) fn read(&mut self, view: View, part: Part, (from, to): (i64, i64)) -> bool {
         let (mut records, mut at) = (Vec::new(), from);
         while at < to {
@@ -128,11 +127,19 @@ impl<'a> Asker<'a> {
             history.ends_at(View::Committed, part, (known[0], fetched.last_stable));
             history.ends_at(View::Uncommitted, part, (known[1], fetched.high_watermark));
             let Some(last) = fetched.batches().last().map(|batch| batch.last_offset) else {
-                history.wrong(What::LostWrite, None, format!("{part} gives nothing at {at}, below its end {to}"));
+                history.wrong(
+                    AnomalyKind::LostWrite,
+                    None,
+                    format!("{part} gives nothing at {at}, below its end {to}"),
+                );
                 return true;
             };
             if last >= limit {
-                history.wrong(What::AbortedRead, None, format!("{part} gives {last} to {view:?}, its end is {limit}"));
+                history.wrong(
+                    AnomalyKind::AbortedRead,
+                    None,
+                    format!("{part} gives {last} to {view:?}, its end is {limit}"),
+                );
             }
             records.extend(fetched.shown(isolation(view)).into_iter().filter(|(offset, _)| (at..to).contains(offset)));
             at = last + 1;
@@ -141,7 +148,7 @@ impl<'a> Asker<'a> {
         true
     }
 
-    /// Transactional ids that are not at rest.
+    /// Returns the transactional ids with an unfinished transaction.
     pub(crate) fn open(&mut self) -> Option<Vec<String>> {
         let answer = self.line.ask(0, &ListTransactionsRequest::default())?;
         let at_rest = ["Empty", "CompleteCommit", "CompleteAbort"];

@@ -1,4 +1,4 @@
-//! Round after round: work, a fault, work, rest, check.
+//! Runs the rounds. Each has load, a fault, more load, a pause and a check.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -6,16 +6,16 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::child::now;
-use crate::clients::{GROUP, INPUTS, Line, Run};
+use crate::clients::{GROUP, INPUTS, Reconnecting, Run};
 use crate::dice::Dice;
 use crate::fault::Fault;
-use crate::history::{Kind, Part, Rest, Topic, View, What};
+use crate::history::{AnomalyKind, Kind, Part, Rest, Topic, View};
 use crate::process::{Broker, Failed};
 use crate::raw::batch::Batch;
 use crate::raw::data::{Appended, produce_request};
-use crate::readers::{Asker, parts};
+use crate::readers::{Poller, parts};
 
-/// How long clients may take to come to an outcome. Longer than any of them has patience with a call.
+/// How long clients may take to finish an attempt. This exceeds all their own timeouts.
 const OUTCOME: Duration = Duration::from_secs(25);
 /// How long transactions may take to end by their timeout, markers and all.
 const AT_REST: Duration = Duration::from_secs(10);
@@ -32,31 +32,30 @@ pub(crate) struct Plan {
     pub(crate) clients: Vec<String>,
 }
 
-/// The one who drives.
 pub(crate) struct Rounds<'a> {
     run: &'a Run,
     plan: &'a Plan,
     broker: Broker,
     dice: Dice,
-    asker: Asker<'a>,
+    poller: Poller<'a>,
     /// Up to where everything has been checked.
     checked: BTreeMap<Part, i64>,
 }
 
 impl<'a> Rounds<'a> {
     pub(crate) fn new(run: &'a Run, plan: &'a Plan, broker: Broker) -> Self {
-        let (dice, asker) = (Dice::new(run.seed, 1 << 42), Asker::new(run));
-        Self { run, plan, broker, dice, asker, checked: BTreeMap::new() }
+        let (dice, poller) = (Dice::new(run.seed, 1 << 42), Poller::new(run));
+        Self { run, plan, broker, dice, poller, checked: BTreeMap::new() }
     }
 
-    /// All rounds, up to the first in which something is wrong. Gives how many were done.
+    /// Runs rounds until one finds an anomaly. Returns the number of rounds run.
     pub(crate) fn drive(&mut self) -> u32 {
         for round in 1..=self.plan.rounds {
             let began = now();
             let fault = Fault::of(round, self.plan.can_fill);
             self.run.history.lock().enter_round(round);
             if let Err(failed) = self.round(fault) {
-                self.run.history.lock().wrong(What::Broker, None, failed.to_string());
+                self.run.history.lock().wrong(AnomalyKind::Broker, None, failed.to_string());
             }
             self.say(round, fault, began.elapsed());
             if !self.run.history.lock().anomalies().is_empty() {
@@ -64,7 +63,7 @@ impl<'a> Rounds<'a> {
             }
         }
         if let Err(failed) = self.once_more() {
-            self.run.history.lock().wrong(What::Broker, None, failed.to_string());
+            self.run.history.lock().wrong(AnomalyKind::Broker, None, failed.to_string());
         }
         self.plan.rounds
     }
@@ -91,28 +90,28 @@ impl<'a> Rounds<'a> {
         std::thread::sleep(before);
         self.broker.runs()?;
         let mut probe = || probe(self.run);
-        fault.strike(&mut self.broker, &mut self.dice, &self.plan.volume, &mut probe)?;
+        fault.inject(&mut self.broker, &mut self.dice, &self.plan.volume, &mut probe)?;
         std::thread::sleep(self.plan.work.saturating_sub(before));
         self.rest(AT_REST)
     }
 
-    /// Everybody stops, everything ends; then it is read and checked.
+    /// Pauses the clients, waits for transactions to end, then reads and checks the new records.
     fn rest(&mut self, at_rest: Duration) -> Result<(), Failed> {
         let busy = self.run.gate.shut(OUTCOME);
         self.broker.runs()?;
         if !busy.is_empty() {
             let detail = format!("without an outcome within {OUTCOME:?}: {}", busy.join(", "));
-            self.run.history.lock().wrong(What::Stuck, None, detail);
+            self.run.history.lock().wrong(AnomalyKind::Stuck, None, detail);
             return Ok(());
         }
         let mut rest = self.settle(at_rest)?;
         for (part, stable, watermark) in &rest.ends {
             let from = self.checked.insert(*part, *stable).unwrap_or(0);
-            // A partition that is being opened, or was read anew, asks its reader to come again.
+            // A partition that is being opened or reloaded returns a retriable error.
             let read = (0..40).any(|tries| {
                 std::thread::sleep(Duration::from_millis(if tries == 0 { 0 } else { 250 }));
-                self.asker.read(View::Uncommitted, *part, (from, *watermark))
-                    && self.asker.read(View::Committed, *part, (from, *stable))
+                self.poller.read(View::Uncommitted, *part, (from, *watermark))
+                    && self.poller.read(View::Committed, *part, (from, *stable))
             });
             if !read {
                 return Err(Failed::new(&format!("{part} cannot be read")));
@@ -120,11 +119,11 @@ impl<'a> Rounds<'a> {
         }
         rest.processors = (GROUP.to_owned(), BTreeMap::new());
         for number in 0..INPUTS {
-            let stands = patiently("a group's offset", || self.asker.group(GROUP, number))?;
+            let stands = patiently("a group's offset", || self.poller.group(GROUP, number))?;
             rest.processors.1.insert(number, stands);
         }
         for name in self.plan.clients.iter().filter(|name| name.starts_with("raw")) {
-            let stands = patiently("a client's own offset", || self.asker.group(name, 0))?;
+            let stands = patiently("a client's own offset", || self.poller.group(name, 0))?;
             rest.own.insert(name.clone(), stands);
         }
         let began = now();
@@ -135,18 +134,18 @@ impl<'a> Rounds<'a> {
         Ok(())
     }
 
-    /// Waits until no transaction is open and none holds a last stable offset back, and says how it stands then.
+    /// Waits until no transaction is open or blocks a last stable offset, and returns that state.
     fn settle(&mut self, at_most: Duration) -> Result<Rest, Failed> {
         let began = now();
         loop {
             let mut ends = Vec::new();
             for part in parts() {
-                let asker = &mut self.asker;
-                let stable = patiently("a last stable offset", || asker.end(part, View::Committed))?;
-                let watermark = patiently("a watermark", || asker.end(part, View::Uncommitted))?;
+                let poller = &mut self.poller;
+                let stable = patiently("a last stable offset", || poller.end(part, View::Committed))?;
+                let watermark = patiently("a watermark", || poller.end(part, View::Uncommitted))?;
                 ends.push((part, stable, watermark));
             }
-            let open = patiently("the transactions", || self.asker.open())?;
+            let open = patiently("the transactions", || self.poller.open())?;
             let settled = open.is_empty() && ends.iter().all(|(_, stable, watermark)| stable == watermark);
             if settled || began.elapsed() > at_most {
                 return Ok(Rest { ends, open, ..Rest::default() });
@@ -155,7 +154,7 @@ impl<'a> Rounds<'a> {
         }
     }
 
-    /// After a clean end and one more start everything is as it was, from the first record on.
+    /// Restarts the broker cleanly and checks all records again.
     fn once_more(&mut self) -> Result<(), Failed> {
         self.broker.terminate()?;
         self.broker.spawn();
@@ -184,9 +183,9 @@ fn patiently<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> Result<T, Fai
     }
 }
 
-/// With no room on the disk: what a plain batch is told. To be refused for good would be wrong.
+/// Produces a batch while the disk is full. Any error must be retriable.
 fn probe(run: &Run) {
-    let mut line = Line::new(run, run.broker, "probe");
+    let mut line = Reconnecting::new(run, run.broker, "probe");
     let mut told: BTreeMap<i16, u32> = BTreeMap::new();
     for number in 0..5 {
         let part = Part { topic: Topic::Out, number };
@@ -195,7 +194,7 @@ fn probe(run: &Run) {
         let value = history.write(attempt, part, None);
         drop(history);
         let mut batch = Batch::plain(0);
-        // More than what an open segment's last block has room for.
+        // The record must not fit in the segment's last allocated block.
         batch.records = vec![(None, Some(format!("{value} {}", "x".repeat(20_000)).into_bytes()))];
         let request = produce_request(part.topic.name(), part.number, None, batch.bytes());
         let Some(answer) = line.ask(9, &request) else { continue };
@@ -204,9 +203,9 @@ fn probe(run: &Run) {
         let mut history = run.history.lock();
         if appended.code == 0 {
             history.acknowledged(value, Some(appended.base_offset));
-        } else if !crate::clients::PASSING.contains(&appended.code) {
-            history.wrong(What::Broker, Some(value), format!("without room, code {}", appended.code));
+        } else if !crate::clients::RETRIABLE.contains(&appended.code) {
+            history.wrong(AnomalyKind::Broker, Some(value), format!("without room, code {}", appended.code));
         }
     }
-    eprintln!("           without room a plain batch is told (code: times) {told:?}");
+    eprintln!("           Produce errors on the full disk (code: count): {told:?}");
 }

@@ -1,4 +1,4 @@
-//! Where the broker runs: a container with a limit, or a process that is told of one.
+//! Runs the broker in a container with a memory limit, or as a process with a configured limit.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -13,11 +13,11 @@ use tempfile::TempDir;
 
 use crate::child::{Server, eventually, free_port, run};
 
-/// What all brokers are told: segments go soon, so that a long run does not fill the disk.
+/// Short retention keeps a long run from filling the disk.
 const SETTINGS: [&str; 3] =
     ["topics.segment_bytes=33554432", "topics.retention_bytes=268435456", "topics.retention_check_interval_ms=2000"];
 
-/// Of the image that the broker's own program is put into.
+/// The base image in which the broker's binary runs.
 const IMAGE: &str = "debian:bookworm-slim";
 
 enum Place {
@@ -25,7 +25,7 @@ enum Place {
     Process(Box<Server>),
 }
 
-/// A broker that may take so much memory.
+/// A broker with a memory limit.
 pub(crate) struct Host {
     place: Place,
     address: SocketAddr,
@@ -51,12 +51,12 @@ impl Host {
         self.address
     }
 
-    /// The most memory it had by itself so far: what is neither its program nor cached files.
+    /// Returns the peak memory use, excluding the executable and cached files.
     pub(crate) fn peak_bytes(&self) -> u64 {
         self.watch.peak_bytes.load(Ordering::Relaxed)
     }
 
-    /// Ends it and says what is wrong with how it lived.
+    /// Stops the broker and returns any problems.
     pub(crate) fn end(self) -> Vec<String> {
         let mut wrong = Vec::new();
         let peak = self.peak_bytes();
@@ -111,7 +111,7 @@ fn docker(words: &[&str]) -> String {
     said.stdout.trim().to_owned()
 }
 
-/// Looks at a process's memory many times a second.
+/// Samples a process's memory use.
 struct Watch {
     peak_bytes: Arc<AtomicU64>,
     is_over: Arc<AtomicBool>,

@@ -1,4 +1,4 @@
-//! The load: who writes and reads at the same time, and what came of it.
+//! The concurrent workload and its results.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -17,20 +17,19 @@ pub(crate) const SMALL: (&str, i32) = ("small", 4);
 /// Messages of 20 MB.
 pub(crate) const LARGE: (&str, i32) = ("large", 1);
 /// Transactions.
-pub(crate) const PAID: (&str, i32) = ("paid", 4);
+pub(crate) const TRANSACTIONAL: (&str, i32) = ("paid", 4);
 
-/// With the five that follow, and librdkafka's for transactions, there are fifty readers. Each takes all that it is given.
+/// With the five verifying readers and the transactional one, this makes fifty readers.
 const OTHER_READERS: usize = 44;
-/// Of these read large messages.
+/// How many of them read large messages.
 const OTHER_READERS_OF_LARGE: usize = 4;
-/// Connections that ask nothing.
+/// The number of idle connections.
 const IDLE: usize = 200;
 
 /// How long the rest may take to be read.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A producer waits while its records are so far ahead of those that were read back: what is deleted meanwhile could not
-/// be compared.
+/// The maximum lead of a producer over its verifying reader. With more, retention could delete unverified records.
 pub(crate) const LEAD_BYTES: u64 = 128 << 20;
 
 fn parts((topic, partitions): (&'static str, i32)) -> impl Iterator<Item = (&'static str, i32)> {
@@ -49,7 +48,7 @@ pub(crate) struct Run {
     pub(crate) tracks: BTreeMap<(&'static str, i32), Track>,
     pub(crate) read_bytes: AtomicU64,
     pub(crate) transactions: AtomicU64,
-    /// What clients tried again after: connections that broke, and errors, by what they said.
+    /// Counts of retried errors, by message.
     retried: Mutex<BTreeMap<String, u64>>,
     wrong: Mutex<Vec<String>>,
 }
@@ -57,7 +56,6 @@ pub(crate) struct Run {
 /// How far a partition was written and followed.
 #[derive(Default)]
 pub(crate) struct Track {
-    /// Records whose writer was told that they are stored.
     pub(crate) acknowledged: AtomicU64,
     pub(crate) acknowledged_bytes: AtomicU64,
     pub(crate) followed: AtomicU64,
@@ -79,7 +77,7 @@ impl Run {
     /// Makes the topics.
     fn new(address: SocketAddr, time: Duration) -> Self {
         let mut tracks = BTreeMap::new();
-        for (topic, partitions) in [SMALL, LARGE, PAID] {
+        for (topic, partitions) in [SMALL, LARGE, TRANSACTIONAL] {
             let largest = if topic == LARGE.0 { "21000000" } else { "1048588" };
             let configs = [("max.message.bytes", largest)];
             assert_eq!(Client::connect(address).create_topic_with(topic, partitions, &configs), 0);
@@ -119,7 +117,7 @@ impl Run {
         self.compared.store(true, Ordering::Relaxed);
     }
 
-    /// A client tries again after this.
+    /// Counts a retried error.
     pub(crate) fn retried(&self, what: String) {
         *self.retried.lock().entry(what).or_default() += 1;
     }
@@ -129,7 +127,6 @@ impl Run {
     }
 }
 
-/// What came of a run.
 pub(crate) struct Figures {
     time: Duration,
     written_bytes: u64,
@@ -193,14 +190,14 @@ impl Figures {
     }
 }
 
-/// Everybody works for so long; then the rest is read back, and compared.
+/// Runs the load for `time`, then verifies the remaining records.
 pub(crate) fn run(host: &Host, time: Duration) -> Figures {
     let address = host.address();
     let run = Run::new(address, time);
     let idle: Vec<Client> = (0..IDLE).map(|_| Client::connect(address)).collect();
     std::thread::scope(|scope| {
         let run = &run;
-        // Each partition has one that follows it; all others read everything over and over.
+        // Each partition has one verifying reader. The others reread everything in a loop.
         let followed = parts(SMALL).chain(parts(LARGE)).map(|(topic, part)| (topic, part..part + 1, true));
         let others = (0..OTHER_READERS).map(|at| if at < OTHER_READERS_OF_LARGE { LARGE } else { SMALL });
         let others = others.map(|(topic, partitions)| (topic, 0..partitions, false));
@@ -209,7 +206,7 @@ pub(crate) fn run(host: &Host, time: Duration) -> Figures {
         }
         scope.spawn(|| readers::follow_transactions(run));
         let mut writers: Vec<_> = parts(SMALL).map(|place| scope.spawn(move || writers::small(run, place))).collect();
-        writers.extend(parts(PAID).map(|place| scope.spawn(move || writers::transactions(run, place))));
+        writers.extend(parts(TRANSACTIONAL).map(|place| scope.spawn(move || writers::transactions(run, place))));
         writers.push(scope.spawn(|| writers::large(run, (LARGE.0, 0))));
         writers.into_iter().for_each(|writer| writer.join().unwrap());
         run.wait_until_read();

@@ -1,6 +1,5 @@
-//! Puts a broker in containers that have little memory under more load than they have room for, and checks that it
-//! lives, that nothing it acknowledged is missing, and that no client was told to give up. `load.rs` says
-//! what the load is.
+//! Overloads a broker under small memory limits (see `load.rs`). The broker must stay up, keep all acknowledged records
+//! and return no fatal error.
 //!
 //! usage: memory --broker PROGRAM [--sizes MIB,…] [--seconds N] [--without-docker]
 
@@ -89,7 +88,7 @@ fn parse() -> Result<Options, lexopt::Error> {
     Ok(options)
 }
 
-/// A line at once, also into a pipe.
+/// Prints a line and flushes it.
 fn say(line: &str) {
     writeln!(std::io::stdout().lock(), "{line}").unwrap();
 }

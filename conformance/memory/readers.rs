@@ -1,5 +1,4 @@
-//! Readers. Those that follow must get every record once and in order; the others begin again whenever they are at the
-//! end, so that there is always something to read.
+//! Followers verify that they get every record once and in order. The other readers loop over the log to add load.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,13 +12,13 @@ use kafka_protocol::messages::fetch_response::PartitionData;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 
-use crate::load::{PAID, Run};
+use crate::load::{Run, TRANSACTIONAL};
 use crate::raw::Client;
 use crate::raw::data::{Isolation, fetch_request};
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
-/// Errors after which clients ask again: where the partition is, and the disk's.
-const TRIED_AGAIN: [i16; 3] = [5, 6, 56];
+/// Retriable leader and storage error codes.
+const RETRIABLE: [i16; 3] = [5, 6, 56];
 
 /// One reader of all partitions of a topic.
 struct Reader<'a> {
@@ -76,7 +75,7 @@ impl Reader<'_> {
         }
         if code != 0 {
             self.run.retried(format!("the error {code}"));
-            if !TRIED_AGAIN.contains(&code) {
+            if !RETRIABLE.contains(&code) {
                 self.run.wrong(format!("{}-{part}: Fetch at {position} is answered with the error {code}", self.topic));
             }
             return;
@@ -132,7 +131,7 @@ pub(crate) fn follow_transactions(run: &Run) {
         .set("log_level", "2");
     let consumer: BaseConsumer = config.create().unwrap();
     let mut places = TopicPartitionList::new();
-    let (topic, partitions) = PAID;
+    let (topic, partitions) = TRANSACTIONAL;
     (0..partitions).for_each(|part| places.add_partition_offset(topic, part, Offset::Beginning).unwrap());
     consumer.assign(&places).unwrap();
     while run.reads(true) {

@@ -1,4 +1,4 @@
-//! Producers, all of them librdkafka's, which say what they had to give up.
+//! librdkafka producers that report failed deliveries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use crate::load::{Run, Track};
 
 type Producer = BaseProducer<Deliveries>;
 
-/// How long a call that may be made again is made again.
+/// How long a call is retried.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// What became of a producer's records.
@@ -116,19 +116,19 @@ pub(crate) fn transactions(run: &Run, place: (&'static str, i32)) {
     let (producer, counts) = producer(run, &[("transactional.id", &id), ("linger.ms", "0")]);
     let track = &run.tracks[&place];
     let call = Duration::from_secs(5);
-    insist(run, "init_transactions", || producer.init_transactions(call));
+    with_retries(run, "init_transactions", || producer.init_transactions(call));
     let mut number = 0_u64;
     while run.writes() {
         number += 1;
-        insist(run, "begin_transaction", || producer.begin_transaction());
+        with_retries(run, "begin_transaction", || producer.begin_transaction());
         (0..10).for_each(|_| send(&producer, place, &[b'x'; 100]));
         while producer.in_flight_count() > 0 {
             producer.poll(Duration::from_millis(1));
         }
         if number.is_multiple_of(10) {
-            insist(run, "abort_transaction", || producer.abort_transaction(call));
+            with_retries(run, "abort_transaction", || producer.abort_transaction(call));
         } else {
-            insist(run, "commit_transaction", || producer.commit_transaction(call));
+            with_retries(run, "commit_transaction", || producer.commit_transaction(call));
             track.acknowledged.fetch_add(10, Ordering::Relaxed);
             run.transactions.fetch_add(1, Ordering::Relaxed);
         }
@@ -139,8 +139,8 @@ pub(crate) fn transactions(run: &Run, place: (&'static str, i32)) {
     }
 }
 
-/// Makes a call until it succeeds, as long as its error says that it may be made again.
-fn insist(run: &Run, what: &str, call: impl Fn() -> KafkaResult<()>) {
+/// Retries a call while its error is retriable.
+fn with_retries(run: &Run, what: &str, call: impl Fn() -> KafkaResult<()>) {
     let began = crate::child::now();
     while let Err(error) = call() {
         let may_again = matches!(&error, KafkaError::Transaction(inner) if inner.is_retriable());

@@ -1,4 +1,4 @@
-"""Makes alerts fire and clear on a real Prometheus, each by what it is there for."""
+"""Causes the conditions of alerts and checks that a real Prometheus fires and clears them."""
 
 import contextlib
 import threading
@@ -8,14 +8,14 @@ import load
 from broker import until
 from confluent_kafka import KafkaException
 
-# Longest that each may take, to fire and to clear. MarkersStuck has a threshold of a minute, which is not scaled.
+# Timeouts for firing and clearing. MarkersStuck has a threshold of a minute, which is not scaled.
 TO_FIRE_S = {"OncelogMarkersStuck": 110}
 MOST_S = 75
 TIMEOUT_MS = 40_000
 
 
 class Watch:
-    """Asks Prometheus what fires, and remembers all that ever did."""
+    """Polls Prometheus and records every alert that fires."""
 
     def __init__(self, prometheus):
         self.prometheus, self.ever, self.took = prometheus, set(), {}
@@ -73,7 +73,7 @@ def storm(broker, watch):
 
 
 def markers_fail(broker, watch, switch):
-    """The disk has no room for one partition's log from the moment on at which its transaction is being committed."""
+    """Writes to one partition's log start failing with a full disk just as its transaction commits."""
     load.make_topic(broker.bootstrap, "stuck", 1)
     writer = load.producer(broker.bootstrap, "unlucky", TIMEOUT_MS)
     writer.begin_transaction()
@@ -81,7 +81,7 @@ def markers_fail(broker, watch, switch):
     new = switch.with_suffix(".new")
     new.write_text("stuck-0/")
     new.rename(switch)
-    # The broker looks for the switch many times a second, and says when it has seen it by refusing a record.
+    # The broker polls the switch file. A refused record shows that the fault is active.
     until("the log fails", lambda: refused(broker), 20)
 
     def commit():
@@ -139,7 +139,7 @@ def down(broker, watch):
     watch.clears("OncelogDown")
 
 
-# What these scenes do besides what they are for, and what others may do to the disk meanwhile.
+# Alerts that may also fire, as side effects or because other processes use the disk.
 ALSO = {
     "OncelogTimeoutAborts",
     "OncelogAbortRatioHigh",

@@ -1,4 +1,4 @@
-"""The dashboards of this repository: their panels and queries, and what Grafana puts in for variables."""
+"""Reads the dashboards' panels and queries, and substitutes variables as Grafana does."""
 
 import json
 import pathlib
@@ -14,7 +14,7 @@ def dashboards():
 
 
 def panels(board):
-    """All but the rows' titles."""
+    """Returns all panels except row headers."""
     return [panel for panel in board["panels"] if panel["type"] != "row"]
 
 
@@ -29,7 +29,7 @@ def label_query(variable):
 
 
 def filled(expr, rate_interval="1m", span="30m", values=None):
-    """The query as Grafana sends it. A variable set to all is what `allValue` says: any text but the empty one."""
+    """Returns the query as Grafana sends it. Variables default to "All", which is `.+`."""
     chosen = {"__rate_interval": rate_interval, "__range": span, "__interval": "5s", **(values or {})}
 
     def put(found):

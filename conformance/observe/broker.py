@@ -13,8 +13,8 @@ import urllib.request
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self, TypeVar
 
-# Nothing of what is set here may reach a broker: its settings are those that are given to it.
-SURROUNDINGS = {name: value for name, value in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_"))}
+# The caller's environment must not configure the broker.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_"))}
 
 
 T = TypeVar("T")
@@ -32,7 +32,7 @@ def get(url: str, patience: float = 10) -> str:
 
 
 def until(what: str, found: Callable[[], T], limit_s: float) -> T:
-    """Asks until there is an answer; what it is that did not come is said."""
+    """Polls until `found` returns a true value. `what` names the condition in the timeout error."""
     end = time.monotonic() + limit_s
     while True:
         answer = found()
@@ -59,7 +59,7 @@ class Process:
 
     def start(self) -> None:
         with self.log.open("a") as out:
-            self.child = subprocess.Popen(self.command, stdout=out, stderr=subprocess.STDOUT, env=SURROUNDINGS)
+            self.child = subprocess.Popen(self.command, stdout=out, stderr=subprocess.STDOUT, env=ENVIRONMENT)
 
     def stop(self) -> int | None:
         if self.child is None:
@@ -85,7 +85,7 @@ class Process:
 
 
 class Broker(Process):
-    """A broker; `before` are words that its program wants before the broker's own."""
+    """A broker. `before` holds arguments that precede the broker's flags."""
 
     def __init__(
         self, program: str | pathlib.Path, folder: str | pathlib.Path, before: Iterable[str] = (), settings: Iterable[str] = ()
@@ -125,9 +125,9 @@ class Broker(Process):
 
 
 class Prometheus(Process):
-    """Scrapes every second unless told otherwise, as little as that is in earnest, so that nobody has to wait.
+    """A Prometheus server. By default it scrapes every second, to keep tests short.
 
-    Targets that are not known from the start are in a file, which is read anew when it changes.
+    Targets added later go in a file that it reloads on change.
     """
 
     def __init__(
@@ -171,7 +171,7 @@ class Prometheus(Process):
         until("a Prometheus that is ready", lambda: answers(f"{self.url}/-/ready"), 30)
 
     def ask(self, path: str, **words: Any) -> Any:
-        """The data of an answer; a refusal is raised with its words."""
+        """Calls the HTTP API and returns its data, or raises its error message."""
         try:
             answer = json.loads(get(f"{self.url}/api/v1/{path}?{urllib.parse.urlencode(words, doseq=True)}"))
         except urllib.error.HTTPError as refusal:

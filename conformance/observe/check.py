@@ -25,10 +25,10 @@ RULES = ROOT / "alerts" / "oncelog.rules.yml"
 RUNBOOKS = ROOT / "docs" / "runbooks"
 MONITORING = ROOT / "docs" / "monitoring.md"
 TABLE = ("<!-- metrics: written by conformance/observe/check --write -->", "<!-- end of metrics -->")
-# What Prometheus itself knows of a target.
+# Metrics that Prometheus adds for each target.
 OWN = {"up": exposition.Family("up", "gauge", "", {})}
 SECTIONS = ("Meaning", "Impact", "Diagnosis", "Mitigation")
-# Whose values are not a fixed set, or a long one.
+# Labels and metrics whose label values are unbounded or too many to list.
 OPEN_LABELS = {"topic", "group", "api"}
 OPEN_FAMILIES = {
     "oncelog_build_info",
@@ -39,12 +39,12 @@ OPEN_FAMILIES = {
 
 
 def scrape(program):
-    """The text of a broker that nobody has asked for anything, and of one that was asked for a little of everything."""
+    """Returns /metrics of an idle broker, and again after a small mixed workload."""
     settings = ["log.level=warn", "console.bind=127.0.0.1:0", "console.tls=true", "tls.dev_certs=true"]
     with tempfile.TemporaryDirectory() as folder, Broker(program, folder, settings=settings) as broker:
         idle = broker.metrics()
         topic, group = load.some_of_everything(broker.bootstrap)
-        # Gauges are filled in at intervals; those of what was done last must be in.
+        # Gauges are refreshed periodically, so wait for those of the last operations.
         wanted = (f'topic="{topic}"', f'group="{group}"')
         until("topic and group in the metrics", lambda: all(each in broker.metrics() for each in wanted), 10)
         return idle, broker.metrics()
@@ -73,7 +73,7 @@ def expressions():
 
 
 def recorded(families):
-    """What recording rules make, with the labels they keep."""
+    """Adds the metrics that recording rules produce."""
     made = {}
     for rule in alerts():
         if "record" in rule:
@@ -90,8 +90,8 @@ def parses():
             yield f"{where}: {error}: {expr}"
 
 
-def asks_for_what_there_is(families):
-    """Metrics, labels and label values."""
+def queried_metrics_exist(families):
+    """Checks that every queried metric, label and label value exists."""
     known = recorded(families)
     for where, expr in expressions():
         try:
@@ -152,8 +152,8 @@ def is_all_shown(families, excused):
         yield f"{name} is excused and not exported"
 
 
-def is_there_at_once(families, idle, excused):
-    """A broker without any traffic has every family: a panel shows 0 and not that there is nothing."""
+def exported_from_startup(families, idle, excused):
+    """An idle broker must export every metric, so that panels show 0 instead of "No data"."""
     late = set(families) - set(idle)
     yield from (f"{name} has no series before its first event" for name in sorted(late - set(excused)))
     yield from (f"{name} is excused and there from the start" for name in sorted(set(excused) - late))
@@ -171,8 +171,8 @@ def dashboards_are_in_style(families, exceptions):
     yield from (f"exceptions.yml: nothing needs {e}" for e in unused if not e.get("used"))
 
 
-def links_lead_somewhere():
-    """Between dashboards, from alerts to dashboards and runbooks; alerts and runbooks one to one."""
+def links_resolve():
+    """Checks the links of dashboards and alerts, and that alerts and runbooks match one to one."""
     uids = {board["uid"] for _, board in boards.dashboards()}
     for name, board in boards.dashboards():
         others = {f"/d/{uid}" for uid in uids - {board["uid"]}}
@@ -191,14 +191,14 @@ def links_lead_somewhere():
             yield f"{name}: its runbook is docs/runbooks/{name}.md"
         if rule["labels"].get("severity") not in ("critical", "warning", "info"):
             yield f"{name}: severity is critical, warning or info"
-        # An alert on what is absent or broken at all says all there is to say.
+        # An alert on a yes-or-no condition need not show a value.
         if "$value" not in notes["description"] and not re.search(r"== [01]|> 0$|absent|predict", rule["expr"]):
             yield f"{name}: its description says the value"
         pages.discard(name)
     yield from (f"docs/runbooks/{page}.md: there is no such alert" for page in sorted(pages))
 
 
-def runbooks_are_whole():
+def runbooks_are_complete():
     for path in sorted(set(RUNBOOKS.glob("*.md")) - {RUNBOOKS / "README.md"}):
         text = path.read_text()
         if not text.startswith(f"# {path.stem}\n"):
@@ -213,7 +213,7 @@ def runbooks_are_whole():
 
 
 def headings(page):
-    """Of a page, as links name them."""
+    """Returns the anchors of a page's headings."""
     found = re.findall(r"^#+ (.*)$", page.read_text(), re.M)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in found}
 
@@ -232,7 +232,7 @@ def table(families):
 
 
 def described(family, label, values):
-    """Values are named where they are a fixed set, and not where this broker happens to have had some of them."""
+    """Formats a label, with its values if they are a fixed set."""
     closed = family not in OPEN_FAMILIES and label not in OPEN_LABELS
     return f"`{label}`: {', '.join(sorted(values))}" if closed else f"`{label}`"
 
@@ -245,11 +245,11 @@ def metrics_are_documented(families, write):
     if write:
         MONITORING.write_text(wanted)
     elif text != wanted:
-        yield "docs/monitoring.md: its table is not what the broker exports: run conformance/observe/check --write"
+        yield "docs/monitoring.md: its table is not what the broker exports: run conformance/run observe check --write"
 
 
 def runs(*command, given=None, limit_s=120):
-    """What a program has against it, in lines."""
+    """Runs a command and yields its output lines if it fails."""
     ended = subprocess.run(command, input=given, capture_output=True, text=True, cwd=ROOT, timeout=limit_s)
     if ended.returncode:
         yield from [line for line in (ended.stdout + ended.stderr).splitlines() if line.strip()]
@@ -266,21 +266,21 @@ def main():
     families = exposition.read(text)
     files = [str(path) for path in sorted(boards.FOLDER.glob("*.json"))]
     checks = {
-        "dashboards are as they are generated": runs("dashboards/generate", "--check"),
-        "dashboards have Grafana's shape": runs("node", f"{given.schema}/check.mjs", *files),
-        "dashboards are in style": dashboards_are_in_style(families, exceptions["panels"]),
+        "dashboards are up to date": runs("dashboards/generate", "--check"),
+        "dashboards match Grafana's schema": runs("node", f"{given.schema}/check.mjs", *files),
+        "dashboards follow the style rules": dashboards_are_in_style(families, exceptions["panels"]),
         "PromQL parses": parses(),
-        "what is asked for is exported": asks_for_what_there_is(families),
-        "what is exported is shown": is_all_shown(families, exceptions["unshown"] or {}),
-        "what is shown is there from the start": is_there_at_once(families, exposition.read(idle), exceptions["later"]),
-        "links lead somewhere": links_lead_somewhere(),
-        "runbooks are whole": runbooks_are_whole(),
+        "queried metrics are exported": queried_metrics_exist(families),
+        "exported metrics are on a dashboard": is_all_shown(families, exceptions["unshown"] or {}),
+        "metrics exist from startup": exported_from_startup(families, exposition.read(idle), exceptions["later"]),
+        "links resolve": links_resolve(),
+        "runbooks are complete": runbooks_are_complete(),
         "every metric is documented": metrics_are_documented(families, given.write),
         "promtool: rules": runs("promtool", "check", "rules", "--lint=all", "--lint-fatal", str(RULES)),
         "promtool: tests of rules": runs("promtool", "test", "rules", str(RULES.with_suffix(".test.yml"))),
         "promtool: metrics": runs("promtool", "check", "metrics", given=text),
-        "scripts are typed": runs(sys.executable, "-m", "mypy", "--config-file", "conformance/runbooks/mypy.ini"),
-        "scripts are in style": runs(sys.executable, "-m", "ruff", "check", "conformance/runbooks"),
+        "mypy": runs(sys.executable, "-m", "mypy", "--config-file", "conformance/runbooks/mypy.ini"),
+        "ruff": runs(sys.executable, "-m", "ruff", "check", "conformance/runbooks"),
         "yamllint": runs(sys.executable, "-m", "yamllint", "-s", "-c", str(HERE / "yamllint.yml"), "alerts",
                          str(HERE / "exceptions.yml")),
     }

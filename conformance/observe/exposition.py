@@ -1,4 +1,4 @@
-"""What a broker exports, read from its own text."""
+"""Parses the Prometheus text format."""
 
 import dataclasses
 import re
@@ -47,6 +47,6 @@ def of(families, name):
 
 
 def counts(families, name):
-    """Whether it only grows, so that its value by itself says nothing."""
+    """Returns whether the sample is a counter, which is only meaningful as a rate."""
     family = of(families, name)
     return family is not None and (family.kind == "counter" or name != family.name)

@@ -1,35 +1,25 @@
-# What the checks of dashboards and alerts need. To be sourced: it sets `cache`, `python` and `program`, the broker.
-# The broker is ONCELOG_BIN, or is built: the dev profile's with --debug, else the release one.
+# Functions that install the dependencies of the observe and runbooks suites. Source this from the repository root.
 # shellcheck shell=bash
 
 cache=${ONCELOG_OBSERVE_CACHE:-$HOME/.cache/oncelog-observe}
 python=$cache/venv/bin/python
 here=conformance/observe
 
-# apt_install PACKAGE...: those that are missing.
-apt_install() {
-    local missing=() package as_root=()
-    for package; do
-        dpkg -s "$package" >/dev/null 2>&1 || missing+=("$package")
-    done
-    [ "${#missing[@]}" -gt 0 ] || return 0
-    [ "$(id -u)" -eq 0 ] || as_root=(sudo -n)
-    "${as_root[@]}" apt-get update -qq >&2
-    DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >&2
-}
+# shellcheck source=../lib/install.sh
+. conformance/lib/install.sh
 
-# venv: Python with the packages of requirements.txt, made anew when they change.
+# Creates the virtual environment of `python`, unless it matches requirements.txt.
 venv() {
     mkdir -p "$cache"
     if ! cmp -s "$here/requirements.txt" "$cache/venv/requirements.txt"; then
-        python3 -c 'import ensurepip' 2>/dev/null || apt_install python3-venv
+        python3 -c 'import ensurepip' 2>/dev/null || packages python3-venv
         python3 -m venv --clear "$cache/venv"
         "$python" -m pip install --quiet --disable-pip-version-check -r "$here/requirements.txt"
         cp "$here/requirements.txt" "$cache/venv/"
     fi
 }
 
-# modules NAME: copies conformance/observe/NAME to the cache and installs its modules there, anew when they change.
+# modules NAME: copies conformance/observe/NAME to the cache and installs its npm modules unless they are current.
 modules() {
     local folder=$cache/$1
     mkdir -p "$folder"
@@ -39,7 +29,7 @@ modules() {
     fi
     local file
     for file in "$here/$1"/*; do
-        # What is made from a file is made anew when the file has changed.
+        # A changed source file invalidates the generated schemas.
         if ! cmp -s "$file" "$folder/${file##*/}"; then
             rm -f "$folder/schemas.json"
             cp "$file" "$folder/"
@@ -47,7 +37,7 @@ modules() {
     done
 }
 
-# broker PROFILE: sets `program`.
+# broker PROFILE: sets `program` to ONCELOG_BIN, or else builds the debug or release broker.
 broker() {
     program=${ONCELOG_BIN:-}
     [ -z "$program" ] || return 0

@@ -1,4 +1,4 @@
-"""What a broker is asked for when all its metrics shall have their series: commits, aborts, fencing, groups."""
+"""A workload that gives every metric a series: commits, aborts, fencing and groups."""
 
 import contextlib
 import logging
@@ -9,7 +9,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 
-# What clients say of being fenced is what is wanted here.
+# Fencing is expected here, so the clients' logs are suppressed.
 SILENT = logging.getLogger("clients")
 SILENT.addHandler(logging.NullHandler())
 SILENT.propagate = False
@@ -17,7 +17,7 @@ QUIET: dict[str, Any] = {"log_level": 0, "logger": SILENT}
 
 
 def make_topic(bootstrap: str, name: str, partitions: int = 2, config: dict[str, str] | None = None) -> None:
-    # It is kept until the answer is there: its end would end the request too.
+    # The client must outlive the request, because dropping it cancels the request.
     admin = AdminClient({"bootstrap.servers": bootstrap, **QUIET})
     for future in admin.create_topics([NewTopic(name, partitions, 1, config=config or {})]).values():
         try:
@@ -62,7 +62,7 @@ def consumer(bootstrap: str, group: str) -> Consumer:
 
 
 def some_of_everything(bootstrap: str) -> tuple[str, str]:
-    """Gives the topic and the group. Takes a second or two, most of it the group's."""
+    """Runs the workload, which takes a second or two, and returns its topic and group."""
     topic = f"orders-{uuid.uuid4().hex[:6]}"
     own_id, group = f"{topic}-writer", f"{topic}-readers"
     make_topic(bootstrap, topic)

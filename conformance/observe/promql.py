@@ -1,4 +1,4 @@
-"""What a PromQL expression asks for."""
+"""Finds the metrics and labels that a PromQL expression uses."""
 
 import dataclasses
 
@@ -21,7 +21,7 @@ class Use:
 
 
 def parse(expr):
-    """The tree; a ValueError says what is wrong."""
+    """Returns the syntax tree, or raises ValueError."""
     return p.parse(expr)
 
 

@@ -24,16 +24,16 @@ from broker import Broker, Process, Prometheus, until
 HERE = pathlib.Path(__file__).resolve().parent
 NAMES = ["transactions", "broker", "consumers"]
 FACTOR = 30
-# As if Grafana were told that Prometheus scrapes every 5 s: it scrapes every second here, and lines would be restless.
+# The rate window for a 5 s scrape interval. The real interval of 1 s would make graphs noisy.
 RATE, STEP = "20s", 2
-# How much is drawn, and how long the load goes on at least, so that it is there to draw.
+# The time range of the pictures, which is also the minimum duration of the load.
 SHOWN_S = 150
-# By when every query has data, and every panel that the load can move has moved, counted from the load's begin.
+# Deadlines, from the start of the load, for panels to show a non-zero value and for queries to have data.
 MOVED_S = 30
 
 
 def numbers(prometheus, target, span):
-    """What the query gives, asked as Grafana would."""
+    """Runs the query as Grafana would."""
     expr = boards.filled(target["expr"], rate_interval=RATE, span=f"{span}s")
     now = time.time()
     if target["instant"]:
@@ -46,7 +46,7 @@ def numbers(prometheus, target, span):
 
 
 def without_data(prometheus, span):
-    """Dashboard, panel and query of all that give nothing."""
+    """Finds the queries that return no data."""
     return [
         f"{name}: {panel['title']}: {target['expr']}"
         for name, board in boards.dashboards()
@@ -56,7 +56,7 @@ def without_data(prometheus, span):
 
 
 def at_rest(prometheus, span):
-    """Dashboard and panel of all that have shown nothing but 0 for so long."""
+    """Finds the panels that showed only 0 during `span`."""
     for name, board in boards.dashboards():
         for panel in boards.panels(board):
             asked = panel.get("targets", [])
@@ -65,7 +65,7 @@ def at_rest(prometheus, span):
 
 
 def not_moved(prometheus, began):
-    """Panels that the load should have moved, and has not; and panels that are excused from it and have."""
+    """Compares the panels that stayed at 0 with the list in exceptions.yml."""
     excused = {
         (each["dashboard"], each["panel"]) for each in yaml.safe_load((HERE / "exceptions.yml").read_text())["at_rest"]
     }
@@ -161,7 +161,7 @@ def pictures(given, prometheus):
 
 
 def smaller(path):
-    """Few colours are enough for lines on a dark ground. Gives the size."""
+    """Reduces the picture's palette and returns the file size."""
     from PIL import Image
 
     image = Image.open(path).convert("RGB").quantize(96, dither=Image.Dither.NONE)
@@ -192,7 +192,7 @@ def alerts(given, folder):
 
 
 def together(scenes):
-    """Plays them at the same time; each is about topics and ids of its own. Gives how many have failed."""
+    """Runs scenarios concurrently and returns the number of failures. They share no topics or ids."""
     failed = []
 
     def play(what, scene):

@@ -1,6 +1,6 @@
-"""The rules of this repository, faster: every `for`, window, offset and look ahead is a fraction of what it is.
+"""Speeds up the alert rules by dividing every `for`, window, offset and forecast horizon by a factor.
 
-Thresholds stay as they are, unless those in seconds are wanted faster too.
+Thresholds in seconds are scaled only on request.
 """
 
 import re
@@ -8,9 +8,9 @@ import re
 import yaml
 
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-# What a metric in seconds is compared with. How long a sync takes is a fraction, and stays.
+# Matches thresholds in whole seconds. The fractional fsync threshold is not scaled.
 SECONDS = re.compile(r"(oncelog_\w*_seconds\w*(?:\[\w+\])?\)* [<>] )(\d+)(?![\d.])")
-# Less than two scrapes is no window.
+# A window must cover at least two scrapes.
 LEAST_WINDOW_S = 4
 
 
@@ -23,7 +23,7 @@ def window(text: str, factor: int) -> str:
 
 
 def scaled(text: str, factor: int, thresholds: bool = False) -> str:
-    """The same file with the same rules, by the factor faster."""
+    """Returns the rules sped up by `factor`."""
     rules = yaml.safe_load(text)
     for group in rules["groups"]:
         group["interval"] = "1s"

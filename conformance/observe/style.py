@@ -1,6 +1,6 @@
-"""How a dashboard has to be made, one function a rule. Each gives what is wrong: rule, panel and sentence.
+"""Dashboard style rules: those of Grafana's dashboard linter and some of our own.
 
-The rules are those that Grafana's dashboard linter checks, and some of ours, in our own words.
+Each function yields violations as (rule, panel, message).
 """
 
 import re
@@ -17,7 +17,7 @@ WIDTH = 24
 
 
 def has_variables(board, _):
-    """A data source to choose, then job and instance, each with any number chosen."""
+    """The first variables are the data source, then multi-value job and instance."""
     listed = {variable["name"]: variable for variable in boards.variables(board)}
     source = listed.get("datasource", {})
     if (source.get("type"), source.get("query"), source.get("label")) != ("datasource", "prometheus", "Data source"):
@@ -30,23 +30,23 @@ def has_variables(board, _):
         yield "template-order", None, "the first variables are datasource, job, instance"
 
 
-def variables_ask_well(board, _):
+def variable_queries_are_valid(board, _):
     for variable in boards.variables(board):
         if variable["type"] != "query":
             continue
         name = variable["name"]
         if variable["refresh"] != 2:
-            yield "template-on-time-change", None, f"variable {name}: asked anew when the time range changes"
+            yield "template-on-time-change", None, f"variable {name}: must refresh when the time range changes"
         if variable["datasource"]["uid"] != "${datasource}":
-            yield "template-datasource", None, f"variable {name}: asks the data source that was chosen"
+            yield "template-datasource", None, f"variable {name}: must use the selected data source"
         selector, _ = boards.label_query(variable)
         if selector is None or variable["definition"] != variable["query"]["query"]:
             yield "template-label-promql", None, f"variable {name}: its query is label_values(METRIC, LABEL)"
 
 
-def is_no_draft(board, _):
+def can_be_provisioned(board, _):
     if board["editable"]:
-        yield "uneditable", None, "it is not edited where it is shown: changes would be lost with the next start"
+        yield "uneditable", None, "must not be editable, because a restart would discard changes"
     if "__inputs" in board or "__requires" in board:
         yield "no-inputs", None, "__inputs are for imports by hand; provisioning does not fill them in"
     if not 30 <= board["schemaVersion"] <= 42:
@@ -57,14 +57,14 @@ def is_no_draft(board, _):
         yield "common", None, "a crosshair that all panels share, and the tag oncelog"
 
 
-def asks_the_chosen_source(board, _):
+def uses_selected_source(board, _):
     for panel in boards.panels(board):
         sources = [panel["datasource"], *(target["datasource"] for target in panel.get("targets", []))]
         if any(source != {"type": "prometheus", "uid": "${datasource}"} for source in sources):
-            yield "panel-datasource", panel, "asks the data source that was chosen, and no other"
+            yield "panel-datasource", panel, "must use only the selected data source"
 
 
-def says_what_it_shows(board, _):
+def has_title_and_description(board, _):
     seen = set()
     for panel in boards.panels(board):
         if not panel["title"] or len(panel["description"]) < 15:
@@ -80,13 +80,13 @@ def has_a_unit(board, _):
             yield "panel-units", panel, "a unit that Grafana knows and we have chosen to use"
 
 
-def asks_something(board, _):
+def has_queries(board, _):
     for panel in boards.panels(board):
         if panel["type"] != "text" and not panel.get("targets"):
-            yield "panel-no-targets", panel, "a panel asks something"
-        letters = [target["refId"] for target in panel.get("targets", [])]
-        if len(set(letters)) != len(letters):
-            yield "panel-ref-ids", panel, "each query has its own letter"
+            yield "panel-no-targets", panel, "a panel needs a query"
+        ref_ids = [target["refId"] for target in panel.get("targets", [])]
+        if len(set(ref_ids)) != len(ref_ids):
+            yield "panel-ref-ids", panel, "each query needs a unique refId"
 
 
 def queries_are_right(board, families):
@@ -101,13 +101,13 @@ def queries_are_right(board, families):
         allowed = {"$__rate_interval"} | ({"$__range"} if target["instant"] else set())
         if ranges - allowed:
             yield "target-rate-interval", panel, f"a rate goes over $__rate_interval: {expr}"
-        # Read with the variables left in: what is asked for is `$job`, not what happens to be chosen.
+        # Variables stay unexpanded, because the matcher must be `$job` itself.
         for use in promql.uses(promql.parse(re.sub(r"\[\$\w+\]", "[1m]", expr))):
             for label in ("job", "instance"):
                 if use.matcher(label) != (label, "Re", f"${label}"):
                     yield f"target-{label}", panel, f'{use.metric} without {label}=~"${label}": {expr}'
             if exposition.counts(families, use.metric) and not promql.RATES & set(use.inside):
-                yield "counter-in-rate", panel, f"{use.metric} only grows: its rate says something, it does not"
+                yield "counter-in-rate", panel, f"{use.metric} is a counter and needs a rate function"
         yield from legend(panel, target, tree, families)
 
 
@@ -122,7 +122,7 @@ def legend(panel, target, tree, families):
         yield "legend", panel, f"no label {sorted(wanted - by)} in {target['expr']}"
 
 
-def overrides_strike(board, _):
+def overrides_match(board, _):
     for panel in boards.panels(board):
         legends = {target["legendFormat"] for target in panel.get("targets", [])}
         for each in panel.get("fieldConfig", {}).get("overrides", []):
@@ -132,7 +132,7 @@ def overrides_strike(board, _):
                 yield "override", panel, "a property that is not known here"
 
 
-def lies_on_the_grid(board, _):
+def fits_the_grid(board, _):
     taken = {}
     ids = [panel["id"] for panel in board["panels"]]
     if len(set(ids)) != len(ids):
@@ -144,27 +144,27 @@ def lies_on_the_grid(board, _):
         for x in range(place["x"], place["x"] + place["w"]):
             for y in range(place["y"], place["y"] + place["h"]):
                 if (x, y) in taken:
-                    yield "grid", panel, f"lies on {taken[x, y]}"
+                    yield "grid", panel, f"overlaps {taken[x, y]}"
                     return
                 taken[x, y] = panel["title"]
 
 
 RULES = [
     has_variables,
-    variables_ask_well,
-    is_no_draft,
-    asks_the_chosen_source,
-    says_what_it_shows,
+    variable_queries_are_valid,
+    can_be_provisioned,
+    uses_selected_source,
+    has_title_and_description,
     has_a_unit,
-    asks_something,
+    has_queries,
     queries_are_right,
-    overrides_strike,
-    lies_on_the_grid,
+    overrides_match,
+    fits_the_grid,
 ]
 
 
 def wrong(name, board, families):
-    """Rule, dashboard, panel's title or None, sentence."""
+    """Yields (rule, dashboard, panel title or None, message) for each violation."""
     for rule in RULES:
         for what, panel, sentence in rule(board, families):
             yield what, name, panel and panel["title"], sentence

@@ -10,7 +10,7 @@ GROUP = "billing"
 
 
 def falling_behind(stage: Stage) -> None:
-    """An application takes longer for a record than it takes until the next one comes."""
+    """A consumer processes records more slowly than they arrive."""
     service = stage.broker()
     load.make_topic(service.bootstrap, TOPIC, 1)
     writer = Producer({"bootstrap.servers": service.bootstrap, "linger.ms": 0, **load.QUIET})

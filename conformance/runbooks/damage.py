@@ -1,4 +1,4 @@
-"""What a failing disk does to a file."""
+"""Corrupts log files as a failing disk would."""
 
 import pathlib
 
@@ -12,7 +12,7 @@ def log(data: pathlib.Path, topic: str) -> pathlib.Path:
 
 
 def damage(file: pathlib.Path, at: int = FIRST_RECORD) -> bytes:
-    """Changes one byte. Gives what was in the file."""
+    """Changes one byte and returns the original content."""
     sound = file.read_bytes()
     file.write_bytes(sound[:at] + bytes([sound[at] ^ 0xFF]) + sound[at + 1 :])
     return sound

@@ -1,4 +1,4 @@
-"""Alerts about the disk, on a small one of the broker's own that is full, slow, damaged or away."""
+"""Disk alerts, caused on a small volume that is full, slow or damaged."""
 
 from confluent_kafka import Producer
 
@@ -37,7 +37,7 @@ def space_low(stage: Stage) -> None:
 
 
 def full_soon(stage: Stage) -> None:
-    """A topic grows by so much an hour that the disk will not last the night."""
+    """A topic grows fast enough to fill the disk within hours."""
     volume = stage.volume(400)
     look_ms = int(stage.faster(300_000))
     service = stage.broker([f"topics.retention_check_interval_ms={look_ms}"], data=volume.path / "data")
@@ -58,7 +58,7 @@ def full_soon(stage: Stage) -> None:
 
 
 def nearly_full(stage: Stage) -> None:
-    """Little is left, and nobody writes much."""
+    """Free space is low but stable."""
     volume = stage.volume(200)
     service = stage.broker(data=volume.path / "data")
     load.make_topic(service.bootstrap, TOPIC, 1)
@@ -73,7 +73,7 @@ def nearly_full(stage: Stage) -> None:
 
 
 def sync_slow(stage: Stage) -> None:
-    """The disk does one thing a second."""
+    """The disk is limited to one operation per second."""
     volume = stage.volume(160)
     service = stage.broker(data=volume.path / "data", before=volume.slow_for())
     load.make_topic(service.bootstrap, TOPIC, 1)
@@ -106,7 +106,7 @@ def start_slow(stage: Stage) -> None:
 
 
 def offline(stage: Stage) -> None:
-    """A disk has changed a byte of what was committed. Once there is a copy of the file, and once there is none."""
+    """A byte of committed data is corrupted, once with a backup of the file and once without."""
     # A journal would still hold these records and repair them.
     service = stage.broker(["storage.journal_bytes=0"])
     load.make_topic(service.bootstrap, TOPIC, 1)

@@ -1,4 +1,4 @@
-"""A runbook's page, as the steps that somebody takes who follows it from top to bottom."""
+"""Parses a runbook into steps."""
 
 import dataclasses
 import pathlib
@@ -17,7 +17,7 @@ class Step:
     """`prose`, or the language of a block: sh, promql, text."""
     text: str
     case: str
-    """The heading of the third level above it, for what is to be done in one case only; empty if in all."""
+    """The third-level heading that the step is under, or empty if the step applies to all cases."""
 
 
 def steps(alert: str) -> list[Step]:

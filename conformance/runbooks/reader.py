@@ -1,4 +1,4 @@
-"""Somebody who follows a runbook to the letter: runs its commands as they stand and does what its sentences say."""
+"""Follows a runbook: runs its commands verbatim and performs its manual steps."""
 
 import os
 import pathlib
@@ -7,22 +7,22 @@ import subprocess
 from collections.abc import Callable, Collection, Mapping
 
 import page
-from broker import SURROUNDINGS, Prometheus
+from broker import ENVIRONMENT, Prometheus
 from service import Service
 
 HOST = pathlib.Path(__file__).resolve().parent / "host"
-# A variable that the reader fills in, and the comment that says where its value is to be seen.
+# Matches a placeholder variable and the comment that says where to find its value.
 VARIABLE = re.compile(r"^([A-Z][A-Z_]*)=(\S+)[ \t]+# (.+)$", re.MULTILINE)
-# Numbers, times and addresses are others each time.
+# Numbers, times and addresses vary between runs.
 NUMBER = re.compile(r"(?:[\d][\d.,:]*(?: (?:h|min|s|ms|MiB|GiB|KiB|B)\b ?)?)+")
 METRIC = re.compile(r"\b(instance:oncelog_[\w:]+|oncelog_\w+|process_\w+|up)\b(?!\s*\()(\{)?")
-PATIENCE_S = 60
+TIMEOUT_S = 60
 
 Hand = Callable[[], None]
 
 
-class Astray(AssertionError):
-    """The page says something that is not so."""
+class RunbookMismatch(AssertionError):
+    """The runbook does not match the broker's behavior."""
 
 
 class Reader:
@@ -31,9 +31,9 @@ class Reader:
     def __init__(self, alert: str, service: Service, prometheus: Prometheus) -> None:
         self.alert, self.service, self.prometheus = alert, service, prometheus
         self.seen = ""
-        """All that was shown so far."""
+        """All output so far."""
         self.labels: dict[str, str] = {}
-        """Of the first series of the last query that had one."""
+        """The labels of the first series in the last non-empty query result."""
         self.variables: dict[str, str] = {}
 
     def follow(
@@ -42,16 +42,15 @@ class Reader:
         cases: Collection[str] = (),
         finds: Mapping[str, str] | None = None,
     ) -> None:
-        """Takes each step that is for all cases or for one of these.
+        """Runs the common steps and those of the given cases.
 
-        `hands` does what no command can: the sentence of the page, word for word, and the deed. `finds` says how the
-        value of a variable looks where the page tells to look for it, an expression with a group; one without is the
-        value.
+        `hands` maps exact sentences of the page to the functions that perform them. `finds` maps a variable to a
+        regular expression whose group captures its value, or to the value itself.
         """
         left, finds, last = dict(hands or {}), finds or {}, ""
         steps = page.steps(self.alert)
         if missing := set(cases) - {step.case for step in steps}:
-            raise Astray(f"the page has no heading {sorted(missing)}")
+            raise RunbookMismatch(f"the page has no heading {sorted(missing)}")
         for at, step in enumerate(steps):
             if step.case and step.case not in cases:
                 continue
@@ -59,7 +58,7 @@ class Reader:
                 for sentence in [each for each in left if each in step.text]:
                     left.pop(sentence)()
             elif step.kind == "sh":
-                # Only a command of which the page shows what it says may fail.
+                # A command may fail only if the page shows its output.
                 shown = at + 1 < len(steps) and steps[at + 1].kind == "text"
                 last = self.run(self.filled(step.text, finds), shown)
             elif step.kind == "promql":
@@ -67,10 +66,10 @@ class Reader:
             elif step.kind == "text":
                 compare(step.text, last)
         if left:
-            raise Astray(f"the page does not say any more: {sorted(left)}")
+            raise RunbookMismatch(f"the page does not say any more: {sorted(left)}")
 
     def filled(self, commands: str, finds: Mapping[str, str]) -> str:
-        """The commands with the values in place that the page's reader sees."""
+        """Returns the commands with their placeholders filled in."""
 
         def value(found: re.Match[str]) -> str:
             name, example, where = found.groups()
@@ -87,7 +86,7 @@ class Reader:
         if name in finds:
             found = re.findall(finds[name], self.seen)
             if not found:
-                raise Astray(f"{name}: nothing that was shown has {finds[name]!r}:\n{self.seen}")
+                raise RunbookMismatch(f"{name}: nothing that was shown has {finds[name]!r}:\n{self.seen}")
             return str(found[-1])
         if column := re.match(r"(?:the )?column ([A-Z][A-Z ]*[A-Z])", where):
             found_there = cell(self.seen, column[1])
@@ -100,17 +99,17 @@ class Reader:
         """Runs a block as it stands, in a shell that has the README's commands and all earlier variables."""
         before = [page.setup("On a host"), *(f"{name}='{value}'" for name, value in self.variables.items())]
         script = "\n".join([*before, commands])
-        # As somebody does whose broker has another directory and another port than those in the page.
+        # The test broker uses a different directory and port than the page.
         script = script.replace("/var/lib/oncelog", str(self.service.data)).replace(":9092", f":{self.service.port}")
         script = script.replace("/etc/oncelog", str(self.service.folder))
-        surroundings = {**SURROUNDINGS, **self.service.surroundings(), "PATH": f"{HOST}:{os.environ['PATH']}"}
+        environment = {**ENVIRONMENT, **self.service.environment(), "PATH": f"{HOST}:{os.environ['PATH']}"}
         ended = subprocess.run(
             ["bash", "-e", "-u", "-o", "pipefail", "-c", script],
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            timeout=PATIENCE_S,
-            env=surroundings,
+            timeout=TIMEOUT_S,
+            env=environment,
             cwd=self.service.folder,
             check=False,
         )
@@ -118,11 +117,11 @@ class Reader:
         self.seen += said
         self.note(f"$ {commands.strip()}\n{said}")
         if ended.returncode and not shown:
-            raise Astray(f"ended with {ended.returncode}:\n{commands}\n{said}")
+            raise RunbookMismatch(f"ended with {ended.returncode}:\n{commands}\n{said}")
         return said
 
     def ask(self, query: str) -> str:
-        """Asks Prometheus as if it had this broker only."""
+        """Runs a query restricted to this broker."""
         own = f'instance="{self.service.instance}"'
         narrowed = METRIC.sub(lambda found: f"{found[1]}{{{own}{',' if found[2] else '}'}", query)
         series = self.prometheus.ask("query", query=narrowed)["result"]
@@ -139,34 +138,34 @@ class Reader:
         self.seen += said
         self.note(f"? {query.strip()}\n{said}")
         if not series:
-            raise Astray(f"Prometheus has nothing for the query {query}")
+            raise RunbookMismatch(f"Prometheus has nothing for the query {query}")
         return said
 
     def note(self, text: str) -> None:
-        """Keeps what was typed and shown, for whoever wants to know how it went."""
+        """Appends to the transcript of commands and output."""
         with (self.service.folder / "followed.txt").open("a") as out:
             out.write(text + "\n")
 
 
 def plain(line: str) -> str:
-    """A line without what differs from one time to the next."""
+    """Masks the parts of a line that vary between runs."""
     return " ".join(NUMBER.sub("# ", line).split())
 
 
 def compare(example: str, said: str) -> None:
-    """Each line of the example must be among what was said, in order, but for numbers, times and addresses."""
+    """The example's lines must appear in the output in order, ignoring numbers, times and addresses."""
     left = iter([plain(line) for line in said.splitlines()])
     for line in example.splitlines():
         wanted = [re.escape(part) for part in plain(line).split("…")]
         if not any(re.fullmatch(".*".join(wanted), each) for each in left):
-            raise Astray(f"the page shows\n{example}\nand what is seen is\n{said}")
+            raise RunbookMismatch(f"the page shows\n{example}\nand what is seen is\n{said}")
 
 
 def cell(text: str, column: str) -> str:
-    """What is in this column of the last table that has it, in the first line."""
+    """Returns the first value of this column in the last table that has the column."""
     lines = text.splitlines()
     for at in range(len(lines) - 2, -1, -1):
         names = re.split(r"\s{2,}", lines[at].strip())
         if column in names:
             return re.split(r"\s{2,}", lines[at + 1].strip())[names.index(column)]
-    raise Astray(f"no table with a column {column} was shown:\n{text}")
+    raise RunbookMismatch(f"no table with a column {column} was shown:\n{text}")

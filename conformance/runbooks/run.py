@@ -1,4 +1,4 @@
-"""Causes each alert as it happens in life, follows its runbook, and sees it clear.
+"""Causes each alert, follows its runbook, and checks that it clears.
 
 usage: run.py --broker PROGRAM --faulty PROGRAM [--faster N] [--short | ALERT...]
 """
@@ -21,11 +21,11 @@ import scale
 import transactions
 from broker import Prometheus
 from stage import Run, Stage
-from volume import CannotBe
+from volume import Unsupported
 
 RULES = page.ROOT / "alerts" / "oncelog.rules.yml"
 SCENES = {**consumers.SCENES, **transactions.SCENES, **disks.SCENES, **processes.SCENES}
-# Those that `--short` takes: they need neither root nor much of a machine, and fire and clear within two minutes.
+# The alerts for `--short`. They need no root and few resources, and fire and clear within two minutes.
 SHORT = (
     "OncelogTransactionOpenTooLong",
     "OncelogReadCommittedStalled",
@@ -39,14 +39,14 @@ SHORT = (
     "OncelogOpenFilesHigh",
 )
 SHORT_FACTOR = 30
-# Between two of them.
+# The delay between the starts of two scenarios.
 START_S = 0.5
-# In earnest, how often Prometheus looks.
+# The scrape interval before scaling.
 SCRAPE_S = 15
 
 
 def alerts(rules: str) -> dict[str, float]:
-    """Each with its `for` in seconds."""
+    """Maps each alert to its `for` in seconds."""
     groups = yaml.safe_load(rules)["groups"]
     found = [rule for group in groups for rule in group["rules"] if "alert" in rule]
     return {rule["alert"]: scale.seconds(rule.get("for", "0s")) for rule in found}
@@ -58,7 +58,7 @@ def play(alert: str, run: Run, results: dict[str, tuple[str, str, str]]) -> None
         with Stage(alert, run) as stage:
             SCENES[alert](stage)
             results[alert] = (f"{stage.fired_s:.0f}", f"{stage.cleared_s:.0f}", "")
-    except CannotBe as why:
+    except Unsupported as why:
         results[alert] = ("-", "-", f"skipped: {why}")
     except Exception as error:
         results[alert] = ("-", "-", f"FAILED: {type(error).__name__}")
@@ -92,7 +92,7 @@ def main() -> int:
         threads = [threading.Thread(target=play, args=(alert, run, results)) for alert in wanted]
         for thread in threads:
             thread.start()
-            # Not all brokers at once: a start takes what the machine has.
+            # Startups are staggered to avoid overloading the machine.
             time.sleep(START_S)
         for thread in threads:
             thread.join()

@@ -9,7 +9,7 @@ from broker import Broker, Process, answers, until
 
 
 class Service(Broker):
-    """One broker. The programs in `host/` ask for it by two pipes."""
+    """A broker that the scripts in `host/` control through two pipes."""
 
     def __init__(
         self,
@@ -21,7 +21,7 @@ class Service(Broker):
         settings: Iterable[str] = (),
         tools: str = "",
     ) -> None:
-        # `before` runs the program, `first` are words that it wants before its flags, `tools` has other commands.
+        # `before` is a command prefix, `first` holds leading arguments, and `tools` runs the CLI commands.
         words = [*before, program, *first]
         super().__init__(words[0], folder, before=words[1:], settings=settings)
         self.program, self.folder, self.data = program, folder, data or folder / "data"
@@ -36,8 +36,8 @@ class Service(Broker):
     def instance(self) -> str:
         return f"127.0.0.1:{self.admin}"
 
-    def surroundings(self) -> dict[str, str]:
-        """What the programs in `host/` and the broker's own commands need to know."""
+    def environment(self) -> dict[str, str]:
+        """Returns the environment for the scripts in `host/` and the CLI commands."""
         return {
             "SERVICE": str(self.folder),
             "SERVICE_PROGRAM": str(pathlib.Path(self.tools).resolve()),

@@ -1,4 +1,4 @@
-"""Where an alert is played: a broker of its own, the Prometheus of all, and the times it takes."""
+"""The fixture for one alert: its broker, the shared Prometheus and the measured times."""
 
 import contextlib
 import dataclasses
@@ -16,9 +16,9 @@ from reader import Hand, Reader
 from service import Service
 from volume import Volume
 
-# The longest that any alert needs to fire or to clear, where nothing is faster than in earnest.
+# The longest that an unscaled alert takes to fire or clear.
 LONGEST_S = 2400
-# What a busy machine may take longer to start a broker and to look at it.
+# Extra time for starting and scraping a broker on a busy machine.
 BUSY_S = 20
 
 
@@ -32,13 +32,13 @@ class Run:
     factor: int
     prometheus: Prometheus
     every_s: int
-    """Between two looks of Prometheus."""
+    """The scrape interval."""
     waits_s: dict[str, float]
     """The `for` of each alert."""
     lock: threading.Lock = dataclasses.field(default_factory=threading.Lock)
     targets: list[str] = dataclasses.field(default_factory=list)
     fire: list[dict[str, Any]] = dataclasses.field(default_factory=list)
-    """What fires or is pending, as Prometheus last said it."""
+    """The firing and pending alerts from the last poll."""
     asked: float = 0.0
 
     def scrape(self, instance: str) -> None:
@@ -49,7 +49,7 @@ class Run:
             new.rename(self.folder / "targets.json")
 
     def alerts(self) -> list[dict[str, Any]]:
-        """All of them ask; Prometheus is asked some times between two of its looks."""
+        """Returns the active alerts. All scenarios share a cache that is refreshed a few times per scrape."""
         with self.lock:
             if time.monotonic() - self.asked > self.every_s / 5:
                 # A machine that is busy answers later.
@@ -62,15 +62,15 @@ class Run:
 class Work:
     """Something that a client does again and again, until it is stopped."""
 
-    def __init__(self, deed: Callable[[], object], pause_s: float) -> None:
+    def __init__(self, action: Callable[[], object], pause_s: float) -> None:
         self.over = threading.Event()
-        self.thread = threading.Thread(target=self.go, args=(deed, pause_s), daemon=True)
+        self.thread = threading.Thread(target=self.go, args=(action, pause_s), daemon=True)
         self.thread.start()
 
-    def go(self, deed: Callable[[], object], pause_s: float) -> None:
+    def go(self, action: Callable[[], object], pause_s: float) -> None:
         while not self.over.is_set():
             with contextlib.suppress(KafkaException):
-                deed()
+                action()
             self.over.wait(pause_s)
 
     def stop(self) -> None:
@@ -79,7 +79,7 @@ class Work:
 
 
 class Stage(contextlib.ExitStack):
-    """Of one alert. All that is made here ends with it."""
+    """The fixture for one alert. Closing it releases everything that it created."""
 
     def __init__(self, alert: str, run: Run) -> None:
         super().__init__()
@@ -87,11 +87,11 @@ class Stage(contextlib.ExitStack):
         self.folder.mkdir()
         self.service: Service | None = None
         self.made = self.began = time.monotonic()
-        self.patience_s = self.faster(LONGEST_S) + 60
+        self.timeout_s = self.faster(LONGEST_S) + 60
         self.fired_s = self.cleared_s = 0.0
 
     def broker(self, settings: Iterable[str] = (), **how: Any) -> Service:
-        """Starts the broker that all of it is about, and has it scraped."""
+        """Starts the broker under test and adds it to Prometheus."""
         how.setdefault("program", self.run.program)
         service = Service(folder=self.folder, settings=settings, **how)
         self.service = self.enter_context(service)
@@ -104,21 +104,21 @@ class Stage(contextlib.ExitStack):
         self.callback(made.close)
         return made
 
-    def work(self, deed: Callable[[], object], pause_s: float = 1) -> Work:
-        made = Work(deed, pause_s)
+    def work(self, action: Callable[[], object], pause_s: float = 1) -> Work:
+        made = Work(action, pause_s)
         self.callback(made.stop)
         return made
 
     def faster(self, seconds: float, least: float = 0) -> float:
-        """A time of this run that is so many seconds in earnest."""
+        """Scales a real duration by the run's speed factor."""
         return max(least, seconds / self.run.factor)
 
     def begins(self) -> None:
-        """From here on the cause is there."""
+        """Records the time at which the cause began."""
         self.began = time.monotonic()
 
     def age_s(self) -> float:
-        """Since the stage was made."""
+        """Returns the seconds since the fixture was created."""
         return time.monotonic() - self.made
 
     def state(self) -> str:
@@ -133,15 +133,16 @@ class Stage(contextlib.ExitStack):
         return min(own, default="")
 
     def becomes(self, what: str, state: Callable[[str], bool]) -> float:
-        """How long it took."""
+        """Waits for the alert state and returns the elapsed time."""
         began = time.monotonic()
-        until(f"{self.alert} {what}", lambda: state(self.state()), self.patience_s)
+        until(f"{self.alert} {what}", lambda: state(self.state()), self.timeout_s)
         return time.monotonic() - began
 
     def fires(self, survives: bool = False) -> None:
-        """Waits for it. One that `survives` is about something that outlives the broker's process.
+        """Waits until the alert fires.
 
-        That process is killed while the alert is pending, and restarted once it fires.
+        `survives` means that the cause outlives the broker's process. The broker is then killed while the alert
+        is pending, and restarted once it fires.
         """
         if survives:
             self.becomes("is pending", lambda state: state != "")
@@ -159,7 +160,7 @@ class Stage(contextlib.ExitStack):
         before = self.state()
         self.service.restart(kill)
         waits_s = self.run.waits_s[self.alert] + 4 * self.run.every_s + BUSY_S
-        # Two looks later, Prometheus goes by what the new process says.
+        # After two scrapes Prometheus has data from the new process.
         time.sleep(2 * self.run.every_s)
         took_s = self.becomes(f"is {before} again", lambda state: state in (before, "firing"))
         how = "killed" if kill else "restarted"

@@ -1,4 +1,4 @@
-"""Alerts about transactions and producers, each caused by clients that do what such clients do."""
+"""Transaction and producer alerts, caused by misbehaving clients."""
 
 import contextlib
 import os
@@ -19,7 +19,7 @@ LONGEST_MS = 900_000
 
 
 def hang(service: Service, timeout_ms: int, transactional_id: str = WRITER) -> Producer:
-    """A producer that begins a transaction, writes, and is not heard of again."""
+    """Returns a producer that has written in a transaction and left it open."""
     load.make_topic(service.bootstrap, TOPIC, 1)
     hanging = load.producer(service.bootstrap, transactional_id, timeout_ms)
     hanging.begin_transaction()
@@ -44,9 +44,9 @@ def open_too_long(stage: Stage) -> None:
 
 
 def late(stage: Stage) -> None:
-    """A transaction is open while the broker is started anew with a shorter longest timeout."""
-    # What a transaction is granted beyond that is not in the rules, and takes its time whatever the factor.
-    stage.patience_s += 300
+    """The broker restarts with a lower maximum timeout while a transaction is open."""
+    # The grace period is in the broker and not in the rules, so it is not scaled.
+    stage.timeout_s += 300
     service = stage.broker()
     hanging = hang(service, LONGEST_MS)
     service.command += ["--set", "transactions.max_timeout_ms=1000"]
@@ -71,7 +71,7 @@ def stalled(stage: Stage) -> None:
 
 
 def markers_fail(stage: Stage) -> None:
-    """There is no room for one partition's log from the moment on at which its transaction is committed."""
+    """Writes to one partition's log start failing with a full disk just as its transaction commits."""
     switch = stage.folder / "fail"
     service = stage.broker(
         ["storage.reserve_bytes=0"], program=stage.run.faulty, first=[str(switch)], tools=stage.run.program
@@ -110,7 +110,7 @@ def markers_stuck(stage: Stage) -> None:
     writer.begin_transaction()
     load.write(writer, TOPIC, 50)
     writer.commit_transaction(20)
-    # A clean stop notes how far the log is known to be sound.
+    # A clean shutdown records how much of the log is valid.
     service.restart()
     sound = log(service.data, TOPIC).stat().st_size
     writer.begin_transaction()
@@ -222,12 +222,12 @@ def invariant(stage: Stage) -> None:
     for file in service.data.glob("meta.db*"):
         shutil.copy(file, copy)
     hanging = hang(service, LONGEST_MS, "payments-writer-2")
-    # Prometheus has seen that all was well; from then on a failure counts for an hour.
+    # Prometheus must scrape a zero first. A later failure then counts for an hour.
     own = f'oncelog_invariant_violations_total{{instance="{service.instance}"}}'
     until("a first look", lambda: stage.run.prometheus.ask("query", query=own)["result"], 60)
-    stage.patience_s = stage.faster(3900) + 60
+    stage.timeout_s = stage.faster(3900) + 60
     service.kill()
-    # Into the files that are there: the broker refuses a directory whose files are new ones.
+    # Overwrites in place, because the broker refuses a directory whose files were replaced.
     for file in copy.iterdir():
         shutil.copyfile(file, service.data / file.name)
     service.begin()

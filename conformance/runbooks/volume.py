@@ -1,4 +1,4 @@
-"""A small disk of a broker's own, which can be full, slow or away: an ext4 file system in a file. That takes root."""
+"""A small loop-mounted ext4 volume that can be filled, throttled or unmounted. Needs root."""
 
 import contextlib
 import os
@@ -10,8 +10,8 @@ BLKIO = pathlib.Path("/sys/fs/cgroup/blkio")
 MIB = 1024 * 1024
 
 
-class CannotBe(Exception):
-    """This machine does not let the condition be made."""
+class Unsupported(Exception):
+    """The condition cannot be created on this machine."""
 
 
 class Volume:
@@ -19,7 +19,7 @@ class Volume:
 
     def __init__(self, folder: pathlib.Path, mib: int) -> None:
         if os.geteuid() != 0:
-            raise CannotBe("only root may mount a volume")
+            raise Unsupported("only root may mount a volume")
         self.image, self.path = folder / "volume.img", folder / "volume"
         self.group = BLKIO / f"oncelog-runbooks-{os.getpid()}-{folder.name}"
         self.path.mkdir(parents=True)
@@ -29,17 +29,17 @@ class Volume:
             "mount", "-o", "loop", str(self.image), str(self.path)
         )
         if said:
-            raise CannotBe(f"a volume cannot be mounted: {said}")
+            raise Unsupported(f"a volume cannot be mounted: {said}")
 
     def slow_for(self) -> list[str]:
-        """The words before a command that is to feel it when the volume is slow."""
+        """Returns the prefix that subjects a command to the volume's throttling."""
         if not (BLKIO / "blkio.throttle.write_iops_device").exists():
-            raise CannotBe("there is no control group that makes a disk slow (blkio of version 1)")
+            raise Unsupported("there is no control group that makes a disk slow (blkio of version 1)")
         self.group.mkdir(exist_ok=True)
         return ["sh", "-c", f'echo $$ >"{self.group}/cgroup.procs"; exec "$@"', "sh"]
 
     def limit(self, what: str, most: int) -> None:
-        """At most so much a second of `write_iops` or `read_bps`; 0 lifts the limit."""
+        """Limits `write_iops` or `read_bps`. 0 removes the limit."""
         device = os.stat(self.path).st_dev
         limit = f"{os.major(device)}:{os.minor(device)} {most}"
         (self.group / f"blkio.throttle.{what}_device").write_text(limit)
@@ -49,7 +49,7 @@ class Volume:
         return stat.f_bavail * stat.f_frsize
 
     def close(self) -> None:
-        """Whoever used it must have ended; it may still hold a file for a moment."""
+        """Unmounts the volume. Its users must have exited, but may still hold files briefly."""
         for _ in range(50):
             if not os.path.ismount(self.path) or not run("umount", str(self.path)):
                 break
@@ -62,6 +62,6 @@ class Volume:
 
 
 def run(*command: str) -> str:
-    """What it has to say if it fails."""
+    """Runs a command and returns its message if it fails."""
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     return (ended.stderr.strip() or "no reason given") if ended.returncode else ""

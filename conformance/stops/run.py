@@ -1,4 +1,4 @@
-"""See conformance/stops/run."""
+"""The shutdown test. See `run` for usage."""
 
 from __future__ import annotations
 
@@ -10,44 +10,24 @@ import pathlib
 import random
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
-# How long an end may take, and anything else that has to happen.
+from checks import CheckFailed, free_port, until
+
+# The time limit for a shutdown, and the timeout for everything else.
 SOON_S = 10.0
-PATIENCE_S = 180.0
+TIMEOUT_S = 180.0
 MESSAGE_BYTES = 900_000
 PARTITIONS = 100
-# What the two programs say first.
+# The first log lines of oncelog and of the `faulty` example.
 FIRST_LINES = ("limit of open files", "fails as this file says")
-# Nothing of what is set here may reach a broker.
-SURROUNDINGS = {name: value for name, value in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_"))}
-
-
-class Wrong(Exception):
-    """What must hold did not."""
-
-
-def free_port() -> int:
-    """Below those that outgoing connections are given: a client that tries again must not take the port of a broker that is away."""
-    for port in random.SystemRandom().sample(range(21_000, 31_000), 100):
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            return port
-    raise Wrong("no port is free")
-
-
-def until(what: str, holds: Callable[[], bool]) -> None:
-    end = time.monotonic() + PATIENCE_S
-    while not holds():
-        if time.monotonic() > end:
-            raise Wrong(f"not within {PATIENCE_S:.0f} s: {what}")
-        time.sleep(0.01)
+# The caller's environment must not configure the broker.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_"))}
 
 
 class Broker:
@@ -75,7 +55,7 @@ class Broker:
         self.log.touch()
         self.before = self.log.stat().st_size
         with self.log.open("ab") as out:
-            self.child = subprocess.Popen(command, stdout=out, stderr=out, env=SURROUNDINGS)
+            self.child = subprocess.Popen(command, stdout=out, stderr=out, env=ENVIRONMENT)
         return self.child
 
     def ask(self, path: str, method: str = "GET") -> bool:
@@ -88,10 +68,10 @@ class Broker:
     def serves(self) -> None:
         def ready() -> bool:
             if self.child is not None and self.child.poll() is not None:
-                raise Wrong(f"the broker ended by itself with {self.child.returncode}")
+                raise CheckFailed(f"the broker ended by itself with {self.child.returncode}")
             return self.ask("/readyz")
 
-        until("a broker that is ready", ready)
+        until("a broker that is ready", ready, TIMEOUT_S)
 
     def kill(self) -> None:
         if self.child is not None:
@@ -99,11 +79,11 @@ class Broker:
             self.child.wait()
 
     def has_begun(self) -> bool:
-        """Whether the process that was started last, by us or by itself, has written a line since."""
+        """Returns whether the broker has logged a line since it last started or restarted itself."""
         said = "\n".join(self.new_lines())
         return any(line in said.rpartition("starting over error=")[2] for line in FIRST_LINES)
 
-    def has_said(self, words: str) -> bool:
+    def has_logged(self, words: str) -> bool:
         return any(words in line for line in self.new_lines())
 
     def new_lines(self) -> list[str]:
@@ -112,28 +92,28 @@ class Broker:
             return log.read().decode(errors="replace").splitlines()
 
     def says(self, words: str) -> None:
-        until(f"a line in the log: {words}", lambda: self.has_said(words))
+        until(f"a line in the log: {words}", lambda: self.has_logged(words), TIMEOUT_S)
 
 
 class Run:
-    def __init__(self, broker: Broker, dice: random.Random, megabytes: int) -> None:
-        self.broker, self.dice, self.megabytes = broker, dice, megabytes
-        # How long a start takes that has this much to recover.
+    def __init__(self, broker: Broker, rng: random.Random, megabytes: int) -> None:
+        self.broker, self.rng, self.megabytes = broker, rng, megabytes
+        # The measured duration of an uninterrupted recovery.
         self.recovery_s = 0.0
         self.slowest: dict[str, float] = collections.defaultdict(float)
         self.counts: collections.Counter[str] = collections.Counter()
         self.has_bulk = False
-        # Whether the next start has as much to recover as the last one that was interrupted.
-        self.owes = False
-        # Stops that came before the program could hear them.
+        # Whether an interrupted recovery has left its work to the next startup.
+        self.needs_recovery = False
+        # The number of signals that arrived before the handler was installed.
         self.early = 0
 
     def tool(self, *words: str) -> None:
         command = [str(self.broker.program), *words, "--bootstrap", f"127.0.0.1:{self.broker.port}"]
-        subprocess.run(command, check=True, env=SURROUNDINGS, stdout=subprocess.DEVNULL, timeout=PATIENCE_S)
+        subprocess.run(command, check=True, env=ENVIRONMENT, stdout=subprocess.DEVNULL, timeout=TIMEOUT_S)
 
-    def owe(self) -> None:
-        """Leaves a directory behind whose start has much to verify, and markers to write."""
+    def prepare_recovery(self) -> None:
+        """Leaves the data directory with many unverified bytes and with pending markers."""
         broker = self.broker
         broker.spawn()
         broker.serves()
@@ -142,12 +122,12 @@ class Run:
         self.tool("topic", "create", "bulk", "--partitions", str(PARTITIONS))
         self.has_bulk = True
         message = broker.folder / "message"
-        message.write_bytes(self.dice.randbytes(MESSAGE_BYTES))
+        message.write_bytes(self.rng.randbytes(MESSAGE_BYTES))
         for _ in range(self.megabytes // 20):
             self.write(message, 20_000_000 // MESSAGE_BYTES)
         for _ in range(4):
             broker.ask("/v1/faults/hold-markers", "POST")
-        # Until commits have met the faults; transactions go on all the time.
+        # Gives the background transactions time to hit the faults.
         time.sleep(0.3)
         broker.kill()
         if self.recovery_s == 0.0:
@@ -158,86 +138,86 @@ class Run:
             broker.kill()
 
     def write(self, message: pathlib.Path, count: int) -> None:
-        """One transaction over most partitions: a start opens all that ever had one, and no others."""
+        """Writes one transaction to most partitions, because startup opens only partitions that had one."""
         settings = ["-X", "transactional.id=bulk", "-X", "sticky.partitioning.linger.ms=0", "-X", "batch.num.messages=1"]
         command = ["kcat", "-q", "-b", f"127.0.0.1:{self.broker.port}", "-t", "bulk", "-P", *settings, *[str(message)] * count]
         # It waits for a few seconds only, which may be too short on a busy machine.
         for _ in range(10):
-            said = subprocess.run(command, stderr=subprocess.PIPE, timeout=PATIENCE_S, stdin=subprocess.DEVNULL, text=True, check=False)
+            said = subprocess.run(command, stderr=subprocess.PIPE, timeout=TIMEOUT_S, stdin=subprocess.DEVNULL, text=True, check=False)
             if said.returncode == 0:
                 return
-        raise Wrong(f"kcat ended with {said.returncode}: {said.stderr}")
+        raise CheckFailed(f"kcat ended with {said.returncode}: {said.stderr}")
 
     def starting(self) -> None:
         self.broker.spawn()
-        time.sleep(self.dice.uniform(0, 0.5))
+        time.sleep(self.rng.uniform(0, 0.5))
 
     def recovering(self) -> None:
-        if not self.owes:
-            self.owe()
-            self.owes = True
+        if not self.needs_recovery:
+            self.prepare_recovery()
+            self.needs_recovery = True
         self.broker.spawn()
-        time.sleep(self.dice.uniform(0, self.recovery_s))
+        time.sleep(self.rng.uniform(0, self.recovery_s))
 
     def serving(self) -> None:
         self.broker.spawn()
         self.broker.serves()
-        time.sleep(self.dice.uniform(0, 0.5))
+        time.sleep(self.rng.uniform(0, 0.5))
 
     def starting_over(self) -> None:
         broker = self.broker
         broker.spawn(fails=True)
         broker.serves()
         unfinished = broker.folder / "unfinished"
-        unfinished.write_text(self.dice.choice(["sync journal-", "sync demo-verify-1/", "sync meta.db-wal"]))
+        unfinished.write_text(self.rng.choice(["sync journal-", "sync demo-verify-1/", "sync meta.db-wal"]))
         unfinished.rename(broker.switch)
         broker.says("starting over")
         broker.switch.unlink()
-        time.sleep(self.dice.choice([self.dice.uniform(0, 0.1), self.dice.uniform(0, 3)]))
+        time.sleep(self.rng.choice([self.rng.uniform(0, 0.1), self.rng.uniform(0, 3)]))
 
     def without_data(self) -> None:
         broker = self.broker
         broker.spawn()
         broker.serves()
         broker.data.rename(broker.away)
-        time.sleep(self.dice.uniform(0, 4))
-        if self.dice.random() < 0.3:
+        time.sleep(self.rng.uniform(0, 4))
+        if self.rng.random() < 0.3:
             broker.away.rename(broker.data)
-            time.sleep(self.dice.uniform(0, 2))
+            time.sleep(self.rng.uniform(0, 2))
 
     def stop(self, state: str) -> None:
         child = self.broker.child
         if child is None:
-            raise Wrong("there is no process")
-        signals = [self.dice.choice([signal.SIGTERM, signal.SIGINT])]
-        if self.dice.random() < 0.25:
-            signals.append(self.dice.choice([signal.SIGTERM, signal.SIGINT]))
+            raise CheckFailed("there is no process")
+        signals = [self.rng.choice([signal.SIGTERM, signal.SIGINT])]
+        if self.rng.random() < 0.25:
+            signals.append(self.rng.choice([signal.SIGTERM, signal.SIGINT]))
         began = time.monotonic()
         for one in signals:
             child.send_signal(one)
-            time.sleep(self.dice.choice([0, self.dice.uniform(0, 0.05)]))
+            time.sleep(self.rng.choice([0, self.rng.uniform(0, 0.05)]))
         told = f"{state}, {' and '.join(one.name for one in signals)}"
         try:
             code = child.wait(SOON_S)
         except subprocess.TimeoutExpired:
-            raise Wrong(f"{told}: still there after {SOON_S:.0f} s") from None
+            raise CheckFailed(f"{told}: still there after {SOON_S:.0f} s") from None
         took = time.monotonic() - began
         self.slowest[state] = max(self.slowest[state], took)
         if code in (-signal.SIGTERM, -signal.SIGINT) and not self.broker.has_begun():
-            # The system ends a program that has not come to its first line yet.
+            # The signal killed the process before it installed its handler.
             self.early += 1
         elif code != 0:
-            raise Wrong(f"{told}: ended with {code} after {took:.2f} s")
-        self.owes = self.owes and not self.broker.has_said("ready admin=")
+            raise CheckFailed(f"{told}: ended with {code} after {took:.2f} s")
+        self.needs_recovery = self.needs_recovery and not self.broker.has_logged("ready admin=")
         if self.broker.away.exists():
             if self.broker.data.exists():
-                raise Wrong(f"{told}: something was begun where the data were")
+                raise CheckFailed(f"{told}: something was begun where the data were")
             self.broker.away.rename(self.broker.data)
 
     def round(self, number: int) -> None:
         states = [self.starting, self.recovering, self.serving, self.starting_over, self.without_data]
-        # Each of them in a short run too; recoveries are what a stop has to interrupt most often.
-        state = states[number % 5] if number < 5 else self.dice.choice([*states, self.recovering])
+        # The first rounds cover each state once. Later rounds favor recovery.
+        state = states[number % 5] if number < 5 else self.rng.choice([*states, self.recovering])
         name = state.__name__.replace("_", " ")
         state()
         self.stop(name)
@@ -246,11 +226,11 @@ class Run:
 
 @contextlib.contextmanager
 def transactions(broker: Broker, folder: pathlib.Path) -> Iterator[subprocess.Popen[str]]:
-    """Transactions whose answers are remembered, and compared in the end with what is there."""
+    """Runs transactions in the background and verifies the acknowledged ones at the end."""
     command = [str(broker.program), "demo", "--verify", "--state", str(folder / "answered.json")]
     command += ["--bootstrap", f"127.0.0.1:{broker.port}"]
     with (folder / "verify.log").open("w") as out:
-        load = subprocess.Popen(command, stdout=out, stderr=out, env=SURROUNDINGS, text=True)
+        load = subprocess.Popen(command, stdout=out, stderr=out, env=ENVIRONMENT, text=True)
     try:
         yield load
     finally:
@@ -269,16 +249,16 @@ def play(run: Run, rounds: int, folder: pathlib.Path) -> None:
         broker.spawn()
         broker.serves()
         load.terminate()
-        code = load.wait(2 * PATIENCE_S)
+        code = load.wait(2 * TIMEOUT_S)
     last = (folder / "verify.log").read_text().splitlines()[-1]
     print(last)
     if code != 0:
-        raise Wrong("answered transactions are not all there")
+        raise CheckFailed("answered transactions are not all there")
     run.stop("serving")
 
 
 def main() -> int:
-    words = argparse.ArgumentParser(prog="conformance/stops/run")
+    words = argparse.ArgumentParser(prog="conformance/run stops")
     words.add_argument("--broker", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--faulty", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--rounds", type=int, default=20)
@@ -292,7 +272,7 @@ def main() -> int:
     failed = None
     try:
         play(run, given.rounds, folder)
-    except (Wrong, subprocess.SubprocessError) as error:
+    except (CheckFailed, subprocess.SubprocessError) as error:
         failed = error
     finally:
         broker.kill()

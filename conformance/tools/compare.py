@@ -1,4 +1,4 @@
-"""Lays two transcripts of the same commands side by side.
+"""Compares two transcripts of the same commands.
 
     compare.py KAFKA ONCELOG REASONS
 
@@ -12,7 +12,7 @@ import sys
 from collections import Counter
 from dataclasses import dataclass
 
-# What differs from run to run, and lines that say where in a tool's source something went wrong.
+# Patterns for values that vary between runs, and for stack traces.
 MADE_UP = [
     (r"127\.0\.0\.1([: ])\d+", r"HOST\1PORT"),
     (r"(TopicId: |Topic id: )\S+", r"\1<id>"),

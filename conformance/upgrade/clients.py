@@ -1,17 +1,16 @@
-"""What clients write under one broker, and what they must find under the next."""
+"""Clients that write under one broker version and verify their data under the next."""
 
 from __future__ import annotations
 
 import contextlib
 import itertools
 import multiprocessing
-import time
-from collections.abc import Callable
 from ctypes import c_int
 
+from checks import CheckFailed
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
 
-PATIENCE_S = 60.0
+TIMEOUT_S = 60.0
 PARTITIONS = 6
 # Transactions that stay open have a topic of their own, because they hold back its readers.
 BUSY, HELD = "busy", "held"
@@ -22,21 +21,9 @@ PROCESSES = multiprocessing.get_context("spawn")
 Logs = list[list[tuple[int, str, bytes]]]
 
 
-class Wrong(Exception):
-    """What must hold did not."""
-
-
 def expect(what: str, found: object, *allowed: object) -> None:
     if found not in allowed:
-        raise Wrong(f"{what}: found {found}, expected {' or '.join(map(str, allowed))}")
-
-
-def until(what: str, holds: Callable[[], bool]) -> None:
-    end = time.monotonic() + PATIENCE_S
-    while not holds():
-        if time.monotonic() > end:
-            raise Wrong(f"not within {PATIENCE_S:.0f} s: {what}")
-        time.sleep(0.01)
+        raise CheckFailed(f"{what}: found {found}, expected {' or '.join(map(str, allowed))}")
 
 
 def settings(address: str) -> dict[str, str | int]:
@@ -46,8 +33,8 @@ def settings(address: str) -> dict[str, str | int]:
 def owner(address: str, name: str) -> Producer:
     """Takes over a transactional id, which ends the transaction that it had open."""
     producer = Producer(settings(address) | {"transactional.id": name, "transaction.timeout.ms": 600_000})
-    producer.list_topics(timeout=PATIENCE_S)
-    producer.init_transactions(PATIENCE_S)
+    producer.list_topics(timeout=TIMEOUT_S)
+    producer.init_transactions(TIMEOUT_S)
     return producer
 
 
@@ -60,7 +47,7 @@ def consumer(address: str, group: str, isolation: str = "read_committed") -> con
 def group_offset(address: str, group: str) -> int:
     # A read_committed consumer would wait for pending offsets.
     with consumer(address, group, "read_uncommitted") as reader:
-        return reader.committed([TopicPartition(BUSY, 0)], PATIENCE_S)[0].offset
+        return reader.committed([TopicPartition(BUSY, 0)], TIMEOUT_S)[0].offset
 
 
 def read(address: str, topic: str, isolation: str = "read_committed") -> Logs:
@@ -69,9 +56,9 @@ def read(address: str, topic: str, isolation: str = "read_committed") -> Logs:
     with consumer(address, "reader", isolation) as reader:
         reader.assign([TopicPartition(topic, part, OFFSET_BEGINNING) for part in unfinished])
         while unfinished:
-            record = reader.poll(PATIENCE_S)
+            record = reader.poll(TIMEOUT_S)
             if record is None:
-                raise Wrong(f"partitions {unfinished} of {topic} cannot be read to their end")
+                raise CheckFailed(f"partitions {unfinished} of {topic} cannot be read to their end")
             if record.error():
                 expect(f"reading {topic}", record.error(), KafkaError._PARTITION_EOF)
                 unfinished.discard(record.partition())
@@ -98,8 +85,8 @@ def begin(producer: Producer, group: Consumer, topic: str, name: str, number: in
     producer.begin_transaction()
     for part in partitions(number):
         producer.produce(topic, value(number), name, part)
-    expect("records without an answer", producer.flush(PATIENCE_S), 0)
-    producer.send_offsets_to_transaction([TopicPartition(BUSY, 0, number)], group.consumer_group_metadata(), PATIENCE_S)
+    expect("records without an answer", producer.flush(TIMEOUT_S), 0)
+    producer.send_offsets_to_transaction([TopicPartition(BUSY, 0, number)], group.consumer_group_metadata(), TIMEOUT_S)
 
 
 def expect_records(logs: Logs, name: str, numbers: list[int]) -> None:
@@ -109,7 +96,7 @@ def expect_records(logs: Logs, name: str, numbers: list[int]) -> None:
         wanted = [number for number in numbers if part in partitions(number)]
         expect(f"transactions of {name} in partition {part}", [int(data[:7]) for data in found], wanted)
         if found != [value(number) for number in wanted]:
-            raise Wrong(f"a value of {name} in partition {part} has changed")
+            raise CheckFailed(f"a value of {name} in partition {part} has changed")
 
 
 def write(address: str, name: str, answered: c_int) -> None:
@@ -117,7 +104,7 @@ def write(address: str, name: str, answered: c_int) -> None:
     with consumer(address, name) as group:
         for number in itertools.count():
             begin(producer, group, BUSY, name, number)
-            (producer.commit_transaction if commits(number) else producer.abort_transaction)(PATIENCE_S)
+            (producer.commit_transaction if commits(number) else producer.abort_transaction)(TIMEOUT_S)
             answered.value = number + 1
 
 
@@ -164,7 +151,7 @@ class Held:
         expect_records(read(self.address, HELD, "read_uncommitted"), self.name, [self.number])
         expect_records(read(self.address, HELD), self.name, [])
         expect(f"offset of {self.name} while it is open", group_offset(self.address, self.name), self.BEFORE)
-        (self.producer.commit_transaction if commits(self.number) else self.producer.abort_transaction)(PATIENCE_S)
+        (self.producer.commit_transaction if commits(self.number) else self.producer.abort_transaction)(TIMEOUT_S)
         del self.producer
 
     def check(self, logs: Logs) -> None:

@@ -6,34 +6,24 @@ import argparse
 import contextlib
 import os
 import pathlib
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from clients import BUSY, HELD, PARTITIONS, PATIENCE_S, Held, Logs, Writer, Wrong, expect, owner, read, settings, until
+from checks import CheckFailed, free_port, until
+from clients import BUSY, HELD, PARTITIONS, TIMEOUT_S, Held, Logs, Writer, expect, owner, read, settings
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 WRITERS = 4
-# Each writer has ended at least so many when the broker is stopped.
+# The minimum number of transactions per writer before the broker is stopped.
 TRANSACTIONS = 30
 REFUSAL = "start the newer release that wrote it"
-SURROUNDINGS = {name: text for name, text in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_", "OTEL_"))}
-
-
-def free_port(first: int) -> int:
-    """Below the ports of outgoing connections, so that no client takes it while the broker is away."""
-    for port in random.sample(range(first, first + 1_000), 100):
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            return port
-    raise Wrong("no port is free")
+ENVIRONMENT = {name: text for name, text in os.environ.items() if not name.startswith(("ONCELOG_", "KAFKA_", "OTEL_"))}
 
 
 class Broker:
@@ -41,7 +31,7 @@ class Broker:
 
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder, self.log = folder, folder / "broker.log"
-        self.address, self.admin = (f"127.0.0.1:{free_port(first)}" for first in (17_000, 18_000))
+        self.address, self.admin = (f"127.0.0.1:{free_port(first, 1_000)}" for first in (17_000, 18_000))
         self.child: subprocess.Popen[bytes] | None = None
 
     def start(self, program: pathlib.Path) -> int | None:
@@ -55,8 +45,8 @@ class Broker:
         ]
         command = [str(program), *(word for setting in own for word in ("--set", setting))]
         with self.log.open("ab") as out:
-            child = self.child = subprocess.Popen(command, cwd=self.folder, stdout=out, stderr=out, env=SURROUNDINGS)
-        until("a broker that is ready or has ended", lambda: child.poll() is not None or self.is_ready())
+            child = self.child = subprocess.Popen(command, cwd=self.folder, stdout=out, stderr=out, env=ENVIRONMENT)
+        until("a broker that is ready or has ended", lambda: child.poll() is not None or self.is_ready(), TIMEOUT_S)
         return child.returncode
 
     def is_ready(self) -> bool:
@@ -66,23 +56,23 @@ class Broker:
 
     def opens(self, program: pathlib.Path) -> None:
         if (code := self.start(program)) is not None:
-            raise Wrong(f"{program} ended with {code}: {self.log.read_text().splitlines()[-1:]}")
+            raise CheckFailed(f"{program} ended with {code}: {self.log.read_text().splitlines()[-1:]}")
 
     def refuses(self, program: pathlib.Path) -> str:
         before = self.log.stat().st_size
         if not self.start(program):
-            raise Wrong(f"{program} did not refuse the directory")
+            raise CheckFailed(f"{program} did not refuse the directory")
         lines = self.log.read_bytes()[before:].decode().splitlines()
         for line in lines:
             if REFUSAL in line:
                 return line
-        raise Wrong(f"{program} refused the directory without saying what to do: {lines}")
+        raise CheckFailed(f"{program} refused the directory without saying what to do: {lines}")
 
     def stop(self, how: signal.Signals) -> int | None:
         if self.child is None:
             return None
         self.child.send_signal(how)
-        return self.child.wait(PATIENCE_S)
+        return self.child.wait(TIMEOUT_S)
 
 
 class Run:
@@ -97,7 +87,7 @@ class Run:
     def create_topics(self) -> None:
         admin = AdminClient(settings(self.address))
         for created in admin.create_topics([NewTopic(topic, PARTITIONS) for topic in (BUSY, HELD)]).values():
-            created.result(PATIENCE_S)
+            created.result(TIMEOUT_S)
 
     def stop_under_load(self, how: signal.Signals) -> None:
         # Transaction 1 will commit and 3 will abort. They share no partition.
@@ -106,7 +96,7 @@ class Run:
         for _ in range(WRITERS):
             self.writers.append(Writer(self.address, f"writer-{len(self.writers)}"))
         writers = self.writers[-WRITERS:]
-        until("transactions of every writer", lambda: all(writer.has_ended(TRANSACTIONS) for writer in writers))
+        until("transactions of every writer", lambda: all(writer.has_ended(TRANSACTIONS) for writer in writers), TIMEOUT_S)
         expect(f"exit code after {how.name}", self.broker.stop(how), 0 if how == signal.SIGTERM else -how)
         for writer in writers:
             writer.kill()
@@ -121,7 +111,7 @@ class Run:
             list(pool.map(lambda transaction: transaction.check(held), self.held))
         for part, (before, now) in enumerate(zip(self.seen, busy, strict=True)):
             if now[: len(before)] != before:
-                raise Wrong(f"records that were read from partition {part} before have moved or gone")
+                raise CheckFailed(f"records that were read from partition {part} before have moved or gone")
         self.seen = busy
         print(f"pass {what}: {sum(writer.answered.value for writer in self.writers)} transactions so far", flush=True)
 
@@ -142,7 +132,7 @@ class Run:
 
 
 def main() -> int:
-    words = argparse.ArgumentParser(prog="conformance/upgrade/run")
+    words = argparse.ArgumentParser(prog="conformance/run upgrade")
     words.add_argument("--old", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--new", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--rounds", type=int, default=1)
@@ -157,7 +147,7 @@ def main() -> int:
         run.create_topics()
         for _ in range(given.rounds):
             run.round(given.old.resolve(), given.new.resolve())
-    except (Wrong, KafkaException, OSError, subprocess.SubprocessError) as error:
+    except (CheckFailed, KafkaException, OSError, subprocess.SubprocessError) as error:
         print(f"upgrade FAILED: {error}; kept: {broker.folder}")
         return 1
     finally:

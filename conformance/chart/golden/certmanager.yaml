@@ -562,16 +562,16 @@ spec:
 # NOTES.txt
 # oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is in no public registry: nodes must have it already, or image.registry must name yours.
+# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #
 #   orders-oncelog.shop.svc.cluster.local:9092
 #
-# and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
+# and the broker advertises orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
 #
 # Clients outside bootstrap at the LoadBalancer Service orders-oncelog-external, port 9094,
-# and are then told to connect to kafka.example.com:9094, which must lead there.
+# and the broker advertises kafka.example.com:9094, which must route to that Service.
 #
 # Properties of a client in this cluster:
 #
@@ -600,15 +600,15 @@ spec:
 #
 #   kubectl --namespace shop get secret broker-users -o jsonpath='{.data.USER}' | base64 -d
 #
-# ACLs are off, so every client that is let in may read, write and delete.
+# ACLs are off, so every client that can connect may read, write and delete.
 # From other Pods, the admin port and the console need a credential. Metrics and health do not.
 #
 # Who can reach it:
-# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
+# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
 # - The console, which shows records after sign-in and can change and delete: every Pod of this cluster.
-# - Clients outside: everybody who reaches the LoadBalancer. They must authenticate.
+# - Clients outside: anyone who reaches the LoadBalancer. They must authenticate.
 #
-# See whether a transaction works, from another Pod, and what clients are told:
+# Test the advertised address and a transaction from another Pod:
 #
 #   helm test orders --namespace shop --logs
 #
@@ -622,4 +622,4 @@ spec:
 #
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
 #
-# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name takes it up again.
+# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name reuses it.

@@ -367,20 +367,20 @@ spec:
 # NOTES.txt
 # oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is in no public registry: nodes must have it already, or image.registry must name yours.
+# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #
 #   orders-oncelog.shop.svc.cluster.local:9092
 #
-# and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
+# and the broker advertises orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
 #
 # Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Clients in this cluster: Pods of this namespace with the label orders-oncelog-client: "true".
 # - Port 9644, metrics and the administration of transactions: Pods of this namespace.
 # - The console, which shows every record and can change and delete: networkPolicy.console.
 #
-# See whether a transaction works, from another Pod, and what clients are told:
+# Test the advertised address and a transaction from another Pod:
 #
 #   helm test orders --namespace shop --logs
 #
@@ -394,4 +394,4 @@ spec:
 #
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
 #
-# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name takes it up again.
+# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name reuses it.

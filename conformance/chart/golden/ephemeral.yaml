@@ -203,18 +203,18 @@ spec:
     type: RollingUpdate
 # NOTES.txt
 # oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
-# Its data goes with the Pod: persistence.enabled is false.
+# Its data is deleted with the Pod, because persistence.enabled is false.
 #
-# The image oncelog:0.1.0 is in no public registry: nodes must have it already, or image.registry must name yours.
+# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #
 #   orders-oncelog.shop.svc.cluster.local:9092
 #
-# and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
+# and the broker advertises orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
 #
 # Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
-# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
+# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
 #
 # Metrics and health:
 #

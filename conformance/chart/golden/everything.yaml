@@ -499,10 +499,10 @@ spec:
 #
 #   payments-log.shop.svc.cluster.example:9192
 #
-# and are then told to connect to log.payments.example.com:19092.
+# and the broker advertises log.payments.example.com:19092.
 #
 # Clients outside bootstrap at the ClusterIP Service payments-log-external, port 443,
-# and are then told to connect to broker-{ordinal}.example.com:443, which must lead there.
+# and the broker advertises broker-{ordinal}.example.com:443, which must route to that Service.
 #
 # Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Clients in this cluster: Pods of this namespace with the label payments-log-client: "true", and networkPolicy.clients.
@@ -510,7 +510,7 @@ spec:
 # - The console, which shows every record: Pods of this namespace with the label payments-log-client: "true".
 # - Clients outside: networkPolicy.externalClients.
 #
-# See whether a transaction works, from another Pod, and what clients are told:
+# Test the advertised address and a transaction from another Pod:
 #
 #   helm test orders --namespace shop --logs
 #

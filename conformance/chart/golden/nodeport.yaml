@@ -318,24 +318,24 @@ spec:
 # NOTES.txt
 # oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is in no public registry: nodes must have it already, or image.registry must name yours.
+# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #
 #   orders-oncelog.shop.svc.cluster.local:9092
 #
-# and are then told to connect to orders-oncelog.shop.svc.cluster.local:9092.
+# and the broker advertises orders-oncelog.shop.svc.cluster.local:9092.
 #
 # Clients outside bootstrap at the NodePort Service orders-oncelog-external, port 9094,
-# and are then told to connect to {node_ip}:30094, which must lead there.
+# and the broker advertises {node_ip}:30094, which must route to that Service.
 #
 # Who can reach it: there is no authentication, so anyone who reaches a port may read, write and delete.
-# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
+# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
 #
-# WARNING: the Service orders-oncelog-external is open to everybody who can reach its NodePort, perhaps to the whole internet.
-# Name those who may come in: networkPolicy.enabled and networkPolicy.externalClients.
+# WARNING: the Service orders-oncelog-external is open to anyone who can reach its NodePort, perhaps to the whole internet.
+# Restrict it with networkPolicy.enabled and networkPolicy.externalClients.
 #
-# See whether a transaction works, from another Pod, and what clients are told:
+# Test the advertised address and a transaction from another Pod:
 #
 #   helm test orders --namespace shop --logs
 #
@@ -347,4 +347,4 @@ spec:
 #
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
 #
-# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name takes it up again.
+# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name reuses it.

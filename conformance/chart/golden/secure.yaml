@@ -381,13 +381,13 @@ spec:
 # NOTES.txt
 # oncelog 0.1.0: one broker, without replication. Its data is as safe as its volume.
 #
-# The image oncelog:0.1.0 is in no public registry: nodes must have it already, or image.registry must name yours.
+# The image oncelog:0.1.0 is not in a public registry. Load it into your nodes, or set image.registry.
 #
 # Clients in this cluster bootstrap at
 #
 #   orders-oncelog.shop.svc.cluster.local:9092
 #
-# and are then told to connect to orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
+# and the broker advertises orders-oncelog-0.orders-oncelog-headless.shop.svc.cluster.local:9092.
 #
 # Properties of a client in this cluster:
 #
@@ -410,9 +410,9 @@ spec:
 # From other Pods, the admin port and the console need a credential. Metrics and health do not.
 #
 # Who can reach it:
-# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled shuts others out.
+# - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
 #
-# See whether a transaction works, from another Pod, and what clients are told:
+# Test the advertised address and a transaction from another Pod:
 #
 #   helm test orders --namespace shop --logs
 #
@@ -424,4 +424,4 @@ spec:
 #
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
 #
-# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name takes it up again.
+# The claim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name reuses it.

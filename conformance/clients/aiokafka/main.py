@@ -1,4 +1,4 @@
-"""An application of aiokafka's: transactions, a group, an idempotent producer, the admin client."""
+"""Scenarios for aiokafka: transactions, a group, an idempotent producer, the admin client."""
 
 import asyncio
 import os
@@ -30,7 +30,7 @@ def expect(what, seen, wanted):
 
 
 async def eventually(what, look, wanted):
-    """Kafka's controller answers before all of the broker knows."""
+    """Polls for a value, because Kafka's controller responds before the broker applies a change."""
     until = time.monotonic() + WAIT_S
     while (seen := await look()) != wanted and time.monotonic() < until:
         await asyncio.sleep(0.05)
@@ -38,7 +38,7 @@ async def eventually(what, look, wanted):
 
 
 class App:
-    """What a scenario works with; `close` ends all that it has opened."""
+    """The clients of one scenario. `close` closes them all."""
 
     def __init__(self, name):
         self.name, self.opened, self.admin = name, [], AIOKafkaAdminClient(**SERVERS)
@@ -83,7 +83,7 @@ class App:
                                                  enable_auto_commit=False, auto_offset_reset="earliest", **settings))
 
     async def read(self, topic, isolation="read_committed", partitions=1):
-        """Everything that a reader sees now, a list for each partition; its position also passes what it is not shown."""
+        """Returns the visible records of each partition. The consumer's position also advances past hidden records."""
         consumer = await self.reader(isolation, fetch_max_wait_ms=100)
         places = [TopicPartition(topic, partition) for partition in range(partitions)]
         consumer.assign(places)
@@ -134,8 +134,8 @@ async def commit(app):
 
 
 async def abort(app):
-    """Transactions of three producers lie across each other; about half are aborted. Cases C-03, C-06, C-10."""
-    topic, dice = await app.topic(), random.Random(1)
+    """Interleaves the transactions of three producers; about half are aborted. Cases C-03, C-06, C-10."""
+    topic, rng = await app.topic(), random.Random(1)
     producers = [await app.transactional(f"-{n}") for n in range(3)]
     log, committed = [], set()
     for turn in range(12):
@@ -146,8 +146,8 @@ async def abort(app):
                 values = [f"{turn}/{n}/{part}/{m}" for m in range(3)]
                 await write(producer, topic, values)
                 log += values
-        for n in dice.sample(range(3), 3):
-            if dice.random() < 0.5:
+        for n in rng.sample(range(3), 3):
+            if rng.random() < 0.5:
                 await producers[n].commit_transaction()
                 committed.add((turn, n))
             else:
@@ -159,7 +159,7 @@ async def abort(app):
 
 
 async def offsets(app):
-    """Reads, doubles and writes; each third transaction is aborted at first. Cases C-14, C-58."""
+    """Reads, doubles and writes; every third transaction is aborted at first. Cases C-14, C-58."""
     source, target, group = await app.topic("-in"), await app.topic("-out"), app.id()
     await write(await app.plain(), source, [str(n) for n in range(100)])
     producer, consumer = await app.transactional(), await app.reader(topics=[source], group_id=group)
@@ -188,7 +188,7 @@ async def offsets(app):
 
 
 async def isolation(app):
-    """An open transaction holds a waiting reader back, and its commit wakes it. Cases C-02, C-08."""
+    """An open transaction blocks a waiting consumer, and its commit wakes it. Cases C-02, C-08."""
     topic = await app.topic()
     outside, producer = await app.plain(), await app.transactional()
     await write(outside, topic, ["before"])
@@ -227,7 +227,7 @@ async def fencing(app):
 
 
 async def timeout(app):
-    """The broker aborts what was left open, and its producer is fenced. Cases C-12, C-18."""
+    """The broker aborts a timed-out transaction and fences its producer. Cases C-12, C-18."""
     topic = await app.topic()
     producer = await app.transactional(timeout_ms=2000)
     await producer.begin_transaction()
@@ -242,7 +242,7 @@ async def timeout(app):
 
 
 async def idempotence(app):
-    """Connections break while answers are awaited, so batches are sent again. Case C-61."""
+    """Connections break before responses arrive, so batches are retried. Case C-61."""
     topic = await app.topic(partitions=3)
     producer = await app.plain(max_batch_size=512, retry_backoff_ms=20)
     cuts = 0
@@ -267,7 +267,7 @@ async def idempotence(app):
 
 
 async def administration(app):
-    """What the admin client has, which is not much. Cases C-90, C-91."""
+    """Covers aiokafka's few admin calls. Cases C-90, C-91."""
     expect("brokers", len((await app.admin.describe_cluster())["brokers"]), 1)
     topic = await app.topic(partitions=2, retention_ms="3600000")
     again = await app.admin.create_topics([NewTopic(topic, 2, 1)])

@@ -15,11 +15,11 @@ const security = process.env.TLS_CA && {
 }
 const kafka = new Kafka({ ...security, kafkaJS: { brokers: [process.env.BOOTSTRAP], logLevel: logLevel.NOTHING } })
 
-// What the interface does not have is set in librdkafka's own words.
+// Options that the kafkajs-style API lacks are passed as librdkafka properties.
 const producer = (given, settings = {}) =>
   kafka.producer({ kafkaJS: { idempotent: true, ...given }, 'allow.auto.create.topics': false, ...settings })
 
-// A broker that hangs for longer than the client waits, now and then: it connects anew.
+// Periodically pauses the broker for longer than the request timeout, so that the client reconnects.
 function unreliable() {
   const broker = Number(process.env.BROKER_PID)
   let hung = 0

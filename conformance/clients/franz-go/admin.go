@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// transactions: what tools are told of one that is open, and of one that has ended. Case C-52.
+// transactions checks how an open and a completed transaction are described. Case C-52.
 func transactions(a *app) string {
 	topic, id := a.topic("", 2, nil), a.id("")
 	producer := a.transactional("", kgo.TransactionTimeout(30*time.Second))
@@ -54,7 +54,7 @@ func (a *app) producer(topic string, partition int32, pid int64) [3]int64 {
 	return [3]int64{int64(one.ProducerEpoch), int64(one.LastSequence), one.CurrentTxnStartOffset}
 }
 
-// markers: a tool ends a transaction in one partition, as one does that was left hanging. Cases C-11, C-51.
+// markers ends a transaction in one partition, as an operator does with a hanging one. Cases C-11, C-51.
 func markers(a *app) string {
 	topic := a.topic("", 1, nil)
 	producer := a.transactional("")
@@ -70,7 +70,7 @@ func markers(a *app) string {
 	a.ok(answers[pid].Topics[topic].Partitions[0].Err)
 	a.eventually("last stable offset", func() any { return a.lastOffset(topic, true) }, int64(2))
 	a.equal("committed records", a.committed(topic), []string(nil))
-	// Apache Kafka's coordinator has not heard of it, and lets the producer go on; oncelog has ended the whole transaction.
+	// Kafka's coordinator is unaware of the marker and lets the producer continue. oncelog ends the whole transaction.
 	a.refused("its own end", producer.EndTransaction(a, kgo.TryAbort), nil, kerr.ProducerFenced)
 	next := a.transactional("")
 	a.ok(next.BeginTransaction())
@@ -109,7 +109,7 @@ func (a *app) alter(topic string, changes ...kadm.AlterConfig) {
 	a.ok(err)
 }
 
-// adminTopics: topics, their configs and partitions from their making to their end. Cases C-90, C-91, C-94.
+// adminTopics: topics, their configs and partitions, from creation to deletion. Cases C-90, C-91, C-94.
 func adminTopics(a *app) {
 	topic := a.topic("", 2, map[string]*string{"retention.ms": kadm.StringPtr("3600000")})
 	_, err := a.adm.CreateTopic(a, 2, 1, nil, topic)

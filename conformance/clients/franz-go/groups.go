@@ -46,7 +46,7 @@ func numbers(from, to, step int) (values []string) {
 	return values
 }
 
-// offsets reads, doubles and writes; each third transaction is aborted at first. Cases C-14, C-58.
+// offsets reads, doubles and writes; every third transaction is aborted at first. Cases C-14, C-58.
 func offsets(a *app) string {
 	source, target, group := a.topic("-in", 1, nil), a.topic("-out", 1, nil), a.id("")
 	a.write(a.client(), source, 0, numbers(0, 100, 1)...)
@@ -138,7 +138,7 @@ func rebalance(a *app) string {
 	return fmt.Sprintf("%d records by three members, %d transactions aborted by a rebalance", records, aborted.Load())
 }
 
-// idempotence: connections break while answers are awaited, so batches are sent again. Case C-61.
+// idempotence: connections break before responses arrive, so batches are retried. Case C-61.
 func idempotence(a *app) string {
 	topic := a.topic("", 3, nil)
 	network := &network{every: 8 + saslReads()}

@@ -1,5 +1,5 @@
-// An application of franz-go's: transactions, sessions of a group, an idempotent producer over a bad network, and the
-// admin client. With arguments only the scenarios they name.
+// Scenarios for franz-go: transactions, sessions of a group, an idempotent producer over a bad network, and the
+// admin client. Arguments select scenarios.
 package main
 
 import (
@@ -45,7 +45,7 @@ var scenarios = []struct {
 	{"admin", admin},
 }
 
-// app is what a scenario works with. What goes wrong ends the scenario by a panic with a failure.
+// app holds the state of one scenario. A failed check panics, which ends the scenario.
 type app struct {
 	context.Context
 	name   string
@@ -73,7 +73,7 @@ func (a *app) refused(what string, err error, wanted ...error) {
 	}
 }
 
-// eventually looks until it sees what it should: Kafka's controller answers before all of the broker knows.
+// eventually polls for a value, because Kafka's controller responds before the broker applies a change.
 func (a *app) eventually(what string, look func() any, wanted any) {
 	until := time.Now().Add(wait)
 	for seen := look(); !reflect.DeepEqual(seen, wanted); seen = look() {
@@ -141,7 +141,7 @@ func (a *app) lastOffset(topic string, committed bool) int64 {
 	return last.Offset
 }
 
-// read gives everything that a reader sees now. Where it ends the last is a marker or a record it sees, so it knows.
+// read returns all visible records. It can detect the end because the last offset is a marker or a visible record.
 func (a *app) read(topic string, level kgo.IsolationLevel) map[int32][]string {
 	list := a.adm.ListEndOffsets
 	if level == kgo.ReadCommitted() {

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// network cuts a connection in place of every so many answers: what was asked has been done, and the client cannot know.
+// network periodically drops a response and its connection, so the client cannot know that the request succeeded.
 type network struct {
 	every   int64
 	answers atomic.Int64

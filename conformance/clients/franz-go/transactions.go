@@ -34,7 +34,7 @@ func commit(a *app) string {
 	return "600 records in 10 transactions over 6 partitions"
 }
 
-// abort lays transactions of three producers across each other; about half are aborted. Cases C-03, C-06, C-10.
+// abort interleaves the transactions of three producers; about half are aborted. Cases C-03, C-06, C-10.
 func abort(a *app) string {
 	topic := a.topic("", 1, nil)
 	dice := rand.New(rand.NewPCG(1, 1))
@@ -71,7 +71,7 @@ func abort(a *app) string {
 	return fmt.Sprintf("36 transactions, %d of %d records unseen", len(log)-len(kept), len(log))
 }
 
-// isolation: an open transaction holds a waiting reader back, and its commit wakes it. Cases C-02, C-08.
+// isolation: an open transaction blocks a waiting consumer, and its commit wakes it. Cases C-02, C-08.
 func isolation(a *app) string {
 	topic := a.topic("", 1, nil)
 	outside, producer := a.client(), a.transactional("")
@@ -120,7 +120,7 @@ func fencing(a *app) string {
 	return strings.SplitN(refusal.Error(), ":", 2)[0]
 }
 
-// timeout: the broker aborts what was left open, and its producer is fenced. Cases C-12, C-18.
+// timeout: the broker aborts a timed-out transaction and fences its producer. Cases C-12, C-18.
 func timeout(a *app) string {
 	topic := a.topic("", 1, nil)
 	producer := a.transactional("", kgo.TransactionTimeout(2*time.Second))

@@ -40,7 +40,7 @@ function unreliable() {
 
 const TOPIC = 2 // ResourceTypes.TOPIC of a config
 
-// Topics, configs, partitions, groups and offsets from their making to their end. Cases C-90, C-91, C-92.
+// Topics, configs, partitions, groups and offsets, from creation to deletion. Cases C-90, C-91, C-92.
 async function admin(app) {
   const topic = await app.topic('', 2, [{ name: 'retention.ms', value: '3600000' }])
   const again = await app.admin.createTopics({ topics: [{ topic, numPartitions: 2, replicationFactor: 1 }] })

@@ -1,5 +1,4 @@
-// What an application of kafkajs's interface does: transactions, a group, an idempotent producer, the admin client.
-// `stack` says how a library with this interface is asked for what differs.
+// Scenarios for libraries with the kafkajs API. `stack` adapts the differences between them.
 'use strict'
 
 const assert = require('node:assert/strict')
@@ -44,7 +43,7 @@ async function failureOf(what, promise) {
   throw new Error(`${what} succeeded`)
 }
 
-// App is what a scenario works with; close ends all that it has opened.
+// App holds the clients of one scenario. `close` closes them all.
 class App {
   constructor(stack, name) {
     this.stack = stack
@@ -107,7 +106,7 @@ class App {
     return { consumer, seen, reached }
   }
 
-  // All that a reader sees, a list for each partition; records written behind it tell where it ends.
+  // Returns the visible records of each partition. It appends sentinel records to detect the end.
   async read(topic, { partitions = 1, ...settings } = {}) {
     const outside = await this.producer()
     await outside.send({ topic, messages: numbers(0, partitions).map(n => ({ value: LAST, partition: Number(n) })) })
@@ -141,7 +140,7 @@ async function commit(app) {
   return '600 records in 10 transactions over 6 partitions'
 }
 
-// Transactions of three producers lie across each other; about half are aborted. Cases C-03, C-06, C-10.
+// Interleaves the transactions of three producers; about half are aborted. Cases C-03, C-06, C-10.
 const abort = app => interleave(app, [[0, 1, 2]])
 
 // The same, ended in another order than begun. kafkajs expects the list of aborted transactions in the order of their
@@ -178,7 +177,7 @@ async function interleave(app, orders) {
   return `24 transactions, ${log.length - kept.length} of ${log.length} records unseen`
 }
 
-// Reads, doubles and writes; each third transaction is aborted at first. Case C-14.
+// Reads, doubles and writes; every third transaction is aborted at first. Case C-14.
 async function offsets(app) {
   const source = await app.topic('-in')
   const target = await app.topic('-out')
@@ -209,7 +208,7 @@ async function offsets(app) {
   return `100 records in ${turns} transactions`
 }
 
-// An open transaction holds a waiting reader back, and its commit wakes it. Cases C-02, C-08.
+// An open transaction blocks a waiting consumer, and its commit wakes it. Cases C-02, C-08.
 async function isolation(app) {
   const topic = await app.topic()
   const outside = await app.producer()
@@ -247,7 +246,7 @@ async function fencing(app) {
   return refusal
 }
 
-// The broker aborts what was left open, so that a reader gets to what lies behind; its producer is fenced. Cases C-12, C-18.
+// The broker aborts a timed-out transaction, which unblocks readers and fences the producer. Cases C-12, C-18.
 async function timeout(app) {
   const topic = await app.topic()
   const transaction = await (await app.transactional('', 2000)).transaction()
@@ -260,7 +259,7 @@ async function timeout(app) {
   return `seen past after ${(took / 1000).toFixed(1)} s of 2; ${refusal}`
 }
 
-// The network fails while answers are awaited, so batches are sent again. Case C-61.
+// The network fails before responses arrive, so batches are retried. Case C-61.
 async function idempotence(app) {
   const topic = await app.topic('', 3)
   const { producer, disturb, failures, able } = app.stack.unreliable()

@@ -1,4 +1,4 @@
-"""An application of librdkafka's: transactions, a group, an idempotent producer, the admin client."""
+"""Scenarios for librdkafka: transactions, a group, an idempotent producer, the admin client."""
 
 import json
 import os
@@ -51,7 +51,7 @@ def partition_count(topic):
 
 
 def eventually(what, look, wanted):
-    """Kafka's controller answers before all of the broker knows."""
+    """Polls for a value, because Kafka's controller responds before the broker applies a change."""
     until = time.monotonic() + WAIT_S
     while (seen := look()) != wanted and time.monotonic() < until:
         time.sleep(0.05)
@@ -66,7 +66,7 @@ def transactional(name, **settings):
 
 
 def plain():
-    """Without transactions; in order, also over a retry."""
+    """Returns a non-transactional producer that keeps order across retries."""
     return Producer({**SERVERS, "enable.idempotence": True})
 
 
@@ -137,8 +137,8 @@ def commit():
 
 
 def abort():
-    """Transactions of three producers lie across each other; about half are aborted. Cases C-03, C-06, C-10."""
-    topic, dice = make_topic("abort"), random.Random(1)
+    """Interleaves the transactions of three producers; about half are aborted. Cases C-03, C-06, C-10."""
+    topic, rng = make_topic("abort"), random.Random(1)
     producers = [transactional(f"abort-{n}") for n in range(3)]
     log, committed, aborted = [], set(), 0
     for round in range(12):
@@ -149,8 +149,8 @@ def abort():
                 values = [f"{round}/{n}/{part}/{m}" for m in range(3)]
                 write(producer, topic, values)
                 log += values
-        for n in dice.sample(range(3), 3):
-            if dice.random() < 0.5:
+        for n in rng.sample(range(3), 3):
+            if rng.random() < 0.5:
                 producers[n].commit_transaction(WAIT_S)
                 committed.add((round, n))
             else:
@@ -163,7 +163,7 @@ def abort():
 
 
 def offsets():
-    """Reads, doubles and writes; each third transaction is aborted at first. Cases C-14, C-58."""
+    """Reads, doubles and writes; every third transaction is aborted at first. Cases C-14, C-58."""
     source, target = make_topic("offsets-in"), make_topic("offsets-out")
     write(plain(), source, [str(n) for n in range(100)])
     consumer, producer = reader("read_committed"), transactional("offsets")
@@ -214,7 +214,7 @@ def zombie():
 
 
 def isolation():
-    """An open transaction holds a waiting reader back, and its commit wakes it. Cases C-02, C-08."""
+    """An open transaction blocks a waiting consumer, and its commit wakes it. Cases C-02, C-08."""
     topic = make_topic("isolation")
     outside, producer = plain(), transactional("isolation")
     write(outside, topic, ["before"])
@@ -255,7 +255,7 @@ def fencing():
 
 
 def timeout():
-    """The broker aborts what was left open, and its producer is fenced. Cases C-12, C-35."""
+    """The broker aborts a timed-out transaction and fences its producer. Cases C-12, C-35."""
     topic = make_topic("timeout")
     producer = transactional("timeout", transaction_timeout_ms=2000)
     producer.begin_transaction()
@@ -273,7 +273,7 @@ def timeout():
 
 
 def idempotence():
-    """The broker hangs for longer than the client waits: it connects anew and sends batches again. Case C-61."""
+    """Pauses the broker past the request timeout, so that the client reconnects and retries. Case C-61."""
     topic, broker = make_topic("idempotence", 3), os.environ.get("BROKER_PID")
     delivered, failures, again = [], [], [0]
 
@@ -300,7 +300,7 @@ def idempotence():
 
 
 def admin_topics():
-    """Topics, their configs and partitions from their making to their end. Cases C-90, C-91."""
+    """Topics, their configs and partitions, from creation to deletion. Cases C-90, C-91."""
     topic = make_topic("admin", 2, retention_ms="3600000")
     again = failure_of(done, admin.create_topics([NewTopic(topic, 2, 1)]))
     expect("made twice", again.code(), KafkaError.TOPIC_ALREADY_EXISTS)

@@ -1,4 +1,4 @@
-//! What the admin client has.
+//! The admin client scenario.
 
 use rdkafka::Offset;
 use rdkafka::TopicPartitionList;
@@ -6,14 +6,14 @@ use rdkafka::admin::{AdminOptions, AlterConfig, NewPartitions, NewTopic, Resourc
 use rdkafka::consumer::{CommitMode, Consumer as _};
 use rdkafka::error::RDKafkaErrorCode;
 
-use super::app::{App, COMMITTED, Outcome, WAIT, Wrong, eventually, expect, next, numbers, write};
+use super::app::{App, COMMITTED, Failure, Outcome, WAIT, eventually, expect, next, numbers, write};
 
-/// The one result of a request for one thing; its error code otherwise.
+/// Returns the single result of a request, or its error code.
 fn one<T, N>(mut answers: Vec<Result<T, (N, RDKafkaErrorCode)>>) -> Result<T, RDKafkaErrorCode> {
     answers.pop().map_or(Err(RDKafkaErrorCode::Fail), |answer| answer.map_err(|(_, code)| code))
 }
 
-/// Topics, configs, partitions, records and groups from their making to their end. Cases C-90, C-91.
+/// Topics, configs, partitions, records and groups, from creation to deletion. Cases C-90, C-91.
 pub(crate) async fn admin(app: &App) -> Outcome {
     let topic = app.topic("", 2).await?;
     let options = AdminOptions::new();
@@ -42,14 +42,14 @@ pub(crate) async fn admin(app: &App) -> Outcome {
     Ok("topics, configs, partitions, records, groups".to_owned())
 }
 
-async fn retention(app: &App, topic: &str) -> Result<Option<String>, Wrong> {
+async fn retention(app: &App, topic: &str) -> Result<Option<String>, Failure> {
     let asked = [ResourceSpecifier::Topic(topic)];
     let mut found = app.admin.describe_configs(&asked, &AdminOptions::new()).await?;
     let resource = found.pop().ok_or("no answer for the topic")??;
     Ok(resource.get("retention.ms").and_then(|entry| entry.value.clone()))
 }
 
-async fn groups(app: &App, topic: &str) -> Result<(), Wrong> {
+async fn groups(app: &App, topic: &str) -> Result<(), Failure> {
     let group = app.id("-group");
     let consumer = app.reader(COMMITTED, &group)?;
     consumer.subscribe(&[topic])?;

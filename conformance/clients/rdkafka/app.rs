@@ -1,4 +1,4 @@
-//! What every scenario works with.
+//! Clients and checks shared by all scenarios.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -12,11 +12,11 @@ use rdkafka::producer::{FutureProducer, FutureRecord, Producer as _};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 
 /// Why a scenario has failed.
-pub(crate) type Wrong = Box<dyn std::error::Error>;
-/// Figures of a scenario that went as it must.
-pub(crate) type Outcome = Result<String, Wrong>;
+pub(crate) type Failure = Box<dyn std::error::Error>;
+/// The measurements of a passed scenario, or its failure.
+pub(crate) type Outcome = Result<String, Failure>;
 /// What was read, a list for each partition.
-pub(crate) type Read = Result<Vec<Vec<String>>, Wrong>;
+pub(crate) type Read = Result<Vec<Vec<String>>, Failure>;
 
 pub(crate) const WAIT: Duration = Duration::from_secs(30);
 pub(crate) const COMMITTED: &str = "read_committed";
@@ -28,7 +28,7 @@ pub(crate) struct App {
     pub(crate) admin: AdminClient<DefaultClientContext>,
 }
 
-pub(crate) fn expect<T: PartialEq + Debug>(what: &str, seen: &T, wanted: &T) -> Result<(), Wrong> {
+pub(crate) fn expect<T: PartialEq + Debug>(what: &str, seen: &T, wanted: &T) -> Result<(), Failure> {
     if seen == wanted {
         return Ok(());
     }
@@ -36,12 +36,12 @@ pub(crate) fn expect<T: PartialEq + Debug>(what: &str, seen: &T, wanted: &T) -> 
     Err(format!("{what}: {} instead of {}", short(seen), short(wanted)).into())
 }
 
-/// Looks until it sees what it should: Kafka's controller answers before all of the broker knows.
+/// Polls for a value, because Kafka's controller responds before the broker applies a change.
 pub(crate) async fn eventually<T: PartialEq + Debug>(
     what: &str,
-    mut look: impl AsyncFnMut() -> Result<T, Wrong>,
+    mut look: impl AsyncFnMut() -> Result<T, Failure>,
     wanted: &T,
-) -> Result<(), Wrong> {
+) -> Result<(), Failure> {
     let until = deadline();
     loop {
         let seen = look().await?;
@@ -66,7 +66,7 @@ pub(crate) fn past(until: Instant) -> bool {
 }
 
 /// The error code of something that must not succeed.
-pub(crate) fn refusal<T: Debug>(what: &str, done: Result<T, KafkaError>) -> Result<RDKafkaErrorCode, Wrong> {
+pub(crate) fn refusal<T: Debug>(what: &str, done: Result<T, KafkaError>) -> Result<RDKafkaErrorCode, Failure> {
     match done {
         Err(failure) => failure.rdkafka_error_code().ok_or_else(|| format!("{what}: {failure}").into()),
         Ok(done) => Err(format!("{what} succeeded: {done:?}").into()),
@@ -83,7 +83,7 @@ pub(crate) async fn write<V: AsRef<str>>(
     topic: &str,
     partition: i32,
     values: &[V],
-) -> Result<(), Wrong> {
+) -> Result<(), Failure> {
     let sent = values.iter().map(|value| {
         let record = FutureRecord::<(), str>::to(topic).partition(partition).payload(value.as_ref());
         producer.send_result(record).map_err(|(failure, _)| failure)
@@ -95,7 +95,7 @@ pub(crate) async fn write<V: AsRef<str>>(
 }
 
 impl App {
-    pub(crate) fn new(bootstrap: &str, name: &str) -> Result<Self, Wrong> {
+    pub(crate) fn new(bootstrap: &str, name: &str) -> Result<Self, Failure> {
         let run = uuid::Uuid::new_v4().as_fields().0;
         let mut connection = ClientConfig::new();
         connection.set("bootstrap.servers", bootstrap);
@@ -119,37 +119,37 @@ impl App {
         self.connection.clone()
     }
 
-    pub(crate) async fn topic(&self, suffix: &str, partitions: i32) -> Result<String, Wrong> {
+    pub(crate) async fn topic(&self, suffix: &str, partitions: i32) -> Result<String, Failure> {
         let topic = self.id(suffix);
         let new = NewTopic::new(&topic, partitions, TopicReplication::Fixed(1)).set("retention.ms", "3600000");
         for made in self.admin.create_topics([&new], &AdminOptions::new()).await? {
-            made.map_err(|(name, code)| format!("{name} is not made: {code}"))?;
+            made.map_err(|(name, code)| format!("{name} was not created: {code}"))?;
         }
         eventually("partitions", async || self.partitions(&topic), &usize::try_from(partitions)?).await?;
         Ok(topic)
     }
 
-    /// Looks through all topics: to ask for one by its name makes it, if it is not there.
-    pub(crate) fn partitions(&self, topic: &str) -> Result<usize, Wrong> {
+    /// Lists all topics, because requesting one by name would create it.
+    pub(crate) fn partitions(&self, topic: &str) -> Result<usize, Failure> {
         let found = self.admin.inner().fetch_metadata(None, WAIT)?;
         let found = found.topics().iter().filter(|found| found.name() == topic);
         Ok(found.map(|topic| topic.partitions().len()).sum())
     }
 
-    /// Without transactions; in order, also over a retry.
-    pub(crate) fn plain(&self) -> Result<FutureProducer, Wrong> {
+    /// Returns a non-transactional producer that keeps order across retries.
+    pub(crate) fn plain(&self) -> Result<FutureProducer, Failure> {
         Ok(self.config().set("enable.idempotence", "true").create()?)
     }
 
-    /// One that may lose its connection at any moment, since it waits half a second for an answer.
-    pub(crate) fn impatient(&self) -> Result<FutureProducer, Wrong> {
+    /// Returns a producer that reconnects after half a second without a response.
+    pub(crate) fn impatient(&self) -> Result<FutureProducer, Failure> {
         let mut config = self.config();
         config.set("enable.idempotence", "true").set("socket.timeout.ms", "500").set("socket.max.fails", "1");
         config.set("topic.metadata.refresh.interval.ms", "50").set("batch.num.messages", "20").set("linger.ms", "0");
         Ok(config.create()?)
     }
 
-    pub(crate) fn transactional(&self, suffix: &str, timeout_ms: u32) -> Result<FutureProducer, Wrong> {
+    pub(crate) fn transactional(&self, suffix: &str, timeout_ms: u32) -> Result<FutureProducer, Failure> {
         let mut config = self.config();
         config.set("transactional.id", self.id(suffix)).set("transaction.timeout.ms", timeout_ms.to_string());
         let producer: FutureProducer = config.create()?;
@@ -157,7 +157,7 @@ impl App {
         Ok(producer)
     }
 
-    pub(crate) fn reader(&self, isolation: &str, group: &str) -> Result<StreamConsumer, Wrong> {
+    pub(crate) fn reader(&self, isolation: &str, group: &str) -> Result<StreamConsumer, Failure> {
         let mut config = self.config();
         config.set("group.id", group).set("isolation.level", isolation).set("enable.auto.commit", "false");
         config.set("auto.offset.reset", "earliest").set("enable.partition.eof", "true");
@@ -165,7 +165,7 @@ impl App {
         Ok(config.create()?)
     }
 
-    /// Everything that a reader sees now, a list for each partition: what lies before the end it is told of.
+    /// Returns the visible records of each partition, up to its current end.
     pub(crate) async fn read(&self, topic: &str, isolation: &str, partitions: i32) -> Read {
         let consumer = self.reader(isolation, &self.id("-reader"))?;
         let mut places = TopicPartitionList::new();
@@ -186,7 +186,7 @@ impl App {
     }
 
     /// The last stable offset, or the high watermark, of partition 0.
-    pub(crate) fn last_offset(&self, topic: &str, isolation: &str) -> Result<i64, Wrong> {
+    pub(crate) fn last_offset(&self, topic: &str, isolation: &str) -> Result<i64, Failure> {
         Ok(self.reader(isolation, &self.id("-reader"))?.fetch_watermarks(topic, 0, WAIT)?.1)
     }
 }
@@ -196,7 +196,7 @@ pub(crate) fn text(message: &impl Message) -> String {
 }
 
 /// The next record of a consumer; ends of partitions are passed over.
-pub(crate) async fn next(consumer: &StreamConsumer) -> Result<(i64, String), Wrong> {
+pub(crate) async fn next(consumer: &StreamConsumer) -> Result<(i64, String), Failure> {
     loop {
         match tokio::time::timeout(WAIT, consumer.recv()).await? {
             Ok(message) => return Ok((message.offset(), text(&message))),

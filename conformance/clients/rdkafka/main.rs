@@ -29,7 +29,7 @@ const SCENARIOS: [(&str, Scenario); 8] = [
 ];
 
 #[tokio::main]
-async fn main() -> Result<(), app::Wrong> {
+async fn main() -> Result<(), app::Failure> {
     let mut words = std::env::args().skip(1);
     let version = words.next().ok_or("which version of the crate?")?;
     let named = words.collect::<Vec<_>>();

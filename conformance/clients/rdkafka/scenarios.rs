@@ -31,7 +31,7 @@ pub(crate) async fn commit(app: &App) -> Outcome {
     Ok("600 records in 10 transactions over 6 partitions".to_owned())
 }
 
-/// Transactions of three producers lie across each other; about half are aborted. Cases C-03, C-06, C-10.
+/// Interleaves the transactions of three producers and aborts about half. Cases C-03, C-06, C-10.
 pub(crate) async fn abort(app: &App) -> Outcome {
     let topic = app.topic("", 1).await?;
     let producers =
@@ -66,7 +66,7 @@ pub(crate) async fn offsets(app: &App) -> Outcome {
     write(&app.plain()?, &source, 0, &numbers(0, 100, 1)).await?;
     let (consumer, producer) = (app.reader(COMMITTED, &app.id(""))?, app.transactional("", 60_000)?);
     consumer.subscribe(&[&source])?;
-    let at = |offset| -> Result<TopicPartitionList, super::app::Wrong> {
+    let at = |offset| -> Result<TopicPartitionList, super::app::Failure> {
         let mut places = TopicPartitionList::new();
         places.add_partition_offset(&source, 0, offset)?;
         Ok(places)
@@ -162,7 +162,7 @@ pub(crate) async fn timeout(app: &App) -> Outcome {
     Ok(format!("aborted after {:.1} s of 2", took.as_secs_f32()))
 }
 
-/// The broker hangs for longer than the client waits: it connects anew and sends batches again. Case C-61.
+/// Pauses the broker past the request timeout, so that the client reconnects and retries. Case C-61.
 pub(crate) async fn idempotence(app: &App) -> Outcome {
     let topic = app.topic("", 3).await?;
     let broker = std::env::var("BROKER_PID").ok().and_then(|pid| rustix::process::Pid::from_raw(pid.parse().ok()?));

@@ -28,7 +28,7 @@ func (a *app) alter(topic, name string, how sarama.IncrementalAlterConfigsOperat
 	a.ok(a.adm.IncrementalAlterConfig(sarama.TopicResource, topic, change, false))
 }
 
-// adminTopics: topics, their configs and partitions from their making to their end. Cases C-90, C-91, C-94.
+// adminTopics: topics, their configs and partitions, from creation to deletion. Cases C-90, C-91, C-94.
 func adminTopics(a *app) {
 	hour, hours := "3600000", "7200000"
 	topic := a.topic("", 2, map[string]*string{"retention.ms": &hour})

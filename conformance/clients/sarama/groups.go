@@ -23,7 +23,7 @@ func (a *app) stored(group, topic string) int64 {
 	return max(found.GetBlock(topic, 0).Offset, 0)
 }
 
-// member runs `work` as a member of the group, with one claim; a panic in it is the scenario's.
+// member runs `work` as a group member with one claim. A panic in it fails the scenario.
 type member struct {
 	work   func(sarama.ConsumerGroupSession, sarama.ConsumerGroupClaim)
 	failed chan any
@@ -69,7 +69,7 @@ func (a *app) batch(claim sarama.ConsumerGroupClaim, size int) (batch []*sarama.
 	return batch
 }
 
-// offsets reads, doubles and writes; each third transaction is aborted at first. Case C-14.
+// offsets reads, doubles and writes; every third transaction is aborted at first. Case C-14.
 func offsets(a *app) string {
 	source, target, group := a.topic("-in", 1, nil), a.topic("-out", 1, nil), a.id("")
 	a.write(a.plain(), source, 0, numbers(0, 100, 1)...)

@@ -1,5 +1,5 @@
-// An application of Sarama's: transactions, a consumer group, an idempotent producer over a bad network, and the cluster
-// admin. With arguments only the scenarios they name.
+// Scenarios for Sarama: transactions, a consumer group, an idempotent producer over a bad network, and the cluster
+// admin. Arguments select scenarios.
 package main
 
 import (
@@ -41,7 +41,7 @@ var scenarios = []struct {
 	{"admin", admin},
 }
 
-// app is what a scenario works with. What goes wrong ends the scenario by a panic with a failure.
+// app holds the state of one scenario. A failed check panics, which ends the scenario.
 type app struct {
 	name   string
 	adm    sarama.ClusterAdmin
@@ -71,7 +71,7 @@ func (a *app) refused(what string, err error, wanted ...error) {
 	}
 }
 
-// eventually looks until it sees what it should: Kafka's controller answers before all of the broker knows.
+// eventually polls for a value, because Kafka's controller responds before the broker applies a change.
 func (a *app) eventually(what string, look func() any, wanted any) {
 	until := time.Now().Add(wait)
 	for seen := look(); !reflect.DeepEqual(seen, wanted); seen = look() {
@@ -155,7 +155,7 @@ func (a *app) lastOffset(topic string, isolation sarama.IsolationLevel) int64 {
 	return found[topic][0].Offset
 }
 
-// consume reads from the beginning; patience is how long the broker may keep a request that it has nothing for.
+// consume reads from the beginning, with the given maximum fetch wait.
 func (a *app) consume(topic string, partition int32, isolation sarama.IsolationLevel, patience time.Duration) sarama.PartitionConsumer {
 	config := config()
 	config.Consumer.IsolationLevel = isolation
@@ -178,7 +178,7 @@ func (a *app) next(reader sarama.PartitionConsumer) string {
 	}
 }
 
-// read gives all that a reader sees of a partition without open transactions, and adds a record behind it.
+// read appends a sentinel and returns the visible records before it. No transaction may be open.
 func (a *app) read(topic string, partition int32, isolation sarama.IsolationLevel) (seen []string) {
 	a.write(a.plain(), topic, partition, last)
 	reader := a.consume(topic, partition, isolation, 100*time.Millisecond)

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// network cuts a connection in place of every so many answers: what was asked has been done, and the client cannot know.
+// network periodically drops a response and its connection, so the client cannot know that the request succeeded.
 type network struct {
 	every   int64
 	answers atomic.Int64
@@ -17,7 +17,7 @@ type connection struct {
 	network *network
 }
 
-// Dial makes a network what Sarama calls a proxy.
+// Dial implements Sarama's proxy dialer.
 func (n *network) Dial(kind, address string) (net.Conn, error) {
 	conn, err := net.Dial(kind, address)
 	return connection{conn, n}, err

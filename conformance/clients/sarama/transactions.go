@@ -44,7 +44,7 @@ func commit(a *app) string {
 	return "600 records in 10 transactions over 6 partitions"
 }
 
-// abort lays transactions of three producers across each other; about half are aborted. Cases C-03, C-06, C-10.
+// abort interleaves the transactions of three producers; about half are aborted. Cases C-03, C-06, C-10.
 func abort(a *app) string {
 	topic := a.topic("", 1, nil)
 	dice := rand.New(rand.NewPCG(1, 1))
@@ -81,7 +81,7 @@ func abort(a *app) string {
 	return fmt.Sprintf("36 transactions, %d of %d records unseen", len(log)-len(kept), len(log))
 }
 
-// isolation: an open transaction holds a waiting reader back, and its commit wakes it. Cases C-02, C-08.
+// isolation: an open transaction blocks a waiting consumer, and its commit wakes it. Cases C-02, C-08.
 func isolation(a *app) string {
 	topic := a.topic("", 1, nil)
 	outside, producer := a.plain(), a.transactional("", time.Minute)
@@ -126,7 +126,7 @@ func fencing(a *app) string {
 	return fmt.Sprintf("%q", refusal)
 }
 
-// timeout: the broker aborts what was left open, and its producer is fenced. Cases C-12, C-18.
+// timeout: the broker aborts a timed-out transaction and fences its producer. Cases C-12, C-18.
 func timeout(a *app) string {
 	topic := a.topic("", 1, nil)
 	producer := a.transactional("", 2*time.Second)
@@ -142,7 +142,7 @@ func timeout(a *app) string {
 	return fmt.Sprintf("aborted after %.1f s of 2", took.Seconds())
 }
 
-// idempotence: connections break while answers are awaited, so batches are sent again. Case C-61.
+// idempotence: connections break before responses arrive, so batches are retried. Case C-61.
 func idempotence(a *app) string {
 	const records = 3000
 	topic := a.topic("", 3, nil)

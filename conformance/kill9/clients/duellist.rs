@@ -1,12 +1,11 @@
-//! Two of these believe to own the same transactional id. Each new owner fences the other, in the middle of whatever it
-//! does; some also leave without a word, and their transaction to its timeout.
+//! Two producers that share a transactional id and keep fencing each other. They let some transactions time out.
 
 use std::time::Duration;
 
 use super::producer::Producer;
 use super::{Client, OUTPUTS, Run};
 use crate::dice::Dice;
-use crate::history::{Kind, Part, Told, Topic};
+use crate::history::{Kind, KnownOutcome, Part, Topic};
 use crate::librdkafka::{Stop, settle};
 
 pub(super) struct Duellist<'a> {
@@ -17,7 +16,6 @@ pub(super) struct Duellist<'a> {
     producer: Option<Producer>,
 }
 
-/// How an attempt shall end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Plan {
     Commit,
@@ -34,8 +32,8 @@ impl<'a> Duellist<'a> {
         use rdkafka::producer::Producer as _;
         settle(|| producer.client.begin_transaction())?;
         let attempt = self.run.history.lock().begin(&self.name, Kind::Transaction);
-        // Until its end is asked for, a transaction is one that may not be seen.
-        self.run.history.lock().end(attempt, Told::Aborted);
+        // A transaction counts as aborted until its commit is requested.
+        self.run.history.lock().end(attempt, KnownOutcome::Aborted);
         for _ in 0..2 + self.dice.roll(5) {
             let part = Part { topic: Topic::Out, number: self.dice.partition(OUTPUTS) };
             producer.send(self.run, (attempt, part, None), &mut self.dice)?;
@@ -45,9 +43,9 @@ impl<'a> Duellist<'a> {
         }
         match plan {
             Plan::Commit => {
-                self.run.history.lock().end(attempt, Told::Nothing);
+                self.run.history.lock().end(attempt, KnownOutcome::Nothing);
                 producer.commit(self.run)?;
-                self.run.history.lock().end(attempt, Told::Committed);
+                self.run.history.lock().end(attempt, KnownOutcome::Committed);
             }
             Plan::Abort => {
                 producer.flush(self.run, Duration::from_millis(500));

@@ -10,7 +10,7 @@ use crate::history::{Kind, Part, Topic};
 
 /// Records of one attempt.
 const RECORDS: usize = 10;
-/// Longer than the producer itself has patience.
+/// This exceeds the producer's own delivery timeout.
 const LONGEST: Duration = Duration::from_secs(15);
 
 pub(super) struct Feeder<'a> {
@@ -29,7 +29,7 @@ impl<'a> Feeder<'a> {
 impl Client for Feeder<'_> {
     fn attempt(&mut self) {
         let in_flight = if self.run.refuses.load(Ordering::Acquire) { InFlight::One } else { InFlight::Five };
-        // Between rounds nothing is under way.
+        // No request is in flight between rounds, so the producer can be replaced.
         self.producer.take_if(|(had, _)| *had != in_flight);
         let make = || (in_flight, Producer::plain(self.run, in_flight));
         let (_, producer) = self.producer.get_or_insert_with(make);
@@ -40,7 +40,7 @@ impl Client for Feeder<'_> {
                 break;
             }
         }
-        // What is under way is bounded, and several batches of it are.
+        // Bounds the backlog while still keeping several batches in flight.
         if producer.client_is_behind() {
             producer.flush(self.run, Duration::from_millis(200));
         }

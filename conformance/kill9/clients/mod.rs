@@ -1,4 +1,4 @@
-//! Those who write.
+//! The clients that write.
 
 mod duellist;
 mod feeder;
@@ -17,21 +17,21 @@ use crate::gate::Gate;
 use crate::history::History;
 
 pub(crate) use processor::GROUP;
-pub(crate) use raw::{Line, PASSING};
+pub(crate) use raw::{RETRIABLE, Reconnecting};
 
 /// Partitions of the topic that is read.
 pub(crate) const INPUTS: i32 = 4;
 /// Partitions of the topic that is written.
 pub(crate) const OUTPUTS: i32 = 6;
-/// How long a transaction may stay open, in milliseconds: what is left open holds everybody up no longer.
+/// Limits how long an abandoned transaction blocks consumers.
 pub(crate) const TRANSACTION_TIMEOUT_MS: i32 = 1_500;
 
-/// What all who take part have in common.
+/// State shared by all threads of a run.
 pub(crate) struct Run {
     pub(crate) seed: u64,
-    /// The way through the network.
+    /// The address of the fault-injecting proxy.
     pub(crate) proxy: SocketAddr,
-    /// The way past it.
+    /// The broker's direct address.
     pub(crate) broker: SocketAddr,
     pub(crate) history: Mutex<History>,
     pub(crate) gate: Gate,
@@ -47,12 +47,11 @@ impl Run {
     }
 }
 
-/// One who writes.
 trait Client {
-    /// From an attempt's begin to whatever can be learnt of its end.
+    /// Makes one attempt and records its outcome, as far as it is known.
     fn attempt(&mut self);
 
-    /// Waits for what is still under way; the client writes nothing until its next attempt.
+    /// Waits for requests in flight. The client then writes nothing until its next attempt.
     fn rest(&mut self) {}
 }
 
@@ -61,12 +60,11 @@ pub(crate) fn names(count: usize) -> Vec<String> {
     (0..count).map(|n| format!("{}-{}", KINDS[n % KINDS.len()], n / KINDS.len())).collect()
 }
 
-/// A third of them process, a third are at odds over an id; one feeds, one goes back to the bytes.
 const KINDS: [&str; 6] = ["processor-a", "duellist-a", "feeder", "processor-b", "duellist-b", "raw"];
 
 /// Works until the run is over.
 pub(crate) fn work(run: &Run, name: &str, number: u64) {
-    let seat = run.gate.seat(name);
+    let registration = run.gate.registration(name);
     let dice = Dice::new(run.seed, (1 << 40) + number);
     let Some((kind, pair)) = name.rsplit_once('-') else { return };
     let mut client: Box<dyn Client + '_> = match kind {
@@ -76,9 +74,9 @@ pub(crate) fn work(run: &Run, name: &str, number: u64) {
         _ => Box::new(processor::Processor::new(run, name, dice)),
     };
     loop {
-        if !seat.is_open() {
+        if !registration.is_open() {
             client.rest();
-            if !seat.wait() {
+            if !registration.wait() {
                 return;
             }
         }

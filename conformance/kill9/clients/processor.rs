@@ -13,17 +13,16 @@ use super::producer::Producer;
 use super::{Client, INPUTS, OUTPUTS, Run};
 use crate::child::now;
 use crate::dice::Dice;
-use crate::history::{Kind, Part, Told, Topic};
+use crate::history::{Kind, KnownOutcome, Part, Topic};
 use crate::librdkafka::{self, CALL, Stop, settle};
 
 /// The group of all processors.
 pub(crate) const GROUP: &str = "processors";
-/// Most records of one transaction.
+/// The maximum number of records in a transaction.
 const RECORDS: usize = 25;
-/// Longest silence after which a smaller batch is processed.
+/// A partial batch is processed after this long without a record.
 const SILENCE: Duration = Duration::from_millis(20);
-/// A consumer that shows nothing for so long while it should is replaced: what it waits for may be an answer that a
-/// cut connection has taken along.
+/// A consumer that stalls this long is replaced, because it may be waiting for a response that was lost.
 const SILENT: Duration = Duration::from_secs(15);
 
 /// Notes that the group gave or took partitions while a poll was under way.
@@ -54,9 +53,9 @@ impl<'a> Processor<'a> {
         Self { run, name: name.to_owned(), dice, producer: None, consumer: None, heard: now() }
     }
 
-    /// Partitions and offsets of what is to be processed next. Whatever was read before the group moved partitions is
-    /// read again, here or elsewhere, from the committed offset.
-    fn gather(&mut self) -> Vec<(i32, i64)> {
+    /// Returns the partitions and offsets to process next. Records polled before a rebalance are read again from the
+    /// committed offset.
+    fn poll_batch(&mut self) -> Vec<(i32, i64)> {
         let consumer = self.consumer.get_or_insert_with(|| member(self.run));
         let mut batch = Vec::new();
         while batch.len() < RECORDS {
@@ -74,11 +73,11 @@ impl<'a> Processor<'a> {
         batch
     }
 
-    /// One transaction up to its end; what was told of it is in the history.
+    /// Runs one transaction and records its outcome in the history.
     fn process(&mut self, producer: &Producer, batch: &[(i32, i64)]) -> Result<(), Stop> {
         settle(|| producer.client.begin_transaction())?;
         let attempt = self.run.history.lock().begin(&self.name, Kind::Transaction);
-        self.run.history.lock().end(attempt, Told::Aborted);
+        self.run.history.lock().end(attempt, KnownOutcome::Aborted);
         let mut next: BTreeMap<i32, i64> = BTreeMap::new();
         for source in batch {
             let part = Part { topic: Topic::Out, number: self.dice.partition(OUTPUTS) };
@@ -96,13 +95,13 @@ impl<'a> Processor<'a> {
         if self.dice.permille(100) {
             return Err(Stop::Abort(KafkaError::Canceled));
         }
-        self.run.history.lock().end(attempt, Told::Nothing);
+        self.run.history.lock().end(attempt, KnownOutcome::Nothing);
         producer.commit(self.run)?;
-        self.run.history.lock().end(attempt, Told::Committed);
+        self.run.history.lock().end(attempt, KnownOutcome::Committed);
         Ok(())
     }
 
-    /// Back to where the group stands: an abort does not move the consumer by itself.
+    /// Seeks to the committed offsets, because an abort does not move the consumer.
     fn rewind(&mut self) {
         let rewound = self.consumer.as_ref().is_some_and(|consumer| rewind(consumer).is_ok());
         if !rewound {
@@ -123,7 +122,7 @@ impl Client for Processor<'_> {
             }
             return;
         };
-        let batch = self.gather();
+        let batch = self.poll_batch();
         if batch.is_empty() {
             self.producer = Some(producer);
             if self.heard.elapsed() > SILENT {
@@ -145,11 +144,11 @@ impl Client for Processor<'_> {
             Err(Stop::StartOver(_)) => false,
         };
         producer.report(self.run);
-        // The next owner rewinds: only then is it known what became of this one's transaction.
+        // The rewind waits for the next producer, because only then is this transaction's outcome known.
         self.producer = stays.then_some(producer);
     }
 
-    /// The heart beats on its own while the group waits; only what is polled is asked for.
+    /// librdkafka sends heartbeats in the background during the pause.
     fn rest(&mut self) {
         self.heard = now();
     }

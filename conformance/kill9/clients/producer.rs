@@ -14,12 +14,11 @@ use crate::dice::Dice;
 use crate::history::{Part, Value};
 use crate::librdkafka::{self, CALL, Stop, settle};
 
-/// Writes down what is acknowledged. Reports come on a thread of the producer's, and the history outlives it: it is
-/// handed over when asked for.
+/// Collects delivery reports on the producer's thread until they are copied to the history.
 #[derive(Default)]
 pub(super) struct Reports {
     acknowledged: parking_lot::Mutex<Vec<(Value, i64)>>,
-    /// An idempotent producer that cannot go on says so here.
+    /// Set when an idempotent producer has a fatal error.
     fatal: std::sync::atomic::AtomicBool,
 }
 
@@ -41,25 +40,23 @@ impl ProducerContext for Reports {
     }
 }
 
-/// How many requests of a plain idempotent producer may be under way at a time.
+/// How many requests a non-transactional producer may have in flight.
 ///
-/// With several of them librdkafka answers a refused batch, and the gap that the batch behind it then leaves, with a new
-/// epoch, under which it sends again whatever it has no answer to, of any partition. If the connection ends at that
-/// moment, as it does when a broker without room is killed, it stores twice what was stored already; no broker can
-/// tell. Where single batches are refused, it has therefore one at a time.
+/// With several, a refused batch leaves a sequence gap. librdkafka then bumps its epoch and resends all unacknowledged
+/// batches of all partitions. If the connection drops at that point, it duplicates stored batches, which no broker can
+/// detect. Rounds that refuse batches therefore use one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum InFlight {
     One,
     Five,
 }
 
-/// A producer and what it has to say.
 pub(super) struct Producer {
     pub(super) client: ThreadedProducer<Reports>,
 }
 
 impl Producer {
-    /// Merely idempotent.
+    /// Creates an idempotent producer without transactions.
     pub(super) fn plain(run: &Run, in_flight: InFlight) -> Self {
         let mut config = librdkafka::client(&run.bootstrap());
         let in_flight = match in_flight {
@@ -118,7 +115,6 @@ impl Producer {
         }
     }
 
-    /// Whether it is of no more use.
     pub(super) fn is_fatal(&self) -> bool {
         self.client.context().fatal.load(std::sync::atomic::Ordering::Acquire)
             || self.client.client().fatal_error().is_some()

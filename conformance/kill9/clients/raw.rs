@@ -1,6 +1,5 @@
-//! Transactions and plain batches frame by frame, through a network that loses frames, doubles them, and delivers them
-//! when their sender has long gone on. It does what a careful client does: asks again until there is an answer, and
-//! takes its id anew before it goes on after an answer that was lost.
+//! A client that builds its own frames, which the proxy drops, duplicates and delays. It retries until it gets a
+//! response, and calls InitProducerId again after a lost one.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -11,7 +10,7 @@ use kafka_protocol::protocol::Request;
 use super::{Client, OUTPUTS, Run, TRANSACTION_TIMEOUT_MS};
 use crate::child::{PATIENCE, now};
 use crate::dice::Dice;
-use crate::history::{Kind, Part, Told, Topic, Value, What};
+use crate::history::{AnomalyKind, Kind, KnownOutcome, Part, Topic, Value};
 use crate::raw;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Appended, produce_request};
@@ -21,20 +20,20 @@ use crate::raw::txn::{
 };
 
 const DUPLICATE_SEQUENCE_NUMBER: i16 = 46;
-/// Codes that mean: ask again. Leader and coordinator that are away, a broker without room, an end under way.
-pub(crate) const PASSING: [i16; 7] = [6, 7, 14, 15, 16, 51, 56];
+/// Retriable error codes: leader or coordinator unavailable, timeout, concurrent transactions, disk full.
+pub(crate) const RETRIABLE: [i16; 7] = [6, 7, 14, 15, 16, 51, 56];
 
 /// Why an attempt goes no further.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stopped {
     /// The connection ended before the answer came.
     Lost,
-    /// The id belongs to somebody else, or the transaction is over: a code that asking again does not change.
+    /// A non-retriable error code: the producer is fenced or the transaction has ended.
     Refused(i16),
 }
 
-/// One connection at a time, made again when it has ended.
-pub(crate) struct Line<'a> {
+/// A connection that reconnects when needed.
+pub(crate) struct Reconnecting<'a> {
     run: &'a Run,
     address: SocketAddr,
     name: String,
@@ -45,8 +44,8 @@ pub(super) struct Raw<'a> {
     run: &'a Run,
     name: String,
     dice: Dice,
-    line: Line<'a>,
-    /// Who owns the id, as far as this client knows, and who did before.
+    line: Reconnecting<'a>,
+    /// The current producer id and epoch, as far as this client knows.
     owner: Option<Pid>,
     before: Option<Pid>,
     plain: Option<Pid>,
@@ -55,12 +54,12 @@ pub(super) struct Raw<'a> {
     staged: i64,
 }
 
-impl<'a> Line<'a> {
+impl<'a> Reconnecting<'a> {
     pub(crate) fn new(run: &'a Run, address: SocketAddr, name: &str) -> Self {
         Self { run, address, name: name.to_owned(), client: None }
     }
 
-    /// Asks once. No answer means: nobody knows.
+    /// Sends a request once. Without a response, its outcome is unknown.
     pub(crate) fn ask<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
         if self.client.is_none() {
             let client = raw::Client::try_connect(self.address);
@@ -68,7 +67,7 @@ impl<'a> Line<'a> {
         }
         match self.client.as_mut()?.try_call(version, request) {
             Ok(answer) => Some(answer),
-            // However it ended, what was asked may or may not have been done.
+            // The request may or may not have been applied.
             Err(_) => {
                 self.client = None;
                 None
@@ -76,7 +75,7 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// Asks until there is an answer other than one that passes; says whether an answer was lost on the way.
+    /// Retries until the response is final. Also returns whether a response was lost.
     fn settle<R: Request>(
         &mut self,
         version: i16,
@@ -90,7 +89,7 @@ impl<'a> Line<'a> {
                 Some(answer) => {
                     let code = code(&answer);
                     self.note(code);
-                    if !PASSING.contains(&code) {
+                    if !RETRIABLE.contains(&code) {
                         return (answer, lost);
                     }
                 }
@@ -109,7 +108,7 @@ impl<'a> Line<'a> {
 
 impl<'a> Raw<'a> {
     pub(super) fn new(run: &'a Run, name: &str, dice: Dice) -> Self {
-        let line = Line::new(run, run.proxy, name);
+        let line = Reconnecting::new(run, run.proxy, name);
         let (owner, before, plain, sequences) = (None, None, None, BTreeMap::new());
         Self { run, name: name.to_owned(), dice, line, owner, before, plain, sequences, staged: 0 }
     }
@@ -125,7 +124,7 @@ impl<'a> Raw<'a> {
         Pid { id: answer.producer_id.0, epoch: answer.producer_epoch }
     }
 
-    /// New records of an attempt, as a batch with its values. Its sequence is taken.
+    /// Builds a batch of new records and advances the sequence number.
     fn batch(&mut self, attempt: usize, part: Part, producer: Pid) -> (Vec<Value>, Batch) {
         let count = 1 + self.dice.roll(3);
         let values: Vec<_> = (0..count).map(|_| self.run.history.lock().write(attempt, part, None)).collect();
@@ -137,7 +136,7 @@ impl<'a> Raw<'a> {
         (values, batch)
     }
 
-    /// Sends a batch, again if it must be; gives up after a lost answer if it is not to insist.
+    /// Sends a batch with retries. The caller chooses whether to give up after a lost response.
     fn append(&mut self, (values, batch): &(Vec<Value>, Batch), txn: bool, insist: bool) -> Result<(), Stopped> {
         let part = self.run.history.lock().part_of(values[0]);
         let id = txn.then_some(self.name.as_str());
@@ -159,7 +158,7 @@ impl<'a> Raw<'a> {
         Ok(())
     }
 
-    /// Records each for itself: asked again until they are there.
+    /// Writes non-transactional records, retrying until they are stored.
     fn plain(&mut self) {
         if self.plain.is_none() {
             self.plain = Some(self.init(None));
@@ -170,29 +169,29 @@ impl<'a> Raw<'a> {
         let batch = self.batch(attempt, part, producer);
         if let Err(stopped) = self.append(&batch, false, true) {
             let detail = format!("a plain batch in its turn: {stopped:?}");
-            self.run.history.lock().wrong(What::Broker, Some(batch.0[0]), detail);
+            self.run.history.lock().wrong(AnomalyKind::Broker, Some(batch.0[0]), detail);
             self.plain = None;
         }
     }
 
-    /// A zombie: what was answered as over may change nothing.
-    fn haunt(&mut self, over: Pid) {
+    /// Sends requests with a stale epoch, which must have no effect.
+    fn send_as_zombie(&mut self, over: Pid) {
         let attempt = self.run.history.lock().begin(&self.name, Kind::Fenced);
         let part = self.part();
         let (values, mut batch) = self.batch(attempt, part, over);
         batch.transactional = true;
         if self.append(&(values, batch), true, false) == Ok(()) {
-            self.run.history.lock().wrong(What::FencedWrite, None, format!("{attempt} is acknowledged"));
+            self.run.history.lock().wrong(AnomalyKind::FencedWrite, None, format!("{attempt} is acknowledged"));
         }
         if self.line.ask(3, &end_txn_request(&self.name, over, true)).is_some_and(|answer| answer.error_code == 0) {
-            self.run.history.lock().wrong(What::FencedWrite, None, format!("a commit by {over:?} succeeds"));
+            self.run.history.lock().wrong(AnomalyKind::FencedWrite, None, format!("a commit by {over:?} succeeds"));
         }
     }
 
     fn transaction(&mut self, owner: Pid) -> Result<(), Stopped> {
         let attempt = self.run.history.lock().begin(&self.name, Kind::Transaction);
-        // Until its end is asked for, a transaction is one that may not be seen.
-        self.run.history.lock().end(attempt, Told::Aborted);
+        // A transaction counts as aborted until its commit is requested.
+        self.run.history.lock().end(attempt, KnownOutcome::Aborted);
         let name = self.name.clone();
         for _ in 0..1 + self.dice.roll(3) {
             let part = self.part();
@@ -211,12 +210,12 @@ impl<'a> Raw<'a> {
         }
         let lost = self.dice.permille(500) && self.stage(attempt, owner)?;
         let commit = self.dice.permille(750);
-        // What was lost may still be under way: under this epoch it could stage an old offset with the next
-        // transaction, or end it.
+        // A lost request may still arrive. With the same epoch it could add an old offset to the next transaction, or
+        // end it.
         if self.end(attempt, owner, commit)? || lost { Err(Stopped::Lost) } else { Ok(()) }
     }
 
-    /// An offset of the client's own group goes with the transaction. Says whether an answer was lost.
+    /// Adds a group offset to the transaction. Returns whether a response was lost.
     fn stage(&mut self, attempt: usize, owner: Pid) -> Result<bool, Stopped> {
         let name = self.name.clone();
         let request = add_offsets_request(&name, owner, &name);
@@ -232,16 +231,16 @@ impl<'a> Raw<'a> {
         refused(code(&answer)).map(|()| lost)
     }
 
-    /// Says whether an answer was lost.
+    /// Returns whether a response was lost.
     fn end(&mut self, attempt: usize, owner: Pid, commit: bool) -> Result<bool, Stopped> {
         if commit {
-            self.run.history.lock().end(attempt, Told::Nothing);
+            self.run.history.lock().end(attempt, KnownOutcome::Nothing);
         }
         let request = end_txn_request(&self.name, owner, commit);
         let (answer, lost) = self.line.settle(3, &request, |answer| answer.error_code);
         refused(answer.error_code)?;
         if commit {
-            self.run.history.lock().end(attempt, Told::Committed);
+            self.run.history.lock().end(attempt, KnownOutcome::Committed);
         }
         Ok(lost)
     }
@@ -262,7 +261,7 @@ impl Client for Raw<'_> {
                 let name = self.name.clone();
                 let owner = self.init(Some(&name));
                 if let Some(over) = self.before.take().filter(|_| self.dice.permille(500)) {
-                    self.haunt(over);
+                    self.send_as_zombie(over);
                 }
                 self.owner.insert(owner).to_owned()
             }

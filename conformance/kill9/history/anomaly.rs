@@ -1,42 +1,40 @@
-//! What can be wrong.
+//! Violations of the broker's guarantees.
 
 use std::fmt;
 
 use super::{Ack, History};
 
-/// The kinds of what may never be seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum What {
-    /// Acknowledged or committed, or read before, and not there.
+pub(crate) enum AnomalyKind {
+    /// A record that was acknowledged, committed or read earlier is missing.
     LostWrite,
-    /// A record of a transaction that ended as aborted, or was never asked to be committed, shown as committed.
+    /// An aborted or uncommitted record was returned as committed.
     AbortedRead,
-    /// A value at two places.
+    /// A value is stored at two offsets.
     Duplicate,
-    /// A part of a transaction.
+    /// Only some records of a transaction are visible.
     Torn,
     /// A committed offset, a watermark or a last stable offset that is lower than it was.
     WentBack,
-    /// Two values at one place, or a record elsewhere than the acknowledgement says.
+    /// An offset held two different values, or a record is not at its acknowledged offset.
     Divergent,
-    /// A group stands behind records whose results are not there.
+    /// A group committed past records whose results are missing.
     OffsetsWithoutRecords,
-    /// Results of records that the group does not stand behind, or two results of one.
+    /// A result is visible without its offset commit, or an input has two results.
     RecordsWithoutOffsets,
-    /// A last stable offset held back, or a transaction open, with nobody at work; a client without an outcome.
+    /// A transaction or last stable offset is stuck while clients are paused, or a client hangs.
     Stuck,
-    /// A record stored under an epoch that was over.
+    /// A record was stored with a stale epoch.
     FencedWrite,
-    /// A consumer passed over a record that is there for it.
+    /// A consumer skipped a visible record.
     Missed,
-    /// The process ended, or refused to start, or refused for good what it should have asked to be sent again.
+    /// The broker exited, failed to start, or returned a fatal error instead of a retriable one.
     Broker,
 }
 
-/// One thing that is wrong.
 #[derive(Debug, Clone)]
 pub(crate) struct Anomaly {
-    pub(crate) what: What,
+    pub(crate) what: AnomalyKind,
     /// The round in which it was found.
     pub(crate) round: u32,
     pub(crate) detail: String,

@@ -1,33 +1,37 @@
-//! What must hold when nobody is at work and everything has been read.
+//! The checks that run when all clients are paused and everything has been read.
 
 use std::collections::BTreeMap;
 
-use super::{Ack, Attempt, History, Kind, Part, Told, Topic, Value, View, What};
+use super::{Ack, AnomalyKind, Attempt, History, Kind, KnownOutcome, Part, Topic, Value, View};
 
-/// Where everything stands at rest.
+/// The broker's state while all clients are paused.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rest {
     /// Last stable offset and watermark of each partition.
     pub(crate) ends: Vec<(Part, i64, i64)>,
-    /// Transactional ids that are not at rest, and their states.
+    /// The transactional ids with an unfinished transaction, and their states.
     pub(crate) open: Vec<String>,
-    /// The group of the processors, and where it stands in each partition.
+    /// The processors' group and its committed offset in each partition.
     pub(crate) processors: (String, BTreeMap<i32, i64>),
-    /// Where clients stand that stage an offset of a group of their own name.
+    /// The committed offset of each client that has its own group.
     pub(crate) own: BTreeMap<String, i64>,
 }
 
 impl History {
-    /// Everything since the last check, at rest: each partition has been read in both views by [`History::read`], and
-    /// the consumers have had time to come as far.
+    /// Checks all attempts since the last check. [`History::read`] must have covered each partition in both views, and
+    /// the consumers must have had time to catch up.
     pub(crate) fn check(&mut self, rest: &Rest) {
         for (part, stable, watermark) in &rest.ends {
             if stable != watermark {
-                self.wrong(What::Stuck, None, format!("{part}: last stable offset {stable}, watermark {watermark}"));
+                self.wrong(
+                    AnomalyKind::Stuck,
+                    None,
+                    format!("{part}: last stable offset {stable}, watermark {watermark}"),
+                );
             }
         }
         for open in &rest.open {
-            self.wrong(What::Stuck, None, format!("not at rest: {open}"));
+            self.wrong(AnomalyKind::Stuck, None, format!("not at rest: {open}"));
         }
         for number in self.checked..self.attempts.len() {
             self.check_attempt(number);
@@ -47,15 +51,15 @@ impl History {
             let committed = place.is_some_and(|place| self.shown.contains(&place));
             shown += usize::from(committed);
             match (write.ack, place) {
-                (Ack::At(_), None) => self.wrong(What::LostWrite, Some(value), format!("{value} is nowhere")),
+                (Ack::At(_), None) => self.wrong(AnomalyKind::LostWrite, Some(value), format!("{value} is nowhere")),
                 (Ack::At(Some(told)), Some((_, at))) if told != at => {
-                    self.wrong(What::Divergent, Some(value), format!("{value} is at {at}, not at {told}"));
+                    self.wrong(AnomalyKind::Divergent, Some(value), format!("{value} is at {at}, not at {told}"));
                 }
                 (Ack::At(_), Some(_)) if attempt.kind == Kind::Plain && !committed => {
-                    self.wrong(What::LostWrite, Some(value), format!("{value} is not shown as committed"));
+                    self.wrong(AnomalyKind::LostWrite, Some(value), format!("{value} is not shown as committed"));
                 }
                 (Ack::None | Ack::At(_), Some(_)) if attempt.kind == Kind::Fenced => {
-                    self.wrong(What::FencedWrite, Some(value), format!("{value} is stored"));
+                    self.wrong(AnomalyKind::FencedWrite, Some(value), format!("{value} is stored"));
                 }
                 (Ack::None, None | Some(_)) | (Ack::At(_), Some(_)) => {}
             }
@@ -69,20 +73,24 @@ impl History {
         let all = attempt.writes.len();
         let first = Some(Value { attempt: number, n: 0 });
         match attempt.told {
-            Told::Committed if shown == 0 && all > 0 => {
-                self.wrong(What::LostWrite, first, format!("{number} is committed and nowhere shown"));
+            KnownOutcome::Committed if shown == 0 && all > 0 => {
+                self.wrong(AnomalyKind::LostWrite, first, format!("{number} is committed and nowhere shown"));
             }
-            Told::Aborted if shown > 0 => {
-                self.wrong(What::AbortedRead, first, format!("{number} is aborted and {shown} of {all} are shown"));
+            KnownOutcome::Aborted if shown > 0 => {
+                self.wrong(
+                    AnomalyKind::AbortedRead,
+                    first,
+                    format!("{number} is aborted and {shown} of {all} are shown"),
+                );
             }
-            Told::Nothing | Told::Committed if 0 < shown && shown < all => {
-                self.wrong(What::Torn, first, format!("{shown} of {all} records of {number} are shown"));
+            KnownOutcome::Nothing | KnownOutcome::Committed if 0 < shown && shown < all => {
+                self.wrong(AnomalyKind::Torn, first, format!("{shown} of {all} records of {number} are shown"));
             }
-            Told::Nothing | Told::Committed | Told::Aborted => {}
+            KnownOutcome::Nothing | KnownOutcome::Committed | KnownOutcome::Aborted => {}
         }
     }
 
-    /// A client's own group stands where its last visible transaction put it.
+    /// A client's group offset must match its last visible transaction.
     fn check_marks(&mut self, own: &BTreeMap<String, i64>) {
         for number in self.checked..self.attempts.len() {
             let attempt = &self.attempts[number];
@@ -93,7 +101,8 @@ impl History {
         }
         for (who, stands) in own {
             let due = self.marks.get(who).copied().unwrap_or(-1);
-            let what = if *stands > due { What::OffsetsWithoutRecords } else { What::RecordsWithoutOffsets };
+            let what =
+                if *stands > due { AnomalyKind::OffsetsWithoutRecords } else { AnomalyKind::RecordsWithoutOffsets };
             if *stands != due {
                 let staged = |attempt: &Attempt| attempt.who == *who && attempt.mark == Some((*stands).max(due));
                 let value = self.attempts.iter().position(staged).map(|attempt| Value { attempt, n: 0 });
@@ -102,7 +111,7 @@ impl History {
         }
     }
 
-    /// Each record before the processors' offset has its result, and none behind it.
+    /// Exactly the records below the processors' offset must have a result.
     fn check_processed(&mut self, stands: &BTreeMap<i32, i64>) {
         for (number, stands) in stands {
             let (part, stands) = (Part { topic: Topic::In, number: *number }, (*stands).max(0));
@@ -111,26 +120,26 @@ impl History {
             let without: Vec<_> = read.filter(|offset| !self.results.contains_key(&(*number, *offset))).collect();
             for offset in without {
                 let detail = format!("the processors stand at {part} {stands}, and {offset} has no result");
-                self.wrong(What::OffsetsWithoutRecords, None, detail);
+                self.wrong(AnomalyKind::OffsetsWithoutRecords, None, detail);
             }
             let beyond: Vec<_> = self.results.range((*number, stands)..(*number, i64::MAX)).map(|(_, v)| *v).collect();
             for value in beyond {
                 let detail = format!("the processors stand at {part} {stands}, before the source of {value}");
-                self.wrong(What::RecordsWithoutOffsets, Some(value), detail);
+                self.wrong(AnomalyKind::RecordsWithoutOffsets, Some(value), detail);
             }
         }
     }
 
-    /// Consumers were given what there was for them.
+    /// The consumers must have received every visible record.
     fn check_consumers(&mut self) {
         for (view, part, offset, value) in self.not_consumed() {
             let detail = format!("the {view:?} consumer was not given {value} at {part} {offset}");
-            self.wrong(What::Missed, Some(value), detail);
+            self.wrong(AnomalyKind::Missed, Some(value), detail);
         }
         self.live.clear();
     }
 
-    /// What is there for consumers, of all attempts since the last check, and has not come to them.
+    /// Returns the visible records since the last check that the consumers have not received.
     pub(crate) fn not_consumed(&self) -> Vec<(View, Part, i64, Value)> {
         let mut missed = Vec::new();
         for number in self.checked..self.attempts.len() {

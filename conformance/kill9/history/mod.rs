@@ -1,7 +1,7 @@
-//! What clients did and were told, what readers saw, and whether that can be true of a broker that keeps its promises.
+//! Records writes, acknowledgements and reads, and checks them against the broker's guarantees.
 //!
-//! Nothing here reads a clock or a socket. Some things are wrong the moment they are seen: a value at two places, two
-//! values at one place, an offset that goes back. The rest is judged by [`History::check`] when everything is at rest.
+//! This module does no I/O. It detects duplicates, divergence and decreasing offsets immediately. [`History::check`]
+//! detects the other anomalies when the clients are paused.
 
 mod anomaly;
 mod check;
@@ -11,7 +11,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-pub(crate) use anomaly::{Anomaly, What};
+pub(crate) use anomaly::{Anomaly, AnomalyKind};
 pub(crate) use check::Rest;
 
 /// The topics of a run.
@@ -36,7 +36,6 @@ impl Topic {
     }
 }
 
-/// A partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Part {
     pub(crate) topic: Topic,
@@ -49,7 +48,7 @@ impl fmt::Display for Part {
     }
 }
 
-/// A record by its value, which exists once in a run: the nth of an attempt.
+/// A record's unique value: its attempt and its index in that attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Value {
     pub(crate) attempt: usize,
@@ -63,14 +62,14 @@ impl fmt::Display for Value {
 }
 
 impl Value {
-    /// From a payload, which begins with the value; behind a blank comes what makes records differ in size.
+    /// Parses a payload, which is the value followed by a space and padding.
     pub(crate) fn of(payload: &str) -> Option<Self> {
         let (attempt, n) = payload.split(' ').next()?.split_once('.')?;
         Some(Self { attempt: attempt.parse().ok()?, n: n.parse().ok()? })
     }
 }
 
-/// Whose eyes something is seen with.
+/// An isolation level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum View {
     Committed,
@@ -80,25 +79,24 @@ pub(crate) enum View {
 /// What an attempt consists of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Records each for itself.
+    /// Non-transactional records.
     Plain,
     /// Records of one transaction.
     Transaction,
-    /// Records sent under an epoch that was over, and known to be, before they left.
+    /// Records deliberately sent with a stale epoch.
     Fenced,
 }
 
-/// What a client knows of the end of its attempt.
+/// The outcome of an attempt, as its client knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Told {
-    /// Nothing: all of it or none of it. Also an end that was asked for and not answered.
+pub(crate) enum KnownOutcome {
+    /// Unknown, for example after a lost response. Either all records are visible or none.
     Nothing,
     Committed,
-    /// Told so, or never asked to be committed.
+    /// The abort was acknowledged, or no commit was requested.
     Aborted,
 }
 
-/// What is known of a record's way to the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ack {
     None,
@@ -119,24 +117,23 @@ struct Write {
 struct Attempt {
     who: String,
     kind: Kind,
-    told: Told,
+    told: KnownOutcome,
     writes: Vec<Write>,
     /// An offset of the client's own group, staged with the transaction.
     mark: Option<i64>,
     round: u32,
 }
 
-/// All of a run so far.
 #[derive(Debug, Default)]
 pub(crate) struct History {
     round: u32,
     attempts: Vec<Attempt>,
-    /// What any reader saw at each place.
+    /// The value that readers saw at each offset.
     log: BTreeMap<(Part, i64), Value>,
     places: BTreeMap<Value, (Part, i64)>,
-    /// Places that a reader of committed records was shown.
+    /// The offsets returned to `read_committed` readers.
     shown: BTreeSet<(Part, i64)>,
-    /// What the consumers that run all the time were given since the last check.
+    /// The offsets that the long-running consumers received since the last check.
     live: BTreeSet<(View, Part, i64)>,
     /// The highest end each view of a partition had.
     ends: BTreeMap<(View, Part), i64>,
@@ -146,13 +143,13 @@ pub(crate) struct History {
     results: BTreeMap<(i32, i64), Value>,
     /// Offsets of a client's own group that follow from its visible transactions.
     marks: BTreeMap<String, i64>,
-    /// Attempts, and processors' offsets, that a check is done with.
+    /// The number of attempts already checked.
     checked: usize,
     processed: BTreeMap<i32, i64>,
     anomalies: Vec<Anomaly>,
 }
 
-/// Figures of a run.
+/// The totals of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Count {
     pub(crate) transactions: usize,
@@ -161,16 +158,16 @@ pub(crate) struct Count {
     pub(crate) records: usize,
 }
 
-/// What clients tell.
+/// Events from writers.
 impl History {
     /// What follows belongs to this round.
     pub(crate) fn enter_round(&mut self, round: u32) {
         self.round = round;
     }
 
-    /// A new attempt, by its number.
+    /// Starts an attempt and returns its number.
     pub(crate) fn begin(&mut self, who: &str, kind: Kind) -> usize {
-        let (told, round) = (Told::Nothing, self.round);
+        let (told, round) = (KnownOutcome::Nothing, self.round);
         self.attempts.push(Attempt { who: who.to_owned(), kind, told, writes: Vec::new(), mark: None, round });
         self.attempts.len() - 1
     }
@@ -187,7 +184,6 @@ impl History {
         self.attempts[value.attempt].writes[value.n].part
     }
 
-    /// The broker says it has it.
     pub(crate) fn acknowledged(&mut self, value: Value, offset: Option<i64>) {
         self.attempts[value.attempt].writes[value.n].ack = Ack::At(offset);
     }
@@ -197,7 +193,7 @@ impl History {
         self.attempts[attempt].mark = Some(offset);
     }
 
-    pub(crate) fn end(&mut self, attempt: usize, told: Told) {
+    pub(crate) fn end(&mut self, attempt: usize, told: KnownOutcome) {
         self.attempts[attempt].told = told;
     }
 
@@ -207,27 +203,26 @@ impl History {
         };
         Count {
             transactions: count(&|_| true),
-            committed: count(&|attempt| attempt.told == Told::Committed),
-            aborted: count(&|attempt| attempt.told == Told::Aborted),
+            committed: count(&|attempt| attempt.told == KnownOutcome::Committed),
+            aborted: count(&|attempt| attempt.told == KnownOutcome::Aborted),
             records: self.log.len(),
         }
     }
 
-    /// All that is wrong so far.
     pub(crate) fn anomalies(&self) -> &[Anomaly] {
         &self.anomalies
     }
 }
 
-/// What readers see.
+/// Events from readers.
 impl History {
-    /// A consumer that runs all the time was given this.
+    /// Records that a long-running consumer received a record.
     pub(crate) fn consumed(&mut self, view: View, part: Part, offset: i64, payload: &str) {
         self.live.insert((view, part, offset));
         self.saw(view, part, offset, payload);
     }
 
-    /// Somebody read all that is to be seen from one offset up to another. What was there before must still be.
+    /// Records a complete read of an offset range. Records seen there earlier must still be present.
     pub(crate) fn read(&mut self, view: View, part: Part, (from, to): (i64, i64), records: &[(i64, String)]) {
         for (offset, payload) in records {
             self.saw(view, part, *offset, payload);
@@ -239,41 +234,44 @@ impl History {
         let gone: Vec<_> = known.filter(|(offset, _)| !now.contains(offset)).collect();
         for (offset, value) in gone {
             let place = format!("{value} at {part} {offset} was seen before and is not given to {view:?} any more");
-            self.wrong(What::LostWrite, Some(value), place);
+            self.wrong(AnomalyKind::LostWrite, Some(value), place);
         }
     }
 
-    /// Where the partition is known to end in this view. What is asked from now on may not be less.
+    /// Returns the highest end offset seen so far. Later requests must not return less.
     pub(crate) fn known_end(&self, view: View, part: Part) -> i64 {
         self.ends.get(&(view, part)).copied().unwrap_or(0)
     }
 
-    /// ListOffsets or Fetch, asked when this much was known, says where a partition ends: the last stable offset or the
-    /// watermark.
+    /// Records a last stable offset or high watermark. `known` is the highest one seen before the request.
     pub(crate) fn ends_at(&mut self, view: View, part: Part, (known, end): (i64, i64)) {
         let highest = self.ends.entry((view, part)).or_default();
         *highest = end.max(*highest);
         if end < known {
-            self.wrong(What::WentBack, None, format!("the {view:?} end of {part} was {known} and is {end}"));
+            self.wrong(AnomalyKind::WentBack, None, format!("the {view:?} end of {part} was {known} and is {end}"));
         }
     }
 
-    /// Where a group is known to stand; -1 for nowhere.
-    pub(crate) fn known_stand(&self, group: &str, number: i32) -> i64 {
+    /// Returns the highest committed offset seen so far, or -1.
+    pub(crate) fn known_committed(&self, group: &str, number: i32) -> i64 {
         self.offsets.get(&(group.to_owned(), number)).copied().unwrap_or(-1)
     }
 
-    /// OffsetFetch, asked when this much was known, says where a group stands.
-    pub(crate) fn group_stands(&mut self, group: &str, number: i32, known: i64, offset: i64) {
+    /// Records an OffsetFetch result. `known` is the highest one seen before the request.
+    pub(crate) fn record_committed(&mut self, group: &str, number: i32, known: i64, offset: i64) {
         let highest = self.offsets.entry((group.to_owned(), number)).or_insert(-1);
         *highest = offset.max(*highest);
         if offset < known {
-            self.wrong(What::WentBack, None, format!("{group} stood at {known} of in-{number} and is at {offset}"));
+            self.wrong(
+                AnomalyKind::WentBack,
+                None,
+                format!("{group} stood at {known} of in-{number} and is at {offset}"),
+            );
         }
     }
 
-    /// Something else that may not be.
-    pub(crate) fn wrong(&mut self, what: What, value: Option<Value>, detail: String) {
+    /// Records an anomaly.
+    pub(crate) fn wrong(&mut self, what: AnomalyKind, value: Option<Value>, detail: String) {
         let about = value.map(|value| format!("; {}", self.describe(value.attempt))).unwrap_or_default();
         self.anomalies.push(Anomaly { what, round: self.round, detail: format!("{detail}{about}") });
     }
@@ -285,34 +283,42 @@ impl History {
         });
         let Some(value) = known else {
             let start: String = payload.chars().take(20).collect();
-            return self.wrong(What::Divergent, None, format!("{part} {offset} holds {start:?}, sent there by nobody"));
+            return self.wrong(
+                AnomalyKind::Divergent,
+                None,
+                format!("{part} {offset} holds {start:?}, sent there by nobody"),
+            );
         };
         let there = *self.log.entry((part, offset)).or_insert(value);
         if there != value {
-            self.wrong(What::Divergent, Some(value), format!("{part} {offset} was {there} and is {value}"));
+            self.wrong(AnomalyKind::Divergent, Some(value), format!("{part} {offset} was {there} and is {value}"));
         }
         let place = *self.places.entry(value).or_insert((part, offset));
         if place != (part, offset) {
             let detail = format!("{value} is at {part} {offset} and at {} {}", place.0, place.1);
-            self.wrong(What::Duplicate, Some(value), detail);
+            self.wrong(AnomalyKind::Duplicate, Some(value), detail);
         }
         if view == View::Committed && self.shown.insert((part, offset)) {
             self.showed(value, part, offset);
         }
     }
 
-    /// A reader of committed records was given it for the first time.
+    /// Handles the first `read_committed` read of a record.
     fn showed(&mut self, value: Value, part: Part, offset: i64) {
         let attempt = &self.attempts[value.attempt];
         let (kind, told, source) = (attempt.kind, attempt.told, attempt.writes[value.n].source);
-        if kind == Kind::Transaction && (told == Told::Aborted || value.attempt < self.checked) {
-            self.wrong(What::AbortedRead, Some(value), format!("{value} is shown as committed at {part} {offset}"));
+        if kind == Kind::Transaction && (told == KnownOutcome::Aborted || value.attempt < self.checked) {
+            self.wrong(
+                AnomalyKind::AbortedRead,
+                Some(value),
+                format!("{value} is shown as committed at {part} {offset}"),
+            );
         }
         let Some(source) = source else { return };
         let result = *self.results.entry(source).or_insert(value);
         if result != value {
             let detail = format!("in-{} {} has two results, {result} and {value}", source.0, source.1);
-            self.wrong(What::RecordsWithoutOffsets, Some(value), detail);
+            self.wrong(AnomalyKind::RecordsWithoutOffsets, Some(value), detail);
         }
     }
 }

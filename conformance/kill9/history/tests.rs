@@ -1,22 +1,22 @@
-//! A checker that cannot fail proves nothing: for each anomaly the smallest history that has it.
+//! Tests the checker with a minimal history for each anomaly.
 
 use std::collections::BTreeMap;
 
-use super::{History, Kind, Part, Rest, Told, Topic, Value, View, What};
+use super::{AnomalyKind, History, Kind, KnownOutcome, Part, Rest, Topic, Value, View};
 
 const A: Part = Part { topic: Topic::Out, number: 0 };
 const B: Part = Part { topic: Topic::Out, number: 1 };
 const IN: Part = Part { topic: Topic::In, number: 0 };
 
-/// A history under construction: readers and clients as a line says, and where everything stands in the end.
+/// Builds a history and its final state.
 #[derive(Default)]
-struct Story {
+struct Fixture {
     history: History,
     rest: Rest,
 }
 
-impl Story {
-    fn attempt(&mut self, kind: Kind, told: Told, parts: &[Part]) -> Vec<Value> {
+impl Fixture {
+    fn attempt(&mut self, kind: Kind, told: KnownOutcome, parts: &[Part]) -> Vec<Value> {
         let attempt = self.history.begin("client", kind);
         self.history.end(attempt, told);
         parts.iter().map(|part| self.history.write(attempt, *part, None)).collect()
@@ -24,10 +24,10 @@ impl Story {
 
     /// A record of `in`, and a transaction that holds its result at this place.
     fn processed(&mut self, source: i64, offset: i64) {
-        let value = self.attempt(Kind::Plain, Told::Nothing, &[IN])[0];
+        let value = self.attempt(Kind::Plain, KnownOutcome::Nothing, &[IN])[0];
         self.both(IN, source, value);
         let attempt = self.history.begin("processor", Kind::Transaction);
-        self.history.end(attempt, Told::Committed);
+        self.history.end(attempt, KnownOutcome::Committed);
         let value = self.history.write(attempt, A, Some((0, source)));
         self.both(A, offset, value);
     }
@@ -47,15 +47,15 @@ impl Story {
     }
 }
 
-/// What is found in a history, each kind once.
-fn check(name: &str, tell: impl Fn(&mut Story), expected: &[What]) {
-    let mut story = Story::default();
-    tell(&mut story);
-    story.history.check(&story.rest.clone());
-    let mut found: Vec<_> = story.history.anomalies().iter().map(|anomaly| anomaly.what).collect();
+/// Asserts which kinds of anomaly the history has.
+fn check(name: &str, tell: impl Fn(&mut Fixture), expected: &[AnomalyKind]) {
+    let mut fixture = Fixture::default();
+    tell(&mut fixture);
+    fixture.history.check(&fixture.rest.clone());
+    let mut found: Vec<_> = fixture.history.anomalies().iter().map(|anomaly| anomaly.what).collect();
     found.sort();
     found.dedup();
-    assert_eq!(found, expected, "{name}: {:#?}", story.history.anomalies());
+    assert_eq!(found, expected, "{name}: {:#?}", fixture.history.anomalies());
 }
 
 #[test]
@@ -63,53 +63,53 @@ fn what_may_be_is_found_right() {
     check("nothing at all", |_| (), &[]);
     check(
         "committed, aborted, unknown with and without its records",
-        |story| {
-            let done = story.attempt(Kind::Transaction, Told::Committed, &[A, B]);
-            story.history.acknowledged(done[0], Some(3));
-            story.both(A, 3, done[0]);
-            story.both(B, 0, done[1]);
-            let undone = story.attempt(Kind::Transaction, Told::Aborted, &[A]);
-            story.history.acknowledged(undone[0], Some(5));
-            story.seen(View::Uncommitted, A, 5, undone[0]);
-            let all = story.attempt(Kind::Transaction, Told::Nothing, &[A, B]);
-            story.both(A, 7, all[0]);
-            story.both(B, 7, all[1]);
-            let none = story.attempt(Kind::Transaction, Told::Nothing, &[A, B]);
-            story.seen(View::Uncommitted, A, 9, none[0]);
+        |fixture| {
+            let done = fixture.attempt(Kind::Transaction, KnownOutcome::Committed, &[A, B]);
+            fixture.history.acknowledged(done[0], Some(3));
+            fixture.both(A, 3, done[0]);
+            fixture.both(B, 0, done[1]);
+            let undone = fixture.attempt(Kind::Transaction, KnownOutcome::Aborted, &[A]);
+            fixture.history.acknowledged(undone[0], Some(5));
+            fixture.seen(View::Uncommitted, A, 5, undone[0]);
+            let all = fixture.attempt(Kind::Transaction, KnownOutcome::Nothing, &[A, B]);
+            fixture.both(A, 7, all[0]);
+            fixture.both(B, 7, all[1]);
+            let none = fixture.attempt(Kind::Transaction, KnownOutcome::Nothing, &[A, B]);
+            fixture.seen(View::Uncommitted, A, 9, none[0]);
         },
         &[],
     );
     check(
         "plain records, one without an answer",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A, A, A]);
-            story.history.acknowledged(values[0], Some(0));
-            story.history.acknowledged(values[1], None);
-            story.both(A, 0, values[0]);
-            story.both(A, 1, values[1]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A, A, A]);
+            fixture.history.acknowledged(values[0], Some(0));
+            fixture.history.acknowledged(values[1], None);
+            fixture.both(A, 0, values[0]);
+            fixture.both(A, 1, values[1]);
         },
         &[],
     );
     check(
         "two of three records processed",
-        |story| {
-            story.processed(0, 10);
-            story.processed(1, 12);
-            let value = story.attempt(Kind::Plain, Told::Nothing, &[IN])[0];
-            story.both(IN, 2, value);
-            story.stand(2);
+        |fixture| {
+            fixture.processed(0, 10);
+            fixture.processed(1, 12);
+            let value = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[IN])[0];
+            fixture.both(IN, 2, value);
+            fixture.stand(2);
         },
         &[],
     );
-    check("fenced and refused", |story| drop(story.attempt(Kind::Fenced, Told::Nothing, &[A])), &[]);
+    check("fenced and refused", |fixture| drop(fixture.attempt(Kind::Fenced, KnownOutcome::Nothing, &[A])), &[]);
     check(
         "ends and offsets that rise or stay",
-        |story| {
+        |fixture| {
             for end in [1, 1, 4] {
-                let known = story.history.known_end(View::Committed, A);
-                story.history.ends_at(View::Committed, A, (known, end));
-                let known = story.history.known_stand("group", 0);
-                story.history.group_stands("group", 0, known, end - 2);
+                let known = fixture.history.known_end(View::Committed, A);
+                fixture.history.ends_at(View::Committed, A, (known, end));
+                let known = fixture.history.known_committed("group", 0);
+                fixture.history.record_committed("group", 0, known, end - 2);
             }
         },
         &[],
@@ -118,49 +118,53 @@ fn what_may_be_is_found_right() {
 
 #[test]
 fn a_lost_write_is_found() {
-    let lost = &[What::LostWrite];
+    let lost = &[AnomalyKind::LostWrite];
     check(
         "acknowledged and nowhere",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A]);
-            story.history.acknowledged(values[0], Some(0));
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A]);
+            fixture.history.acknowledged(values[0], Some(0));
         },
         lost,
     );
     check(
         "acknowledged within a transaction that came to nothing",
-        |story| {
-            let values = story.attempt(Kind::Transaction, Told::Aborted, &[A]);
-            story.history.acknowledged(values[0], Some(0));
+        |fixture| {
+            let values = fixture.attempt(Kind::Transaction, KnownOutcome::Aborted, &[A]);
+            fixture.history.acknowledged(values[0], Some(0));
         },
         lost,
     );
-    check("committed and nowhere", |story| drop(story.attempt(Kind::Transaction, Told::Committed, &[A, B])), lost);
+    check(
+        "committed and nowhere",
+        |fixture| drop(fixture.attempt(Kind::Transaction, KnownOutcome::Committed, &[A, B])),
+        lost,
+    );
     check(
         "plain, and held back from readers of committed records",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A]);
-            story.history.acknowledged(values[0], Some(0));
-            story.seen(View::Uncommitted, A, 0, values[0]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A]);
+            fixture.history.acknowledged(values[0], Some(0));
+            fixture.seen(View::Uncommitted, A, 0, values[0]);
         },
         lost,
     );
     check(
         "read, and gone when it is read again",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A, A]);
-            story.both(A, 0, values[0]);
-            story.both(A, 1, values[1]);
-            story.history.read(View::Uncommitted, A, (0, 2), &[(0, values[0].to_string())]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A, A]);
+            fixture.both(A, 0, values[0]);
+            fixture.both(A, 1, values[1]);
+            fixture.history.read(View::Uncommitted, A, (0, 2), &[(0, values[0].to_string())]);
         },
         lost,
     );
     check(
         "shown as committed, and not any more",
-        |story| {
-            let values = story.attempt(Kind::Transaction, Told::Committed, &[A]);
-            story.both(A, 0, values[0]);
-            story.history.read(View::Committed, A, (0, 1), &[]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Transaction, KnownOutcome::Committed, &[A]);
+            fixture.both(A, 0, values[0]);
+            fixture.history.read(View::Committed, A, (0, 1), &[]);
         },
         lost,
     );
@@ -168,27 +172,27 @@ fn a_lost_write_is_found() {
 
 #[test]
 fn an_aborted_read_is_found() {
-    let aborted = &[What::AbortedRead];
-    let show = |story: &mut Story| {
-        let values = story.attempt(Kind::Transaction, Told::Aborted, &[A]);
-        story.both(A, 0, values[0]);
+    let aborted = &[AnomalyKind::AbortedRead];
+    let show = |fixture: &mut Fixture| {
+        let values = fixture.attempt(Kind::Transaction, KnownOutcome::Aborted, &[A]);
+        fixture.both(A, 0, values[0]);
     };
     check("aborted and shown", show, aborted);
     check(
         "shown before its client was told",
-        |story| {
-            let values = story.attempt(Kind::Transaction, Told::Nothing, &[A]);
-            story.both(A, 0, values[0]);
-            story.history.end(0, Told::Aborted);
+        |fixture| {
+            let values = fixture.attempt(Kind::Transaction, KnownOutcome::Nothing, &[A]);
+            fixture.both(A, 0, values[0]);
+            fixture.history.end(0, KnownOutcome::Aborted);
         },
         aborted,
     );
     check(
         "nothing by the one check, shown later",
-        |story| {
-            let values = story.attempt(Kind::Transaction, Told::Nothing, &[A]);
-            story.history.check(&Rest::default());
-            story.both(A, 0, values[0]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Transaction, KnownOutcome::Nothing, &[A]);
+            fixture.history.check(&Rest::default());
+            fixture.both(A, 0, values[0]);
         },
         aborted,
     );
@@ -198,57 +202,57 @@ fn an_aborted_read_is_found() {
 fn a_duplicate_is_found() {
     check(
         "stored twice in a partition",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A]);
-            story.both(A, 0, values[0]);
-            story.seen(View::Uncommitted, A, 1, values[0]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A]);
+            fixture.both(A, 0, values[0]);
+            fixture.seen(View::Uncommitted, A, 1, values[0]);
         },
-        &[What::Duplicate],
+        &[AnomalyKind::Duplicate],
     );
 }
 
 #[test]
 fn a_torn_transaction_is_found() {
-    for told in [Told::Nothing, Told::Committed] {
+    for told in [KnownOutcome::Nothing, KnownOutcome::Committed] {
         check(
             "one partition without the other",
-            |story| {
-                let values = story.attempt(Kind::Transaction, told, &[A, B]);
-                story.both(A, 0, values[0]);
-                story.seen(View::Uncommitted, B, 0, values[1]);
+            |fixture| {
+                let values = fixture.attempt(Kind::Transaction, told, &[A, B]);
+                fixture.both(A, 0, values[0]);
+                fixture.seen(View::Uncommitted, B, 0, values[1]);
             },
-            &[What::Torn],
+            &[AnomalyKind::Torn],
         );
     }
 }
 
 #[test]
 fn what_goes_back_is_found() {
-    let back = &[What::WentBack];
+    let back = &[AnomalyKind::WentBack];
     for view in [View::Committed, View::Uncommitted] {
         check(
             "an end",
-            |story| {
+            |fixture| {
                 for end in [5, 4] {
-                    let known = story.history.known_end(view, A);
-                    story.history.ends_at(view, A, (known, end));
+                    let known = fixture.history.known_end(view, A);
+                    fixture.history.ends_at(view, A, (known, end));
                 }
             },
             back,
         );
     }
-    let stands = |story: &mut Story| {
+    let stands = |fixture: &mut Fixture| {
         for offset in [5, -1] {
-            let known = story.history.known_stand("group", 0);
-            story.history.group_stands("group", 0, known, offset);
+            let known = fixture.history.known_committed("group", 0);
+            fixture.history.record_committed("group", 0, known, offset);
         }
     };
     check(
         "an answer on its way while another asks",
-        |story| {
-            let known = story.history.known_end(View::Committed, A);
-            story.history.ends_at(View::Committed, A, (known, 5));
-            story.history.ends_at(View::Committed, A, (known, 4));
+        |fixture| {
+            let known = fixture.history.known_end(View::Committed, A);
+            fixture.history.ends_at(View::Committed, A, (known, 5));
+            fixture.history.ends_at(View::Committed, A, (known, 4));
         },
         &[],
     );
@@ -257,33 +261,33 @@ fn what_goes_back_is_found() {
 
 #[test]
 fn divergence_is_found() {
-    let divergent = &[What::Divergent];
+    let divergent = &[AnomalyKind::Divergent];
     check(
         "two values at one place",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A, A]);
-            story.both(A, 0, values[0]);
-            story.both(A, 1, values[1]);
-            story.history.read(View::Uncommitted, A, (0, 1), &[(0, values[0].to_string())]);
-            story.history.read(View::Uncommitted, B, (0, 1), &[(0, "7.0 by nobody".to_owned())]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A, A]);
+            fixture.both(A, 0, values[0]);
+            fixture.both(A, 1, values[1]);
+            fixture.history.read(View::Uncommitted, A, (0, 1), &[(0, values[0].to_string())]);
+            fixture.history.read(View::Uncommitted, B, (0, 1), &[(0, "7.0 by nobody".to_owned())]);
         },
         divergent,
     );
     check(
         "a place reused",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A, A]);
-            story.both(A, 0, values[0]);
-            story.both(A, 0, values[1]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A, A]);
+            fixture.both(A, 0, values[0]);
+            fixture.both(A, 0, values[1]);
         },
         divergent,
     );
     check(
         "not where the acknowledgement says",
-        |story| {
-            let values = story.attempt(Kind::Plain, Told::Nothing, &[A]);
-            story.history.acknowledged(values[0], Some(4));
-            story.both(A, 5, values[0]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A]);
+            fixture.history.acknowledged(values[0], Some(4));
+            fixture.both(A, 5, values[0]);
         },
         divergent,
     );
@@ -293,48 +297,49 @@ fn divergence_is_found() {
 fn offsets_apart_from_their_records_are_found() {
     check(
         "passed over",
-        |story| {
-            story.processed(0, 10);
-            let value = story.attempt(Kind::Plain, Told::Nothing, &[IN])[0];
-            story.both(IN, 1, value);
-            story.stand(2);
+        |fixture| {
+            fixture.processed(0, 10);
+            let value = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[IN])[0];
+            fixture.both(IN, 1, value);
+            fixture.stand(2);
         },
-        &[What::OffsetsWithoutRecords],
+        &[AnomalyKind::OffsetsWithoutRecords],
     );
     check(
         "the offset stayed behind",
-        |story| {
-            story.processed(0, 10);
-            story.processed(1, 12);
-            story.stand(1);
+        |fixture| {
+            fixture.processed(0, 10);
+            fixture.processed(1, 12);
+            fixture.stand(1);
         },
-        &[What::RecordsWithoutOffsets],
+        &[AnomalyKind::RecordsWithoutOffsets],
     );
     check(
         "processed twice",
-        |story| {
-            story.processed(0, 10);
-            let again = story.history.begin("processor", Kind::Transaction);
-            story.history.end(again, Told::Committed);
-            let value = story.history.write(again, B, Some((0, 0)));
-            story.both(B, 0, value);
-            story.stand(1);
+        |fixture| {
+            fixture.processed(0, 10);
+            let again = fixture.history.begin("processor", Kind::Transaction);
+            fixture.history.end(again, KnownOutcome::Committed);
+            let value = fixture.history.write(again, B, Some((0, 0)));
+            fixture.both(B, 0, value);
+            fixture.stand(1);
         },
-        &[What::RecordsWithoutOffsets],
+        &[AnomalyKind::RecordsWithoutOffsets],
     );
-    for (stands, found) in [(2, vec![What::OffsetsWithoutRecords]), (1, vec![]), (0, vec![What::RecordsWithoutOffsets])]
+    for (stands, found) in
+        [(2, vec![AnomalyKind::OffsetsWithoutRecords]), (1, vec![]), (0, vec![AnomalyKind::RecordsWithoutOffsets])]
     {
         check(
             "a client's own group",
-            |story| {
+            |fixture| {
                 for (mark, shown) in [(1, true), (2, false)] {
-                    let values = story.attempt(Kind::Transaction, Told::Nothing, &[A]);
-                    story.history.stage(values[0].attempt, mark);
+                    let values = fixture.attempt(Kind::Transaction, KnownOutcome::Nothing, &[A]);
+                    fixture.history.stage(values[0].attempt, mark);
                     if shown {
-                        story.both(A, mark, values[0]);
+                        fixture.both(A, mark, values[0]);
                     }
                 }
-                story.rest.own.insert("client".to_owned(), stands);
+                fixture.rest.own.insert("client".to_owned(), stands);
             },
             &found,
         );
@@ -343,20 +348,20 @@ fn offsets_apart_from_their_records_are_found() {
 
 #[test]
 fn what_hangs_is_found() {
-    let stuck = &[What::Stuck];
-    check("a last stable offset", |story| story.rest.ends.push((A, 3, 4)), stuck);
-    check("an open transaction", |story| story.rest.open.push("id is Ongoing".to_owned()), stuck);
+    let stuck = &[AnomalyKind::Stuck];
+    check("a last stable offset", |fixture| fixture.rest.ends.push((A, 3, 4)), stuck);
+    check("an open transaction", |fixture| fixture.rest.open.push("id is Ongoing".to_owned()), stuck);
 }
 
 #[test]
 fn a_fenced_write_is_found() {
     check(
         "stored, though nobody is shown it as committed",
-        |story| {
-            let values = story.attempt(Kind::Fenced, Told::Nothing, &[A]);
-            story.seen(View::Uncommitted, A, 0, values[0]);
+        |fixture| {
+            let values = fixture.attempt(Kind::Fenced, KnownOutcome::Nothing, &[A]);
+            fixture.seen(View::Uncommitted, A, 0, values[0]);
         },
-        &[What::FencedWrite],
+        &[AnomalyKind::FencedWrite],
     );
 }
 
@@ -365,13 +370,13 @@ fn a_missed_record_is_found() {
     for view in [View::Committed, View::Uncommitted] {
         check(
             "there for one who reads again, passed over by the consumer",
-            |story| {
-                let values = story.attempt(Kind::Transaction, Told::Committed, &[A]);
-                story.history.read(View::Uncommitted, A, (0, 1), &[(0, values[0].to_string())]);
-                story.history.read(View::Committed, A, (0, 1), &[(0, values[0].to_string())]);
-                story.seen(view, A, 0, values[0]);
+            |fixture| {
+                let values = fixture.attempt(Kind::Transaction, KnownOutcome::Committed, &[A]);
+                fixture.history.read(View::Uncommitted, A, (0, 1), &[(0, values[0].to_string())]);
+                fixture.history.read(View::Committed, A, (0, 1), &[(0, values[0].to_string())]);
+                fixture.seen(view, A, 0, values[0]);
             },
-            &[What::Missed],
+            &[AnomalyKind::Missed],
         );
     }
 }

@@ -1,6 +1,7 @@
-//! The broker, on a disk where some files fail while a switch is there: what a run of the alerts needs to see markers fail, and one
-//! of stops to see the process start over. The switch is a file. It holds the text that is in the failing files' paths, which then
-//! find no room; with `sync ` before it their next sync fails instead. Nothing of this is in the program that ships.
+//! A test-only broker whose disk fails on demand, for the observe, runbooks and stops suites.
+//!
+//! While the file SWITCH exists, writes fail with a full disk for all paths that contain its text. If the text starts
+//! with `sync `, their next fsync fails instead.
 //!
 //! usage: faulty SWITCH [the broker's own flags]
 
@@ -15,7 +16,7 @@ use oncelog::server::{self, Dependencies};
 use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
 use oncelog::telemetry;
 
-/// How often it is looked whether the switch is there.
+/// The polling interval for the switch file.
 const LOOK: Duration = Duration::from_millis(50);
 
 type Failure = Box<dyn std::error::Error>;
@@ -41,11 +42,11 @@ fn load(words: impl Iterator<Item = OsString>) -> Result<Config, Failure> {
     Ok(Config::load(&flags, &Environment::of_process())?.config)
 }
 
-/// Keeps the disk as the switch says, for ever.
+/// Applies the switch file to the disk, forever.
 fn follow(switch: &Path, faults: &Faults) {
     let mut failing = None;
     loop {
-        // Written in one go or not there: an empty text would strike everything.
+        // An empty file is ignored, because it would match every path.
         let wanted = std::fs::read_to_string(switch).ok().filter(|path| !path.is_empty());
         if wanted != failing {
             faults.clear();

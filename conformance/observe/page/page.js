@@ -1,4 +1,4 @@
-// Draws one of our dashboards from its JSON, with the numbers of a Prometheus. Only what these dashboards use is known here.
+// Renders a dashboard's JSON with data from Prometheus. It supports only the features that our dashboards use.
 import { inWords } from './units.js';
 
 const COLORS = {
@@ -14,7 +14,7 @@ const words = new URLSearchParams(location.search);
 const [from, to, step] = ['from', 'to', 'step'].map((name) => Number(words.get(name)));
 const wrong = [];
 
-/** What Grafana puts in, everything being chosen. */
+/** Substitutes variables as Grafana does when "All" is selected. */
 function filled(expr) {
   const chosen = { __rate_interval: words.get('rate'), __range: `${to - from}s` };
   return expr.replace(/\$(\w+)/g, (_, name) => chosen[name] ?? '.+');

@@ -19,7 +19,7 @@ const FILES = {
 for (const name of ['page.css', 'page.js', 'units.js']) FILES[`/${name}`] = path.join(here, name);
 for (const name of names) FILES[`/dashboards/${name}.json`] = path.join(dashboards, `${name}.json`);
 
-// Page and numbers come from one address, so that the browser lets one ask for the other.
+// The page and the data share an origin, so no CORS is needed.
 const server = http.createServer(async (request, response) => {
   const file = FILES[new URL(request.url, 'http://page').pathname];
   if (file) {

@@ -1,4 +1,4 @@
-// Values in words, as the units of Grafana that our dashboards use say them.
+// Formats values in the Grafana units that our dashboards use.
 
 function scaled(value, steps, digits = 3) {
   const size = Math.abs(value);

@@ -1,4 +1,4 @@
-// Holds dashboards against Grafana's own types. usage: node check.mjs DASHBOARD.json...
+// Validates dashboards against Grafana's types. usage: node check.mjs DASHBOARD.json...
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +8,7 @@ import { createGenerator } from 'ts-json-schema-generator';
 
 const TYPES = ['Dash', 'Row', 'Stat', 'Bargauge', 'Timeseries', 'Table', 'Text'];
 const here = path.dirname(fileURLToPath(import.meta.url));
-// Made once: it takes as long as all other checks together.
+// The schemas are cached, because generating them takes as long as all other checks together.
 const made = path.join(here, 'schemas.json');
 if (!fs.existsSync(made)) {
   const schemas = {};

@@ -1,5 +1,5 @@
-// What our dashboards may hold, put together from Grafana's own types, stricter where we are: one kind of data source, and
-// a query's keys named one by one. Each exported type becomes a JSON schema.
+// Grafana's dashboard types, narrowed to one data source type and explicit query keys. Each exported type becomes a
+// JSON schema.
 import type { AnnotationQuery, Dashboard, FieldConfig, GraphFieldConfig, Panel, RowPanel, TableFieldOptions, VariableModel } from '@grafana/schema';
 import type { Options as BarGaugeOptions } from '@grafana/schema/dist/types/raw/composable/bargauge/panelcfg/x/types.gen';
 import type { Options as StatOptions } from '@grafana/schema/dist/types/raw/composable/stat/panelcfg/x/types.gen';
@@ -52,7 +52,7 @@ type Variable = Omit<VariableModel, 'datasource' | 'query'> & {
   query: string | { qryType: 1; query: string; refId: string };
 };
 
-// The panels are held against the types above, one by one: a union of all of them says nothing useful of a mistake.
+// Panels are validated one by one, because a union type gives unhelpful error messages.
 export type Dash = Omit<Dashboard, 'panels' | 'annotations' | 'templating' | 'snapshot'> & {
   panels: unknown[];
   annotations: { list: Annotation[] };

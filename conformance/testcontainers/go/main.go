@@ -56,7 +56,7 @@ func try(image, run string) error {
 	return nil
 }
 
-// transactions gives when the first commit was answered.
+// transactions returns the time of the first commit's response.
 func transactions(ctx context.Context, brokers []string) (time.Time, error) {
 	var committed time.Time
 	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.TransactionalID("test"),

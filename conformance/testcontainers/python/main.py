@@ -9,19 +9,19 @@ import time
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from testcontainers.community.kafka import KafkaContainer
 
-PATIENCE_S = 30
+TIMEOUT_S = 30
 
 
 def transactions(bootstrap: str) -> float:
-    """Gives when the first commit was answered."""
+    """Returns the time of the first commit's response."""
     producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "test"})
-    producer.init_transactions(PATIENCE_S)
+    producer.init_transactions(TIMEOUT_S)
     answered = 0.0
     for value, kept in [("kept", True), ("aborted", False), ("last", True)]:
         producer.begin_transaction()
         producer.produce("payments", value=value)
-        producer.flush(PATIENCE_S)
-        producer.commit_transaction(PATIENCE_S) if kept else producer.abort_transaction(PATIENCE_S)
+        producer.flush(TIMEOUT_S)
+        producer.commit_transaction(TIMEOUT_S) if kept else producer.abort_transaction(TIMEOUT_S)
         answered = answered or time.monotonic()
     read = committed(bootstrap)
     if read != ["kept", "last"]:
@@ -32,10 +32,10 @@ def transactions(bootstrap: str) -> float:
 def committed(bootstrap: str) -> list[str]:
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "test", "isolation.level": "read_committed"})
     partition = TopicPartition("payments", 0, 0)
-    _, end = consumer.get_watermark_offsets(partition, timeout=PATIENCE_S)
+    _, end = consumer.get_watermark_offsets(partition, timeout=TIMEOUT_S)
     consumer.assign([partition])
     values: list[str] = []
-    until = time.monotonic() + PATIENCE_S
+    until = time.monotonic() + TIMEOUT_S
     while consumer.position([partition])[0].offset < end and time.monotonic() < until:
         message = consumer.poll(0.1)
         if message and message.error():

@@ -1,4 +1,4 @@
-// Admin calls of Go programs, as kafkactl, kminion and their like make them, each with what it answers.
+// Prints the results of the admin calls that Go tools such as kafkactl and kminion make.
 package main
 
 import (

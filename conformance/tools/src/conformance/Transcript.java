@@ -27,7 +27,7 @@ import org.apache.kafka.tools.consumer.group.ShareGroupCommand;
 import org.apache.kafka.tools.reassign.ReassignPartitionsCommand;
 import org.apache.kafka.tools.streams.StreamsGroupCommand;
 
-/** Types the same commands at any broker, and prints each with what it says. `compare.py` reads two of these. */
+/** Runs a fixed list of commands and prints their output. `compare.py` compares two such transcripts. */
 public final class Transcript {
     private static final String BOOTSTRAP = System.getenv("BOOTSTRAP");
     private static final PrintStream OUT = new PrintStream(new FileOutputStream(FileDescriptor.out), true);
@@ -155,7 +155,7 @@ public final class Transcript {
         play("kafka-transactions", TransactionsCommand::main, "list");
     }
 
-    /** Most commands want the address among their options, and those with words of their own want it in front of them. */
+    /** Runs a command. The address must come first if the command has subcommands. */
     private static void play(String name, Tool.Command command, String... arguments) throws Exception {
         List<String> all = new ArrayList<>(List.of(arguments));
         List<String> address = List.of("--bootstrap-server", BOOTSTRAP);

@@ -9,14 +9,14 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /** A copier that is started again under the same transactional id. */
 final class Copier {
-    /** Records that it has copied since its last start, as it says. */
+    /** The number of records that the copier reports as copied since it last started. */
     final AtomicLong copied = new AtomicLong();
 
     Tool process;
     private final String[] arguments;
 
     Copier(String input, String output, int number, String... mode) {
-        // It asks for its offsets before it takes its id over, so what a killed one had pending has to time out.
+        // The copier fetches offsets before InitProducerId, so a killed copier's pending offsets must time out first.
         List<String> all = new ArrayList<>(List.of(
                 "--broker-list", BOOTSTRAP, "--input-topic", input, "--input-partition", Integer.toString(number),
                 "--output-topic", output, "--transactional-id", input + "-" + number, "--consumer-group", input,

@@ -32,7 +32,7 @@ public final class Main {
     private static final int PARTITIONS = 2;
     private static final int KILLS = 5;
 
-    /** The value of a record behind all others. */
+    /** The value of the sentinel record that ends a partition. */
     private static final Integer END = -1;
 
     private Main() {}
@@ -98,7 +98,7 @@ public final class Main {
         same((long) RECORDS, acknowledged.get(), "acknowledged records");
     }
 
-    /** Each once, and in a partition in the order in which they were produced. */
+    /** Each record must appear once, in the order in which it was produced to its partition. */
     private static void checkOutput(String topic) throws Exception {
         mark(topic);
         List<List<Integer>> seen = new ArrayList<>();

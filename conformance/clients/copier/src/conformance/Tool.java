@@ -33,7 +33,7 @@ final class Tool implements AutoCloseable {
     private void read(Consumer<JsonNode> line) {
         try (BufferedReader printed = process.inputReader(StandardCharsets.UTF_8)) {
             for (String text = printed.readLine(); text != null; text = printed.readLine()) {
-                // What a killed process has half printed is none.
+                // A killed process may leave a partial line.
                 if (text.startsWith("{") && text.endsWith("}")) {
                     line.accept(JSON.readTree(text));
                 }
@@ -47,7 +47,7 @@ final class Tool implements AutoCloseable {
         return process.isAlive();
     }
 
-    /** Ends it as a power cut would: SIGKILL. */
+    /** Sends SIGKILL. */
     void kill() throws InterruptedException {
         process.destroyForcibly();
         await();

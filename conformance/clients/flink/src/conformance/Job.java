@@ -17,7 +17,7 @@ import org.apache.flink.core.execution.JobClient;
 import org.apache.flink.core.execution.SavepointFormatType;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
-/** The job, in a cluster of this process: what comes into one topic goes to another, exactly once. */
+/** Copies one topic to another exactly once, in an embedded Flink cluster. */
 final class Job {
     private Job() {}
 
@@ -61,7 +61,7 @@ final class Job {
             return null;
         });
         while (System.in.read() >= 0) {
-            // Only the end says anything.
+            // Waits for the end of the input.
         }
         job.stopWithSavepoint(true, args[3], SavepointFormatType.CANONICAL).get();
         job.getJobExecutionResult().get();
@@ -81,7 +81,7 @@ final class Job {
         return settings;
     }
 
-    /** Lets records through slowly enough for checkpoints between them; fails once, between two, if it shall. */
+    /** Slows records down so that checkpoints fall between them. Can fail once between two checkpoints. */
     private static final class Steady implements MapFunction<String, String>, CheckpointListener {
         private static final long serialVersionUID = 1;
         private static final AtomicBoolean FAILED = new AtomicBoolean();

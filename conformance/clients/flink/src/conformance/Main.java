@@ -96,7 +96,7 @@ public final class Main {
         }
     }
 
-    /** Makes input and output, fills the input, and gives the output's name. */
+    /** Creates both topics, fills the input and returns the output's name. */
     private static String topics(String what) throws Exception {
         String output = what.toLowerCase() + "-" + RUN;
         try (Admin admin = Admin.create(Connection.settings());
@@ -127,7 +127,7 @@ public final class Main {
                 .redirectError(ProcessBuilder.Redirect.INHERIT));
     }
 
-    /** The last checkpoint that is whole. */
+    /** Returns the last complete checkpoint. */
     private static Path newest(Path checkpoints) throws IOException {
         try (Stream<Path> all = Files.walk(checkpoints)) {
             return all.filter(path -> path.getFileName().toString().equals("_metadata"))

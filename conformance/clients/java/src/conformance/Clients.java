@@ -18,14 +18,14 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Clients as an application makes them, and what every scenario does with them. */
+/** Creates clients and holds the operations that all scenarios share. */
 final class Clients {
     static final String COMMITTED = "read_committed";
     static final String UNCOMMITTED = "read_uncommitted";
 
     private Clients() {}
 
-    /** A name of this run alone. */
+    /** Returns a name that is unique to this run. */
     static String named(String what) {
         return what + "-" + Scenarios.RUN;
     }
@@ -85,7 +85,7 @@ final class Clients {
         }
     }
 
-    /** All that a reader of this level is given, from the beginning to what is the end for it, markers stepped over. */
+    /** Returns all records of the partition that are visible at this isolation level. */
     static List<String> read(String isolation, String topic, int... partitions) {
         List<TopicPartition> all = IntStream.of(partitions).mapToObj(n -> new TopicPartition(topic, n)).toList();
         List<String> values = new ArrayList<>();

@@ -28,7 +28,7 @@ import org.apache.kafka.common.TopicPartition;
 final class Offsets {
     private Offsets() {}
 
-    /** Not with an abort, with a commit (C-14), for a group without members (C-41), and not by one who has left. */
+    /** Offsets move only on commit (C-14), also in an empty group (C-41). A former member cannot move them. */
     static String moveWithTheTransaction() throws Exception {
         String topic = Clients.topic("offsets", 1);
         TopicPartition input = new TopicPartition(topic, 0);
@@ -103,7 +103,7 @@ final class Offsets {
                 }
                 producer.sendOffsetsToTransaction(next, reader.groupMetadata());
                 if (transactions++ % 2 == 0) {
-                    // Or the producer drops what it has not sent yet, and there is nothing to be aborted.
+                    // Without the flush the producer would drop unsent records, leaving nothing to abort.
                     producer.flush();
                     producer.abortTransaction();
                     rewind(reader);

@@ -25,7 +25,7 @@ import org.apache.kafka.common.errors.ProducerFencedException;
 final class Owners {
     private Owners() {}
 
-    /** Each way in which an old owner can notice (C-29): the error that this client makes of the broker's code. */
+    /** Checks the exception that a fenced producer gets from each operation (C-29). */
     static String fencing() throws Exception {
         String topic = Clients.topic("fencing", 1);
         Map<TopicPartition, OffsetAndMetadata> offsets = Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(1));
@@ -47,14 +47,14 @@ final class Owners {
         void by(Producer<String, String> producer) throws Exception;
     }
 
-    private static void fenced(String topic, Class<? extends Exception> error, Deed deed) throws Exception {
+    private static void fenced(String topic, Class<? extends Exception> error, Deed action) throws Exception {
         try (Producer<String, String> old = owner(topic)) {
             old.beginTransaction();
             put(old, topic, 0, "old");
             try (Producer<String, String> next = owner(topic)) {
                 next.beginTransaction();
-                refused(error, () -> deed.by(old));
-                // What the old one did has not touched this.
+                refused(error, () -> action.by(old));
+                // The fenced producer's requests must not affect the new producer.
                 put(next, topic, 0, "new");
                 next.commitTransaction();
             }

@@ -19,14 +19,14 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.TopicPartition;
 
-/** What is sent again is stored once. */
+/** Checks that retried requests take effect once. */
 final class Resending {
     private Resending() {}
 
     private static final Map<String, Object> SMALL_BATCHES = Map.of(
             "batch.size", 200, "linger.ms", 0, "max.in.flight.requests.per.connection", 5);
 
-    /** Many batches on the way at once; the broker's memory of the producer is what was sent. */
+    /** With many batches in flight, the broker's producer state must match what was sent. */
     static String idempotence() throws Exception {
         String topic = Clients.topic("idempotence", 1);
         int records = 2000;
@@ -78,7 +78,7 @@ final class Resending {
         return (long) retries + " records sent again";
     }
 
-    /** The same with the end of a transaction: decided once, answered with success (C-16). */
+    /** A retried EndTxn is applied once and succeeds (C-16). */
     private static String resendCommit(String broker) throws Exception {
         String topic = Clients.topic("resend-commit", 1);
         try (Producer<String, String> producer = impatient(Map.of("transactional.id", topic))) {
@@ -106,8 +106,8 @@ final class Resending {
         return Clients.producer(all);
     }
 
-    /** Does it while the broker stands still for two seconds and a half. */
-    private static <T> T paused(String broker, Callable<T> deed) throws Exception {
+    /** Runs the action while the broker is paused for 2.5 seconds. */
+    private static <T> T paused(String broker, Callable<T> action) throws Exception {
         Thread on = new Thread(() -> {
             try {
                 TimeUnit.MILLISECONDS.sleep(2500);
@@ -119,7 +119,7 @@ final class Resending {
         signal("-STOP", broker);
         on.start();
         try {
-            return deed.call();
+            return action.call();
         } finally {
             on.join();
         }

@@ -32,11 +32,11 @@ import org.apache.kafka.common.errors.InvalidTopicException;
 import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 
-/** Topics, their settings, their records and where they lie. */
+/** Admin calls for topics, configs, records and log directories. */
 final class TopicAdmin {
     private TopicAdmin() {}
 
-    /** Made, seen, widened and deleted; and what is refused. */
+    /** Creates, describes, expands and deletes a topic, and tries invalid requests. */
     static String topics() throws Exception {
         String name = Clients.named("topic");
         try (Admin admin = admin()) {
@@ -177,7 +177,7 @@ final class TopicAdmin {
         return admin.listOffsets(Map.of(partition, which)).partitionResult(partition).get().offset();
     }
 
-    /** Where a partition lies and how large it is. */
+    /** Checks a partition's directory and size. */
     static String logDirs() throws Exception {
         String name = Clients.topic("log-dirs", 2);
         try (Admin admin = admin();

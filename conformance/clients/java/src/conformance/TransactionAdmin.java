@@ -70,7 +70,7 @@ final class TransactionAdmin {
             same(1, state.lastSequence(), "last sequence");
             same(2L, state.currentTransactionStartOffset().orElse(-1), "start of its transaction");
             open.abortTransaction();
-            // Apache Kafka answers the abort before this is its state.
+            // Apache Kafka acknowledges the abort before it reaches this state.
             Scenarios.until(
                     "the abort is complete",
                     Duration.ofSeconds(10),
@@ -116,7 +116,7 @@ final class TransactionAdmin {
         return "";
     }
 
-    /** An operator ends the transaction of one partition, past the coordinator. */
+    /** An operator aborts a transaction in one partition, bypassing the coordinator. */
     static String abortTransaction() throws Exception {
         String topic = Clients.topic("abort-transaction", 1);
         TopicPartition partition = new TopicPartition(topic, 0);

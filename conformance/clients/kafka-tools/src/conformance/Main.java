@@ -28,7 +28,7 @@ import org.apache.kafka.tools.ProducerPerformance;
 import org.apache.kafka.tools.TopicCommand;
 import org.apache.kafka.tools.consumer.ConsoleConsumer;
 
-/** What an operator types. */
+/** Runs Kafka's command-line tools. */
 public final class Main {
     private Main() {}
 
@@ -207,7 +207,7 @@ public final class Main {
         return "";
     }
 
-    /** The measuring producer, with transactions of 50 ms, and the measuring consumer. */
+    /** Runs the producer performance tool with 50 ms transactions, then the consumer performance tool. */
     private static String performance() throws Exception {
         String name = topic("performance", 1);
         List<String> sent = lines(

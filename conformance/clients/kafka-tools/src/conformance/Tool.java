@@ -27,8 +27,8 @@ final class Tool {
     }
 
     /**
-     * What the running command printed and how it ended first: some catch their own end and then say it went wrong.
-     * What it left for the end of the process is done at its own.
+     * A command's output, first exit code and shutdown hooks. Only the first exit counts, because some commands catch
+     * it and then report a failure. The hooks run when the command ends.
      */
     private static final class Run {
         final ByteArrayOutputStream out = new ByteArrayOutputStream();
@@ -66,7 +66,7 @@ final class Tool {
         return run.printed.lines().map(String::strip).filter(line -> !line.isEmpty()).toList();
     }
 
-    /** What a command prints that has to fail; some say so only in words. */
+    /** Returns the output of a command that must fail. Some commands fail with exit code 0. */
     static String failing(Command command, String... arguments) throws Exception {
         Run run = run(command, arguments);
         String text = run.printed + run.complaints;
@@ -74,7 +74,7 @@ final class Tool {
         return text;
     }
 
-    /** Whatever a command prints, and how it ends if not well. */
+    /** Returns a command's output, and its exit status if it failed. */
     static List<String> said(Command command, String... arguments) throws Exception {
         Run run = run(command, arguments);
         List<String> said = new ArrayList<>((run.printed + run.complaints).lines().toList());
@@ -98,7 +98,7 @@ final class Tool {
             command.main(Connection.arguments(arguments));
             running.end(0);
         } catch (Ended ended) {
-            // How is in `running`.
+            // The exit code is in `running`.
         } finally {
             running.hooks.forEach(Runnable::run);
             System.setOut(out);
@@ -109,7 +109,7 @@ final class Tool {
         return running;
     }
 
-    /** The rows of a table below its headings, each cell by its heading's place. */
+    /** Splits the rows below a table's heading into cells. */
     static List<List<String>> rows(List<String> lines, String firstHeading) {
         int headings = 0;
         while (headings < lines.size() && !lines.get(headings).startsWith(firstHeading)) {
@@ -121,7 +121,7 @@ final class Tool {
                 .toList();
     }
 
-    /** The row whose cell of this number is this. */
+    /** Finds a row by the value in one column. */
     static List<String> row(List<List<String>> rows, int cell, String value) {
         Optional<List<String>> found = rows.stream().filter(row -> row.get(cell).equals(value)).findFirst();
         return found.orElseThrow(() -> new AssertionError("no row with " + value + " in " + rows));

@@ -72,8 +72,8 @@ final class Renewals {
                 Map.of("ssl.truststore.location", FILES.resolve(folder + "/certs/ca.crt").toString()));
     }
 
-    /** Fails if a transaction fails or a connection is closed while the deed is done. */
-    private static String underLoad(List<Application> applications, Scenarios.Deed deed) throws Exception {
+    /** Fails if a transaction fails or a connection is closed while the action is done. */
+    private static String underLoad(List<Application> applications, Scenarios.Deed action) throws Exception {
         AtomicBoolean running = new AtomicBoolean(true);
         List<FutureTask<Long>> loads = new ArrayList<>();
         applications.forEach(Application::start);
@@ -92,7 +92,7 @@ final class Renewals {
         }
         long transactions = 0;
         try {
-            deed.run();
+            action.run();
         } finally {
             running.set(false);
             for (FutureTask<Long> load : loads) {

@@ -22,12 +22,12 @@ import org.springframework.kafka.transaction.KafkaTransactionManager;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.util.backoff.FixedBackOff;
 
-/** The application's parts, as its documentation puts them together. */
+/** The application's beans, configured as Spring's documentation recommends. */
 @Configuration
 @EnableKafka
 @EnableTransactionManagement
 public class Application {
-    /** A record that fails is tried this often before it goes to the dead letters. */
+    /** The number of attempts before a failing record goes to the DLT. */
     static final int ATTEMPTS = 3;
 
     @Bean
@@ -84,7 +84,7 @@ public class Application {
         return factory;
     }
 
-    /** What was polled is one transaction. */
+    /** Each polled batch is one transaction. */
     @Bean
     ConcurrentKafkaListenerContainerFactory<String, String> batches(
             ConsumerFactory<String, String> consumers, KafkaTransactionManager<String, String> transactions) {
@@ -103,8 +103,8 @@ public class Application {
     }
 
     @Bean
-    Ledger ledger(KafkaTemplate<String, String> template, @Value("${run}") String run) {
-        return new Ledger(template, "written-" + run);
+    Bookings bookings(KafkaTemplate<String, String> template, @Value("${run}") String run) {
+        return new Bookings(template, "written-" + run);
     }
 
     @Bean

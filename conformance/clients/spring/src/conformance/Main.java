@@ -23,12 +23,12 @@ import org.springframework.kafka.core.KafkaTemplate;
 public final class Main {
     private static final int ORDERS = 200;
 
-    private final Ledger ledger;
+    private final Bookings bookings;
     private final Listeners listeners;
     private final KafkaTemplate<String, String> template;
 
     private Main(AnnotationConfigApplicationContext context) {
-        ledger = context.getBean(Ledger.class);
+        bookings = context.getBean(Bookings.class);
         listeners = context.getBean(Listeners.class);
         @SuppressWarnings("unchecked")
         KafkaTemplate<String, String> made = context.getBean(KafkaTemplate.class);
@@ -52,7 +52,7 @@ public final class Main {
     /** A transactional method, and a transaction of the template alone. */
     private String commit() {
         String topic = "written-" + RUN;
-        ledger.write(List.of("a", "b"), false);
+        bookings.write(List.of("a", "b"), false);
         template.executeInTransaction(operations -> operations.send(topic, 0, null, "c"));
         same(List.of("a", "b", "c"), read("read_committed", topic, 0), "first partition");
         same(List.of("a", "b"), read("read_committed", topic, 1), "second partition");
@@ -62,20 +62,20 @@ public final class Main {
     /** An exception rolls back. */
     private String abort() throws Exception {
         String topic = "written-" + RUN;
-        refused(IllegalStateException.class, () -> ledger.write(List.of("never"), true));
+        refused(IllegalStateException.class, () -> bookings.write(List.of("never"), true));
         refused(IllegalStateException.class, () -> template.executeInTransaction(operations -> {
             operations.send(topic, 0, null, "never");
             operations.flush();
             throw new IllegalStateException("on purpose");
         }));
-        ledger.write(List.of("d"), false);
+        bookings.write(List.of("d"), false);
         same(List.of("a", "b", "c", "d"), read("read_committed", topic, 0), "first partition");
         same(List.of("a", "b", "d"), read("read_committed", topic, 1), "second partition");
         same(List.of("a", "b", "c", "never", "never", "d"), read("read_uncommitted", topic, 0), "its log");
         return "";
     }
 
-    /** Listener containers: outputs once, offsets with them, and what never works among the dead letters (C-14). */
+    /** Listener containers commit each output once with its offset, and send poison records to the DLT (C-14). */
     private String rolledBackAndTriedAgain() throws Exception {
         String orders = "orders-" + RUN;
         String shipped = "shipped-" + RUN;
@@ -126,13 +126,13 @@ public final class Main {
                 .toList();
     }
 
-    /** Until the group has done with the topic: its offsets are behind every record. */
+    /** Waits until the group has committed past the last record. */
     private static void awaitOffsets(String group, String topic) throws Exception {
         List<TopicPartition> both = List.of(new TopicPartition(topic, 0), new TopicPartition(topic, 1));
         try (Consumer<String, String> consumer = consumer("read_committed", group)) {
             Scenarios.until("the group is done", Duration.ofSeconds(60), () -> {
                 Map<TopicPartition, OffsetAndMetadata> committed = consumer.committed(Set.copyOf(both));
-                // A container commits a position behind a record; the marker of the transaction stands after the last.
+                // The committed offset follows the last record, and the transaction's marker comes after that record.
                 return both.stream().allMatch(partition ->
                         committed.get(partition) != null && committed.get(partition).offset() >= ORDERS / 2);
             });

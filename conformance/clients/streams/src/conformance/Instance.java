@@ -51,7 +51,7 @@ final class Instance implements AutoCloseable {
         });
     }
 
-    /** SIGKILL: nothing is closed, nothing committed, nobody told. */
+    /** Sends SIGKILL, so the instance neither commits nor leaves its group. */
     void kill() throws InterruptedException {
         Scenarios.check(process.isAlive(), "an instance ended by itself");
         process.destroyForcibly();
@@ -59,7 +59,7 @@ final class Instance implements AutoCloseable {
         reader.join();
     }
 
-    /** As an application ends in peace. */
+    /** Shuts the instance down cleanly. */
     void stop() throws Exception {
         process.getOutputStream().close();
         Scenarios.same(0, process.waitFor(), "exit status of an instance");

@@ -91,7 +91,7 @@ public final class Main {
         return summary();
     }
 
-    /** What Streams made for itself, as it asked for it; what it has read of its repartition topic it deletes. */
+    /** The internal topics have the requested configs, and Streams purges consumed repartition records. */
     private String internalTopics() throws Exception {
         same(2, admin.describeTopics(List.of(REPARTITION)).allTopicNames().get().get(REPARTITION).partitions().size(),
                 "partitions for repartitioning");
@@ -131,7 +131,7 @@ public final class Main {
         return summary();
     }
 
-    /** One is killed in the middle and does not come back; the other takes over what the broker has ended for it. */
+    /** One instance is killed for good. The other takes over after the broker aborts the open transaction. */
     private String killedForGood() throws Exception {
         long before = Reader.written(OUTPUT);
         feed();
@@ -173,7 +173,7 @@ public final class Main {
         }
     }
 
-    /** Each word was counted from one to as often as it was there: no count is missing, none is there twice. */
+    /** Each word's counts must run from 1 to its total without gaps or duplicates. */
     private void awaitCounted() throws Exception {
         long all = expected.values().stream().mapToLong(Long::longValue).sum();
         List<Reader.Count> seen = new ArrayList<>();

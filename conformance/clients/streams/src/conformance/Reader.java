@@ -21,7 +21,7 @@ final class Reader {
         return read("read_committed", topic);
     }
 
-    /** How many records there are that nobody may see. */
+    /** Returns the number of aborted records. */
     static int aborted(String topic) {
         return read("read_uncommitted", topic).size() - committed(topic).size();
     }

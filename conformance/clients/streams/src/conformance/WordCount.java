@@ -14,7 +14,7 @@ import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.state.KeyValueStore;
 
-/** The application, one instance: lines become words, words go to where they are counted, each count is sent on. */
+/** One instance of a word count that repartitions by word and emits every count. */
 final class WordCount {
     static final String STORE = "counts";
 
@@ -41,10 +41,10 @@ final class WordCount {
         });
         streams.start();
         while (System.in.read() >= 0) {
-            // Only the end says anything.
+            // Waits for the end of the input.
         }
         streams.close();
-        // The listener may not have come to it when the process ends.
+        // The process may exit before the state listener runs.
         System.out.println(streams.state());
     }
 
@@ -60,7 +60,7 @@ final class WordCount {
         settings.put(StreamsConfig.REPARTITION_PURGE_INTERVAL_MS_CONFIG, 2000);
         // Every count is sent on, so that each can be looked for.
         settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);
-        // What a killed instance left open ends by this, if it does not come back.
+        // This timeout aborts the transaction of a killed instance that does not restart.
         settings.put(StreamsConfig.producerPrefix(ProducerConfig.TRANSACTION_TIMEOUT_CONFIG), 15_000);
         settings.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), 8000);
         settings.put(StreamsConfig.consumerPrefix(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG), 1000);

@@ -61,7 +61,7 @@ final class Transactions {
         }
     }
 
-    /** Gives when the first commit was answered. */
+    /** Returns the time of the first commit's response. */
     private static long transactions(String bootstrap) {
         String topic = "payments";
         long committed;
