@@ -1,7 +1,6 @@
-//! oncelog: a Kafka-protocol broker in one process whose heart is exactly-once transactions.
+//! oncelog is a single-process Kafka-protocol broker built around exactly-once transactions.
 //!
-//! The modules in reading order. Dependencies point one way: `net`, `http` → `api` → `runtime` → `store` → `engine`;
-//! `wire` knows Kafka's bytes; `client` asks any broker, for our own commands, which `cli` reads; `clock`, `config` and `metrics` are leaves. ARCHITECTURE.md is the map.
+//! ARCHITECTURE.md describes the modules. They are public for the binary and the tests, and are not a stable API.
 
 pub mod api;
 pub mod auth;

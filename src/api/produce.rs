@@ -4,29 +4,10 @@
 //! [`Broker::produce`]. The partition's owner then checks the producer's epoch, grant and sequence in
 //! [`Partition::admit`] and appends the batch. [`codes::code_for`] maps a refusal to its error code.
 //!
-//! # Why a Produce gets INVALID_TXN_STATE
-//!
-//! This file never chooses that error. The partition's checks are all in `engine/partition/produce.rs`. The causes are:
-//!
-//! 1. **The partition is not in an open transaction of the producer.** This is the usual cause: the client skipped
-//!    AddPartitionsToTxn, or the batch arrived after its transaction had ended. `Partition::check_grant` finds no
-//!    matching grant, so `Broker::verify_partition` (`runtime/broker.rs`) sends `Command::Verify` to the coordinator.
-//!    `Coordinator::verify_partition` (`runtime/coordinator/open_txn.rs`) calls [`CoordinatorState::verify_partition`],
-//!    which calls [`Txn::may_write`] (`engine/txn/mod.rs`). That function refuses (T-222, T-373).
-//! 2. **The batch is not transactional, but its producer has an open transaction in the partition.** `check_writer`,
-//!    which [`Partition::admit`] runs, refuses it.
-//! 3. **The batch is not transactional, but its producer id has a grant or a marker in the partition.**
-//!    [`Partition::check_ownership`] refuses it. This check runs only with `acl.enabled`.
-//!
-//! `Broker::verify_partition` also returns the error for a batch without a transactional id or a producer, as a
-//! safeguard. With `faults.enabled`, [`super::faults`] can inject it. A fenced producer, including one whose
-//! transaction timed out, gets INVALID_PRODUCER_EPOCH instead.
+//! `engine/partition/produce.rs` lists the causes of INVALID_TXN_STATE and of the other producer errors.
 //!
 //! [`Broker::produce`]: crate::runtime::broker::Broker::produce
-//! [`CoordinatorState::verify_partition`]: crate::engine::coordinator::CoordinatorState::verify_partition
 //! [`Partition::admit`]: crate::engine::partition::Partition::admit
-//! [`Partition::check_ownership`]: crate::engine::partition::Partition::check_ownership
-//! [`Txn::may_write`]: crate::engine::txn::Txn::may_write
 
 mod retry;
 mod validate;

@@ -3,6 +3,7 @@
 mod collector;
 mod export;
 mod request;
+mod targets;
 mod throttle;
 mod traceparent;
 mod transactions;
@@ -42,7 +43,8 @@ pub struct Telemetry {
 /// Fails if `log.level` is invalid, the exporter cannot be created, or logging was already started.
 pub fn init(config: &Config) -> Result<Telemetry, String> {
     let log = &config.log;
-    let filter = EnvFilter::try_new(&log.level).map_err(|error| format!("log.level {:?}: {error}", log.level))?;
+    let filter = EnvFilter::try_new(targets::with_current_names(&log.level))
+        .map_err(|error| format!("log.level {:?}: {error}", log.level))?;
     let counts = Arc::new(SpanCounts::default());
     let cannot = |error| format!("logging cannot start: {error}");
     let throttle =
