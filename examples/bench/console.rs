@@ -1,5 +1,5 @@
-//! What the console costs. Differences of a percent drown in a disk's moods, so the two cases take turns in short slices,
-//! and every round has new brokers.
+//! Measures the console's overhead. Disk noise hides differences of a percent, so the two cases alternate in short
+//! slices, and every round uses new brokers.
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What is measured, as lines.
+//! Prints measurements.
 
 use std::io::Write;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A broker that is killed under load with much in its logs, and started again.
+//! Measures recovery after a broker with large logs is killed under load.
 
 use std::collections::VecDeque;
 use std::io;

@@ -1,4 +1,4 @@
-//! A broker that is killed with many transactional ids in its ledger, and started again.
+//! Measures recovery after a broker with many transactional ids is killed.
 
 use std::collections::VecDeque;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! One start of a broker on a directory that is there already, as a client and an operator see it.
+//! Measures one startup on an existing data directory.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -18,13 +18,13 @@ const LIMIT: Duration = Duration::from_secs(300);
 const GLANCE: (Duration, Duration) = (Duration::from_micros(100), Duration::from_millis(1));
 /// Connections that fetch at one time.
 const READERS: usize = 8;
-/// Told by a partition that is being opened, or whose topic is.
+/// Returned while a partition or its topic is being opened.
 const AGAIN: [i16; 3] = [3, 5, 6];
 
 /// The topic that is measured.
 pub(crate) const TOPIC: &str = "t";
 
-/// A broker whose process and directory go whatever happens: a release build does not unwind.
+/// A broker whose process and directory are cleaned up even after a panic, which does not unwind in a release build.
 pub(crate) struct Broker {
     pub(crate) server: Server,
     admin: u16,
@@ -94,7 +94,7 @@ impl Broker {
         figure("SIGTERM to the end", &ms(began.elapsed()));
     }
 
-    /// Starts it, and prints what there is to be said of that.
+    /// Starts the broker and prints the measurements.
     pub(crate) fn start(&mut self, what: &str, partitions: i32) {
         heading(what);
         let began = self.listen();

@@ -1,4 +1,4 @@
-//! From the start of the process to the first record it has taken.
+//! Measures the time from process start to the first acknowledged record.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! How long after a commit its records are seen, and how many transactions end in a second.
+//! Measures transaction throughput and the time from commit to visibility.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ const SEEN: usize = 200;
 /// How long transactions are counted.
 const COUNTED: Duration = Duration::from_secs(5);
 
-/// Who sends them, and where.
+/// The producer and its destination.
 pub(crate) struct Producer {
     client: Client,
     id: String,

@@ -1,4 +1,4 @@
-//! Clients with the settings that this program needs, each with its reason.
+//! Topic names and client configuration.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -9,28 +9,26 @@ use rdkafka::topic_partition_list::TopicPartitionListElem;
 use rdkafka::types::RDKafkaRespErr;
 use rdkafka::{ClientConfig, ClientContext, TopicPartitionList};
 
-/// What is read.
+/// The input topic.
 pub(crate) const PAYMENTS: &str = "payments";
-/// What is written, and the state that a restart reads: partition n here belongs to partition n of the payments.
+/// The output topic from which a restart restores the balances. Its partition n matches partition n of the input.
 pub(crate) const CHANGES: &str = "balance-changes";
-/// The other topic that is written, by the key of the payment.
+/// The second output topic, keyed by payment id.
 pub(crate) const AUDIT: &str = "audit";
-/// Partitions of the payments and of the changes.
+/// The partition count of [`PAYMENTS`] and [`CHANGES`].
 pub(crate) const PARTITIONS: i32 = 4;
-/// Partitions of the audit.
 pub(crate) const AUDIT_PARTITIONS: i32 = 2;
-/// The group whose offsets say how far the payments are processed.
+/// The consumer group whose offsets record which payments have been processed.
 pub(crate) const GROUP: &str = "ledger";
 
-/// How long a transaction may stay open before the broker aborts it. Every reader of its topics waits that long when an
-/// instance dies for good, so it is little more than the slowest transaction takes.
+/// How long a transaction may stay open before the broker aborts it. If an instance dies and is not restarted,
+/// `read_committed` consumers stall for this long, so keep it just above the duration of the slowest transaction.
 const TRANSACTION_TIMEOUT_MS: &str = "10000";
 
-/// A producer with transactions.
 pub(crate) type Producer = ThreadedProducer<DefaultProducerContext>;
 
-/// The transactional producer of one instance. Its id is the same after a restart, so that the restart ends what the
-/// instance before left open; no two instances have the same one at a time, or they would fence each other.
+/// Creates the producer of one instance. The id must stay the same across restarts, so that a restart aborts the
+/// transaction left open. Running instances need different ids, or they would fence each other.
 pub(crate) fn producer(bootstrap: &str, transactional_id: &str) -> KafkaResult<Producer> {
     ClientConfig::new()
         .set("bootstrap.servers", bootstrap)
@@ -40,7 +38,7 @@ pub(crate) fn producer(bootstrap: &str, transactional_id: &str) -> KafkaResult<P
         .create()
 }
 
-/// The consumer of the payments. Its offsets are committed by the producer's transactions and in no other way.
+/// Creates the consumer of the payments. Its offsets are committed only through the producer's transactions.
 pub(crate) fn consumer(bootstrap: &str) -> KafkaResult<BaseConsumer<Assignment>> {
     ClientConfig::new()
         .set("bootstrap.servers", bootstrap)
@@ -52,7 +50,7 @@ pub(crate) fn consumer(bootstrap: &str) -> KafkaResult<BaseConsumer<Assignment>>
         .create_with_context(Assignment::default())
 }
 
-/// A consumer that reads given partitions from their start to their end, in no group.
+/// Creates a consumer that reads assigned partitions to their end without joining the group.
 pub(crate) fn reader(bootstrap: &str, isolation: &str) -> KafkaResult<BaseConsumer> {
     ClientConfig::new()
         .set("bootstrap.servers", bootstrap)
@@ -63,14 +61,14 @@ pub(crate) fn reader(bootstrap: &str, isolation: &str) -> KafkaResult<BaseConsum
         .create()
 }
 
-/// Notes that the group gave or took partitions while a poll was under way.
+/// Records that a rebalance happened during a poll.
 #[derive(Default)]
 pub(crate) struct Assignment {
     changed: AtomicBool,
 }
 
 impl Assignment {
-    /// Whether the assignment changed since the last time this was asked.
+    /// Returns whether the assignment has changed since the last call.
     pub(crate) fn take_changed(&self) -> bool {
         self.changed.swap(false, Ordering::AcqRel)
     }
@@ -92,5 +90,4 @@ impl ConsumerContext for Assignment {
     }
 }
 
-/// What the broker says to a topic that exists already.
 pub(crate) const EXISTS: RDKafkaRespErr = RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS;

@@ -1,4 +1,4 @@
-//! The file into the topic, in one transaction: all of it or nothing.
+//! Loads the payments file into the input topic in a single transaction.
 
 use std::path::Path;
 
@@ -9,26 +9,25 @@ use rdkafka::producer::{BaseRecord, Producer as _};
 
 use crate::Failure;
 use crate::clients::{AUDIT, AUDIT_PARTITIONS, CHANGES, EXISTS, PARTITIONS, PAYMENTS, producer};
-use crate::outcome::{CALL, Stop, settle};
+use crate::outcome::{Stop, TIMEOUT, retry_txn};
 use crate::payments::{Payment, read_file};
 use crate::reading::read_committed;
 
-/// Loads the file.
 pub(crate) fn load(bootstrap: &str, file: &Path) -> Result<(), Failure> {
     let payments = read_file(file)?;
     make_topics(bootstrap)?;
     let producer = producer(bootstrap, "ledger-load")?;
-    let stopped = |stop: Stop| Failure::Says(format!("nothing was loaded: {}", stop.error()));
-    settle(|| producer.init_transactions(CALL)).map_err(stopped)?;
+    let stopped = |stop: Stop| Failure::Other(format!("nothing was loaded: {}", stop.error()));
+    retry_txn(|| producer.init_transactions(TIMEOUT)).map_err(stopped)?;
     let partitions: Vec<i32> = (0..PARTITIONS).collect();
     if !read_committed(bootstrap, PAYMENTS, &partitions)?.is_empty() {
-        return Err(Failure::Says(format!("the topic {PAYMENTS} is loaded already")));
+        return Err(Failure::Other(format!("the topic {PAYMENTS} is loaded already")));
     }
-    settle(|| producer.begin_transaction()).map_err(stopped)?;
+    retry_txn(|| producer.begin_transaction()).map_err(stopped)?;
     for payment in &payments {
         send(&producer, payment)?;
     }
-    settle(|| producer.commit_transaction(CALL)).map_err(stopped)?;
+    retry_txn(|| producer.commit_transaction(TIMEOUT)).map_err(stopped)?;
     eprintln!("{} payments loaded", payments.len());
     Ok(())
 }
@@ -44,13 +43,13 @@ fn make_topics(bootstrap: &str) -> Result<(), Failure> {
     let admin: AdminClient<DefaultClientContext> = ClientConfig::new().set("bootstrap.servers", bootstrap).create()?;
     let topics = [(PAYMENTS, PARTITIONS), (CHANGES, PARTITIONS), (AUDIT, AUDIT_PARTITIONS)]
         .map(|(name, partitions)| NewTopic::new(name, partitions, TopicReplication::Fixed(1)));
-    let patient = AdminOptions::new().request_timeout(Some(CALL)).operation_timeout(Some(CALL));
+    let patient = AdminOptions::new().request_timeout(Some(TIMEOUT)).operation_timeout(Some(TIMEOUT));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     for made in runtime.block_on(admin.create_topics(&topics, &patient))? {
         match made {
             Ok(_) => {}
             Err((_, code)) if code == EXISTS.into() => {}
-            Err((name, code)) => return Err(Failure::Says(format!("topic {name}: {code}"))),
+            Err((name, code)) => return Err(Failure::Other(format!("topic {name}: {code}"))),
         }
     }
     Ok(())

@@ -1,8 +1,8 @@
-//! A ledger that counts every payment exactly once, whatever is killed on the way.
+//! A ledger that counts every payment exactly once, even across crashes.
 //!
-//! `run` reads payments, keeps the balance of each account, and writes each change to two topics. What it wrote and how
-//! far it read are one transaction: after a crash of this program, of its machine or of the broker, either both
-//! happened or neither. `verify` proves it from the outside.
+//! `run` reads payments, keeps the balance of each account, and writes each change to two topics. The output records
+//! and the input offsets are committed in one transaction, so after a crash of this program, its machine or the broker,
+//! either both are stored or neither is. `verify` checks the output against the input file.
 
 mod clients;
 mod load;
@@ -36,7 +36,7 @@ verify     compares both topics with the file; exit code 1 if a single payment i
              --wait-s N       first wait this long, at most, until all payments are processed (0)
 ";
 
-/// What every command may be told.
+/// The command-line options.
 struct Options {
     bootstrap: String,
     file: PathBuf,
@@ -45,18 +45,15 @@ struct Options {
     run: run::Options,
 }
 
-/// Why the program ends without success.
+/// An error that ends the program.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    /// The broker, or the way to it.
     #[error("{0}")]
     Kafka(#[from] rdkafka::error::KafkaError),
-    /// The file, or standard output.
     #[error("{0}")]
     Io(#[from] std::io::Error),
-    /// Anything that one sentence says.
     #[error("{0}")]
-    Says(String),
+    Other(String),
 }
 
 fn main() -> ExitCode {
@@ -70,14 +67,14 @@ fn main() -> ExitCode {
 }
 
 fn act() -> Result<(), Failure> {
-    let (command, options) = parse().map_err(|wrong| Failure::Says(format!("{wrong}\n\n{USAGE}")))?;
+    let (command, options) = parse().map_err(|wrong| Failure::Other(format!("{wrong}\n\n{USAGE}")))?;
     match command.as_str() {
         "make-file" => payments::make_file(&options.file, options.payments),
         "load" => load::load(&options.bootstrap, &options.file),
         "run" => run::run(&options.bootstrap, &options.run),
         "verify" => verify::verify(&options.bootstrap, &options.file, options.wait_s),
         "help" => Ok(std::io::stdout().write_all(USAGE.as_bytes())?),
-        other => Err(Failure::Says(format!("{other:?} is not a command\n\n{USAGE}"))),
+        other => Err(Failure::Other(format!("{other:?} is not a command\n\n{USAGE}"))),
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a transactional call's error asks for. There are three kinds, and the client says which.
+//! Error handling for transactional calls. The client classifies each error as retriable, abortable or fatal.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -6,31 +6,30 @@ use std::time::Duration;
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::types::RDKafkaErrorCode;
 
-/// How long one call may take before it is called again.
-pub(crate) const CALL: Duration = Duration::from_secs(5);
-/// How often a call is made before the session starts over: minutes, with a broker that is away.
+/// The timeout of one attempt.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of attempts before the session starts over. They last minutes if the broker is down.
 const ATTEMPTS: u32 = 60;
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Why a transaction cannot go on.
+/// The reason why a transaction cannot continue.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// It must be aborted; the producer is good for the next one.
+    /// The transaction must be aborted. The producer remains usable.
     Abort(KafkaError),
-    /// The producer is of no more use, or the outcome is unknown. A new one with the same id finds out: it ends what is
-    /// open, and the committed offsets say what was processed.
+    /// The producer is unusable, or the outcome is unknown. A new producer with the same id ends any open transaction,
+    /// and the committed offsets then show what was processed.
     StartOver(KafkaError),
 }
 
 impl Stop {
-    /// Whether somebody else holds the transactional id now, or the broker timed the transaction out: the classic
-    /// protocol uses one word for both.
+    /// Returns whether another producer took the transactional id or the transaction timed out. The classic protocol
+    /// reports both with the same error.
     pub(crate) fn is_fenced(&self) -> bool {
         let Self::StartOver(KafkaError::Transaction(error)) = self else { return false };
         matches!(error.code(), RDKafkaErrorCode::Fenced | RDKafkaErrorCode::ProducerFenced)
     }
 
-    /// What happened.
     pub(crate) fn error(&self) -> &KafkaError {
         match self {
             Self::Abort(error) | Self::StartOver(error) => error,
@@ -38,8 +37,8 @@ impl Stop {
     }
 }
 
-/// Makes a transactional call until it has an outcome.
-pub(crate) fn settle(call: impl Fn() -> KafkaResult<()>) -> Result<(), Stop> {
+/// Retries a transactional call while its error is retriable, up to [`ATTEMPTS`] times.
+pub(crate) fn retry_txn(call: impl Fn() -> KafkaResult<()>) -> Result<(), Stop> {
     let mut last = KafkaError::Canceled;
     for _ in 0..ATTEMPTS {
         let Err(error) = call() else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Payments: as lines of a file, and as records.
+//! The text format of payments, used both in the file and in records.
 
 use std::fmt;
 use std::fs::{File, read_to_string};
@@ -7,14 +7,12 @@ use std::path::Path;
 
 use crate::Failure;
 
-/// Money that moved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Payment {
-    /// Its number; no two payments share one.
+    /// Unique among all payments.
     pub(crate) id: u64,
-    /// Whose balance it changes.
     pub(crate) account: String,
-    /// By how much, in cents; negative for money that leaves.
+    /// Negative for a withdrawal.
     pub(crate) cents: i64,
 }
 
@@ -36,27 +34,27 @@ impl Payment {
             (Some(id), Some(account), Some(cents), None) => read((id, account, cents)),
             _ => None,
         }
-        .ok_or_else(|| Failure::Says(format!("{line:?} is not a payment: id,account,cents")))
+        .ok_or_else(|| Failure::Other(format!("{line:?} is not a payment: id,account,cents")))
     }
 }
 
-/// Every payment of a file; its first line names the columns.
+/// Reads all payments of a file, skipping the header line.
 pub(crate) fn read_file(file: &Path) -> Result<Vec<Payment>, Failure> {
-    let text = read_to_string(file).map_err(|error| Failure::Says(format!("{}: {error}", file.display())))?;
+    let text = read_to_string(file).map_err(|error| Failure::Other(format!("{}: {error}", file.display())))?;
     text.lines().skip(1).map(Payment::parse).collect()
 }
 
-/// Writes a file of payments that look like chance and are the same every time.
+/// Writes a file of pseudo-random payments from a fixed seed.
 pub(crate) fn make_file(file: &Path, payments: u32) -> Result<(), Failure> {
     let mut out = BufWriter::new(File::create(file)?);
     writeln!(out, "payment,account,cents")?;
-    let mut chance: u64 = 0x1ed9_e12b_0a1a_2ce5;
+    let mut random: u64 = 0x1ed9_e12b_0a1a_2ce5;
     let mut draw = |below: u64| {
-        // xorshift64: enough to look uneven.
-        chance ^= chance << 13;
-        chance ^= chance >> 7;
-        chance ^= chance << 17;
-        chance % below
+        // xorshift64 is random enough for sample data.
+        random ^= random << 13;
+        random ^= random >> 7;
+        random ^= random << 17;
+        random % below
     };
     for id in 1..=u64::from(payments) {
         let account = format!("account-{:02}", draw(40));

@@ -1,4 +1,4 @@
-//! Reading a topic from its start to its end, once.
+//! Reads a topic from its start to its current end.
 
 use std::collections::BTreeSet;
 use std::thread::sleep;
@@ -12,25 +12,24 @@ use rdkafka::{Message, Offset, TopicPartitionList};
 use crate::Failure;
 use crate::clients::reader;
 
-const CALL: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
-/// Longest wait for open transactions to end, in pauses: longer than the broker lets one live.
+/// The longest wait, in units of [`PAUSE`]. It must exceed the transaction timeout.
 const PAUSES: u32 = 600;
 
-/// A record as this program reads it.
 pub(crate) struct Record {
     pub(crate) partition: i32,
     pub(crate) key: String,
     pub(crate) value: String,
 }
 
-/// Everything that is committed in these partitions, in order within each. What is open when this is called is waited
-/// for: a transaction left by an instance that died hides whatever was committed behind it.
+/// Returns all committed records, in order within each partition. It first waits for open transactions to end, because
+/// one left by a dead instance hides all records committed after it began.
 pub(crate) fn read_committed(bootstrap: &str, topic: &str, partitions: &[i32]) -> Result<Vec<Record>, Failure> {
     let committed = reader(bootstrap, "read_committed")?;
     let all = reader(bootstrap, "read_uncommitted")?;
     for partition in partitions {
-        let end = again(|| all.fetch_watermarks(topic, *partition, CALL))?.1;
+        let end = retry(|| all.fetch_watermarks(topic, *partition, TIMEOUT))?.1;
         wait_until_stable(&committed, topic, *partition, end)?;
     }
     let mut records = Vec::new();
@@ -38,22 +37,22 @@ pub(crate) fn read_committed(bootstrap: &str, topic: &str, partitions: &[i32]) -
     Ok(records)
 }
 
-/// How many records of any kind there are, aborted ones included.
+/// Counts all records, including aborted ones.
 pub(crate) fn count_all(bootstrap: &str, topic: &str, partitions: &[i32]) -> Result<usize, Failure> {
     let mut count = 0;
     read(&reader(bootstrap, "read_uncommitted")?, topic, partitions, |_| count += 1)?;
     Ok(count)
 }
 
-/// For a client that reads committed records only, the upper watermark is the last stable offset.
+/// Waits for the last stable offset to reach `end`. That is the end offset that a `read_committed` client reports.
 fn wait_until_stable(committed: &BaseConsumer, topic: &str, partition: i32, end: i64) -> Result<(), Failure> {
     for _ in 0..PAUSES {
-        if again(|| committed.fetch_watermarks(topic, partition, CALL))?.1 >= end {
+        if retry(|| committed.fetch_watermarks(topic, partition, TIMEOUT))?.1 >= end {
             return Ok(());
         }
         sleep(PAUSE);
     }
-    Err(Failure::Says(format!("{topic}-{partition}: a transaction stays open, or the broker stays away")))
+    Err(Failure::Other(format!("{topic}-{partition}: a transaction stays open, or the broker stays away")))
 }
 
 fn read(
@@ -78,12 +77,12 @@ fn read(
             Some(Err(KafkaError::PartitionEOF(partition))) => {
                 open.remove(&partition);
             }
-            // The client connects again by itself; what it says meanwhile is for the curious.
+            // The client reconnects automatically, so the error is only logged.
             Some(Err(error)) => eprintln!("reading {topic}: {error}"),
             None => quiet += 1,
         }
         if quiet > PAUSES {
-            return Err(Failure::Says(format!("{topic}: nothing can be read")));
+            return Err(Failure::Other(format!("{topic}: nothing can be read")));
         }
     }
     Ok(())
@@ -94,13 +93,13 @@ fn record(message: &BorrowedMessage<'_>) -> Record {
     Record { partition: message.partition(), key: text(message.key()), value: text(message.payload()) }
 }
 
-/// A question that a broker may be away for.
-pub(crate) fn again<T>(ask: impl Fn() -> KafkaResult<T>) -> KafkaResult<T> {
+/// Retries a query, because the broker may be restarting.
+pub(crate) fn retry<T>(query: impl Fn() -> KafkaResult<T>) -> KafkaResult<T> {
     for _ in 0..10 {
-        if let Ok(answer) = ask() {
+        if let Ok(answer) = query() {
             return Ok(answer);
         }
         sleep(PAUSE);
     }
-    ask()
+    query()
 }

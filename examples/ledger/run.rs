@@ -1,4 +1,4 @@
-//! The outer loop: a session works until its producer is of no more use, then another one takes its place.
+//! The outer loop, which starts a new session whenever the producer becomes unusable.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -7,19 +7,17 @@ use crate::Failure;
 use crate::outcome::Stop;
 use crate::session::Session;
 
-/// Times that this instance may lose its id in a row, without a transaction committed between: then another process
-/// has the same `--instance`, and going on would only take it back and forth.
+/// How often in a row this instance may be fenced without committing anything. At this limit it assumes that another
+/// process has the same `--instance` and exits, because the two would keep fencing each other.
 const FENCED_MAX: u32 = 5;
 
-/// What `run` may be told.
 pub(crate) struct Options {
-    /// This instance's number.
     pub(crate) instance: u32,
-    /// Most payments of one transaction.
+    /// The maximum number of payments in a transaction.
     pub(crate) batch: usize,
-    /// Each of how many transactions is aborted on purpose; 0 for none.
+    /// Aborts every nth transaction on purpose. 0 disables this.
     pub(crate) abort_every: u32,
-    /// In the middle of which transaction the process dies; 0 for none.
+    /// Crashes the process during the nth transaction. 0 disables this.
     pub(crate) die_after: u32,
 }
 
@@ -37,7 +35,7 @@ pub(crate) fn run(bootstrap: &str, options: &Options) -> Result<(), Failure> {
         };
         let (Stop::StartOver(error) | Stop::Abort(error)) = stop;
         if fenced >= FENCED_MAX {
-            return Err(Failure::Says(format!("another process runs as instance {}: {error}", options.instance)));
+            return Err(Failure::Other(format!("another process runs as instance {}: {error}", options.instance)));
         }
         eprintln!("instance {}: starting over: {error}", options.instance);
         sleep(Duration::from_secs(1));

@@ -1,4 +1,4 @@
-//! One producer, one consumer, and the balances that follow from what they committed.
+//! The consume-transform-produce loop.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,45 +10,46 @@ use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{Message, Offset, TopicPartitionList};
 
 use crate::clients::{self, AUDIT, Assignment, CHANGES, PAYMENTS};
-use crate::outcome::{CALL, Stop, settle};
+use crate::outcome::{Stop, TIMEOUT, retry_txn};
 use crate::payments::Payment;
-use crate::reading::{again, read_committed};
+use crate::reading::{read_committed, retry};
 use crate::run::Options;
 
-/// Longest silence after which a smaller batch is processed.
-const SILENCE: Duration = Duration::from_millis(50);
+/// A partial batch is processed if no record arrives for this long.
+const POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Balances by account.
 type Balances = BTreeMap<String, i64>;
 
-/// What an instance has while all goes well. Nothing in it outlives a failure: it follows from the topics.
+/// The clients and state of an instance. After a fatal error the session is dropped and rebuilt from the topics.
 pub(crate) struct Session<'a> {
     bootstrap: &'a str,
     options: &'a Options,
     producer: clients::Producer,
     consumer: BaseConsumer<Assignment>,
-    /// Of each partition that this instance processes, as of the last committed transaction.
+    /// The balances by partition, as of the last committed transaction.
     balances: BTreeMap<i32, Balances>,
     transactions: u32,
     aborted: u32,
-    /// What the consumer last complained of, to say it once.
-    complaint: String,
+    /// The consumer's last error, kept to avoid logging repeats.
+    last_error: String,
 }
 
 /// Payments read and not yet processed.
 #[derive(Default)]
 struct Batch {
     payments: Vec<(i32, Payment)>,
-    /// Where to read on, by partition.
+    /// The next offset to read, by partition.
     next: BTreeMap<i32, i64>,
 }
 
 impl<'a> Session<'a> {
-    /// Takes the transactional id, which ends whatever the process before left open, and joins the group.
+    /// Initializes the transactional id, which ends any transaction that the previous process left open, and joins the
+    /// group.
     pub(crate) fn open(bootstrap: &'a str, options: &'a Options) -> Result<Self, Stop> {
         let producer =
             clients::producer(bootstrap, &format!("ledger-{}", options.instance)).map_err(Stop::StartOver)?;
-        settle(|| producer.init_transactions(CALL))?;
+        retry_txn(|| producer.init_transactions(TIMEOUT))?;
         let consumer = clients::consumer(bootstrap).map_err(Stop::StartOver)?;
         consumer.subscribe(&[PAYMENTS]).map_err(Stop::StartOver)?;
         eprintln!("instance {}: ready", options.instance);
@@ -60,18 +61,18 @@ impl<'a> Session<'a> {
             balances: BTreeMap::new(),
             transactions: 0,
             aborted: 0,
-            complaint: String::new(),
+            last_error: String::new(),
         })
     }
 
-    /// Batch after batch, each one transaction. Comes back only when the session is over.
+    /// Processes each batch in its own transaction. Returns only when the session must start over.
     pub(crate) fn work(&mut self, committed: &mut u32) -> Result<(), Stop> {
         loop {
-            let batch = self.gather()?;
+            let batch = self.poll_batch()?;
             if batch.payments.is_empty() {
                 continue;
             }
-            settle(|| self.producer.begin_transaction())?;
+            retry_txn(|| self.producer.begin_transaction())?;
             self.transactions += 1;
             match self.process(&batch) {
                 Ok(Some(balances)) => {
@@ -85,12 +86,12 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Reads until the batch is full or nothing comes. Whatever was read before the group moved partitions is dropped:
-    /// it is read again, here or elsewhere, from the committed offset.
-    fn gather(&mut self) -> Result<Batch, Stop> {
+    /// Polls until the batch is full or a poll times out. A rebalance discards the batch, because each partition's new
+    /// consumer reads it again from the committed offset.
+    fn poll_batch(&mut self) -> Result<Batch, Stop> {
         let mut batch = Batch::default();
         while batch.payments.len() < self.options.batch {
-            let polled = self.consumer.poll(SILENCE);
+            let polled = self.consumer.poll(POLL_TIMEOUT);
             if self.consumer.context().take_changed() {
                 batch = Batch::default();
                 self.balances.clear();
@@ -106,21 +107,22 @@ impl<'a> Session<'a> {
                     batch.next.insert(message.partition(), message.offset() + 1);
                 }
                 Some(Err(error @ KafkaError::MessageConsumptionFatal(_))) => return Err(Stop::StartOver(error)),
-                // The client connects again by itself.
-                Some(Err(error)) => self.complain(error.to_string()),
+                // The client reconnects automatically.
+                Some(Err(error)) => self.log_error(error.to_string()),
             }
         }
         Ok(batch)
     }
 
-    fn complain(&mut self, complaint: String) {
-        if self.complaint != complaint {
-            eprintln!("instance {}: {complaint}", self.options.instance);
-            self.complaint = complaint;
+    fn log_error(&mut self, last_error: String) {
+        if self.last_error != last_error {
+            eprintln!("instance {}: {last_error}", self.options.instance);
+            self.last_error = last_error;
         }
     }
 
-    /// One transaction: both outputs and the offsets. Gives the balances after it; `None` if it is to be aborted.
+    /// Writes both outputs and the offsets, then commits. Returns the new balances, or `None` if the caller should
+    /// abort.
     fn process(&mut self, batch: &Batch) -> Result<Option<BTreeMap<i32, Balances>>, Stop> {
         let mut after: BTreeMap<i32, Balances> = BTreeMap::new();
         for (partition, payment) in &batch.payments {
@@ -138,12 +140,12 @@ impl<'a> Session<'a> {
         if self.options.abort_every > 0 && self.transactions.is_multiple_of(self.options.abort_every) {
             return Ok(None);
         }
-        settle(|| self.producer.commit_transaction(CALL))?;
+        retry_txn(|| self.producer.commit_transaction(TIMEOUT))?;
         Ok(Some(after))
     }
 
-    /// The account's balance by all committed transactions. A partition's balances are read when its first payment
-    /// comes: by then the group's offset is stable, so nobody can commit anything behind this instance's back.
+    /// Returns the account's committed balance. A partition's balances are restored when its first payment arrives. By
+    /// then the group's offset is stable, so the partition's previous consumer cannot commit any more changes.
     fn balance(&mut self, partition: i32, account: &str) -> Result<i64, Stop> {
         if !self.balances.contains_key(&partition) {
             let balances = self.restore(partition)?;
@@ -172,15 +174,15 @@ impl<'a> Session<'a> {
                 Ok(()) => return Ok(()),
                 Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), back)) => {
                     record = back;
-                    std::thread::sleep(SILENCE);
+                    std::thread::sleep(POLL_TIMEOUT);
                 }
                 Err((error, _)) => return Err(Stop::Abort(error)),
             }
         }
     }
 
-    /// How far this batch read, as part of the transaction. The group's metadata goes along: it is how the broker knows
-    /// that these partitions still are this instance's.
+    /// Adds the batch's offsets to the transaction. The group metadata lets the broker reject them if this instance has
+    /// lost its partitions in a rebalance.
     fn send_offsets(&self, batch: &Batch) -> Result<(), Stop> {
         let mut offsets = TopicPartitionList::new();
         for (partition, next) in &batch.next {
@@ -188,10 +190,10 @@ impl<'a> Session<'a> {
             added.map_err(Stop::StartOver)?;
         }
         let member = self.consumer.group_metadata().ok_or(Stop::StartOver(KafkaError::Canceled))?;
-        settle(|| self.producer.send_offsets_to_transaction(&offsets, &member, CALL))
+        retry_txn(|| self.producer.send_offsets_to_transaction(&offsets, &member, TIMEOUT))
     }
 
-    /// Committed: what was computed becomes what is known.
+    /// Updates the balances in memory. Call this only after the commit has succeeded.
     fn keep(&mut self, after: BTreeMap<i32, Balances>) {
         for (partition, balances) in after {
             self.balances.entry(partition).or_default().extend(balances);
@@ -202,26 +204,28 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Aborts, then goes back to where the group stands: an abort does not move the consumer by itself, and reading on
-    /// would lose the batch.
+    /// Aborts and seeks back to the committed offsets. An abort does not rewind the consumer, so without the seek the
+    /// batch would be skipped.
     fn abort(&mut self, why: &str) -> Result<(), Stop> {
         self.aborted += 1;
         eprintln!("instance {}: transaction {} aborted: {why}", self.options.instance, self.transactions);
-        settle(|| self.producer.abort_transaction(CALL))?;
+        retry_txn(|| self.producer.abort_transaction(TIMEOUT))?;
         let assigned = self.consumer.assignment().map_err(Stop::StartOver)?;
         if assigned.count() == 0 {
             return Ok(());
         }
         let mut committed =
-            again(|| self.consumer.committed_offsets(assigned.clone(), CALL)).map_err(Stop::StartOver)?;
-        for mut place in rewound(&mut committed) {
+            retry(|| self.consumer.committed_offsets(assigned.clone(), TIMEOUT)).map_err(Stop::StartOver)?;
+        for mut place in without_offset(&mut committed) {
             place.set_offset(Offset::Beginning).map_err(Stop::StartOver)?;
         }
-        self.consumer.seek_partitions(committed, CALL).map_err(Stop::StartOver).map(drop)
+        self.consumer.seek_partitions(committed, TIMEOUT).map_err(Stop::StartOver).map(drop)
     }
 }
 
 /// Partitions without a committed offset are read from their start.
-fn rewound(committed: &mut TopicPartitionList) -> Vec<rdkafka::topic_partition_list::TopicPartitionListElem<'_>> {
+fn without_offset(
+    committed: &mut TopicPartitionList,
+) -> Vec<rdkafka::topic_partition_list::TopicPartitionListElem<'_>> {
     committed.elements().into_iter().filter(|place| !matches!(place.offset(), Offset::Offset(_))).collect()
 }

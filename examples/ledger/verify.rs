@@ -1,4 +1,4 @@
-//! The proof: both topics against the file.
+//! Checks both output topics against the input file.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -12,9 +12,9 @@ use rdkafka::{Offset, TopicPartitionList};
 use crate::Failure;
 use crate::clients::{AUDIT, AUDIT_PARTITIONS, CHANGES, PARTITIONS, PAYMENTS, reader};
 use crate::payments::{Payment, read_file};
-use crate::reading::{Record, again, count_all, read_committed};
+use crate::reading::{Record, count_all, read_committed, retry};
 
-const CALL: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Compares, prints a summary, and fails if anything differs.
 pub(crate) fn verify(bootstrap: &str, file: &Path, wait_s: u32) -> Result<(), Failure> {
@@ -64,10 +64,10 @@ fn report(
         return Ok(());
     }
     wrong.iter().take(20).try_for_each(|line| writeln!(out, "WRONG: {line}"))?;
-    Err(Failure::Says(format!("{} things are wrong", wrong.len())))
+    Err(Failure::Other(format!("{} things are wrong", wrong.len())))
 }
 
-/// Each payment of the file once, as it is in the file, and none that is not there.
+/// Checks that each payment of the file appears exactly once and unchanged, and that there are no others.
 fn counted_once<'a>(
     topic: &str,
     payments: &BTreeMap<u64, Payment>,
@@ -89,7 +89,7 @@ fn counted_once<'a>(
     wrong
 }
 
-/// Each change starts from the balance that the one before it left. Gives the last balances.
+/// Checks that each change starts from the account's previous balance. Returns the final balances.
 fn follow(changes: &[Record], wrong: &mut Vec<String>) -> BTreeMap<String, i64> {
     let mut balances: BTreeMap<String, i64> = BTreeMap::new();
     for record in changes {
@@ -106,7 +106,7 @@ fn follow(changes: &[Record], wrong: &mut Vec<String>) -> BTreeMap<String, i64> 
 
 /// A change is a payment and the balance after it.
 fn change(record: &Record) -> Result<(Payment, i64), Failure> {
-    let wrong = || Failure::Says(format!("{:?} is not a change", record.value));
+    let wrong = || Failure::Other(format!("{:?} is not a change", record.value));
     let (payment, balance) = record.value.rsplit_once(',').ok_or_else(wrong)?;
     Ok((Payment::parse(payment)?, balance.parse().map_err(|_| wrong())?))
 }
@@ -119,8 +119,8 @@ fn sums<'a>(payments: impl Iterator<Item = &'a Payment>) -> BTreeMap<String, i64
     sums
 }
 
-/// How much of the payments is not processed, after waiting for that to be nothing. A marker at the end of a partition
-/// is an offset without a record: a group that has read everything may stand just before it.
+/// Waits up to `wait_s` for the group to catch up, and returns the remaining lag. A marker takes up an offset, so a
+/// group that has read every record may still be one short of the end offset.
 fn wait_until_processed(bootstrap: &str, wait_s: u32) -> Result<i64, Failure> {
     let group = reader(bootstrap, "read_committed")?;
     let mut all = TopicPartitionList::new();
@@ -128,9 +128,9 @@ fn wait_until_processed(bootstrap: &str, wait_s: u32) -> Result<i64, Failure> {
     let mut left = i64::MAX;
     for _ in 0..=wait_s {
         left = 0;
-        let committed = again(|| group.committed_offsets(all.clone(), CALL));
+        let committed = retry(|| group.committed_offsets(all.clone(), TIMEOUT));
         for place in committed.as_ref().map(TopicPartitionList::elements).unwrap_or_default() {
-            let end = again(|| group.fetch_watermarks(PAYMENTS, place.partition(), CALL))?.1;
+            let end = retry(|| group.fetch_watermarks(PAYMENTS, place.partition(), TIMEOUT))?.1;
             let at = if let Offset::Offset(at) = place.offset() { at } else { 0 };
             left += (end - at - 1).max(0);
         }

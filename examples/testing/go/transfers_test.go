@@ -1,4 +1,4 @@
-// A transfer between two accounts, under each fault that the broker can be asked for.
+// Tests a transfer between two accounts under each fault that the broker can inject.
 package testing
 
 import (
@@ -19,7 +19,7 @@ var (
 	admin  = env("BROKER_ADMIN", "http://127.0.0.1:9644")
 )
 
-// Transfers is what is tested: one transfer, two topics, both or neither.
+// Transfers is the code under test. It writes each transfer to two topics atomically.
 type Transfers struct{ *kgo.Client }
 
 func newTransfers(t *testing.T) Transfers {
@@ -104,7 +104,7 @@ func TestTheClientTriesAgainAndNothingIsDoubled(t *testing.T) {
 	}
 }
 
-// These amounts, and no others, have left one account and reached the other.
+// Asserts that exactly these amounts have left one account and reached the other.
 func checkTransferred(t *testing.T, amounts ...string) {
 	withdrawn := committed(t, "withdrawals")
 	for at := range withdrawn {
@@ -135,7 +135,7 @@ func committed(t *testing.T, topic string) (values []string) {
 	return values
 }
 
-// Asks the broker for a fault; the name in the header stands in its log.
+// Injects a fault. The broker logs the name given in the header.
 func fault(t *testing.T, name string) {
 	request, err := http.NewRequest(http.MethodPost, admin+"/v1/faults/"+name, nil)
 	check(t, err)

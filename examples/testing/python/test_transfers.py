@@ -1,4 +1,4 @@
-"""A transfer between two accounts, under each fault that the broker can be asked for."""
+"""Tests a transfer between two accounts under each fault that the broker can inject."""
 
 import os
 import threading
@@ -13,7 +13,7 @@ ADMIN = os.environ.get("BROKER_ADMIN", "http://127.0.0.1:9644")
 
 
 class Transfers:
-    """What is tested: one transfer, two topics, both or neither."""
+    """The code under test. It writes each transfer to two topics atomically."""
 
     def __init__(self):
         self.producer = Producer({"bootstrap.servers": BROKER, "transactional.id": "transfers"})
@@ -30,7 +30,7 @@ class Transfers:
 
 
 def settle(call):
-    """Calls until there is an outcome. What is to be aborted, and what is fatal, is raised."""
+    """Retries until the outcome is known. Raises abortable and fatal errors."""
     while True:
         try:
             return call()
@@ -46,7 +46,7 @@ def transfer(amount):
 
 
 def fault(name, **parameters):
-    """Asks the broker for a fault; the name in the header stands in its log."""
+    """Injects a fault. The broker logs the name given in the header."""
     address = f"{ADMIN}/v1/faults/{name}?{urllib.parse.urlencode(parameters)}"
     headers = {"X-Oncelog-Operator": "test_transfers"}
     urllib.request.urlopen(urllib.request.Request(address, method="POST", headers=headers)).close()
@@ -58,7 +58,7 @@ def committed(topic):
         "group.id": "unused",
         "isolation.level": "read_committed",
         "enable.partition.eof": True,
-        "fetch.wait.max.ms": 10,  # the end is told with the first answer that brings nothing
+        "fetch.wait.max.ms": 10,  # EOF is reported only after an empty fetch response
         "allow.auto.create.topics": True,
     })
     consumer.assign([TopicPartition(topic, 0, 0)])
@@ -74,7 +74,7 @@ def committed(topic):
 
 
 def assert_transferred(*amounts):
-    """These amounts, and no others, have left one account and reached the other."""
+    """Asserts that exactly these amounts have left one account and reached the other."""
     assert committed("deposits") == list(amounts)
     assert committed("withdrawals") == [-amount for amount in amounts]
 

@@ -21,12 +21,12 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** A transfer between two accounts, under each fault that the broker can be asked for. */
+/** Tests a transfer between two accounts under each fault that the broker can inject. */
 class TransferTest {
     static final String BROKER = System.getenv().getOrDefault("BROKER", "127.0.0.1:9092");
     static final String ADMIN = System.getenv().getOrDefault("BROKER_ADMIN", "http://127.0.0.1:9644");
 
-    /** What is tested: one transfer, two topics, both or neither. */
+    /** The code under test. It writes each transfer to two topics atomically. */
     static class Transfers extends KafkaProducer<String, String> {
         Transfers() {
             super(Map.of("bootstrap.servers", BROKER, "transactional.id", "transfers"),
@@ -41,7 +41,7 @@ class TransferTest {
             flush();
         }
 
-        /** A commit that timed out is not an abort: ask again until there is an outcome. */
+        /** A commit that timed out may still succeed, so retry until the outcome is known. */
         void commit() {
             while (true) {
                 try {
@@ -130,7 +130,7 @@ class TransferTest {
         }
     }
 
-    /** These amounts, and no others, have left one account and reached the other. */
+    /** Asserts that exactly these amounts have left one account and reached the other. */
     static void assertTransferred(String... amounts) {
         assertEquals(List.of(amounts), committed("deposits"));
         assertEquals(List.of(amounts), committed("withdrawals").stream().map(value -> value.substring(1)).toList());
@@ -151,7 +151,7 @@ class TransferTest {
         }
     }
 
-    /** Asks the broker for a fault; the name in the header stands in its log. */
+    /** Injects a fault. The broker logs the name given in the header. */
     static void fault(String fault) throws Exception {
         var request = HttpRequest.newBuilder(URI.create(ADMIN + "/v1/faults/" + fault))
             .header("X-Oncelog-Operator", "TransferTest").POST(HttpRequest.BodyPublishers.noBody()).build();
