@@ -121,7 +121,7 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
     let client = Arc::new(TxnClient::new(Some("c"), "127.0.0.1:1".to_owned()));
     let client =
         LastClient { client, seen_wall_ms: 1, owns_id: true, takeover: None, row_state: ClientRowState::Stored };
-    let owed = PendingMarkers {
+    let markers = PendingMarkers {
         id: "x".into(),
         number: 1,
         marker: producer,
@@ -138,7 +138,7 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         (RowKey::Txn("x".into()), RowValue::Txn(txn)),
         (RowKey::Client("x".into()), RowValue::Client(client)),
         (RowKey::Pending("x".into(), "g".into(), part), RowValue::Pending(StagedOffset { order: 2, position })),
-        (RowKey::PendingMarkers(1), RowValue::PendingMarkers(owed)),
+        (RowKey::PendingMarkers(1), RowValue::PendingMarkers(markers)),
     ]
 }
 

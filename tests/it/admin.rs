@@ -1,4 +1,4 @@
-//! Topics made, found, described and deleted, as operators and their tools see it.
+//! Creating, listing, describing and deleting topics.
 
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -125,7 +125,7 @@ fn metadata_makes_topics() {
     assert_eq!(answer.topics[0].error_code, 3, "M-210");
 }
 
-/// Many clients mention the same topics at once: each is made once and everybody is told the same (M-213).
+/// M-213: when many clients request the same topics at once, each topic is created once and all responses agree.
 #[test]
 fn metadata_makes_a_topic_once() {
     let broker = TestBroker::start();

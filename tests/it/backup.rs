@@ -53,7 +53,7 @@ fn step(admin: SocketAddr, step: &str) -> (u16, Value) {
     (head.split(' ').nth(1).unwrap().parse().unwrap(), serde_json::from_str(body).unwrap())
 }
 
-/// A transaction with two records and an offset that is its number; open if nothing is said of its end.
+/// Writes a transaction with two records and its number as the offset. Without an outcome it stays open.
 fn transaction(client: &mut Client, (id, owner): (&str, Pid), number: i32, commit: Option<bool>) {
     assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
     let batch = Batch::transactional(owner, 2 * number, 2).values(&format!("{id}{number}"), 2);
@@ -117,7 +117,7 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
 }
 
 #[test]
-fn what_a_backup_needs_stays_until_it_ends_and_nobody_notices() {
+fn a_backup_pins_its_files_without_affecting_clients() {
     let (broker, clock) = by_hand();
     let mut client = broker.connect();
     let small = [("internal.segment.bytes", "300")];
@@ -166,7 +166,7 @@ fn what_a_backup_needs_stays_until_it_ends_and_nobody_notices() {
 }
 
 #[test]
-fn what_a_crash_had_torn_and_is_cut_off_meanwhile_is_told() {
+fn a_torn_tail_truncated_during_a_backup_is_reported() {
     let mut broker = TestBroker::start();
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 1), 0);
@@ -206,7 +206,7 @@ fn no_backup_lacks_a_partition_that_cannot_be_read() {
 }
 
 #[test]
-fn a_restore_goes_over_nothing_and_takes_nothing_that_was_changed() {
+fn a_restore_overwrites_nothing_and_refuses_modified_files() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 1), 0);

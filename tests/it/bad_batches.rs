@@ -1,5 +1,4 @@
-//! Batches that no producer makes: each is refused by its code, nothing of it is stored, and what stands beside it in
-//! the same request is.
+//! Malformed batches. Each is refused with the right error code, without affecting the rest of its request.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -30,7 +29,7 @@ fn unsealed(change: impl Fn(&mut Vec<u8>)) -> Vec<u8> {
     bytes
 }
 
-/// A batch of this codec around these bytes, said to be three records.
+/// Wraps these bytes in a batch whose header claims this codec and three records.
 fn packed(codec: Codec, payload: &[u8]) -> Vec<u8> {
     let mut bytes = Batch::plain(3).compressed(codec).bytes();
     bytes.truncate(61);
@@ -100,7 +99,7 @@ fn malformed_batches() {
     assert_eq!(client.read_all("t", 0, Isolation::ReadUncommitted).len(), 15, "what is compressed is read again");
 }
 
-/// One record of zeros that packs well. Made piece by piece: who measures memory sees the broker's.
+/// One highly compressible record of zeros. It is built in pieces so that it does not distort memory measurements.
 fn bomb(codec: Codec) -> Vec<u8> {
     let payload = match codec {
         Codec::None => front(0),
@@ -164,7 +163,7 @@ fn snappy_zeros(front: &[u8], count: u32) -> Vec<u8> {
     bytes
 }
 
-/// C-116: what expands a thousandfold is stored as Kafka stores it, also when it comes from all sides; and lies are not.
+/// C-116: as in Kafka, batches that expand a thousandfold are stored, even many at once. Malformed ones are refused.
 pub(crate) fn bombs(address: SocketAddr) {
     let mut client = Client::connect(address);
     assert_eq!(client.create_topic("t", 2), 0);

@@ -1,4 +1,4 @@
-//! A broker in this process, on free ports and a directory of its own.
+//! An in-process broker on free ports and a temporary directory.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::raw::Client;
 
-/// A broker and what it runs on. Ends as a crash would when it is dropped.
+/// Dropping the broker simulates a crash.
 pub(crate) struct TestBroker {
     runtime: Runtime,
     running: Option<Running>,
@@ -33,17 +33,15 @@ pub(crate) fn config(dir: &TempDir) -> Config {
 }
 
 impl TestBroker {
-    /// A broker with the built-in configuration.
     pub(crate) fn start() -> Self {
         Self::with(|_| {})
     }
 
-    /// A broker whose configuration was changed.
     pub(crate) fn with(change: impl FnOnce(&mut Config)) -> Self {
         Self::on(change, |_| {})
     }
 
-    /// A broker whose configuration and parts were changed: a clock to be turned by hand, a disk that fails.
+    /// Starts a broker with a changed configuration and dependencies, such as a manual clock or a failing disk.
     pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
         let dir = Arc::new(TempDir::new().unwrap());
         let mut config = config(&dir);
@@ -54,7 +52,7 @@ impl TestBroker {
         broker
     }
 
-    /// Starts over what was stopped or has crashed, on the same directory; ports may be others.
+    /// Restarts a stopped or crashed broker on the same directory. The ports may change.
     pub(crate) fn start_again(&mut self, rebuild: impl FnOnce(&mut Dependencies)) {
         assert!(self.running.is_none(), "the broker still runs");
         let broken = Arc::new(AtomicBool::new(false));
@@ -92,24 +90,24 @@ impl TestBroker {
         change(&mut self.config);
     }
 
-    /// The directory in which the broker's `data` lies.
+    /// The parent of the broker's `data` directory.
     pub(crate) fn dir(&self) -> &TempDir {
         &self.dir
     }
 
-    /// Whether the store said that it is not known any more what is on disk.
+    /// Whether the store has reported a failure that leaves the state on disk unknown.
     pub(crate) fn is_broken(&self) -> bool {
         self.broken.load(Ordering::Acquire)
     }
 
-    /// Ends it in order.
+    /// Shuts down cleanly.
     pub(crate) fn stop(&mut self) {
         let running = self.running.take().expect("a broker that runs");
         let stopped = self.runtime.block_on(running.stop());
         stopped.unwrap_or_else(|error| panic!("the broker does not stop in order: {error}"));
     }
 
-    /// Ends it as a crash would: nothing is flushed.
+    /// Simulates a crash by stopping without a flush.
     pub(crate) fn crash(&mut self) {
         let running = self.running.take().expect("a broker that runs");
         self.runtime.block_on(running.crash());

@@ -108,7 +108,7 @@ fn programs_are_told_what_was_done() {
 }
 
 #[test]
-fn what_cannot_be_done_to_topics() {
+fn invalid_topic_commands_are_refused() {
     let broker = TestBroker::start();
     told(&broker, "topic create payments");
     for (line, words) in [
@@ -234,7 +234,7 @@ fn groups_go_on_from_elsewhere() {
 }
 
 #[test]
-fn nobody_answers() {
+fn an_unreachable_broker_is_reported() {
     let silent = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
     let said = ask(silent.local_addr().unwrap(), "topic list --timeout-s 1");
     assert!(said.code == Some(1) && said.stderr.lines().count() == 1, "{said:?}");

@@ -1,4 +1,4 @@
-//! `compression.type` of a topic, and batches that take long to be looked at.
+//! A topic's `compression.type`, and batches that are slow to validate.
 
 use kafka_protocol::messages::ProduceRequest;
 
@@ -22,7 +22,7 @@ fn stored(client: &mut Client, topic: &str) -> Vec<u8> {
 
 /// T-344.
 #[test]
-fn a_topic_has_its_batches_packed_as_it_says() {
+fn batches_are_stored_with_the_topic_codec() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     for (name, codecs) in [
@@ -73,7 +73,7 @@ fn a_batch_must_fit_as_it_comes_and_as_it_is_stored() {
 /// What one connection sends in order is stored in order, though the first batch takes the longest; and a transaction
 /// finds its batches where it left them.
 #[test]
-fn what_takes_long_is_not_overtaken() {
+fn a_slow_batch_is_not_overtaken() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     assert_eq!(client.create_topic_with("gzip", 1, &[("compression.type", "gzip")]), 0);

@@ -1,4 +1,4 @@
-//! Topics grown and set otherwise while they are in use.
+//! Adding partitions and changing the configuration of topics in use.
 
 use std::collections::BTreeMap;
 
@@ -83,7 +83,7 @@ fn partitions_are_added_where_they_are_assigned() {
     assert_eq!(partitions(&mut client, "t"), [0, 1, 2]);
 }
 
-/// M-234: who writes within a transaction notices nothing, may join the new partitions, and all is there after a crash.
+/// M-234: an open transaction is unaffected and may add the new partitions. Everything survives a crash.
 #[test]
 fn a_topic_grows_under_a_transaction() {
     let mut broker = TestBroker::start();
@@ -192,7 +192,7 @@ fn settings_are_changed_key_by_key() {
     assert_eq!(broker.connect().given_to("t"), expected);
 }
 
-/// who wants to know what was set is not told of what nobody set.
+/// defaults are not reported as overrides.
 #[test]
 fn only_what_the_configuration_changes_counts_as_stated() {
     for (retention_ms, source) in [(604_800_000, 5), (60_000, 4)] {
@@ -261,7 +261,7 @@ const SET_OTHERWISE: &[(&str, &str)] = &[
     ("transactional.id.expiration.ms", "1000000"),
 ];
 
-/// the broker's own settings are shown as they are in force, and who set them.
+/// broker settings are reported with their effective values and sources.
 #[test]
 fn a_broker_tells_the_truth_about_itself() {
     let builtin = Config::builtin().properties();
@@ -297,7 +297,7 @@ fn a_broker_tells_the_truth_about_itself() {
     assert_eq!(said["log.roll.hours"], (Some("1".to_owned()), 4));
 }
 
-/// who sets what is built in has set it all the same.
+/// a value that is set explicitly counts as set, even if it equals the default.
 #[test]
 fn a_default_that_is_set_counts_as_set() {
     let vars = [("KAFKA_LOG_RETENTION_HOURS", "168"), ("KAFKA_NUM_PARTITIONS", "1")];
@@ -337,10 +337,10 @@ fn the_brokers_settings_hold_for_topics() {
     assert_eq!(partitions(&mut client, "t"), [0]);
 }
 
-/// O-641: offsets of an unused group are kept for as long as is said. Idle transactional ids go in the same step, after
-/// seven days, so that it is known when it was looked.
+/// O-641: an unused group's offsets are kept for the configured time. Idle transactional ids expire in the same pass
+/// after seven days, which shows the test that the pass has run.
 #[test]
-fn offsets_are_kept_as_long_as_is_said() {
+fn offsets_are_kept_for_the_configured_time() {
     const DAY_MS: u32 = 86_400_000;
     for (minutes, kept) in [(43_200, 5), (10_080, -1)] {
         let clock = Clock::manual(START_MS);

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::process::child::{Server, eventually, free_port, run};
 use crate::process::{oncelog, serve};
 
-/// What the load has to bring about, whatever else it does.
+/// The minimum effects that the load must have.
 const MOVES: &[&str] = &[
     "oncelog_transactions_completed_total{outcome=\"commit\",reason=\"client\"}",
     "oncelog_transactions_completed_total{outcome=\"abort\",reason=\"client\"}",
@@ -98,7 +98,7 @@ fn everything_moves_and_goes_on_after_a_kill_of_the_broker() {
 }
 
 #[test]
-fn its_time_is_kept_and_a_broker_that_is_away_is_said() {
+fn the_demo_ends_on_time_and_reports_an_unreachable_broker() {
     let dir = TempDir::new().unwrap();
     let server = serve(&[]);
     let at = server.address().to_string();

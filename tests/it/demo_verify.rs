@@ -1,4 +1,4 @@
-//! `oncelog demo --verify`: what was answered is found again over kills of the broker, and what is missing is said.
+//! `oncelog demo --verify` finds acknowledged records after broker kills and reports missing ones.
 
 use std::path::Path;
 use std::process::{Child, Stdio};
@@ -16,7 +16,7 @@ use crate::raw::data::Isolation;
 const TOPIC: &str = "demo-verify";
 const STATE: &str = "state.json";
 
-/// The program, told to verify and to remember what was answered in this directory.
+/// Builds the verify command, which records acknowledgments in this directory.
 fn verify(dir: &Path, server: &Server) -> std::process::Command {
     let mut command = oncelog(dir);
     command.args(["demo", "--verify", "--state", STATE, "--bootstrap", &server.address().to_string()]);
@@ -38,7 +38,7 @@ fn answered(dir: &Path) -> u64 {
     series(dir).iter().map(|(_, own)| own["answered"].as_u64().unwrap()).sum()
 }
 
-/// Puts a record of this value into one partition, as nobody in particular.
+/// Produces one record without a producer id.
 fn put(server: &Server, part: i32, value: &str) {
     let mut batch = Batch::plain(1);
     batch.records = vec![(None, Some(value.as_bytes().to_vec()))];
@@ -73,7 +73,7 @@ fn all_that_was_answered_outlives_kills_of_the_broker_and_of_itself() {
     let load = begin(&server);
     let more = |than: u64| eventually("more answers", || (answered(dir.path()) > than).then_some(()));
     more(20);
-    // The program is killed, then the broker while nobody is there.
+    // The verifier is killed first, and the broker is killed while it is down.
     drop(load);
     server.kill();
     server.start_again();
@@ -94,7 +94,7 @@ fn all_that_was_answered_outlives_kills_of_the_broker_and_of_itself() {
 }
 
 #[test]
-fn what_is_wrong_is_said_and_told_apart() {
+fn each_kind_of_anomaly_is_reported() {
     let (mut server, dir) = (serve(&[]), TempDir::new().unwrap());
     let run = |server: &Server| for_a_second(dir.path(), server);
     says(&run(&server), 0, &["none lost, none twice, none torn"]);

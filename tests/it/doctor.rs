@@ -70,7 +70,7 @@ fn a_broker_that_sends_clients_elsewhere() {
 }
 
 #[test]
-fn nobody_or_somebody_else_at_the_bootstrap_address() {
+fn no_broker_at_the_bootstrap_address() {
     let nowhere = format!("127.0.0.1:{}", free_port());
     fails(&nowhere, &[], &[&nowhere, "nobody listens there", "ONCELOG_LISTENERS__EXTERNAL__BIND"]);
     fails("broker.invalid:9092", &[], &["broker.invalid:9092: the name cannot be resolved here"]);

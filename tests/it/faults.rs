@@ -1,4 +1,4 @@
-//! Faults on demand: what clients see of each, that it ends, and that nothing which was promised is broken by it.
+//! Injected faults. Each is visible to clients, ends, and breaks no guarantee.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -121,7 +121,7 @@ fn where_they_are_off_the_answer_names_the_setting() {
 }
 
 #[test]
-fn what_cannot_be_is_refused_with_a_sentence() {
+fn invalid_faults_are_refused_with_a_reason() {
     let broker = broker();
     let table = [
         ("flood", 400, "is not a fault: timeout, fence, hold-markers"),
@@ -265,7 +265,7 @@ fn markers_are_held_back_for_a_time_and_a_crash_loses_none() {
 }
 
 #[test]
-fn an_answer_is_lost_and_what_it_said_is_true() {
+fn a_request_takes_effect_although_its_response_is_dropped() {
     let broker = broker();
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 2), 0);
@@ -387,16 +387,16 @@ fn a_reset_leaves_nothing_and_clients_go_on() {
     assert!(broker.connect().owner("another").id > again.id);
 }
 
-/// A commit whose markers are held back, one that is being gathered, and who waits in a group, when all is taken away.
+/// Resets with a commit whose markers are delayed, a commit in its seal round, and a member waiting in a group.
 #[test]
-fn a_reset_lets_go_who_waits() {
+fn a_reset_releases_waiting_requests() {
     let broker = declaring("t", 2);
     let mut client = broker.connect();
     let owner = begin(&mut client, "id", "held");
     cause(&broker, "hold-markers");
     assert_eq!(client.end_txn("id", owner, true), CONCURRENT);
     cause(&broker, "reset");
-    assert_eq!(client.end_txn("id", owner, true), 0, "it was decided, and nothing is owed any more");
+    assert_eq!(client.end_txn("id", owner, true), 0, "it was decided, and no marker is pending");
     assert_eq!(series(&broker, "oncelog_transaction_markers_pending"), 0.0);
     // The declared topic is there again.
     check_clean(&broker, &[]);

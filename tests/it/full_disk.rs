@@ -1,4 +1,4 @@
-//! A disk that is full, or nearly so: what must be stored is, and nothing acknowledged is lost.
+//! On a full or nearly full disk, essential writes succeed and no acknowledged data is lost.
 #![expect(clippy::disallowed_methods, reason = "a test fills the disk itself")]
 
 use std::fs;
@@ -47,7 +47,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
             *own += 1;
         }
         if full {
-            // No room for markers either: the decision stands, and is carried out when there is.
+            // If the markers do not fit either, the decision remains final and is completed once there is space.
             faults.add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
             assert_eq!(client.end_txn("id", producer, true), 51);
             faults.clear();
@@ -98,7 +98,7 @@ fn below_the_low_mark_records_are_refused_and_all_else_goes_on_c_66() {
 }
 
 #[test]
-fn what_is_set_aside_is_there_soon_after_a_start() {
+fn the_disk_reserve_exists_soon_after_startup() {
     let broker = TestBroker::with(|config| config.storage.reserve_bytes = 3 << 20);
     let path = broker.config().data_dir.join("reserve.bin");
     let full = || fs::metadata(&path).ok().filter(|found| found.len() == 3 << 20);
@@ -164,7 +164,7 @@ fn fill_to_the_last_block(low_free_bytes: i64) {
     broker.crash();
     broker.start_again(|_| {});
     let mut client = broker.connect();
-    // Whatever is freed is taken by others at once: the coordinator goes on within the room that it has.
+    // Other processes use up any freed space, so the coordinator must continue in the space that it already has.
     for n in 0..100 {
         fill(&volume);
         assert_eq!(client.offset_commit("group", &Member::default(), "t", 0, n), 0, "{n}");

@@ -1,4 +1,4 @@
-//! Bytes no client sends: whatever comes, the connection is closed, memory stays where it is, and others are served.
+//! Malformed input closes its connection, does not grow memory, and does not affect other clients.
 
 mod shapes;
 
@@ -166,7 +166,7 @@ fn peak_kib() -> u64 {
     line.split_whitespace().nth(1).unwrap().parse().unwrap()
 }
 
-/// Asks over and over until it is told to stop; says how often it was answered, and how long the slowest answer took.
+/// Sends requests until it is stopped. Returns the response count and the highest latency.
 fn mannered(broker: &TestBroker, stop: &AtomicBool) -> (u32, Duration) {
     let mut client = broker.connect();
     let (mut answers, mut slowest) = (0, Duration::ZERO);

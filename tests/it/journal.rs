@@ -1,4 +1,4 @@
-//! The journal in the real process: what it saves, and what `verify`, `backup` and a start make of its files.
+//! The journal in a real process, and how `verify`, `backup` and startup handle its files.
 
 #![expect(clippy::disallowed_methods, reason = "the tests change files as a power cut or an operator would")]
 

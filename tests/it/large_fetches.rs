@@ -1,4 +1,4 @@
-//! Answers to Fetch whose records are sent from their files.
+//! Fetch responses whose records are sent directly from segment files.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;

@@ -1,4 +1,4 @@
-//! Several listeners: each client is sent where those of its own listener can connect.
+//! With several listeners, each client gets the advertised address of the listener that it connected to.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,7 @@ const VARIABLES: &[(&str, &str)] = &[
     ("KAFKA_INTER_BROKER_LISTENER_NAME", "BROKER"),
 ];
 
-/// Who is told what.
-const TOLD: &[(&str, &str, i32)] =
+const ADVERTISED: &[(&str, &str, i32)] =
     &[("external", "localhost", 2), ("internal", "kafka", 1), ("lan", "192.0.2.7", 3), ("tc-0", "fd00::1", 4)];
 
 #[test]
@@ -27,8 +26,8 @@ fn each_client_is_sent_to_the_address_of_its_own_listener() {
     let listeners = Config::load(&Flags::default(), &around).unwrap().config.listeners;
     let broker = TestBroker::with(|config| config.listeners = listeners);
     let listening = &broker.running().listening;
-    assert_eq!(listening.len(), TOLD.len());
-    for ((name, address), (want, host, port)) in listening.iter().zip(TOLD) {
+    assert_eq!(listening.len(), ADVERTISED.len());
+    for ((name, address), (want, host, port)) in listening.iter().zip(ADVERTISED) {
         let mut client = Client::connect(*address);
         let metadata = client.metadata(None, false);
         let nodes = metadata.brokers.iter().map(|node| (node.host.to_string(), node.port)).collect::<Vec<_>>();

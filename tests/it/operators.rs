@@ -30,7 +30,7 @@ pub(crate) fn series(broker: &TestBroker, name: &str) -> f64 {
     line.unwrap_or_else(|| panic!("no {name}")).rsplit_once(' ').unwrap().1.parse().unwrap()
 }
 
-/// `oncelog txn …`: whether it went well, and what it said.
+/// Runs `oncelog txn …`. Returns whether it succeeded, and its output.
 fn txn(admin: SocketAddr, words: &[&str]) -> (bool, String) {
     let dir = tempfile::tempdir().unwrap();
     let mut command: Command = oncelog(dir.path());
@@ -40,7 +40,7 @@ fn txn(admin: SocketAddr, words: &[&str]) -> (bool, String) {
 }
 
 #[test]
-fn who_holds_readers_back_is_shown_with_owner_age_and_time_left() {
+fn a_blocking_transaction_is_listed_with_owner_age_and_time_left() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 2), 0);
@@ -170,14 +170,14 @@ fn figures_of_topics_sizes_and_starts() {
 }
 
 #[test]
-fn listeners_are_shown_with_what_clients_are_told() {
+fn listeners_are_listed_with_advertised_addresses() {
     let broker = TestBroker::start();
     let shown = json(&broker, "/v1/listeners");
     assert_eq!(shown[0]["name"], "external");
     assert_eq!(shown[0]["advertised"], broker.address().to_string());
 }
 
-/// C-124: an operator can be told when a transaction hangs: its abort is decided, and its marker finds no room.
+/// C-124: operators can detect a transaction that hangs because the disk is too full for its abort marker.
 #[test]
 fn a_late_transaction_and_markers_that_fail_are_counted_until_they_are_written() {
     let (clock, faults) = (Clock::manual(1_700_000_000_000), Faults::default());
@@ -216,9 +216,9 @@ fn a_late_transaction_and_markers_that_fail_are_counted_until_they_are_written()
     assert_eq!(series(&broker, "oncelog_fencing_events_total{reason=\"timeout_bump\"}"), 1.0);
 }
 
-/// A start on a disk that is still full serves the partition to nobody, and hides neither its transaction nor its marker.
+/// After a restart on a full disk the partition is unavailable, but its transaction and marker are still reported.
 #[test]
-fn a_marker_without_room_is_still_seen_after_a_restart() {
+fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
     const STARTED_MS: i64 = 1_700_000_000_000;
     let (clock, faults) = (Clock::manual(STARTED_MS), Faults::default());
     let on = |clock: &Clock| {
@@ -286,7 +286,7 @@ fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [90]);
 }
 
-/// C-119: whatever an id or a name is made of, a line of the log stays one line.
+/// C-119: no character in an id or name can split a log line.
 #[test]
 fn no_name_forges_a_line_of_the_log() {
     let mut server = serve(&[]);

@@ -1,4 +1,4 @@
-//! What Kafka's rules of transactions say, asked at the wire: one table a rule, one line a row.
+//! Table-driven tests of Kafka's transaction rules at the protocol level, with one table per rule.
 
 mod add;
 mod ask;
@@ -44,7 +44,7 @@ pub(crate) struct Scene {
     ids: AtomicU32,
 }
 
-/// Where a transactional id stands.
+/// The state of a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Standing {
     /// Never initialised.
@@ -59,14 +59,14 @@ enum Standing {
     Over(bool),
 }
 
-/// Who asks.
+/// The sender of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Claim {
     /// Its owner.
     Owner,
-    /// Somebody with its producer id and the epoch before.
+    /// The right producer id with the previous epoch.
     Lower,
-    /// Somebody with its producer id and an epoch to come.
+    /// The right producer id with a future epoch.
     Higher,
     /// Another producer.
     Other,

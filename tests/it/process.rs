@@ -1,4 +1,4 @@
-//! The broker as a process of its own: started, killed, told to stop, and started again on what it left behind.
+//! Startup, kill, shutdown and restart of the broker as a separate process.
 
 pub(crate) mod child;
 
@@ -22,7 +22,7 @@ use child::Server;
 /// The program that is tested.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_oncelog");
 
-/// The program, told nothing yet.
+/// The broker command without arguments.
 pub(crate) fn oncelog(dir: &Path) -> Command {
     child::quiet(Path::new(PROGRAM), dir)
 }

@@ -1,4 +1,4 @@
-//! What a start makes of files that were torn, changed or lost behind its back.
+//! Startup with torn, modified or missing files.
 #![expect(clippy::disallowed_methods, reason = "files are changed behind the broker's back")]
 
 use std::fs;
@@ -81,7 +81,7 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
     ];
     for ((what, whole, tear), journal_bytes) in cases.into_iter().flat_map(|case| [(case, 0), (case, 64 << 20)]) {
         let (mut broker, producer) = fill(TestBroker::with(|config| config.storage.journal_bytes = journal_bytes));
-        // A journal restores the last batch, so only what lies behind it is cut.
+        // A journal restores the last batch, so only the bytes after it are truncated.
         let left = if journal_bytes > 0 { 5 } else { whole };
         let path = log_of(&broker, "t-0");
         broker.crash();
@@ -252,7 +252,7 @@ fn an_answer_that_was_lost_is_given_again_c_68_c_72() {
     let (mut broker, producer) = filled();
     let mut client = broker.connect();
     client.send(9, &produce_request("t", 0, None, batch(producer, 5).bytes()));
-    // Whatever became of it, nobody hears.
+    // The client never learns the result.
     let mut other = broker.connect();
     eventually("the append", || (other.list_offsets("t", 0, LATEST, ReadUncommitted).1 == 12).then_some(()));
     drop((client, other));
@@ -314,7 +314,8 @@ fn a_gap_inside_a_transaction_does_not_begin_another_one_c_69() {
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(producer, 0, 1)).code, 0);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(producer, 5, 1)).code, 45);
     assert_eq!(client.init_producer_as(Some("id"), 60_000, producer).0, 51, "its transaction is aborted first");
-    // Of the classic protocol no pair is good any more (T-144): whoever asks goes on without.
+    // In the classic protocol no earlier producer id and epoch is valid now (T-144), so the client continues without
+    // them.
     let next = client.owner("id");
     assert!(next.epoch > producer.epoch);
     assert_eq!(client.end_txn("id", next, true), 48, "there is nothing to commit");
@@ -344,7 +345,7 @@ fn the_mark_of_a_clean_stop_is_gone_before_anything_is_loaded_c_71() {
 }
 
 #[test]
-fn a_lost_meta_db_is_told_and_nothing_is_touched() {
+fn a_lost_meta_db_is_reported_and_nothing_is_touched() {
     let (mut broker, _) = filled();
     broker.stop();
     let data = broker.config().data_dir.clone();

@@ -1,4 +1,4 @@
-//! Retention through the whole broker: what goes, what stays, and what clients see of it.
+//! End-to-end tests of retention.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +19,7 @@ const ALL: Isolation = Isolation::ReadUncommitted;
 const OUT_OF_RANGE: i16 = 1;
 /// When batches are dated, and hand-moved clocks begin.
 pub(crate) const START_MS: i64 = 1_700_000_000_000;
-/// The interval of looks that nobody set.
+/// The default retention check interval.
 pub(crate) const LOOK_MS: u32 = 300_000;
 
 /// Two or three batches a segment; a minute.
@@ -268,9 +268,9 @@ fn a_log_may_be_cut_into_an_open_transaction() {
     assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).base_offset, 5);
 }
 
-/// Readers meet segments that go under their hands. What they are given is right, or they are told that it is gone.
+/// A consumer whose segment is deleted during a read gets either correct records or an error.
 #[test]
-fn readers_are_never_shown_an_aborted_record_of_a_segment_that_goes() {
+fn segment_deletion_never_exposes_aborted_records() {
     let broker = TestBroker::with(|config| config.topics.retention_check_interval_ms = 3);
     let mut client = broker.connect();
     let settings = [("internal.segment.bytes", "400"), ("retention.ms", "-1"), ("retention.bytes", "600")];

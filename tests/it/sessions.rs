@@ -1,4 +1,4 @@
-//! Fetch sessions (KIP-227): what is left out is known, and nothing else is.
+//! Fetch sessions (KIP-227). A response omits exactly the data that the client already has.
 
 use std::collections::BTreeMap;
 
@@ -99,7 +99,7 @@ fn a_session_from_its_beginning_to_its_end() {
     assert_eq!((before.session_id, shown(&before).len()), (0, 1), "F-703");
 }
 
-/// F-712: errors are told until they are over; a topic that is made again is another one.
+/// F-712: an error is repeated while it lasts, and a recreated topic counts as a different topic.
 #[test]
 fn errors_and_topics_that_are_made_again() {
     let broker = TestBroker::start();
@@ -181,7 +181,7 @@ fn an_incremental_request_waits_for_records() {
     assert_eq!(store(&mut writer, "t", 1), 0);
     let answer = client.receive::<FetchRequest>(sent);
     assert_eq!(shown(&answer), [("t", 1, 0, vec![0])], "T-516");
-    // Who hangs up takes the session along, or the next one finds it.
+    // After a disconnect, the session is either gone or usable by the next connection.
     client.send(12, &request((id, 2), &[("t", 1, 1)], &[]).with_max_wait_ms(600_000).with_min_bytes(1));
     drop(client);
     let code = broker.connect().call(12, &request((id, 3), &[], &[])).error_code;
@@ -200,9 +200,9 @@ fn known(answer: &FetchResponse) -> impl Iterator<Item = ((String, i32), Known)>
     })
 }
 
-/// Whatever happens, a client that puts together what a session tells it knows what one without a session is told.
+/// The merged responses of a session always equal the response to a sessionless fetch.
 #[test]
-fn what_a_session_tells_adds_up_to_the_truth() {
+fn session_responses_add_up_to_a_full_fetch() {
     let seed = std::env::var("ONCELOG_TEST_SEED").map_or(7, |seed| seed.parse().unwrap());
     println!("ONCELOG_TEST_SEED={seed}");
     let mut dice: u64 = seed;

@@ -1,5 +1,5 @@
-//! Traces: every span of a transaction arrives, though the broker is told to stop right behind it; and a collector that
-//! is slow or away costs nobody anything.
+//! Every span of a transaction is exported, even right before shutdown. A slow or unreachable collector delays no
+//! client.
 
 mod collector;
 
@@ -188,7 +188,7 @@ fn ends_within_its_bound(server: &mut Server) {
 }
 
 #[test]
-fn a_collector_that_hangs_holds_up_nobody() {
+fn a_hanging_collector_delays_no_client() {
     let collector = Collector::listen(Manners::Hangs);
     let endpoint = format!("tracing.endpoint={}", collector.endpoint());
     let patient = [("OTEL_EXPORTER_OTLP_TIMEOUT", "60000"), ("OTEL_BSP_SCHEDULE_DELAY", "10")];

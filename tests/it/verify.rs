@@ -61,7 +61,7 @@ pub(crate) fn state(dir: &Path) -> BTreeMap<PathBuf, (u64, SystemTime)> {
 }
 
 #[test]
-fn what_a_broker_leaves_is_sound_and_stays_as_it_is() {
+fn an_intact_directory_passes_and_is_not_modified() {
     let (mut server, data) = with_transactions();
     let said = verify(&data, &[]);
     let pid = format!("process {}", server.pid());
@@ -139,7 +139,7 @@ fn a_copy_is_accepted_if_it_is_sound() {
     server.start_again();
 }
 
-/// A topic that nobody has used has no directory, and neither has one of two partitions.
+/// An unused topic has no directory, and neither does an unused partition.
 #[test]
 fn a_missing_directory_is_damage_only_where_something_was_stored() {
     let mut server = serve(&[]);
@@ -201,14 +201,14 @@ fn a_backup_is_compared_with_its_list_until_a_broker_ran_on_it() {
 }
 
 #[test]
-fn what_may_not_be_read_is_not_called_damaged() {
+fn a_permission_error_is_not_reported_as_damage() {
     const NOBODY: u32 = 65_534;
     let (mut server, data) = with_transactions();
     assert!(server.terminate().success());
     let segment =
         state(&data.join("topic-0")).into_keys().find(|path| path.extension().is_some_and(|end| end == "log"));
     let rows = [data.clone(), data.join("meta.db"), data.join(".lock"), data.join("topic-0"), segment.unwrap()];
-    // Root may read everything, so somebody else has to try.
+    // Root can read every file, so the command must run as another user.
     let is_root = rustix::process::geteuid().is_root();
     if is_root {
         let files = [server.dir().to_path_buf(), data.clone()].into_iter().chain(state(&data).into_keys());
@@ -232,7 +232,7 @@ fn what_may_not_be_read_is_not_called_damaged() {
 }
 
 #[test]
-fn what_is_no_data_directory_is_said() {
+fn a_directory_without_data_is_reported() {
     let home = tempfile::tempdir().unwrap();
     let said = run(Command::new(env!("CARGO_BIN_EXE_oncelog")).arg("verify").arg(home.path()));
     assert!(said.code == Some(1) && said.stderr.contains("there is no meta.db"), "{said:?}");

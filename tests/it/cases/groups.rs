@@ -1,4 +1,4 @@
-//! Groups of several members, made by hand; and what groups commit.
+//! Groups with several members, and their offset commits.
 
 use bytes::Bytes;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -30,7 +30,7 @@ fn broker() -> TestBroker {
 }
 
 impl Joined {
-    /// Somebody who has not joined yet. Versions up to 3 need no member id first.
+    /// A member that has not joined yet. Versions up to 3 do not require a member id.
     fn new(broker: &TestBroker, instance: Option<&str>, version: i16) -> Self {
         let member = Member { instance: instance.map(str::to_owned), ..Member::default() };
         Self { client: broker.connect(), member, version }
@@ -86,8 +86,8 @@ fn join_all(members: &mut [Joined]) -> Vec<JoinGroupResponse> {
     answers
 }
 
-/// Three who join together are one generation. What others than the leader give away counts for nothing; whom the leader
-/// forgets gets nothing, and everyone his own.
+/// Three members that join together form one generation. Only the leader's assignments count, and a member that the
+/// leader omits gets an empty one.
 #[test]
 fn c_81_c_82_a_generation_and_what_each_gets_in_it() {
     let broker = broker();
@@ -108,7 +108,7 @@ fn c_81_c_82_a_generation_and_what_each_gets_in_it() {
     for member in &mut members {
         assert_eq!((member.heartbeat(), member.member.generation), (0, generation), "it stands");
     }
-    // A fourth comes: until everyone has come again nobody is given anything.
+    // After a fourth member joins, no assignment is returned until all members have rejoined.
     let mut fourth = Joined::new(&broker, None, 3);
     let sent = fourth.send_join();
     until("a rebalance", || members[0].heartbeat() == 27);
@@ -121,7 +121,7 @@ fn c_81_c_82_a_generation_and_what_each_gets_in_it() {
     assert_eq!(fourth.joined(sent).generation_id, generation + 1);
 }
 
-/// A leader of an old version is told of members, not of instances it has no field for.
+/// The response to a leader on an old version omits instance ids, for which it has no field.
 #[test]
 fn c_84_an_instance_beside_an_old_leader() {
     let broker = broker();
@@ -225,7 +225,7 @@ fn c_86_offsets_of_partitions_that_are_not_there() {
     assert_eq!(topic.partitions[0].metadata.as_deref(), Some(fits.as_str()));
 }
 
-/// What is not there is said with fields that every client can read, and all there is is given without being named.
+/// Missing entries use field values that every client can parse, and a request without names returns all entries.
 #[test]
 fn c_87_offsets_that_are_not_there() {
     let broker = TestBroker::start();

@@ -1,4 +1,4 @@
-//! What comes late: ends, records and owners of transactions that are over.
+//! Requests that arrive after their transaction has ended.
 
 use oncelog::clock::Clock;
 use rdkafka::producer::{BaseRecord, Producer as _};
@@ -55,8 +55,9 @@ fn c_01_a_late_end_ends_nothing_of_another_owner() {
     at_rest(&mut scene, None);
 }
 
-/// Of the same owner the classic protocol cannot tell one transaction's end from the next one's: neither names it. What
-/// holds then is that the whole transaction ends one way, and that its producer is told so if that was not its own.
+/// In the classic protocol, EndTxn does not identify its transaction, so a late one can end the producer's next
+/// transaction. That transaction must still be atomic, and its producer must get an error if it wanted the other
+/// outcome.
 #[test]
 fn c_01_a_late_end_within_one_epoch_ends_the_next_transaction_as_a_whole() {
     let mut scene = Scene::new();
@@ -121,16 +122,16 @@ fn c_11_a_late_produce_opens_nothing() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// A scene whose clock begins where the machine's stands, for clients that date their records by that.
+/// A scene whose clock starts at the real time, which clients use for record timestamps.
 fn by_hand_from_now() -> (Scene, Clock) {
     let clock = Clock::manual(Clock::system().now().wall_ms);
     let own = clock.clone();
     (Scene::on(|_| {}, move |parts| parts.clock = own), clock)
 }
 
-/// librdkafka's producer, which nobody told that its transaction has timed out.
+/// A librdkafka producer is unaware that its transaction has timed out.
 #[test]
-fn c_12_who_timed_out_writes_no_more() {
+fn c_12_a_timed_out_producer_cannot_write() {
     let (mut scene, clock) = by_hand_from_now();
     let mut client = scene.connect();
     let producer = librdkafka::producer(&scene.broker.address().to_string(), "id");
@@ -154,7 +155,7 @@ fn c_12_who_timed_out_writes_no_more() {
 
 /// A process dies in its transaction, the next one takes its id. No time passes: it does not wait for the timeout.
 #[test]
-fn c_13_who_comes_next_ends_what_is_open_once() {
+fn c_13_the_next_producer_ends_the_open_transaction_once() {
     let (mut scene, clock) = by_hand_from_now();
     let mut client = scene.connect();
     let bootstrap = scene.broker.address().to_string();
@@ -263,7 +264,7 @@ fn c_34_an_owner_asked_for_twice() {
     at_rest(&mut scene, None);
 }
 
-/// librdkafka aborts what the broker has aborted already. It is told that it is fenced, and comes back under its id.
+/// librdkafka aborts a transaction that the broker has already aborted. It is fenced and then reinitializes its id.
 #[test]
 fn c_35_an_abort_after_the_timeout() {
     let (mut scene, clock) = by_hand_from_now();
@@ -294,7 +295,7 @@ fn c_35_an_abort_after_the_timeout() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// A transaction belongs to no connection: whoever has its id, producer id and epoch may end it.
+/// A transaction is not tied to a connection. Any client with its id, producer id and epoch may end it.
 #[test]
 fn c_53_a_commit_by_another_process() {
     let mut scene = Scene::new();

@@ -1,4 +1,4 @@
-//! Producers that a partition has forgotten, and records it will not take.
+//! Producers whose state has expired, and records that a partition refuses.
 
 use oncelog::clock::Clock;
 
@@ -15,7 +15,7 @@ fn by_hand() -> (TestBroker, Clock) {
     (broker, clock)
 }
 
-/// A producer that nobody remembers may go on where it thinks it is; UNKNOWN_PRODUCER_ID is never said.
+/// An unknown producer may continue at its own sequence number. The broker never returns UNKNOWN_PRODUCER_ID.
 #[test]
 fn c_63_a_producer_that_is_not_known_any_more() {
     let (broker, clock) = by_hand();

@@ -1,4 +1,4 @@
-//! What readers are given: at markers, inside batches, by time and by epoch.
+//! Reads at markers, inside batches, by timestamp and by epoch.
 
 use bytes::Buf;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
@@ -44,7 +44,7 @@ fn consumer(broker: &TestBroker, isolation: &str, from: i64) -> BaseConsumer {
     consumer
 }
 
-/// Nobody hangs at a marker that is the last thing there is, of a segment or of the partition.
+/// A consumer does not hang on a marker at the end of a segment or partition.
 #[test]
 fn c_46_the_last_offset_is_a_marker() {
     for configs in [&ONE_SEGMENT[..], &[("internal.segment.bytes", "100")]] {

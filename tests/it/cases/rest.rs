@@ -1,4 +1,4 @@
-//! What holds once nothing is open any more, asked after each case.
+//! Invariants that are checked after each case, once no transaction is open.
 
 use std::collections::BTreeMap;
 

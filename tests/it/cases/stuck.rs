@@ -24,8 +24,7 @@ fn by_hand(change: impl FnOnce(&mut Config)) -> (Scene, Clock) {
     (Scene::on(change, move |parts| parts.clock = own), clock)
 }
 
-/// Transactions without anything in them, as an application begins them: librdkafka, and what it is told of a record
-/// that is too large.
+/// Covers empty transactions from librdkafka, and its error for an oversized record.
 #[test]
 fn c_21_empty_transactions() {
     let mut scene = Scene::new();
@@ -125,7 +124,7 @@ fn c_22_the_first_epoch_is_forgotten_and_the_second_is_not() {
     assert_eq!(client.produce(FREE, 0, Some("id"), &more).code, 0);
     client.end_txn_surely("id", second, true);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "kept-0", "value-0", "more-0"]);
-    // And when nobody is known there any more, the owner still is.
+    // The id's producer is still known after the partition's producer state has expired.
     forget_the_idle(&mut client, &clock);
     for (owner, code) in [(first, 47), (second, 48)] {
         assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 2, 1)).code, code);

@@ -1,4 +1,4 @@
-//! What operators and their tools are told: who is fenced and why, what is open, and when the broker can be asked at all.
+//! How fencing, open transactions and readiness are reported to operators and tools.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -23,8 +23,7 @@ fn begin(client: &mut Client, id: &str, owner: Pid, value: &str) {
     assert_eq!(client.produce(FREE, 0, Some(id), &batch).code, 0);
 }
 
-/// An administrator's tool fences an id as a new instance with the shortest timeout would, asking again while it is told
-/// to.
+/// An admin tool fences an id by initializing it with the shortest timeout, and retries on retriable errors.
 #[test]
 fn c_51_an_id_fenced_by_an_administrator() {
     let mut scene = Scene::new();
@@ -123,9 +122,9 @@ fn check_described(client: &mut Client, open: Pid) {
     assert!(deciding.producer_id.0 >= 0 && parts(2).is_empty());
 }
 
-/// A start lets nobody in before it knows everything: whoever is answered is answered as before the kill.
+/// Startup serves no request before the state is loaded, so every response matches the one before the kill.
 #[test]
-fn c_56_a_start_lets_nobody_in_before_it_knows_everything() {
+fn c_56_startup_serves_no_request_before_state_is_loaded() {
     let mut server = serve(&["topics.auto_create=false"]);
     let mut client = server.connect();
     assert_eq!(client.create_topic(FREE, 20), 0);
@@ -168,7 +167,7 @@ fn c_56_a_start_lets_nobody_in_before_it_knows_everything() {
     assert_eq!(client.read_all(FREE, 19, COMMITTED).len(), 8);
 }
 
-/// The lines of its log that say that somebody was fenced.
+/// Returns the log lines about fencing.
 fn fences(server: &Server) -> Vec<String> {
     server.log().lines().filter(|line| line.contains("producer fenced")).map(str::to_owned).collect()
 }

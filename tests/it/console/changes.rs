@@ -82,7 +82,7 @@ fn an_abort_is_remembered_with_its_moments_and_its_operator() {
     assert_eq!(column(&broker.get("fencings")["items"], "operator"), json!(["me", "me"]));
 }
 
-/// No client can make a transaction hang, so the partition is given a permission that the coordinator never gave.
+/// No client can make a transaction hang, so the test sends the partition a grant that the coordinator never issued.
 #[test]
 fn a_transaction_that_no_coordinator_knows_is_ended() {
     let (broker, mut client) = with_topic(1);
@@ -92,7 +92,7 @@ fn a_transaction_that_no_coordinator_knows_is_ended() {
     let part = inside.catalog().part_id("t", 0).unwrap();
     inside.router().deliver(Outgoing::Partition(part, PartitionMessage::Grant(grant)));
     assert_eq!(client.produce("t", 0, Some("lost"), &Batch::transactional(lost, 0, 1)).code, 0);
-    // An order about an earlier transaction writes nothing, and takes the permission away.
+    // A request about an earlier transaction writes nothing and revokes the grant.
     let order = MarkerRequest {
         producer,
         outcome: Outcome::Abort,

@@ -1,4 +1,4 @@
-//! Who is served, and what becomes of a port that is taken.
+//! Access to the console's port, and startup when the port is in use.
 
 use std::net::TcpListener;
 

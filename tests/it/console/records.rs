@@ -12,7 +12,7 @@ use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec};
 use crate::raw::data::Isolation;
 
-/// Who writes (producer 4 without a transaction), where, how many records, and how its transaction ends afterwards.
+/// The producer (4 is non-transactional), the partition, the record count, and how the transaction then ends.
 type Step = (usize, i32, u8, Option<bool>);
 /// The id, state and record count of each record's transaction, by partition and offset.
 type Model = BTreeMap<(i64, i64), Value>;

@@ -1,4 +1,4 @@
-//! What a request of each API begins with, up to the place where a lie about a size does most harm.
+//! The prefix of each API's request, up to the field where a false length does the most harm.
 
 use bytes::{BufMut, BytesMut};
 use kafka_protocol::messages::{
@@ -31,7 +31,7 @@ pub(super) enum Weak {
     Nowhere,
 }
 
-/// A body in which everything is empty or what the protocol says it is when nothing is said.
+/// A body in which every field is empty or has its default value.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
     match api {

@@ -5,23 +5,22 @@ use super::{Claim, FREE, HELD, Scene, Standing};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 
-/// How the id stands, who asks; the code in versions 0 and 1, and from 2 on.
+/// The id's state, the sender, the error code in versions 0 and 1, and the code from version 2 on.
 type Line = (Standing, Claim, i16, i16);
 
 const LINES: &[Line] = &[
-    // T-212 row 3.
+    // T-212.
     (Unknown, Claim::Owner, 49, 49),
-    // Row 4: before anything else is compared (T-020).
+    // This check precedes the comparisons below (T-020).
     (Deciding(true), Claim::Owner, 51, 51),
     (Deciding(false), Claim::Owner, 51, 51),
     (Deciding(true), Claim::Other, 51, 51),
     (Deciding(true), Claim::Lower, 51, 51),
     (Deciding(false), Claim::Higher, 51, 51),
-    // Row 5.
     (Empty, Claim::Other, 49, 49),
     (Ongoing, Claim::Other, 49, 49),
     (Over(true), Claim::Other, 49, 49),
-    // Row 6: a higher epoch is as wrong as a lower one.
+    // A higher epoch is refused like a lower one.
     (Empty, Claim::Lower, 47, 90),
     (Empty, Claim::Higher, 47, 90),
     (Ongoing, Claim::Lower, 47, 90),
@@ -37,7 +36,7 @@ const LINES: &[Line] = &[
 
 type Ask = fn(&mut Client, i16, (&str, Pid)) -> i16;
 
-/// What there is to add: nothing new (row 8 when a transaction is open), or something (row 9).
+/// The request adds either nothing new or something new.
 const ASKS: [(&str, Ask); 4] = [
     ("a partition", |client, version, who| client.add_in(version, who, &[(FREE, 0)])),
     ("new partitions", |client, version, who| client.add_in(version, who, &[(FREE, 2), (FREE, 3)])),
@@ -68,9 +67,9 @@ fn every_row() {
     }
 }
 
-/// T-210, T-211, T-212 row 1, T-214, and that nothing is added where one partition cannot be.
+/// T-210, T-211, T-212, T-214: if one partition cannot be added, none is.
 #[test]
-fn what_is_judged_before_the_coordinator() {
+fn checks_that_precede_the_coordinator() {
     let scene = Scene::new();
     let mut client = scene.connect();
     let owner = client.owner("id");

@@ -1,4 +1,4 @@
-//! The requests of transactions in every version that is offered, and groups made by hand.
+//! Transactional and group requests in every supported version.
 
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -86,7 +86,7 @@ impl Client {
         self.receive::<EndTxnRequest>(sent).error_code
     }
 
-    /// TxnOffsetCommit of one offset; the member is said from version 3 on.
+    /// Sends TxnOffsetCommit for one offset. The member is included from version 3 on.
     pub(crate) fn stage_in(
         &mut self,
         version: i16,

@@ -1,4 +1,4 @@
-//! Transactions one right after the other, by a client that never asks twice (C-27, C-28).
+//! Back-to-back transactions from a client that never retries (C-27, C-28).
 
 use std::time::{Duration, Instant};
 

@@ -29,7 +29,7 @@ fn begin(client: &mut Client, id: &str) -> Pid {
     owner
 }
 
-/// Markers of a partition: who, and whether they commit.
+/// Returns the producer of each marker in a partition, and whether it is a commit.
 fn markers(client: &mut Client, topic: &str) -> Vec<(Pid, bool)> {
     let batches = client.fetch(topic, 0, 0, Isolation::ReadUncommitted).batches();
     batches.iter().filter_map(|batch| Some((batch.producer, batch.marker?))).collect()
@@ -49,7 +49,7 @@ fn check_over(client: &mut Client, id: &str, owner: Pid, commit: bool) {
     assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, if commit { 9 } else { -1 }), "P2");
 }
 
-/// T-718 row 1: data, no decision. It stays open, and its producer goes on.
+/// T-718: a transaction with data but no decision stays open, and its producer continues.
 #[test]
 fn before_the_end() {
     both(check_before_the_end);
@@ -75,7 +75,7 @@ fn check_before_the_end(journal_bytes: i64) {
     }
 }
 
-/// T-718 rows 2 and 3: decided, some markers written, nobody answered. It completes by itself, as decided.
+/// T-718: a decided transaction with some markers written and no response sent is completed automatically.
 #[test]
 fn between_the_decision_and_the_last_marker() {
     both(check_between_the_decision_and_the_last_marker);
@@ -118,7 +118,7 @@ fn check_a_kill_while_a_marker_is_retried_again_and_again(journal_bytes: i64) {
     check_over(&mut client, "id", owner, true);
 }
 
-/// T-718 row 4: all markers written and answered, what was owed perhaps not yet forgotten.
+/// T-718: all markers are written and the response is sent, but the row of pending markers may still exist.
 #[test]
 fn right_after_the_answer() {
     both(check_right_after_the_answer);
@@ -140,7 +140,7 @@ fn check_right_after_the_answer(journal_bytes: i64) {
     }
 }
 
-/// The debt of one transaction is not taken for the next one's, which has the same epoch.
+/// One transaction's pending markers must not end the next transaction, which has the same epoch.
 #[test]
 fn right_after_the_answer_and_into_the_next_transaction() {
     both(check_right_after_the_answer_and_into_the_next_transaction);
@@ -167,7 +167,7 @@ fn check_right_after_the_answer_and_into_the_next_transaction(journal_bytes: i64
     }
 }
 
-/// T-718 row 5, T-118 R: an InitProducerId whose answer was lost.
+/// T-718, T-118: the response to an InitProducerId was lost.
 #[test]
 fn after_an_owner_was_made() {
     both(check_after_an_owner_was_made);

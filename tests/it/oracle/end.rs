@@ -1,4 +1,4 @@
-//! EndTxn (T-251 to T-254), and what it says while a decision is being carried out.
+//! EndTxn (T-251 to T-254), including its responses while markers are pending.
 
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
 use super::{Claim, FREE, HELD, PARTS, Scene, Standing, until};
@@ -10,7 +10,7 @@ const COMMIT: bool = true;
 const ABORT: bool = false;
 const VERSIONS: [i16; 4] = [0, 1, 2, 3];
 
-/// How the id stands, who asks, for what; the code in versions 0 and 1, and from 2 on.
+/// The id's state, the sender, the outcome, the error code in versions 0 and 1, and the code from version 2 on.
 type Line = (Standing, Claim, bool, i16, i16);
 
 const LINES: &[Line] = &[
@@ -49,7 +49,7 @@ fn check(scene: &Scene, client: &mut Client, (version, line): &(i16, Line)) {
     let owner = scene.bring(client, &id, standing);
     let code = client.end_in(*version, &id, claim.of(owner), commit);
     assert_eq!(code, if *version < 2 { old } else { new }, "T-253, version {version}: {line:?}");
-    // Whoever asked in vain changed nothing.
+    // A refused request changes nothing.
     let shown = match standing {
         Unknown => Err(105),
         Empty => Ok("Empty"),
@@ -112,7 +112,7 @@ fn ask_while_held(client: &mut Client, (version, commit, id): &Held) {
 }
 
 fn ask_when_over(client: &mut Client, (version, commit, id): &Held) {
-    // It completes by itself: nobody has asked since.
+    // The transaction completes without another request.
     let over = if *commit { "CompleteCommit" } else { "CompleteAbort" };
     until(over, || client.state_of(id).as_deref() == Ok(over));
     let owner = client.who(id);
@@ -120,8 +120,8 @@ fn ask_when_over(client: &mut Client, (version, commit, id): &Held) {
     assert_eq!([end(!*commit), end(*commit), end(*commit), end(!*commit)], [48, 0, 0, 48], "{id}");
 }
 
-/// While a decision is carried out both answers are CONCURRENT_TRANSACTIONS; once it is over the same one succeeds and
-/// the other is INVALID_TXN_STATE (T-020, T-253). The decision is the first one, whatever was asked meanwhile.
+/// While markers are pending, both outcomes get CONCURRENT_TRANSACTIONS. Afterwards the first outcome succeeds and the
+/// other gets INVALID_TXN_STATE (T-020, T-253).
 #[test]
 fn a_decision_stands_while_its_markers_are_held_back() {
     let scene = Scene::new();

@@ -1,4 +1,4 @@
-//! What becomes of an id whose epochs are used up (T-127 to T-129, T-147).
+//! Epoch exhaustion (T-127 to T-129, T-147).
 
 use super::{FREE, Scene};
 use crate::raw::batch::{Batch, NOBODY, Pid};
@@ -6,7 +6,7 @@ use crate::raw::batch::{Batch, NOBODY, Pid};
 /// The highest epoch that is ever handed out.
 const LAST: i16 = 32_766;
 
-/// Raises an id to just below this epoch, from many connections at once: each commit takes along who has come.
+/// Bumps an id to just below this epoch. It uses many connections so that the requests share group commits.
 fn raise(scene: &Scene, id: &str, epoch: i16) -> Pid {
     const CONNECTIONS: i16 = 12;
     std::thread::scope(|scope| {

@@ -1,4 +1,4 @@
-//! Storage that says no: nothing has changed for whoever is refused, and what was decided is carried out (P7, P6).
+//! Storage failures. A refused request changes nothing, and a stored decision is always completed (P7, P6).
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -15,7 +15,7 @@ use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 
-/// A store that has no room while it is told so.
+/// A store that reports a full disk on demand.
 struct Crowded {
     inner: Box<dyn CoordinatorStore>,
     full: Arc<AtomicBool>,
@@ -49,7 +49,7 @@ fn crowded() -> (Scene, Arc<AtomicBool>) {
     (Scene::on(|_| {}, move |parts| parts.wrap_store = Box::new(wrap)), full)
 }
 
-/// The order's sentence: a write that fails changes nothing, and the request is answered NOT_COORDINATOR.
+/// A failed write changes nothing, and the request gets NOT_COORDINATOR.
 #[test]
 fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
     let (scene, full) = crowded();
@@ -86,7 +86,7 @@ fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
     assert_eq!(client.owner("new").epoch, 0);
 }
 
-/// Reads need no room, and see what was before; the transaction is still open and takes records.
+/// Reads need no disk space and see the earlier state. The transaction is still open and accepts records.
 fn check_unchanged(client: &mut Client, owner: Pid, idle: Pid) {
     assert_eq!((client.state_of("id").as_deref(), client.who("id")), (Ok("Ongoing"), owner));
     assert_eq!((client.state_of("idle").as_deref(), client.who("idle")), (Ok("Empty"), idle));
@@ -100,9 +100,9 @@ fn check_unchanged(client: &mut Client, owner: Pid, idle: Pid) {
     assert_eq!(said.code, 0, "the permission that EndTxn closed is open again");
 }
 
-/// A timeout and a new owner that find no room are tried again, and nobody can go round them.
+/// A timeout or takeover that hits a full disk is retried, and no request can bypass it.
 #[test]
-fn a_fencing_that_finds_no_room_is_tried_again() {
+fn fencing_is_retried_on_a_full_disk() {
     let (scene, full) = crowded();
     let mut client = scene.connect();
     let owner = client.owner("id");
@@ -131,7 +131,7 @@ fn scraped(scene: &Scene, name: &str) -> f64 {
 
 const RETRIES: &str = "oncelog_transaction_marker_write_retries_total";
 
-/// The decision stands, the marker is tried again with doubling pauses that are counted, and nobody need ask (C-135).
+/// C-135: the decision is final. The marker is retried automatically with exponential backoff, and retries are counted.
 #[test]
 fn a_marker_that_cannot_be_written_is_tried_again() {
     let (scene, clock) = Scene::by_hand();
@@ -164,7 +164,7 @@ fn a_marker_that_cannot_be_written_is_tried_again() {
     assert_eq!(client.read_all(HELD, 0, Isolation::ReadCommitted), ["first-0", "value-0"]);
 }
 
-/// A Produce that finds no room leaves no trace: neither in the log nor in the sequences nor in the transaction.
+/// A Produce that hits a full disk changes neither the log, the sequences nor the transaction.
 #[test]
 fn a_batch_that_cannot_be_written_is_not_there() {
     let scene = Scene::new();

@@ -1,4 +1,4 @@
-//! What a producer is told that has been fenced (T-607, C-29), on every API and version of the classic protocol.
+//! The errors of a fenced producer (T-607, C-29) in every API and version of the classic protocol.
 
 use oncelog::clock::Clock;
 

@@ -88,7 +88,7 @@ fn of_an_idle_id() {
 
 /// T-104 to T-109, T-115, T-132, T-149: what is judged before the id's state.
 #[test]
-fn what_is_judged_before_the_state() {
+fn checks_that_precede_the_state_check() {
     let scene = Scene::new();
     let mut client = scene.connect();
     let mut ids = std::collections::BTreeSet::new();
@@ -121,13 +121,13 @@ fn what_is_judged_before_the_state() {
     }
 }
 
-/// Who comes while a transaction is open, with which pair; the first answer, the state it leaves, and what the owner of
-/// the epoch after is given (T-130, T-140, T-145 R).
+/// Each row has the producer id and epoch sent during an open transaction, the first response, the resulting state, and
+/// the result for the producer of the next epoch (T-130, T-140, T-145).
 const OPEN: &[(Option<Claim>, i16, &str)] = &[
     (None, 51, "CompleteAbort"),
     // T-144.
     (Some(Claim::Owner), 51, "CompleteAbort"),
-    // T-145 R, X-82: a zombie disturbs nobody, though its producer id is the right one.
+    // T-145, X-82: a zombie has no effect, even with the right producer id.
     (Some(Claim::Lower), 90, "Ongoing"),
     (Some(Claim::Higher), 90, "Ongoing"),
     (Some(Claim::Other), 90, "Ongoing"),
@@ -164,7 +164,7 @@ fn of_an_id_with_an_open_transaction() {
     scene.check_all(&lines, check_open);
 }
 
-/// T-112, T-121: while a decision is carried out, whoever asks is told to come again.
+/// T-112, T-121: while markers are pending, every request gets a retriable error.
 #[test]
 fn of_an_id_whose_decision_is_carried_out() {
     let scene = Scene::new();

@@ -6,7 +6,7 @@ use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid, seal};
 use crate::raw::data::{Isolation, LATEST, produce_request};
 
-/// How the id stands, who writes, to which partition of the free topic (0 is in the transaction); the code.
+/// The id's state, the sender, the partition of the free topic (0 is in the transaction), and the error code.
 type Line = (Standing, Claim, i32, i16);
 
 /// T-385 and T-373 where the partition holds nothing of the producer.
@@ -95,7 +95,7 @@ fn what_comes_after_the_decision_is_not_in_it() {
 
 /// T-385: the decision is another's (a new owner, a timeout), so the epoch is a former one.
 #[test]
-fn a_fenced_producer_is_told_so_while_its_abort_is_carried_out() {
+fn a_producer_is_fenced_while_its_abort_is_in_progress() {
     let scene = Scene::new();
     let mut client = scene.connect();
     let owner = client.owner("id");
@@ -106,7 +106,7 @@ fn a_fenced_producer_is_told_so_while_its_abort_is_carried_out() {
     scene.hold();
     assert_eq!(client.init_in(4, Some("id"), NOBODY).0, 51);
     until("it is decided", || client.state_of("id").as_deref() == Ok("PrepareAbort"));
-    // Where the seal stands and the marker has not come yet, the client is told to ask again.
+    // A partition that is sealed but has no marker yet returns a retriable error.
     let mut end = |part| client.list_offsets(FREE, part, LATEST, Isolation::ReadUncommitted).1;
     until("the markers are there", || (end(0), end(1)) == (3, 2));
     for version in 3..=9 {
@@ -114,14 +114,14 @@ fn a_fenced_producer_is_told_so_while_its_abort_is_carried_out() {
             let said = client.produce_in(version, at, Some("id"), &Batch::transactional(owner, sequence, 1));
             assert_eq!(said.code, 47, "T-385, version {version}: {at:?}");
         }
-        // The marker has not come here, so the seal answers: the client asks again, and is told then. One that shares a
-        // turn with a marker for which there is no room is told to ask again as well.
+        // This partition is sealed and has no marker yet, so the client gets the final error only on a retry. A batch
+        // that shares a turn with a marker that hits a full disk also gets a retriable error.
         let said = client.produce_in(version, (HELD, 0), Some("id"), &Batch::transactional(owner, 1, 1));
         assert!(matches!(said.code, 19 | 47 | 56), "T-608, version {version}: {}", said.code);
     }
 }
 
-/// What a batch may not be, whoever sends it, in every version.
+/// These batches are invalid for every sender and version.
 #[test]
 fn forged_batches() {
     let scene = Scene::new();

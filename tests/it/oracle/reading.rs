@@ -1,4 +1,4 @@
-//! What read_committed is shown: bounds, and the aborted transactions that go with what it is given (T-501 to T-531).
+//! The offset bounds and aborted transactions that a `read_committed` fetch returns (T-501 to T-531).
 
 use super::{FREE, ONE_SEGMENT, Scene};
 use crate::raw::Client;
@@ -116,7 +116,7 @@ fn check_abort_and_commit(configs: &[(&str, &str)]) {
         assert_eq!(fetched.aborted, Some(vec![(writer.owner.id, 0)]), "C-03, round {round}");
         assert_eq!(client.read_all(TOPIC, 0, COMMITTED), ["kept-0", "kept-1", "kept-2"], "C-03, round {round}");
         assert_eq!(client.read_all(TOPIC, 0, ALL).len(), 6, "C-10, round {round}");
-        // What lies behind an abort's marker has nothing to do with it (T-514).
+        // An abort does not affect records after its marker (T-514).
         assert_eq!(client.fetch(TOPIC, 0, 4, COMMITTED).aborted, Some(Vec::new()), "T-514, round {round}");
         assert_eq!(client.fetch(TOPIC, 0, 3, COMMITTED).aborted, Some(vec![(writer.owner.id, 0)]), "round {round}");
         scene.crash_and_start(|_| {});

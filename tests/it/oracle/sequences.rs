@@ -114,7 +114,7 @@ fn every_row() {
     });
 }
 
-/// T-357: who is no producer has no sequences, and disturbs nobody's.
+/// T-357: a batch without a producer id has no sequence and does not affect other producers' sequences.
 #[test]
 fn plain_batches_are_never_judged() {
     let scene = Scene::new();

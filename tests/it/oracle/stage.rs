@@ -1,11 +1,11 @@
-//! TxnOffsetCommit, versions 0 to 3 (T-241 to T-247), and what readers of offsets are told meanwhile (C-14, C-43).
+//! TxnOffsetCommit, versions 0 to 3 (T-241 to T-247), and OffsetFetch while offsets are staged (C-14, C-43).
 
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
 use super::{Claim, FREE, HELD, Scene, Standing};
 use crate::raw::Client;
 use crate::raw::txn::Member;
 
-/// How the id stands, who asks, for which group; the code.
+/// The id's state, the sender, the group, and the error code.
 type Line = (Standing, Claim, &'static str, i16);
 
 const LINES: &[Line] = &[
@@ -29,7 +29,7 @@ const LINES: &[Line] = &[
     (Deciding(true), Claim::Other, "group", 49),
     (Deciding(true), Claim::Lower, "group", 47),
     (Deciding(false), Claim::Higher, "group", 47),
-    // T-241 row 7, whatever else is wrong.
+    // T-241: this error takes precedence.
     (Ongoing, Claim::Owner, "", 24),
     (Unknown, Claim::Owner, "", 24),
 ];
@@ -51,7 +51,7 @@ fn every_row() {
     scene.check_all(&lines, check);
 }
 
-/// T-241 rows 5 and 6: unknown partitions are told so, and the coordinator is not asked.
+/// T-241: unknown partitions are refused before the transaction is checked.
 #[test]
 fn unknown_partitions() {
     let scene = Scene::new();
@@ -69,19 +69,19 @@ fn unknown_partitions() {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Group {
     Absent,
-    /// Somebody committed an offset, nobody is a member.
+    /// The group has a committed offset and no members.
     Simple,
-    /// One member, who has what there is.
+    /// One member with its assignment.
     Stable,
     /// The same with an instance id.
     Static,
-    /// One member, who has not been given anything yet.
+    /// One member without an assignment yet.
     Completing,
-    /// One member, and another who waits for it to come again.
+    /// One member, and a second that waits for it to rejoin.
     Preparing,
 }
 
-/// What is said of the member: generation and id relative to the real ones.
+/// The claimed generation and member id, relative to the real ones.
 #[derive(Debug, Clone, Copy)]
 enum Says {
     Nothing,
@@ -91,11 +91,11 @@ enum Says {
     Itself,
     /// The member, with a generation so far from its own.
     Later(i32),
-    /// Somebody else, in the right generation.
+    /// A different member id with the right generation.
     Stranger,
-    /// Somebody else and no generation.
+    /// A different member id without a generation.
     StrangerOutside,
-    /// An instance nobody has, under the member's id.
+    /// An unknown instance id with the right member id.
     UnknownInstance,
     /// The right instance under another member's id.
     FencedInstance,
@@ -138,7 +138,7 @@ const FENCING: &[(Group, Says, i16)] = &[
     (Preparing, Stranger, 25),
 ];
 
-/// Makes the group, and the connection on which somebody waits to join it.
+/// Creates the group, and the connection of any member that is waiting to join.
 fn make(scene: &Scene, client: &mut Client, id: &str, group: Group) -> (Member, Option<Client>) {
     let member = match group {
         Absent => return (Member::default(), None),
@@ -201,7 +201,8 @@ fn members_are_fenced() {
     scene.check_all(FENCING, check_fencing);
 }
 
-/// C-14, C-43, T-247, T-821: an abort moves no offset, a commit does, and who asks for a stable one is told to wait.
+/// C-14, C-43, T-247, T-821: only a commit moves the offset, and a fetch with `require_stable` must retry until the
+/// end.
 #[test]
 fn offsets_move_with_a_commit_alone() {
     let mut scene = Scene::new();
@@ -225,7 +226,7 @@ fn offsets_move_with_a_commit_alone() {
     }
 }
 
-/// T-823: a plain commit made after the staging is the later one, whatever the transaction's end says.
+/// T-823: a plain commit made after the staging wins, regardless of the transaction's outcome.
 #[test]
 fn a_later_plain_commit_wins() {
     let scene = Scene::new();
@@ -240,7 +241,7 @@ fn a_later_plain_commit_wins() {
     assert_eq!(client.offset_fetch(group, FREE, 0, true), (0, 3), "T-823, X-11");
 }
 
-/// Offsets show with the markers, not before: who reads on from them finds the records that go with them.
+/// Offsets become visible only with the markers, so a consumer that sees them also sees the transaction's records.
 #[test]
 fn decided_offsets_wait_for_the_markers() {
     let scene = Scene::new();

@@ -1,5 +1,5 @@
-//! The data directory goes away under a running broker. It never begins again in the place where its data were, goes on when
-//! they are back, and ends in every state when it is told to.
+//! The data directory disappears under a running broker. The broker never creates a new one in its place, resumes when
+//! it returns, and can be shut down in every state.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -132,7 +132,7 @@ fn neither_an_empty_place_nor_the_data_of_another_are_taken() {
     assert!(!server.log().contains("is back"), "{}", server.log());
 }
 
-/// Until the broker notices it goes on serving, and what it stores meanwhile must not get into what lies there now.
+/// The broker serves until it notices, and its writes must not reach the replacement directory.
 #[test]
 fn the_data_of_another_cluster_are_not_written_to() {
     let (mut other, theirs) = with_record();
@@ -144,7 +144,7 @@ fn the_data_of_another_cluster_are_not_written_to() {
     let (away, mut client) = (server.dir().join("away"), server.connect());
     rename(&data, &away);
     rename(&theirs, &data);
-    // It may notice in the middle, and then nobody is answered.
+    // If the broker notices midway, there is no response.
     let producing = std::thread::spawn(move || {
         assert_eq!(client.create_topic("orders", 1), 0);
         client.produce("orders", 0, None, &Batch::plain(1).values("ours", 1)).code
@@ -161,7 +161,7 @@ fn the_data_of_another_cluster_are_not_written_to() {
     assert_eq!(other.connect().read_all("orders", 0, COMMITTED), kept);
 }
 
-/// All its logs are whole, for nothing was written since, but nobody could tell.
+/// The logs are complete because nothing was written since, but the broker cannot know that.
 #[test]
 fn a_copy_from_before_the_end_is_not_opened() {
     let (server, data) = with_record();

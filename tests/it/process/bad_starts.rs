@@ -1,4 +1,4 @@
-//! Starts that cannot be: one sentence that says what to do, an exit code that is not 0, and soon.
+//! A failed startup exits promptly with a non-zero code and one sentence that says what to do.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -38,7 +38,7 @@ fn fails(command: &mut Command, code: i32, words: &[&str]) {
 }
 
 #[test]
-fn what_cannot_be_set() {
+fn invalid_settings_are_refused() {
     let dir = TempDir::new().unwrap();
     let rows: [(&str, &[&str]); 8] = [
         ("topics.auto_creat=true", &["topics.auto_creat", "did you mean"]),

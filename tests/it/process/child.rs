@@ -1,4 +1,4 @@
-//! A child process that is a broker, or should become one.
+//! Runs the broker as a child process.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -15,21 +15,20 @@ use tempfile::TempDir;
 
 use crate::raw::Client;
 
-/// How long anything may take that has to happen.
+/// The timeout for any expected event.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
-/// How long it is slept between two looks.
+/// The polling interval.
 const GLANCE: Duration = Duration::from_millis(2);
 
-/// A whole ApiVersions request of version 0, by nobody.
+/// An ApiVersions v0 frame with a null client id.
 const API_VERSIONS: &[u8] = &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff];
 
-/// Now, by the monotonic clock.
 #[expect(clippy::disallowed_methods, reason = "a test may look at the clock")]
 pub(crate) fn now() -> Instant {
     Instant::now()
 }
 
-/// Looks until there is something to see, which must be before the patience ends.
+/// Polls until the closure returns a value. Panics after [`PATIENCE`].
 pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let began = now();
     loop {
@@ -41,8 +40,8 @@ pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> 
     }
 }
 
-/// A port nobody listens on. Below the ports that outgoing connections are given: a client that tries to reach a
-/// broker which is away must not take its port, or find itself at the other end.
+/// Returns a free port below the ephemeral range. Otherwise, while the broker is down, a reconnecting client could take
+/// the port or connect to itself.
 pub(crate) fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = 20_000 + u16::try_from(std::process::id() % 120).unwrap() * 100;
@@ -52,7 +51,7 @@ pub(crate) fn free_port() -> u16 {
     })
 }
 
-/// A program, told nothing yet, in an environment without settings and a directory without a file of them.
+/// Builds a command that picks up no settings from the environment or from a configuration file.
 pub(crate) fn quiet(program: &Path, dir: &Path) -> Command {
     let mut command = Command::new(program);
     let means_something = |name: &str| ["ONCELOG_", "KAFKA_", "OTEL_"].iter().any(|front| name.starts_with(front));
@@ -63,7 +62,7 @@ pub(crate) fn quiet(program: &Path, dir: &Path) -> Command {
     command
 }
 
-/// What a program that ends by itself said.
+/// The exit code and output of a finished process.
 #[derive(Debug)]
 pub(crate) struct Said {
     pub(crate) code: Option<i32>,
@@ -72,7 +71,7 @@ pub(crate) struct Said {
     pub(crate) took: Duration,
 }
 
-/// Runs it to its end.
+/// Runs the command to completion.
 pub(crate) fn run(command: &mut Command) -> Said {
     let began = now();
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -92,7 +91,7 @@ pub(crate) fn run(command: &mut Command) -> Said {
     Said { code: status.code(), stdout, stderr, took }
 }
 
-/// A broker in a process of its own, always at the same port. Killed when it is dropped.
+/// A broker process that keeps its port across restarts. Dropping it kills the process.
 pub(crate) struct Server {
     child: Child,
     command: Command,
@@ -101,17 +100,17 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// This program on a directory of its own, with these settings.
+    /// Starts `program` on a new temporary directory.
     pub(crate) fn of(program: &Path, settings: &[&str]) -> Self {
         Self::among(program, settings, &[])
     }
 
-    /// The same, with these variables in its environment.
+    /// Like `of`, with environment variables.
     pub(crate) fn among(program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
         Self::on(TempDir::new().unwrap(), program, settings, variables)
     }
 
-    /// The same on a directory in which its `data` may lie already.
+    /// Like `among`, on a directory that may already contain `data`.
     pub(crate) fn on(dir: TempDir, program: &Path, settings: &[&str], variables: &[(&str, &str)]) -> Self {
         let port = free_port();
         let mut command = quiet(program, dir.path());
@@ -153,7 +152,8 @@ impl Server {
         Client::connect(self.address())
     }
 
-    /// A connection that is served, once there is one: a process that is ending closes its connections one by one.
+    /// Reconnects until the broker responds. Connecting is not enough, because an exiting process closes its sockets
+    /// one by one.
     pub(crate) fn connect_again(&self) -> Client {
         eventually("a broker that serves again", || {
             let mut stream = TcpStream::connect(self.address()).ok()?;
@@ -163,7 +163,7 @@ impl Server {
         })
     }
 
-    /// The directory in which its `data` lies.
+    /// The parent of the broker's `data` directory.
     pub(crate) fn dir(&self) -> &Path {
         self.dir.path()
     }
@@ -177,12 +177,12 @@ impl Server {
         self.child.id() == pid && Path::new(&format!("/proc/{pid}")).exists()
     }
 
-    /// All it wrote to its log, by all its processes so far.
+    /// Returns the log output, including that from before restarts.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(log_path(self.dir.path())).unwrap()
     }
 
-    /// The address of its admin port, as its log says; a moment after it serves.
+    /// Returns the admin address from the log, where it appears shortly after the broker starts serving.
     pub(crate) fn admin(&self) -> String {
         eventually("a line that says where the admin port is", || {
             let log = self.log();
@@ -192,53 +192,53 @@ impl Server {
         })
     }
 
-    /// A page of its admin port; `None` while nobody answers there.
+    /// Fetches a page from the admin port. Returns `None` if the port does not respond.
     pub(crate) fn page(&self, path: &str) -> Option<String> {
         page(&self.admin(), path)
     }
 
-    /// All series of its metrics, by name and labels; `None` while nobody answers.
+    /// Returns all metric series by name and labels, or `None` if the admin port does not respond.
     pub(crate) fn metrics(&self) -> Option<BTreeMap<String, f64>> {
         self.page("/metrics").map(|text| series(&text))
     }
 
-    /// Whether the last start found that the end before it was clean.
+    /// Whether the last startup followed a clean shutdown.
     pub(crate) fn started_clean(&self) -> bool {
         let log = self.log();
         let (_, behind) = log.rsplit_once(" clean=").expect("a line that says whether the end was clean");
         behind.starts_with("true")
     }
 
-    /// SIGKILL, in the middle of whatever it does.
+    /// Sends SIGKILL.
     pub(crate) fn kill(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 
-    /// SIGTERM, and the end that follows.
+    /// Sends SIGTERM and waits for the process to exit.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
         kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
         self.end()
     }
 
-    /// The end that comes by itself.
+    /// Waits for the process to exit.
     pub(crate) fn end(&mut self) -> ExitStatus {
         eventually("the end of the broker", || self.child.try_wait().unwrap())
     }
 
-    /// Starts it again after its end.
+    /// Restarts the exited process and waits until it serves requests.
     pub(crate) fn start_again(&mut self) {
         self.spawn_again();
         self.wait_until_it_serves();
     }
 
-    /// The same, for whoever looks himself when it serves.
+    /// Restarts the exited process without waiting.
     pub(crate) fn spawn_again(&mut self) {
         self.child = spawn(&mut self.command, self.dir.path());
     }
 }
 
-/// A page of an admin port; `None` if nobody answers, or not to the end.
+/// Fetches a page from an admin port. Returns `None` if the response is missing or incomplete.
 pub(crate) fn page(admin: &str, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect(admin).ok()?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").ok()?;
@@ -248,7 +248,7 @@ pub(crate) fn page(admin: &str, path: &str) -> Option<String> {
     head.starts_with("HTTP/1.1 200").then(|| body.to_owned())
 }
 
-/// Each series with its value.
+/// Parses Prometheus text into values by series.
 pub(crate) fn series(text: &str) -> BTreeMap<String, f64> {
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines

@@ -1,4 +1,4 @@
-//! kcat, as many people know a broker by it.
+//! Tests with kcat as the client.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -9,7 +9,7 @@ use super::serve;
 /// Runs kcat with these words after the broker's address; gives what it printed.
 fn kcat(server: &Server, words: &[&str], input: &str) -> String {
     let mut command = Command::new("kcat");
-    // Whoever runs the tests may have put another librdkafka there.
+    // The test environment may point to a different librdkafka.
     command.env_remove("LD_LIBRARY_PATH");
     command.args(["-b", &server.address().to_string()]).args(words);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

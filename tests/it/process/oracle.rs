@@ -1,4 +1,4 @@
-//! What each attempt at a transaction came to, and what may therefore be read.
+//! Records each transaction's outcome and derives which records may be visible.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub(crate) struct Attempt {
     /// Partition and value of each record.
     pub(crate) records: Vec<(i32, String)>,
     pub(crate) outcome: Outcome,
-    /// Whether every record was acknowledged before the end, so that whoever reads everything must find them.
+    /// Whether every record was acknowledged before the end, so that a `read_uncommitted` consumer must find them all.
     pub(crate) acknowledged: bool,
 }
 

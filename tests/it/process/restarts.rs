@@ -1,4 +1,4 @@
-//! What an operator looks at goes on over a restart, of whatever kind: no gauge says that a trouble is over which is not.
+//! Monitoring across restarts. No gauge may report that a problem is over while it persists.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -53,7 +53,7 @@ impl Troubled {
         assert_eq!(client.leave("behind", &member), 0);
         drop(client);
         troubled.leave_open("owing", "torn");
-        // The partition is damaged, so the marker that it is owed waits.
+        // The partition is damaged, so its marker stays pending.
         assert_eq!(troubled.server.terminate().code(), Some(0), "{}", troubled.server.log());
         let torn = troubled.server.dir().join("data/torn-0/00000000000000000000.log");
         let torn = File::options().write(true).open(torn).unwrap();
@@ -94,7 +94,7 @@ impl Troubled {
         })
     }
 
-    /// Looks from the first moment on at which somebody answers. What is there is no less than it was; in the end all is.
+    /// Polls from the first response on. No reported value may be lower than before, and eventually all are reported.
     fn watch(&self, how: &str, before: &Series) {
         let mut looks = 0;
         eventually(how, || {
@@ -112,7 +112,7 @@ impl Troubled {
         let held = &blocked["items"][0];
         assert_eq!((&held["topic"], &held["holder"]["client"]["client_id"]), (&"held".into(), &"dead".into()));
         assert!(held["held_ms"].as_i64() >= Some(1_500) && held["holder"]["age_ms"].as_i64() >= Some(1_500), "{held}");
-        assert!(held["holder"]["time_left_ms"].as_i64() > Some(800_000), "the timeout itself counts anew: {held}");
+        assert!(held["holder"]["time_left_ms"].as_i64() > Some(800_000), "the timeout itself restarts: {held}");
     }
 
     /// Something is written that no recovery point knows of.

@@ -1,4 +1,4 @@
-//! SIGTERM: what is under way is finished, what waits is let go, and the next start has nothing to recover.
+//! SIGTERM finishes requests in progress, releases waiting ones, and leaves nothing to recover.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -14,7 +14,7 @@ use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, fetch_request};
 use crate::raw::{Client, Sent, text};
 
-/// The order's own figure.
+/// The time limit for a shutdown.
 const SOON: Duration = Duration::from_secs(5);
 
 fn join(client: &mut Client) -> Sent {
@@ -59,7 +59,7 @@ fn the_same_signal_twice_is_one_stop() {
 }
 
 #[test]
-fn a_stop_is_clean_whoever_is_connected() {
+fn shutdown_is_clean_with_clients_connected() {
     let mut server = serve(&[]);
     assert!(server.connect().create_topic("topic", 2) == 0);
     ends_soon(&mut server, "nobody is there");

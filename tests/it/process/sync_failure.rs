@@ -1,4 +1,4 @@
-//! A sync that fails: the process starts itself over, and what it had acknowledged is there.
+//! After a failed sync the process restarts itself without losing acknowledged data.
 
 use std::io::Read;
 use std::path::Path;
@@ -76,7 +76,7 @@ fn arm_when_told(file: &Path, faults: &Faults, stop: &AtomicBool) {
     }
 }
 
-/// A broker whose disk fails when it is told to.
+/// A broker whose disk fails on demand.
 fn serve(policy: &str, journal_bytes: i64) -> Server {
     spawn(policy, 0, journal_bytes)
 }
@@ -123,7 +123,7 @@ fn send_and_lose<R: kafka_protocol::protocol::Request>(mut client: Client, versi
     assert!(client.ended().received.is_empty(), "nothing is acknowledged that is not known to be on disk");
 }
 
-/// EndTxn again and again as a client does it: it is told to wait, or that the coordinator is not there yet.
+/// Like a real client, retries EndTxn while the coordinator is busy or unavailable.
 fn commit_again(server: &Server, producer: Pid) {
     eventually("the outcome of the transaction", || {
         let mut client = server.connect_again();
@@ -179,7 +179,7 @@ fn a_failed_flush_of_the_journal_loses_nothing() {
     check_restarts(SMALLEST, &["journal-", "journal-"]);
 }
 
-/// Nobody waits for these flushes, but the journal must not let go of what they were to bring to disk.
+/// No request waits for these flushes, but the journal must keep the data that they failed to make durable.
 #[test]
 fn a_failed_flush_behind_the_journal_loses_nothing() {
     for path in ["spare-0/", "meta.db-wal"] {

@@ -1,4 +1,4 @@
-//! Who took a transactional id from whom: in the log, at `/v1`, in the metrics, and after a restart.
+//! How takeovers of a transactional id appear in the log, at `/v1`, in the metrics, and after a restart.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Topics, committed offsets, and what a client asks first.
+//! Requests for API versions, metadata, topics and committed offsets.
 
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -25,7 +25,7 @@ pub(crate) fn offset_fetch_request(group: &str, topic: &str, part: i32, stable: 
     OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(stable)
 }
 
-/// The only offset of an answer: code and offset, -1 if there is none.
+/// Returns the error code and offset of a single-partition response. A missing offset is -1.
 pub(crate) fn offset_fetched(answer: &OffsetFetchResponse) -> (i16, i64) {
     let group = &answer.groups[0];
     if group.error_code != 0 {
@@ -36,7 +36,7 @@ pub(crate) fn offset_fetched(answer: &OffsetFetchResponse) -> (i16, i64) {
 }
 
 impl Client {
-    /// ApiVersions as a client that names itself asks.
+    /// Sends ApiVersions with a client software name.
     pub(crate) fn api_versions(&mut self) -> ApiVersionsResponse {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(text("raw"))
@@ -44,7 +44,7 @@ impl Client {
         self.call(3, &request)
     }
 
-    /// Metadata of these topics, all for none; makes them only if it is told so.
+    /// Requests metadata for `topics`, or for all topics if `None`. `make` allows auto-creation.
     pub(crate) fn metadata(&mut self, topics: Option<&[&str]>, make: bool) -> MetadataResponse {
         let topic = |name: &&str| MetadataRequestTopic::default().with_name(Some(text(name).into()));
         let request = MetadataRequest::default()
@@ -53,12 +53,10 @@ impl Client {
         self.call(9, &request)
     }
 
-    /// CreateTopics of one topic.
     pub(crate) fn create_topic(&mut self, name: &str, partitions: i32) -> i16 {
         self.create_topic_with(name, partitions, &[])
     }
 
-    /// The same with settings.
     pub(crate) fn create_topic_with(&mut self, name: &str, partitions: i32, configs: &[(&str, &str)]) -> i16 {
         let config = |(name, value): &(&str, &str)| {
             CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
@@ -71,7 +69,7 @@ impl Client {
         self.call(7, &CreateTopicsRequest::default().with_topics(vec![topic])).topics[0].error_code
     }
 
-    /// CreatePartitions without assignments: of each topic its name, code, and whether there is a message.
+    /// Sends CreatePartitions without assignments. Returns each topic's name, error code and whether it has a message.
     pub(crate) fn create_partitions(
         &mut self,
         version: i16,
@@ -109,7 +107,7 @@ impl Client {
         self.alter_keys((2, topic), &keys)
     }
 
-    /// What a topic was given, by DescribeConfigs: sorted keys with their values.
+    /// Returns the topic's configuration overrides, sorted by key.
     pub(crate) fn given_to(&mut self, topic: &str) -> Vec<(String, String)> {
         let resource = DescribeConfigsResource::default()
             .with_resource_type(2)
@@ -120,7 +118,6 @@ impl Client {
         given.map(|config| (config.name.to_string(), config.value.as_deref().unwrap_or_default().to_owned())).collect()
     }
 
-    /// DeleteTopics of one topic.
     pub(crate) fn delete_topic(&mut self, name: &str) -> i16 {
         let request = DeleteTopicsRequest::default().with_topic_names(vec![text(name).into()]);
         self.call(5, &request).responses[0].error_code
@@ -135,7 +132,7 @@ impl Client {
         (result.error_code, result.low_watermark)
     }
 
-    /// DescribeLogDirs of these partitions, all for none.
+    /// Sends DescribeLogDirs for `parts`, or for all partitions if `None`.
     pub(crate) fn log_dirs(&mut self, version: i16, parts: Option<&[(&str, &[i32])]>) -> DescribeLogDirsResponse {
         let topic = |(name, parts): &(&str, &[i32])| {
             DescribableLogDirTopic::default().with_topic(text(name).into()).with_partitions(parts.to_vec())
@@ -144,7 +141,6 @@ impl Client {
         self.call(version, &DescribeLogDirsRequest::default().with_topics(topics))
     }
 
-    /// OffsetCommit of one offset.
     pub(crate) fn offset_commit(&mut self, group: &str, member: &Member, topic: &str, part: i32, offset: i64) -> i16 {
         let offset = OffsetCommitRequestPartition::default().with_partition_index(part).with_committed_offset(offset);
         let topic = OffsetCommitRequestTopic::default().with_name(text(topic).into()).with_partitions(vec![offset]);

@@ -1,17 +1,17 @@
-//! Record batches of format 2, made and read byte by byte; none of the broker's code has a part in it.
+//! Encodes and decodes v2 record batches independently of the broker's code.
 
 use std::io::{Read, Write};
 
 use bytes::{Buf, BufMut, Bytes};
 
-/// Who writes.
+/// A producer id and epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Pid {
     pub(crate) id: i64,
     pub(crate) epoch: i16,
 }
 
-/// Nobody in particular.
+/// The value that means "no producer id".
 pub(crate) const NOBODY: Pid = Pid { id: -1, epoch: -1 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub(crate) enum Codec {
 /// Key and value.
 pub(crate) type Record = (Option<Vec<u8>>, Option<Vec<u8>>);
 
-/// A batch to be sent. Fields are open: whoever wants a wrong one sets it.
+/// A batch to send. Tests can set its fields to make it invalid.
 #[derive(Debug, Clone)]
 pub(crate) struct Batch {
     pub(crate) producer: Pid,
@@ -78,7 +78,7 @@ impl Batch {
         self
     }
 
-    /// The same with one more header in each record.
+    /// Adds a header to each record.
     pub(crate) fn headed(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.to_owned(), value.to_owned()));
         self
@@ -89,7 +89,7 @@ impl Batch {
         self
     }
 
-    /// The batch with a right length and checksum.
+    /// Encodes the batch with a correct length and checksum.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let count = i32::try_from(self.records.len()).unwrap();
         let records = compress(self.codec, &self.record_bytes());
@@ -133,7 +133,7 @@ impl Batch {
     }
 }
 
-/// Writes the checksum that a changed batch has.
+/// Recomputes the checksum of a modified batch.
 pub(crate) fn seal(batch: &mut [u8]) {
     let sum = crc32c(&batch[CHECKED_FROM..]);
     batch[CHECKED_FROM - 4..CHECKED_FROM].copy_from_slice(&sum.to_be_bytes());
@@ -148,13 +148,13 @@ pub(crate) struct Stored {
     pub(crate) producer: Pid,
     pub(crate) sequence: i32,
     pub(crate) transactional: bool,
-    /// Whether it is a marker, and then whether one of a commit.
+    /// `Some(true)` for a commit marker, `Some(false)` for an abort marker, and `None` for data.
     pub(crate) marker: Option<bool>,
     /// Offsets and values of its records.
     pub(crate) records: Vec<(i64, String)>,
 }
 
-/// Every whole batch; a part of one at the end is left out, as consumers do. Checksums must be right.
+/// Decodes batches and asserts their checksums. Like a consumer, it ignores a partial batch at the end.
 pub(crate) fn read(mut bytes: Bytes) -> Vec<Stored> {
     let mut batches = Vec::new();
     while bytes.len() >= RECORDS_FROM {
@@ -306,7 +306,7 @@ fn the_checksum_is_castagnoli() {
 }
 
 #[test]
-fn what_is_made_can_be_read() {
+fn an_encoded_batch_can_be_decoded() {
     for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let producer = Pid { id: 7, epoch: 3 };
         let made = Batch::transactional(producer, 300, 200).values("x", 200).compressed(codec);

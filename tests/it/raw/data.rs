@@ -1,4 +1,4 @@
-//! Records: produced, fetched, looked for.
+//! Produce, Fetch and ListOffsets.
 
 use bytes::Bytes;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -18,7 +18,7 @@ pub(crate) enum Isolation {
     ReadCommitted = 1,
 }
 
-/// What became of a batch.
+/// The Produce result of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Appended {
     pub(crate) code: i16,
@@ -27,7 +27,7 @@ pub(crate) struct Appended {
     pub(crate) log_start: i64,
 }
 
-/// What a Fetch of one partition was given.
+/// The Fetch result of one partition.
 #[derive(Debug, Clone)]
 pub(crate) struct Fetched {
     pub(crate) code: i16,
@@ -41,10 +41,10 @@ pub(crate) struct Fetched {
 
 /// The beginning of a partition, for [`Client::list_offsets`].
 pub(crate) const EARLIEST: i64 = -2;
-/// Its end.
+/// The end of a partition.
 pub(crate) const LATEST: i64 = -1;
 
-/// A Produce of one batch, for whoever changes it or sends it without waiting; version 9.
+/// Builds a Produce v9 request with one batch.
 pub(crate) fn produce_request(topic: &str, part: i32, txn: Option<&str>, records: Vec<u8>) -> ProduceRequest {
     let data = PartitionProduceData::default().with_index(part).with_records(Some(Bytes::from(records)));
     let topic = TopicProduceData::default().with_name(text(topic).into()).with_partition_data(vec![data]);
@@ -55,7 +55,7 @@ pub(crate) fn produce_request(topic: &str, part: i32, txn: Option<&str>, records
         .with_topic_data(vec![topic])
 }
 
-/// A Fetch of one partition without a session; version 12. Answered at once with what there is.
+/// Builds a sessionless Fetch v12 request for one partition that does not wait for data.
 pub(crate) fn fetch_request(topic: &str, part: i32, offset: i64, isolation: Isolation) -> FetchRequest {
     let part =
         FetchPartition::default().with_partition(part).with_fetch_offset(offset).with_partition_max_bytes(1 << 20);
@@ -82,7 +82,7 @@ pub(crate) fn list_offsets_request(topic: &str, part: i32, timestamp: i64, isola
 }
 
 impl Appended {
-    /// The only partition of an answer.
+    /// Reads a single-partition response.
     pub(crate) fn of(answer: &ProduceResponse) -> Self {
         let result = &answer.responses[0].partition_responses[0];
         Self {
@@ -100,17 +100,16 @@ impl Client {
         self.produce_bytes(topic, part, txn, batch.bytes())
     }
 
-    /// The same with records of whatever bytes.
+    /// Produces arbitrary bytes with acks=all.
     pub(crate) fn produce_bytes(&mut self, topic: &str, part: i32, txn: Option<&str>, records: Vec<u8>) -> Appended {
         Appended::of(&self.call(9, &produce_request(topic, part, txn, records)))
     }
 
-    /// Fetch of what there is from this offset on.
     pub(crate) fn fetch(&mut self, topic: &str, part: i32, offset: i64, isolation: Isolation) -> Fetched {
         Fetched::of(&self.call(12, &fetch_request(topic, part, offset, isolation)))
     }
 
-    /// Every record a consumer of this isolation is shown, with offsets, from this offset to where it must stop.
+    /// Returns the offset and value of every record from this offset on that is visible at this isolation level.
     pub(crate) fn read_from(
         &mut self,
         (topic, part): (&str, i32),
@@ -151,7 +150,7 @@ impl Client {
 }
 
 impl Fetched {
-    /// The only partition of an answer.
+    /// Reads a single-partition response.
     pub(crate) fn of(answer: &FetchResponse) -> Self {
         assert_eq!(answer.error_code, 0, "Fetch");
         let result = &answer.responses[0].partitions[0];
@@ -172,7 +171,8 @@ impl Fetched {
         batch::read(self.records.clone())
     }
 
-    /// What a consumer passes on: never markers, and of aborted transactions nothing when it reads committed.
+    /// Returns the records that a consumer would deliver. It skips markers and, under `read_committed`, aborted
+    /// records.
     pub(crate) fn shown(&self, isolation: Isolation) -> Vec<(i64, String)> {
         let mut begins = self.aborted.clone().unwrap_or_default();
         begins.sort_by_key(|(_, first)| *first);

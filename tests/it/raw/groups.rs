@@ -1,4 +1,4 @@
-//! Members of groups, and what administrators ask of groups.
+//! Requests for group membership and administration.
 
 use bytes::Bytes;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -18,11 +18,11 @@ pub(crate) fn reads(topic: &str) -> Vec<u8> {
     [&[0, 0, 0, 0, 0, 1][..], &length.to_be_bytes(), topic.as_bytes(), &[0xff; 4]].concat()
 }
 
-/// What OffsetDelete answers: the code of the whole, and of each topic its partitions with their codes.
+/// The top-level error code of OffsetDelete, and the error codes by topic and partition.
 pub(crate) type OffsetsDeleted = (i16, Vec<(String, Vec<(i32, i16)>)>);
 
 impl Client {
-    /// Joins a group as its only member so far, in a version that asks for no second request.
+    /// Joins an empty group, using a version that predates MEMBER_ID_REQUIRED.
     pub(crate) fn join(&mut self, group: &str, kind: &str, metadata: &[u8]) -> Member {
         let protocol = JoinGroupRequestProtocol::default()
             .with_name(text("range"))
@@ -38,7 +38,7 @@ impl Client {
         Member { generation: answer.generation_id, id: answer.member_id.to_string(), instance: None }
     }
 
-    /// SyncGroup of a leader who gives all to itself.
+    /// Sends SyncGroup as a leader that assigns everything to itself.
     pub(crate) fn sync(&mut self, group: &str, member: &Member, assignment: &[u8]) -> i16 {
         let own = SyncGroupRequestAssignment::default()
             .with_member_id(text(&member.id))
@@ -51,7 +51,6 @@ impl Client {
         self.call(2, &request).error_code
     }
 
-    /// LeaveGroup of one member.
     pub(crate) fn leave(&mut self, group: &str, member: &Member) -> i16 {
         let request = LeaveGroupRequest::default().with_group_id(text(group).into()).with_member_id(text(&member.id));
         self.call(2, &request).error_code
@@ -65,7 +64,7 @@ impl Client {
         self.call(version, &request)
     }
 
-    /// ListGroups: of each group its id, protocol type, state and type.
+    /// Returns each group's id, protocol type, state and type.
     pub(crate) fn list_groups(&mut self, version: i16, states: &[&str], types: &[&str]) -> Vec<[String; 4]> {
         let request = ListGroupsRequest::default()
             .with_states_filter(states.iter().map(|state| text(state)).collect())
@@ -91,7 +90,6 @@ impl Client {
         results
     }
 
-    /// OffsetDelete.
     pub(crate) fn offset_delete(&mut self, group: &str, topics: &[(&str, &[i32])]) -> OffsetsDeleted {
         let partition = |index: &i32| OffsetDeleteRequestPartition::default().with_partition_index(*index);
         let topic = |(name, parts): &(&str, &[i32])| {

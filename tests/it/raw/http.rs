@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// An answer whose body is still to be read.
+/// A response whose body has not been read yet.
 pub(crate) struct Answer {
     pub(crate) status: u16,
     pub(crate) head: String,

@@ -1,4 +1,4 @@
-//! A Kafka client without opinions: sends what it is told, in the version it is told, and shows what comes back.
+//! A low-level Kafka client that sends exactly the request and version that a test specifies.
 
 pub(crate) mod admin;
 pub(crate) mod batch;
@@ -16,7 +16,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
-/// How long an answer may take before the test has failed.
+/// A test fails if a response takes longer than this.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// One connection.
@@ -26,17 +26,16 @@ pub(crate) struct Client {
     client_id: Option<StrBytes>,
 }
 
-/// A request that is on its way; its answer is asked for by this.
+/// A handle for receiving the response to an in-flight request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sent {
     id: i32,
     version: i16,
 }
 
-/// What a connection showed until its end.
+/// The result of reading a connection until it closes.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Ended {
-    /// Every byte that came before the end.
     pub(crate) received: Vec<u8>,
 }
 
@@ -45,7 +44,6 @@ impl Client {
         Self::try_connect(address).unwrap()
     }
 
-    /// The same where the other end may be away.
     pub(crate) fn try_connect(address: SocketAddr) -> io::Result<Self> {
         let stream = TcpStream::connect(address)?;
         stream.set_nodelay(true)?;
@@ -60,45 +58,45 @@ impl Client {
         self.stream.socket.local_addr().unwrap()
     }
 
-    /// The same connection under another client id.
+    /// Sets the client id.
     pub(crate) fn named(mut self, client_id: Option<&str>) -> Self {
         self.client_id = client_id.map(text);
         self
     }
 
-    /// Asks and waits for the answer.
+    /// Sends a request and waits for the response.
     pub(crate) fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
         let sent = self.send(version, request);
         self.receive::<R>(sent)
     }
 
-    /// The same where the other end may go away meanwhile. What it says before must be right all the same.
+    /// Like `call`, but returns I/O errors. A malformed response still panics.
     pub(crate) fn try_call<R: Request>(&mut self, version: i16, request: &R) -> io::Result<R::Response> {
         let sent = self.try_send(version, request)?;
         self.try_receive::<R>(sent)
     }
 
-    /// Asks without waiting, where the other end may go away meanwhile.
+    /// Like `send`, but returns I/O errors.
     pub(crate) fn try_send<R: Request>(&mut self, version: i16, request: &R) -> io::Result<Sent> {
         let (sent, frame) = self.number(version, request);
         self.stream.write_all(&frame)?;
         Ok(sent)
     }
 
-    /// The answer to a request, if the other end is still there to give it.
+    /// Like `receive`, but returns I/O errors.
     pub(crate) fn try_receive<R: Request>(&mut self, sent: Sent) -> io::Result<R::Response> {
         let frame = self.try_receive_frame()?;
         Ok(answer::<R>(sent, frame))
     }
 
-    /// Asks without waiting; answers come in the order of the requests.
+    /// Sends a request without waiting. Responses arrive in request order.
     pub(crate) fn send<R: Request>(&mut self, version: i16, request: &R) -> Sent {
         let (sent, frame) = self.number(version, request);
         self.send_bytes(&frame);
         sent
     }
 
-    /// The next request of this connection, as it goes on the wire.
+    /// Assigns the next correlation id and encodes the request.
     fn number<R: Request>(&mut self, version: i16, request: &R) -> (Sent, Vec<u8>) {
         let mut body = BytesMut::new();
         request.encode(&mut body, version).unwrap();
@@ -107,7 +105,7 @@ impl Client {
         (sent, frame::<R>(sent, self.client_id.clone(), &body))
     }
 
-    /// The answer to a request; it must be the next one.
+    /// Reads the next response, which must belong to `sent`.
     pub(crate) fn receive<R: Request>(&mut self, sent: Sent) -> R::Response {
         let frame = self.receive_frame();
         answer::<R>(sent, frame)
@@ -126,7 +124,7 @@ impl Client {
         Ok(Bytes::from(frame))
     }
 
-    /// Sends bytes as they are. That the other end has closed meanwhile is for the reading side to find out.
+    /// Sends raw bytes. If the peer has closed the connection, only the next read reports it.
     pub(crate) fn send_bytes(&mut self, bytes: &[u8]) {
         match self.stream.write_all(bytes) {
             Err(error) if !is_end(error.kind()) => panic!("cannot send: {error}"),
@@ -134,14 +132,14 @@ impl Client {
         }
     }
 
-    /// Sends nothing more; reads go on.
+    /// Shuts down the write half of the connection.
     pub(crate) fn shut(&mut self) {
         if let Err(error) = self.stream.socket.shutdown(Shutdown::Write) {
             assert_eq!(error.kind(), ErrorKind::NotConnected, "{error}");
         }
     }
 
-    /// Everything up to the end of the connection, which must come.
+    /// Reads until the peer closes the connection, and panics on a timeout.
     pub(crate) fn ended(mut self) -> Ended {
         let mut received = Vec::new();
         if let Err(error) = self.stream.read_to_end(&mut received) {
@@ -156,7 +154,7 @@ fn is_end(kind: ErrorKind) -> bool {
     matches!(kind, ErrorKind::ConnectionReset | ErrorKind::BrokenPipe | ErrorKind::ConnectionAborted)
 }
 
-/// What a frame says, which must answer this request and hold no byte more than its version has (C-113).
+/// Decodes a response, which must match the request and have no trailing bytes (C-113).
 fn answer<R: Request>(sent: Sent, mut frame: Bytes) -> R::Response {
     let header = ResponseHeader::decode(&mut frame, R::Response::header_version(sent.version)).unwrap();
     assert_eq!(header.correlation_id, sent.id, "answers come in the order of the requests (V-133)");

@@ -63,7 +63,7 @@ impl Client {
         self.call(2, &SaslAuthenticateRequest::default().with_auth_bytes(message.into().into()))
     }
 
-    /// The last answer of a whole exchange. `secret` is the password, or the token of OAUTHBEARER.
+    /// Runs a SASL exchange and returns its last response. `secret` is the password or the OAUTHBEARER token.
     pub(crate) fn sign_in(&mut self, mechanism: &str, user: &str, secret: &str) -> SaslAuthenticateResponse {
         assert_eq!(self.sasl_handshake(1, mechanism).error_code, 0, "SaslHandshake for {mechanism}");
         let Some(hash) = ScramMechanism::parse(mechanism) else {
@@ -81,7 +81,7 @@ impl Client {
         last
     }
 
-    /// The connection after an exchange that must succeed.
+    /// Authenticates and asserts success.
     pub(crate) fn signed_in(mut self, mechanism: &str, user: &str, secret: &str) -> Self {
         let answer = self.sign_in(mechanism, user, secret);
         assert_eq!(answer.error_code, 0, "{user} with {mechanism}: {:?}", answer.error_message);

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 use super::batch::Pid;
 use super::{Client, text};
 
-/// Who commits offsets, as a member of which generation. The default claims no membership.
+/// The group membership sent with an offset commit. The default claims no membership.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) generation: i32,
@@ -32,7 +32,7 @@ const TIMEOUT_MS: i32 = 60_000;
 
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 
-/// An InitProducerId by who already is someone; version 4.
+/// Builds an InitProducerId v4 request. `now` is the current producer id and epoch.
 pub(crate) fn init_producer_request(id: Option<&str>, timeout_ms: i32, now: Pid) -> InitProducerIdRequest {
     InitProducerIdRequest::default()
         .with_transactional_id(id.map(|id| text(id).into()))
@@ -93,18 +93,18 @@ pub(crate) fn end_txn_request(id: &str, producer: Pid, commit: bool) -> EndTxnRe
 }
 
 impl Client {
-    /// InitProducerId: the code, and who one is then.
+    /// Sends InitProducerId. Returns the error code and the new producer id and epoch.
     pub(crate) fn init_producer(&mut self, id: Option<&str>, timeout_ms: i32) -> (i16, Pid) {
         self.init_producer_as(id, timeout_ms, Pid { id: -1, epoch: -1 })
     }
 
-    /// InitProducerId by who already is someone (KIP-360).
+    /// Sends InitProducerId with the current producer id and epoch (KIP-360).
     pub(crate) fn init_producer_as(&mut self, id: Option<&str>, timeout_ms: i32, now: Pid) -> (i16, Pid) {
         let answer = self.call(4, &init_producer_request(id, timeout_ms, now));
         (answer.error_code, Pid { id: answer.producer_id.0, epoch: answer.producer_epoch })
     }
 
-    /// InitProducerId as clients do it: again while the old transaction is being ended.
+    /// Sends InitProducerId and, like a real client, retries while the previous transaction is ending.
     pub(crate) fn owner(&mut self, id: &str) -> Pid {
         loop {
             match self.init_producer(Some(id), TIMEOUT_MS) {
@@ -127,12 +127,10 @@ impl Client {
         parts.iter().map(code).collect()
     }
 
-    /// AddOffsetsToTxn.
     pub(crate) fn add_offsets(&mut self, id: &str, producer: Pid, group: &str) -> i16 {
         self.call(3, &add_offsets_request(id, producer, group)).error_code
     }
 
-    /// TxnOffsetCommit of one offset.
     pub(crate) fn txn_offset_commit(
         &mut self,
         id: &str,
@@ -145,7 +143,6 @@ impl Client {
         self.call(3, &request).topics[0].partitions[0].error_code
     }
 
-    /// EndTxn.
     pub(crate) fn end_txn(&mut self, id: &str, producer: Pid, commit: bool) -> i16 {
         self.call(3, &end_txn_request(id, producer, commit)).error_code
     }
@@ -155,7 +152,7 @@ impl Client {
         self.write_markers_of(producer, commit, 0, parts)
     }
 
-    /// The same with the epoch of the coordinator that the marker is to come from.
+    /// Like `write_markers`, with an explicit coordinator epoch.
     pub(crate) fn write_markers_of(
         &mut self,
         producer: Pid,
@@ -181,7 +178,7 @@ impl Client {
         named.collect()
     }
 
-    /// EndTxn as clients do it: again while the markers are being written.
+    /// Sends EndTxn and, like a real client, retries while markers are being written.
     pub(crate) fn end_txn_surely(&mut self, id: &str, producer: Pid, commit: bool) {
         loop {
             match self.end_txn(id, producer, commit) {

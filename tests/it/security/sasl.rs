@@ -33,7 +33,7 @@ pub(super) fn is_served(client: &mut Client) -> bool {
     client.try_call(9, &MetadataRequest::default()).is_ok()
 }
 
-/// Needs a broker whose own timeouts are longer than the client's patience, or it would prove nothing.
+/// The broker's timeouts must be longer than the client's, or this check proves nothing.
 #[track_caller]
 pub(super) fn assert_closed(mut client: Client) {
     client.send(9, &MetadataRequest::default());

@@ -1,4 +1,4 @@
-//! A collector of traces, as far as a broker sees one: takes what is posted, or behaves badly.
+//! A mock trace collector that accepts spans or misbehaves on demand.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -71,7 +71,7 @@ impl Collector {
         format!("http://{}", self.address)
     }
 
-    /// Everything posted so far; and what each sender said of itself.
+    /// Returns the spans received so far and each sender's description of itself.
     pub(crate) fn spans(&self) -> (Vec<Span>, Vec<BTreeMap<String, String>>) {
         let (mut spans, mut resources) = (Vec::new(), Vec::new());
         for resource in self.posted.try_iter().flat_map(|posted| posted.resource_spans) {

@@ -1,5 +1,5 @@
-//! The network and the broker's edge: requests under way, answers on their way back, and what the edge does by itself
-//! (a batch whose permission the partition does not know asks the coordinator and goes again).
+//! The simulated network and API layer. It carries requests and responses. Like the real API layer, it verifies a batch
+//! with the coordinator and retries it if the partition has no grant for it.
 
 use std::collections::BTreeMap;
 
@@ -26,18 +26,33 @@ use crate::runtime::messages::{
 use crate::store::journal::SMALL_BYTES;
 use crate::swarm::Swarm;
 
-/// What a client asks.
 #[derive(Debug, Clone)]
 pub enum Request {
     /// InitProducerId; an idempotent producer names no id.
-    Init { id: Option<String>, timeout_ms: i32 },
+    Init {
+        id: Option<String>,
+        timeout_ms: i32,
+    },
     /// AddPartitionsToTxn.
-    Add { id: String, producer: Producer, parts: Vec<PartitionId> },
+    Add {
+        id: String,
+        producer: Producer,
+        parts: Vec<PartitionId>,
+    },
     /// AddOffsetsToTxn.
-    AddGroup { id: String, producer: Producer, group: String },
+    AddGroup {
+        id: String,
+        producer: Producer,
+        group: String,
+    },
     /// TxnOffsetCommit.
-    Stage { id: String, producer: Producer, group: String, claim: MemberClaim, offset: (PartitionId, Offset) },
-    /// Produce.
+    Stage {
+        id: String,
+        producer: Producer,
+        group: String,
+        claim: MemberClaim,
+        offset: (PartitionId, Offset),
+    },
     Produce {
         id: Option<String>,
         producer: Option<Producer>,
@@ -47,31 +62,61 @@ pub enum Request {
         batch: u64,
     },
     /// EndTxn.
-    End { id: String, producer: Producer, outcome: Outcome },
-    /// JoinGroup, under a member id that is new if it has none.
-    Join { group: String, member: MemberId, fresh: MemberId },
+    End {
+        id: String,
+        producer: Producer,
+        outcome: Outcome,
+    },
+    /// JoinGroup. The member gets the id `fresh` if it has none.
+    Join {
+        group: String,
+        member: MemberId,
+        fresh: MemberId,
+    },
     /// SyncGroup.
-    Sync { group: String, claim: MemberClaim, assignments: Vec<(MemberId, Bytes)> },
-    /// Heartbeat.
-    Heartbeat { group: String, claim: MemberClaim },
+    Sync {
+        group: String,
+        claim: MemberClaim,
+        assignments: Vec<(MemberId, Bytes)>,
+    },
+    Heartbeat {
+        group: String,
+        claim: MemberClaim,
+    },
     /// OffsetFetch with `require_stable`.
-    Position { group: String, part: PartitionId },
-    /// OffsetCommit of somebody who is in no group.
-    Commit { group: String, offset: (PartitionId, Offset) },
+    Position {
+        group: String,
+        part: PartitionId,
+    },
+    /// OffsetCommit without group membership.
+    Commit {
+        group: String,
+        offset: (PartitionId, Offset),
+    },
     /// CreateTopics.
-    Create { topic: String, partitions: i32, id: TopicId },
+    Create {
+        topic: String,
+        partitions: i32,
+        id: TopicId,
+    },
     /// DeleteTopics.
-    Delete { topic: String },
-    /// An operator's abort of whatever is open under an id.
-    AbortTxn { id: String },
+    Delete {
+        topic: String,
+    },
+    /// An operator's abort of the id's open transaction.
+    AbortTxn {
+        id: String,
+    },
     /// WriteTxnMarkers: a tool's abort in one partition.
-    Mark { producer: Producer, part: PartitionId, coordinator_epoch: i32 },
+    Mark {
+        producer: Producer,
+        part: PartitionId,
+        coordinator_epoch: i32,
+    },
 }
 
-/// What it is answered.
 #[derive(Debug, Clone)]
 pub enum ClientReply {
-    /// Success.
     Done,
     /// InitProducerId.
     Producer(Producer),
@@ -83,64 +128,58 @@ pub enum ClientReply {
     Synced(Bytes),
     /// OffsetFetch.
     Position(OffsetLookup),
-    /// No.
     Refused(Refusal),
 }
 
-/// A client by its number.
-pub type Who = usize;
+/// The index of a client.
+pub type ClientId = usize;
 
-/// One request and where it stands. A copy, or a second try, is an exchange of its own.
+/// One request and its progress. Each duplicate or retry is a separate exchange.
 #[derive(Debug, Clone)]
 pub struct Exchange {
-    /// Its number.
     pub number: u64,
-    /// Who asks.
-    pub who: Who,
-    /// What.
+    pub who: ClientId,
     pub request: Request,
-    /// Which attempt it is for.
+    /// The transaction attempt that the request belongs to.
     pub attempt: Option<usize>,
-    /// The log's end, for a Produce, when it came to the broker.
+    /// For a Produce, the log end offset when the request arrived.
     pub log_end: Offset,
-    /// Whether a newer owner of its id had been told when it came to the broker.
+    /// Whether the id had been handed to a newer producer when the request arrived.
     pub fenced: bool,
-    /// For an operator's abort, what it must have found open when it came to the broker.
+    /// For an operator's abort, the attempt that was certainly open when the request arrived.
     pub open: Option<usize>,
     verifications: u32,
-    /// Whether a verification is what is waited for.
+    /// Whether the request is waiting for verification by the coordinator.
     verifying: bool,
 }
 
-/// An answer as it leaves the broker.
+/// A response as it leaves the broker.
 #[derive(Debug, Clone)]
 pub struct Answered {
-    /// To what.
     pub exchange: Exchange,
-    /// What.
     pub reply: ClientReply,
 }
 
-/// What is under way.
+/// The requests and responses in flight.
 #[derive(Debug, Default)]
 pub struct Edge {
     sent: u64,
     /// Virtual time, as of the last request that came.
     clock_ms: i64,
-    /// By the time it arrives.
+    /// Keyed by arrival time.
     to_broker: BTreeMap<(i64, u64), Exchange>,
     to_client: BTreeMap<(i64, u64), Answered>,
     waiting: BTreeMap<ReplyTo, Exchange>,
 }
 
-/// How often a batch asks for its permission, as at the real edge.
+/// The limit on verifications of one batch, as in the real API layer.
 const VERIFIED_AGAIN: u32 = 3;
 
 impl Edge {
-    /// Sends a request; gives the exchange's number. The network may lose it, or carry it twice.
+    /// Sends a request and returns the exchange's number. The network may drop or duplicate it.
     pub fn send(
         &mut self,
-        (who, attempt): (Who, Option<usize>),
+        (who, attempt): (ClientId, Option<usize>),
         request: Request,
         now_ms: i64,
         (swarm, dice): (&Swarm, &mut Dice),
@@ -159,7 +198,7 @@ impl Edge {
             verifying: false,
         };
         if dice.once_in(swarm.twice) {
-            // The second copy may be late by far more than any patience.
+            // The duplicate may arrive long after the client has timed out.
             let late = now_ms + dice.ms(swarm.delay_ms * 20 + 1);
             self.sent += 1;
             self.to_broker.insert((late, self.sent), Exchange { number: self.sent, ..exchange.clone() });
@@ -170,27 +209,26 @@ impl Edge {
         number
     }
 
-    /// A request whose time has come, taken from the network.
+    /// Removes and returns a request that is due.
     pub fn arrived(&mut self, now_ms: i64) -> Option<Exchange> {
         self.clock_ms = now_ms;
         let first = *self.to_broker.first_key_value()?.0;
         if first.0 <= now_ms { self.to_broker.remove(&first) } else { None }
     }
 
-    /// An answer whose time has come.
-    pub fn heard(&mut self, now_ms: i64) -> Option<Answered> {
+    /// Removes and returns a response that is due.
+    pub fn take_response(&mut self, now_ms: i64) -> Option<Answered> {
         let first = *self.to_client.first_key_value()?.0;
         if first.0 <= now_ms { self.to_client.remove(&first) } else { None }
     }
 
-    /// When the next thing arrives.
+    /// Returns the time of the next arrival.
     #[must_use]
     pub fn next_ms(&self) -> Option<i64> {
         let next = |first: Option<i64>, second: Option<i64>| [first, second].into_iter().flatten().min();
         next(self.to_broker.keys().next().map(|key| key.0), self.to_client.keys().next().map(|key| key.0))
     }
 
-    /// Gives a request to the broker.
     pub fn deliver(&mut self, harness: &mut Harness, exchange: Exchange) {
         let to = harness.next_reply_to();
         let mut exchange = exchange;
@@ -223,7 +261,7 @@ impl Edge {
         harness.deliver(outgoing);
     }
 
-    /// Takes what the broker answered since.
+    /// Takes the broker's replies since the last call.
     pub fn collect(&mut self, harness: &mut Harness) -> Vec<Answered> {
         let mut answered = Vec::new();
         for (to, answer) in std::mem::take(&mut harness.replies) {
@@ -232,7 +270,7 @@ impl Edge {
                 answered.push(Answered { exchange, reply });
             }
         }
-        // What one step lets go has no order of its own. Of two owners told by it the older was there first.
+        // The replies of one step are unordered. If two of them hand out an id, the older producer came first.
         answered.sort_by_key(|answered| match answered.reply {
             ClientReply::Producer(producer) => (producer.id, producer.epoch),
             _ => (i64::MIN, 0),
@@ -240,15 +278,15 @@ impl Edge {
         answered
     }
 
-    /// Puts an answer on its way back, unless the network loses it.
-    pub fn give_back(&mut self, answered: Answered, now_ms: i64, swarm: &Swarm, dice: &mut Dice) {
+    /// Sends a response to the client, unless the network drops it.
+    pub fn send_response(&mut self, answered: Answered, now_ms: i64, swarm: &Swarm, dice: &mut Dice) {
         if !dice.once_in(swarm.lost) {
             let at = now_ms + dice.ms(swarm.delay_ms);
             self.to_client.insert((at, answered.exchange.number), answered);
         }
     }
 
-    /// The broker is gone: nobody it had heard is answered. What was under way may arrive at the next one.
+    /// Drops the requests that the dead broker had received. Requests in flight may arrive after the restart.
     pub fn broker_gone(&mut self, dice: &mut Dice) {
         self.waiting.clear();
         self.to_broker.retain(|_, _| dice.once_in(2));
@@ -257,9 +295,9 @@ impl Edge {
     fn reply(&mut self, harness: &mut Harness, exchange: &mut Exchange, answer: Reply) -> Option<ClientReply> {
         Some(match answer {
             Reply::Group(answer) if exchange.verifying => match group_reply(*answer) {
-                // As for the real check, a rebalance that has not ended is no obstacle.
+                // Like the real check, this accepts a rebalance in progress.
                 ClientReply::Done | ClientReply::Refused(Refusal::RebalanceInProgress) => {
-                    // The other owner's mailbox is long.
+                    // The delay simulates a backlog in the other owner's mailbox.
                     let mut exchange = exchange.clone();
                     if let Request::Stage { claim, .. } = &mut exchange.request {
                         *claim = nobody();
@@ -313,8 +351,8 @@ fn nobody() -> MemberClaim {
     MemberClaim { generation: -1, member: MemberId::from(""), instance: None }
 }
 
-/// The bug of a broker whose groups and offsets have two owners: the one is asked about the generation, and the other
-/// then takes the offset without asking again.
+/// Simulates the bug of a broker with separate owners for groups and offsets. One checks the generation, and the other
+/// later accepts the offset without checking again.
 fn checked_apart(exchange: &Exchange) -> Option<Command> {
     match &exchange.request {
         Request::Stage { group, claim, .. } if is_in(Bug::GenerationCheckedApart) && claim.generation >= 0 => {
@@ -378,13 +416,13 @@ pub fn is_large(number: u64) -> bool {
     number % 7 == 3
 }
 
-/// Whether it is answered as soon as it is written.
+/// Whether the batch is sent with `acks=1`.
 #[must_use]
 pub fn is_acks_one(number: u64, producer: Option<Producer>) -> bool {
     producer.is_none() && number.is_multiple_of(2)
 }
 
-/// The number of the batch whose records these are.
+/// Extracts the batch number from a payload.
 #[must_use]
 pub fn number_in(payload: &[u8]) -> Option<u64> {
     let start = payload.iter().position(|byte| *byte == b'#')? + 1;

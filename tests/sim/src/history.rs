@@ -1,96 +1,86 @@
-//! What clients wanted, what they were promised, what readers were given. Promises count from the moment an answer left
-//! the broker, whether or not it arrived.
+//! The record of client requests and acknowledgments. An acknowledgment counts as soon as it leaves the broker, even if
+//! it never arrives.
 
 use std::collections::BTreeMap;
 
 use crate::edge::is_acks_one;
 use crate::engine::{Offset, Outcome, PartitionId, Producer};
 
-/// One batch that some client made. Its number stands in its records.
+/// A batch that a client created. Its records contain its number.
 #[derive(Debug, Clone)]
 pub struct Batch {
-    /// Whose.
-    pub of: Of,
-    /// Where it goes.
+    pub of: Origin,
     pub part: PartitionId,
-    /// Whose sequence it is in, if it is in one.
     pub producer: Option<Producer>,
     /// Its first sequence number.
     pub sequence: i32,
-    /// Records in it.
     pub records: i32,
-    /// The offset that was answered, if it was acknowledged.
+    /// The acknowledged offset.
     pub acked: Option<Offset>,
 }
 
-/// Whose a batch is.
+/// The origin of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Of {
-    /// One attempt's.
+pub enum Origin {
+    /// A transaction attempt.
     Attempt(usize),
-    /// An idempotent producer's.
     Idempotent,
-    /// Nobody's in particular: it may be stored more than once when it was sent more than once.
+    /// A non-idempotent producer, whose batch may be stored twice if it is sent twice.
     Plain,
 }
 
-/// One transaction that one process tried. It takes `from..to` of an input partition and writes batches.
+/// One attempted transaction. It consumes `from..to` of an input partition and writes batches.
 #[derive(Debug, Clone)]
 pub struct Attempt {
     /// Its transactional id.
     pub id: String,
-    /// Its owner.
     pub producer: Producer,
-    /// The group whose offsets move with it.
+    /// The group whose offsets it commits.
     pub group: String,
     /// The partition it consumes.
     pub input: PartitionId,
-    /// Where it begins to consume.
     pub from: Offset,
-    /// Where it ends.
     pub to: Offset,
     /// Its batches, by number.
     pub batches: Vec<u64>,
-    /// The outcome that was asked for; nobody asks for two.
+    /// The requested outcome. A client never requests both.
     pub asked: Option<Outcome>,
-    /// The outcome that was told.
-    pub told: Option<Outcome>,
-    /// An operator was told that it is aborted.
+    /// The acknowledged outcome.
+    pub reported: Option<Outcome>,
+    /// Whether an operator's abort was acknowledged.
     pub aborted: bool,
 }
 
-/// Everything there is to compare.
 #[derive(Debug, Default)]
 pub struct History {
     /// Every batch, by number.
     pub batches: Vec<Batch>,
     /// Every attempt, by number.
     pub attempts: Vec<Attempt>,
-    /// The newest owner of each id that was told to somebody.
+    /// The newest producer handed out for each transactional id.
     pub owners: BTreeMap<String, Producer>,
-    /// Every pair that was ever told, and to which id.
+    /// The transactional id of every producer id and epoch ever handed out.
     pub handed_out: BTreeMap<Producer, String>,
-    /// Positions of groups that were shown, or whose commit was answered.
+    /// Group offsets that were fetched or whose commit was acknowledged.
     pub positions: BTreeMap<(String, PartitionId), Offset>,
 }
 
 impl History {
-    /// A new batch; gives its number.
+    /// Records a new batch and returns its number.
     pub fn batch(&mut self, batch: Batch) -> u64 {
         self.batches.push(batch);
         u64::try_from(self.batches.len()).unwrap() - 1
     }
 
-    /// The batch of a number.
     #[must_use]
     pub fn of(&self, number: u64) -> &Batch {
         &self.batches[usize::try_from(number).unwrap()]
     }
 
-    /// It was acknowledged at this offset: the same one each time (C-61).
+    /// Records an acknowledgment. A retry must get the same offset (C-61).
     pub fn acked(&mut self, number: u64, at: Offset) {
         let batch = &mut self.batches[usize::try_from(number).unwrap()];
-        if batch.of != Of::Plain
+        if batch.of != Origin::Plain
             && let Some(before) = batch.acked
         {
             assert_eq!(before, at, "P5: batch {number} is answered with two offsets: {batch:?}");
@@ -98,23 +88,23 @@ impl History {
         batch.acked = batch.acked.or(Some(at));
     }
 
-    /// The power went or a flush failed. A batch with `acks=1` was only promised to survive a kill.
+    /// Records a power cut or failed flush. A batch with `acks=1` is only guaranteed to survive a kill.
     pub fn may_lose_written(&mut self) {
         for (_, batch) in (0..).zip(&mut self.batches).filter(|(number, batch)| is_acks_one(*number, batch.producer)) {
             batch.acked = None;
         }
     }
 
-    /// An end was answered with success.
-    pub fn told(&mut self, attempt: usize, outcome: Outcome) {
+    /// Records a successful EndTxn.
+    pub fn reported(&mut self, attempt: usize, outcome: Outcome) {
         let attempt = &mut self.attempts[attempt];
         assert_eq!(attempt.asked, Some(outcome), "P2: {attempt:?} is told {outcome:?}");
         assert!(!attempt.aborted || outcome == Outcome::Abort, "P2: {attempt:?} was aborted by an operator");
-        attempt.told = Some(outcome);
+        attempt.reported = Some(outcome);
     }
 
-    /// The transaction that an operator's abort of this id, or of this pair in this partition, finds open: a batch of it
-    /// is stored, and nobody has asked for its end.
+    /// Returns the matching attempt that an operator's abort must find open. Such an attempt has a stored batch and no
+    /// requested outcome.
     #[must_use]
     pub fn open(&self, is_meant: impl Fn(&Attempt, &Batch) -> bool) -> Option<usize> {
         self.attempts.iter().rposition(|attempt| {
@@ -123,13 +113,13 @@ impl History {
         })
     }
 
-    /// An operator was told that what he found open is aborted.
+    /// Records that an operator's abort was acknowledged.
     pub fn aborted(&mut self, attempt: usize) {
         let attempt = &mut self.attempts[attempt];
         attempt.aborted |= attempt.asked.is_none();
     }
 
-    /// An owner was told its pair.
+    /// Records a successful InitProducerId.
     pub fn owner(&mut self, id: &str, producer: Producer) {
         if let Some(other) = self.handed_out.insert(producer, id.to_owned()) {
             panic!("P4: {producer:?} is told to {id} and was told to {other}");
@@ -140,13 +130,13 @@ impl History {
         }
     }
 
-    /// Whether somebody was told of a newer owner than this one.
+    /// Whether a newer producer has been handed out for this id.
     #[must_use]
     pub fn is_fenced(&self, id: &str, producer: Producer) -> bool {
         self.owners.get(id).is_some_and(|owner| owner.id != producer.id || owner.epoch > producer.epoch)
     }
 
-    /// A group's position was shown, or its commit was answered: it never goes back, over no crash.
+    /// Records a fetched or acknowledged group offset. It must never decrease, even across a crash.
     pub fn position(&mut self, group: &str, part: PartitionId, at: Offset) {
         let before = self.positions.entry((group.to_owned(), part)).or_insert(at);
         assert!(*before <= at, "P1, P7: {group} is at {at} of {part:?} and was at {before}");

@@ -1,7 +1,6 @@
-//! `oncelog-sim`: runs the simulator for some time, for one seed, or with a known bug put back.
+//! `oncelog-sim` runs the simulator for a given time, for one seed, or with a known bug enabled.
 //!
-//! Where a panic ends the process, as in the release profile, the seeds are run in a process of their own: it is started
-//! again after each violation.
+//! If panics abort, as in the release profile, seeds run in a worker process that is restarted after each violation.
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
@@ -12,20 +11,20 @@ use std::time::{Duration, Instant};
 use oncelog_sim::known_bugs::{ALL, Bug};
 use oncelog_sim::seeds::{Verdict, run};
 
-/// What was asked for.
+/// The command-line options.
 #[derive(Clone)]
-struct Asked {
+struct Options {
     seconds: u64,
     seed: Option<u64>,
     first: u64,
     bug: Option<(Bug, &'static str)>,
-    /// This process runs seeds for another, and says how each went.
+    /// Whether this process runs seeds for a parent and prints each result.
     worker: bool,
 }
 
-/// All runs together.
+/// The totals over all runs.
 #[derive(Default)]
-struct Sum {
+struct Totals {
     seeds: u64,
     turns: u64,
     violations: u64,
@@ -33,11 +32,11 @@ struct Sum {
 }
 
 const USAGE: &str = "usage: oncelog-sim [--seconds S] [--seed N] [--from N] [--mutant NAME] | --list-mutants";
-/// Violations after which it is enough.
-const ENOUGH: u64 = 10;
+/// The simulator stops after this many violations.
+const VIOLATIONS_MAX: u64 = 10;
 /// Lines of a run's trace that are printed.
 const TRACED: usize = 3_000;
-/// What a worker's line about a seed begins with.
+/// The prefix of a worker's result line.
 const DONE: &str = "done";
 
 fn main() -> ExitCode {
@@ -52,9 +51,9 @@ fn main() -> ExitCode {
     }
 }
 
-fn asked() -> Result<Option<Asked>, String> {
+fn asked() -> Result<Option<Options>, String> {
     let fresh = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(1, |since| since.as_secs());
-    let mut asked = Asked { seconds: 60, seed: None, first: fresh << 20, bug: None, worker: false };
+    let mut asked = Options { seconds: 60, seed: None, first: fresh << 20, bug: None, worker: false };
     let mut words = std::env::args().skip(1);
     while let Some(word) = words.next() {
         let mut number = || -> Result<u64, String> {
@@ -83,9 +82,9 @@ fn asked() -> Result<Option<Asked>, String> {
     Ok(Some(asked))
 }
 
-fn go(asked: &Asked) -> ExitCode {
+fn go(asked: &Options) -> ExitCode {
     let began = Instant::now();
-    let mut sum = Sum::default();
+    let mut sum = Totals::default();
     println!("from seed {}", asked.seed.unwrap_or(asked.first));
     if cfg!(panic = "abort") {
         if let Err(error) = with_workers(asked, &mut sum) {
@@ -104,11 +103,11 @@ fn go(asked: &Asked) -> ExitCode {
     if sum.violations == 0 { ExitCode::SUCCESS } else { ExitCode::from(1) }
 }
 
-impl Sum {
-    fn is_enough(&self, asked: &Asked, began: Instant) -> bool {
+impl Totals {
+    fn is_enough(&self, asked: &Options, began: Instant) -> bool {
         let seen = asked.bug.is_some() && self.violations > 0;
         let late = began.elapsed() >= Duration::from_secs(asked.seconds);
-        asked.seed.is_some() && self.seeds > 0 || seen || self.violations >= ENOUGH || late
+        asked.seed.is_some() && self.seeds > 0 || seen || self.violations >= VIOLATIONS_MAX || late
     }
 
     fn add(&mut self, turns: u64, counts: [usize; 4]) {
@@ -118,7 +117,7 @@ impl Sum {
     }
 }
 
-fn in_this_process(asked: &Asked, sum: &mut Sum) {
+fn in_this_process(asked: &Options, sum: &mut Totals) {
     let began = Instant::now();
     let mut seed = asked.seed.unwrap_or(asked.first);
     while !sum.is_enough(asked, began) {
@@ -133,9 +132,9 @@ fn in_this_process(asked: &Asked, sum: &mut Sum) {
 }
 
 /// Runs seeds until the time is over, or until one ends the process.
-fn work(asked: &Asked) -> ExitCode {
+fn work(asked: &Options) -> ExitCode {
     let began = Instant::now();
-    let mut sum = Sum::default();
+    let mut sum = Totals::default();
     let mut seed = asked.seed.unwrap_or(asked.first);
     while !sum.is_enough(asked, began) {
         let verdict = run(seed, asked.bug.map(|(bug, _)| bug), false);
@@ -147,7 +146,7 @@ fn work(asked: &Asked) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn with_workers(asked: &Asked, sum: &mut Sum) -> std::io::Result<()> {
+fn with_workers(asked: &Options, sum: &mut Totals) -> std::io::Result<()> {
     let began = Instant::now();
     let first = asked.seed.unwrap_or(asked.first);
     while !sum.is_enough(asked, began) {
@@ -171,8 +170,8 @@ fn with_workers(asked: &Asked, sum: &mut Sum) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Takes in what a worker says. Gives its last words, if they were no seed's.
-fn follow(lines: impl BufRead, sum: &mut Sum) -> std::io::Result<String> {
+/// Adds a worker's results to `sum`. Returns any trailing output that is not a result.
+fn follow(lines: impl BufRead, sum: &mut Totals) -> std::io::Result<String> {
     let mut last = Vec::new();
     for line in lines.lines() {
         let line = line?;

@@ -1,9 +1,8 @@
-//! Every write point of a transaction's life, one after the other: a full disk, a failing one, a kill and a power cut at
-//! each change that the disk is asked for; then the same at each change of a start after a kill or a cut.
+//! Exhaustive fault injection. It tries a full disk, an I/O error, a kill and a power cut at every disk change of a
+//! transaction, and then at every change of the startup after a crash.
 //!
-//! Nothing here is random. A history is played once in peace, which gives the list of its changes, and then again for
-//! every change and everything that can go wrong there. Its client does what a careful one does: what is refused for
-//! the moment, or not answered because the process has gone, is asked again; what is told stands.
+//! Nothing here is random. A history first runs without faults to list its changes, and then once for each change and
+//! fault. The client retries after a retriable error or a crash, and relies on every acknowledgment.
 
 mod judge;
 mod known;
@@ -27,32 +26,31 @@ use crate::store::faults::{Change, Operation};
 use crate::store::journal::FILES;
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use play::{Order, Play};
-use script::Chapter;
-use strike::{After, Strike, What};
+use script::Scenario;
+use strike::{CrashKind, FaultKind, Strike};
 
-/// What came of it.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// Histories played, each with something going wrong at one point of it.
+    /// The number of histories run with a fault.
     pub points: usize,
-    /// Changes of each history in peace.
+    /// The number of disk changes in each history without faults.
     pub changes: Vec<(String, usize)>,
-    /// Points at which a known weakness showed, by what it is.
+    /// The number of points that hit each known limitation.
     pub known: BTreeMap<&'static str, usize>,
-    /// What must not be.
+    /// The violations found.
     pub findings: Vec<String>,
 }
 
 /// A history in one of its settings, and the disk it begins on.
 #[derive(Clone)]
 struct Stage {
-    chapter: Chapter,
+    scenario: Scenario,
     how: HarnessOptions,
     order: Order,
     disk: MemDisk,
 }
 
-/// One history with what goes wrong in it.
+/// A history and the faults to inject into it.
 struct Point {
     stage: Arc<Stage>,
     first: Strike,
@@ -66,40 +64,39 @@ struct Played {
     known: Vec<&'static str>,
 }
 
-/// Findings after which it is enough.
+/// The search stops after this many findings.
 const FINDINGS_MAX: usize = 10;
 
 /// How much is tried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Breadth {
-    /// Every change of every history. Of the starts after a kill or a cut, some of the histories in which most is at
-    /// stake; and one commit without a journal.
+    /// Every change of every history, a sample of startups in the riskiest histories, and one commit without a journal.
     Test,
-    /// Starts in all histories and both settings too.
+    /// Also the startups of all histories in both settings.
     All,
 }
 
-/// A history, with which size of journal and in which order, and every how many changes a start after a kill or a cut there is tried change
-/// by change.
-type Wanted = (Chapter, u64, Order, Option<usize>);
+/// A history, its journal size, its flush order, and the interval in changes between the crashes whose recovery is also
+/// tested change by change.
+type ScenarioSpec = (Scenario, u64, Order, Option<usize>);
 
 /// Each half grows once.
 const JOURNAL: u64 = 10 << 10;
 
-const TESTED: [Wanted; 7] = [
-    (Chapter::Birth, JOURNAL, Order::Rows, None),
-    (Chapter::Ends(Outcome::Commit), JOURNAL, Order::Logs, Some(97)),
-    (Chapter::Ends(Outcome::Commit), 0, Order::Rows, None),
-    (Chapter::Ends(Outcome::Abort), JOURNAL, Order::Rows, None),
-    (Chapter::Abandoned, JOURNAL, Order::Logs, None),
-    (Chapter::TimesOut, JOURNAL, Order::Rows, None),
-    (Chapter::NewOwner, JOURNAL, Order::Logs, None),
+const TESTED: [ScenarioSpec; 7] = [
+    (Scenario::Birth, JOURNAL, Order::Rows, None),
+    (Scenario::Ends(Outcome::Commit), JOURNAL, Order::Logs, Some(97)),
+    (Scenario::Ends(Outcome::Commit), 0, Order::Rows, None),
+    (Scenario::Ends(Outcome::Abort), JOURNAL, Order::Rows, None),
+    (Scenario::Abandoned, JOURNAL, Order::Logs, None),
+    (Scenario::TimesOut, JOURNAL, Order::Rows, None),
+    (Scenario::NewOwner, JOURNAL, Order::Logs, None),
 ];
 
 impl Breadth {
-    fn wanted(self) -> Vec<Wanted> {
-        let all = TESTED.iter().filter(|(_, bytes, ..)| *bytes == JOURNAL).flat_map(|(chapter, ..)| {
-            let both = |bytes| [Order::Rows, Order::Logs].map(|order| (*chapter, bytes, order, Some(17)));
+    fn wanted(self) -> Vec<ScenarioSpec> {
+        let all = TESTED.iter().filter(|(_, bytes, ..)| *bytes == JOURNAL).flat_map(|(scenario, ..)| {
+            let both = |bytes| [Order::Rows, Order::Logs].map(|order| (*scenario, bytes, order, Some(17)));
             [JOURNAL, 0].into_iter().flat_map(both)
         });
         match self {
@@ -109,22 +106,22 @@ impl Breadth {
     }
 }
 
-/// Tries every point on so many threads, with a bug put back if somebody wants to see it found.
+/// Tries every point, optionally with a known bug enabled.
 #[must_use]
 pub fn run(breadth: Breadth, threads: usize, bug: Option<Bug>) -> Report {
     let mut report = Report::default();
     let mut points = Vec::new();
     play::name_thread(0);
     let used = used_disk();
-    for (chapter, journal_bytes, order, apart) in breadth.wanted() {
-        let disk = if chapter == Chapter::Birth { MemDisk::default() } else { used.clone() };
-        let stage = Arc::new(Stage { chapter, how: how(journal_bytes), order, disk });
+    for (scenario, journal_bytes, order, apart) in breadth.wanted() {
+        let disk = if scenario == Scenario::Birth { MemDisk::default() } else { used.clone() };
+        let stage = Arc::new(Stage { scenario, how: how(journal_bytes), order, disk });
         let changes = stage.play((None, None), false).map(|played| played.changes);
-        let changes = changes.unwrap_or_else(|why| panic!("{chapter:?} in peace: {why}"));
-        if journal_bytes > 0 && chapter != Chapter::Birth {
-            assert!(reuses_a_half(&changes), "{chapter:?} is too short to reuse a half of the journal");
+        let changes = changes.unwrap_or_else(|why| panic!("{scenario:?} in peace: {why}"));
+        if journal_bytes > 0 && scenario != Scenario::Birth {
+            assert!(reuses_a_half(&changes), "{scenario:?} is too short to reuse a half of the journal");
         }
-        report.changes.push((format!("{chapter:?}, journal {journal_bytes}, {order:?}"), changes.len()));
+        report.changes.push((format!("{scenario:?}, journal {journal_bytes}, {order:?}"), changes.len()));
         points.extend(points_of(&stage, apart, &changes));
     }
     let (next, shared) = (AtomicUsize::new(0), Mutex::new(report));
@@ -148,7 +145,7 @@ fn work(number: usize, next: &AtomicUsize, points: &[Point], shared: &Mutex<Repo
         }
         let strikes = || (Some(point.first.clone()), point.second.clone());
         let played = point.stage.play(strikes(), false);
-        // If it must not be, once more, with everything written down.
+        // A failed history is repeated with tracing on.
         let again = played.as_ref().err().map(|_| point.stage.play(strikes(), true).err().unwrap_or_default());
         let mut report = shared.lock();
         report.points += 1;
@@ -165,7 +162,7 @@ fn how(journal_bytes: u64) -> HarnessOptions {
     HarnessOptions { journal_bytes, segment_bytes: 1_400, ..HarnessOptions::default() }
 }
 
-/// A disk with the topic on it, and a process that ended in order.
+/// Returns a disk that holds the topic after a clean shutdown.
 fn used_disk() -> MemDisk {
     let mut play = Play::on(how(JOURNAL), Order::Rows, MemDisk::default(), (None, None), false);
     play.create();
@@ -174,7 +171,7 @@ fn used_disk() -> MemDisk {
     play.harness.disk.killed()
 }
 
-/// Everything that can go wrong at every change; and, for a start here and there, at every change of that start.
+/// Lists every fault at every change, including the changes of sampled startups.
 fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[Change]) -> Vec<Point> {
     let mut points = Vec::new();
     for at in 1..=changes.len() {
@@ -182,14 +179,14 @@ fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[Change]) -> Ve
             points.push(Point { stage: Arc::clone(stage), first, second: None });
         }
         if apart.is_some_and(|apart| at % apart == 0) {
-            let after = [After::Kill, After::Cut(PowerCut::LoseAll)];
+            let after = [CrashKind::Kill, CrashKind::Cut(PowerCut::LoseAll)];
             points.extend(after.into_iter().flat_map(|after| recovery_points(stage, at, after, changes)));
         }
     }
-    if apart.is_some() && stage.how.journal_bytes > 0 && stage.chapter != Chapter::Birth {
-        points.extend(replay_points(stage, After::Cut(PowerCut::LoseAll), Operation::Write, changes));
+    if apart.is_some() && stage.how.journal_bytes > 0 && stage.scenario != Scenario::Birth {
+        points.extend(replay_points(stage, CrashKind::Cut(PowerCut::LoseAll), Operation::Write, changes));
         if stage.order == Order::Logs {
-            points.extend(replay_points(stage, After::Kill, Operation::Truncate, changes));
+            points.extend(replay_points(stage, CrashKind::Kill, Operation::Truncate, changes));
         }
     }
     points
@@ -206,21 +203,21 @@ fn reuses_a_half(changes: &[Change]) -> bool {
 }
 
 /// The points of the start that does most of `operation` to segments: writes put batches back, truncations remove markers.
-fn replay_points(stage: &Arc<Stage>, after: After, operation: Operation, changes: &[Change]) -> Vec<Point> {
+fn replay_points(stage: &Arc<Stage>, after: CrashKind, operation: Operation, changes: &[Change]) -> Vec<Point> {
     let is_of_log =
         |change: &Change, wanted| change.0 == wanted && change.1.extension().is_some_and(|end| end == "log");
     let count = |at: usize| {
-        let played = stage.play((Some(Strike::new(at, What::Gone(after), changes)), None), false);
+        let played = stage.play((Some(Strike::new(at, FaultKind::Gone(after), changes)), None), false);
         played.map_or(0, |played| played.recovery.iter().filter(|change| is_of_log(change, operation)).count())
     };
     let appends = (1..=changes.len()).filter(|at| is_of_log(&changes[at - 1], Operation::Write));
     let (most, at) = appends.map(|at| (count(at), at)).max().unwrap_or_default();
-    assert!(most > 0, "no start in {:?} does a {operation:?} of a segment", stage.chapter);
+    assert!(most > 0, "no start in {:?} does a {operation:?} of a segment", stage.scenario);
     recovery_points(stage, at, after, changes)
 }
 
-fn recovery_points(stage: &Arc<Stage>, at: usize, after: After, changes: &[Change]) -> Vec<Point> {
-    let first = Strike::new(at, What::Gone(after), changes);
+fn recovery_points(stage: &Arc<Stage>, at: usize, after: CrashKind, changes: &[Change]) -> Vec<Point> {
+    let first = Strike::new(at, FaultKind::Gone(after), changes);
     // If that fails it is found as a point of its own.
     let Ok(played) = stage.play((Some(first.clone()), None), false) else { return Vec::new() };
     let of = |at| Strike::all_at(at, &played.recovery);
@@ -234,15 +231,15 @@ impl Stage {
         let begun =
             catch_unwind(AssertUnwindSafe(|| Play::on(self.how, self.order, self.disk.killed(), strikes, tracing)));
         let mut play = begun.map_err(|why| said(&*why))?;
-        let told = catch_unwind(AssertUnwindSafe(|| {
-            play.chapter(self.chapter);
+        let reported = catch_unwind(AssertUnwindSafe(|| {
+            play.scenario(self.scenario);
             let changes = play.harness.disk.faults().recorded();
             play.make_space();
             play.epilogue();
             play.judge();
             changes
         }));
-        let changes = told.map_err(|why| format!("{}\n{}", said(&*why), play.harness.tail().join("\n")))?;
+        let changes = reported.map_err(|why| format!("{}\n{}", said(&*why), play.harness.tail().join("\n")))?;
         let (recovery, known) = (std::mem::take(&mut play.recovery), std::mem::take(&mut play.known));
         Ok(Played { changes, recovery, known })
     }
@@ -259,7 +256,7 @@ impl fmt::Display for Point {
         write!(
             f,
             "{:?}, journal {}, {:?}: {}",
-            self.stage.chapter, self.stage.how.journal_bytes, self.stage.order, self.first
+            self.stage.scenario, self.stage.how.journal_bytes, self.stage.order, self.first
         )?;
         self.second.as_ref().map_or(Ok(()), |second| write!(f, "; then, at the start after it, {second}"))
     }

@@ -1,28 +1,28 @@
-//! A process that consumes, processes and produces in transactions, as careful as real ones are, or as hasty.
+//! A simulated consume-transform-produce application.
 //!
-//! It is the one member of its group that is assigned the input, or it waits to be. Each transaction takes a few
-//! positions of the input, writes batches to some partitions, stages the new position and ends. It knows only what it is
-//! told; what it is told may be late, doubled or lost.
+//! One member of each group is assigned the input, and the others wait. Each transaction consumes a few input offsets,
+//! writes batches to some partitions, stages the new offset and ends. The application sees only responses, which may be
+//! delayed, duplicated or lost.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 
 use crate::dice::Dice;
-use crate::edge::{ClientReply, Edge, Request, Who};
+use crate::edge::{ClientId, ClientReply, Edge, Request};
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::{MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal};
-use crate::history::{Attempt, Batch, History, Of};
+use crate::history::{Attempt, Batch, History, Origin};
 use crate::swarm::Swarm;
 
-/// How long a process waits for an answer before it asks again, in milliseconds.
-const PATIENCE_MS: i64 = 900;
-/// How long it waits to be let into its group, in milliseconds: a rebalance takes its time.
-const JOIN_PATIENCE_MS: i64 = 4_000;
-/// How often a member says that it lives, in milliseconds.
-const BEAT_MS: i64 = 1_500;
+/// The time after which a request is retried.
+const RETRY_AFTER_MS: i64 = 900;
+/// The timeout for joining the group, which is longer to allow for a rebalance.
+const JOIN_TIMEOUT_MS: i64 = 4_000;
+/// The heartbeat interval.
+const HEARTBEAT_MS: i64 = 1_500;
 
-/// What a transaction still has to do.
+/// A remaining step of a transaction.
 #[derive(Debug, Clone)]
 enum Step {
     Add(Vec<PartitionId>),
@@ -32,21 +32,19 @@ enum Step {
     End,
 }
 
-/// The transaction it is in.
+/// The current transaction.
 #[derive(Debug)]
 struct Tx {
     attempt: usize,
     steps: VecDeque<Step>,
     outcome: Outcome,
-    /// It does not wait for answers before it goes on.
-    hasty: bool,
+    /// Whether requests are sent without waiting for responses.
+    pipelined: bool,
 }
 
-/// The process.
 #[derive(Debug)]
 pub struct Process {
-    /// Its number among all clients.
-    pub who: Who,
+    pub who: ClientId,
     /// Its transactional id.
     pub id: String,
     group: String,
@@ -61,37 +59,32 @@ pub struct Process {
     position: Option<Offset>,
     sequences: BTreeMap<PartitionId, i32>,
     tx: Option<Tx>,
-    /// Exchanges without an answer, and since when.
+    /// The requests in flight with their send times, by exchange number.
     pending: BTreeMap<u64, (i64, Request)>,
     beat_ms: i64,
     asleep_until_ms: i64,
     joins: u64,
-    /// What became of a batch, or of an end, is not known: a new epoch is needed before the next transaction.
+    /// The result of a Produce or EndTxn is unknown, so the next transaction needs a new epoch.
     unsure: bool,
-    /// It is over: another process takes its place.
+    /// The process has exited and will be replaced.
     pub dead: bool,
-    /// It begins nothing new.
+    /// The process starts no more transactions.
     pub closing: bool,
 }
 
-/// What a process acts with.
-pub struct Around<'a> {
+/// The parts of the simulation that a client uses.
+pub struct Context<'a> {
     /// Virtual time since the run began, in milliseconds.
     pub now_ms: i64,
-    /// The network.
     pub edge: &'a mut Edge,
-    /// What is written down.
     pub history: &'a mut History,
-    /// What the run is like.
     pub swarm: &'a Swarm,
-    /// Chance.
     pub dice: &'a mut Dice,
 }
 
 impl Process {
-    /// A process that has just begun.
     #[must_use]
-    pub fn new(who: Who, id: &str, group: &str, input: PartitionId, outputs: &[PartitionId]) -> Self {
+    pub fn new(who: ClientId, id: &str, group: &str, input: PartitionId, outputs: &[PartitionId]) -> Self {
         Self {
             who,
             id: id.to_owned(),
@@ -122,72 +115,73 @@ impl Process {
         !self.dead && self.tx.is_some()
     }
 
-    /// Its connections are gone: what it asked may or may not have been done.
+    /// Handles the loss of all connections. Requests in flight may or may not have taken effect.
     pub fn disconnected(&mut self, now_ms: i64) {
         for (since_ms, _) in self.pending.values_mut() {
-            *since_ms = (*since_ms).min(now_ms - JOIN_PATIENCE_MS + 20);
+            *since_ms = (*since_ms).min(now_ms - JOIN_TIMEOUT_MS + 20);
         }
     }
 
-    /// Does the next thing, if there is one to do now.
-    pub fn act(&mut self, around: &mut Around<'_>) {
-        if self.dead || around.now_ms < self.asleep_until_ms {
+    /// Sends the next request if one is due.
+    pub fn act(&mut self, context: &mut Context<'_>) {
+        if self.dead || context.now_ms < self.asleep_until_ms {
             return;
         }
-        if around.dice.once_in(around.swarm.stall) {
-            self.asleep_until_ms = around.now_ms + around.dice.ms(9_000);
+        if context.dice.once_in(context.swarm.stall) {
+            self.asleep_until_ms = context.now_ms + context.dice.ms(9_000);
             return;
         }
-        self.ask_again(around);
-        let hasty = self.tx.as_ref().is_some_and(|tx| tx.hasty);
-        if !(self.pending.is_empty() || hasty && self.may_run_ahead()) {
+        self.retry(context);
+        let pipelined = self.tx.as_ref().is_some_and(|tx| tx.pipelined);
+        if !(self.pending.is_empty() || pipelined && self.may_run_ahead()) {
             return;
         }
-        if let Some(request) = self.next(around) {
-            let step = self.taken_step(hasty);
-            self.send(request, around);
+        if let Some(request) = self.next(context) {
+            let step = self.taken_step(pipelined);
+            self.send(request, context);
             drop(step);
         }
     }
 
-    /// A hasty process sends batches, and the end behind them, without waiting for what it sent before.
+    /// A pipelining process sends its batches and EndTxn without waiting for earlier responses.
     fn may_run_ahead(&self) -> bool {
         let only_batches = self.pending.values().all(|(_, request)| matches!(request, Request::Produce { .. }));
         let next = self.tx.as_ref().and_then(|tx| tx.steps.front());
         only_batches && matches!(next, Some(Step::Produce(_) | Step::End))
     }
 
-    /// In a hurry a batch counts as done when it is sent.
-    fn taken_step(&mut self, hasty: bool) -> Option<Step> {
+    /// When pipelining, a batch counts as done once it is sent.
+    fn taken_step(&mut self, pipelined: bool) -> Option<Step> {
         let tx = self.tx.as_mut()?;
-        if hasty && matches!(tx.steps.front(), Some(Step::Produce(_))) { tx.steps.pop_front() } else { None }
+        if pipelined && matches!(tx.steps.front(), Some(Step::Produce(_))) { tx.steps.pop_front() } else { None }
     }
 
-    fn send(&mut self, request: Request, around: &mut Around<'_>) {
+    fn send(&mut self, request: Request, context: &mut Context<'_>) {
         let attempt = self.tx.as_ref().map(|tx| tx.attempt);
         if let (Request::End { outcome, .. }, Some(attempt)) = (&request, attempt) {
-            around.history.attempts[attempt].asked = Some(*outcome);
+            context.history.attempts[attempt].asked = Some(*outcome);
         }
-        let number = around.edge.send((self.who, attempt), request.clone(), around.now_ms, (around.swarm, around.dice));
-        self.pending.insert(number, (around.now_ms, request));
+        let number =
+            context.edge.send((self.who, attempt), request.clone(), context.now_ms, (context.swarm, context.dice));
+        self.pending.insert(number, (context.now_ms, request));
     }
 
-    fn ask_again(&mut self, around: &mut Around<'_>) {
+    fn retry(&mut self, context: &mut Context<'_>) {
         let patience = |request: &Request| match request {
-            Request::Join { .. } | Request::Sync { .. } => JOIN_PATIENCE_MS,
-            _ => PATIENCE_MS,
+            Request::Join { .. } | Request::Sync { .. } => JOIN_TIMEOUT_MS,
+            _ => RETRY_AFTER_MS,
         };
         let late: Vec<u64> = (self.pending.iter())
-            .filter(|(_, (since_ms, request))| around.now_ms - since_ms > patience(request))
+            .filter(|(_, (since_ms, request))| context.now_ms - since_ms > patience(request))
             .map(|(number, _)| *number)
             .collect();
         for number in late {
             let Some((_, request)) = self.pending.remove(&number) else { continue };
             match request {
-                // Whether it was let in is found out by the next heartbeat or commit.
+                // The next heartbeat or commit reveals whether the process is still a member.
                 Request::Heartbeat { .. } => {}
                 Request::Join { .. } | Request::Sync { .. } => self.leave(),
-                request => self.send(request, around),
+                request => self.send(request, context),
             }
         }
     }
@@ -196,11 +190,10 @@ impl Process {
         (self.claim, self.assigned, self.position) = (None, None, None);
     }
 
-    /// What it would ask next.
-    fn next(&mut self, around: &mut Around<'_>) -> Option<Request> {
+    fn next(&mut self, context: &mut Context<'_>) -> Option<Request> {
         if let Some(tx) = &self.tx {
             let step = tx.steps.front()?.clone();
-            return Some(self.step(&step, around.history));
+            return Some(self.step(&step, context.history));
         }
         let group = self.group.clone();
         let Some(claim) = self.claim.clone() else {
@@ -214,24 +207,24 @@ impl Process {
         let Some(assigned) = self.assigned else {
             return Some(Request::Sync { group, claim, assignments: self.assignments() });
         };
-        if around.now_ms - self.beat_ms > BEAT_MS {
-            self.beat_ms = around.now_ms;
+        if context.now_ms - self.beat_ms > HEARTBEAT_MS {
+            self.beat_ms = context.now_ms;
             return Some(Request::Heartbeat { group, claim });
         }
         if !assigned || self.closing {
             return None;
         }
         if self.producer.is_none() || self.unsure {
-            return Some(Request::Init { id: Some(self.id.clone()), timeout_ms: around.swarm.timeout_ms });
+            return Some(Request::Init { id: Some(self.id.clone()), timeout_ms: context.swarm.timeout_ms });
         }
         let Some(from) = self.position else {
             return Some(Request::Position { group, part: self.input });
         };
-        self.begin(from, around);
+        self.begin(from, context);
         None
     }
 
-    /// The leader gives the input to itself: of it alone it knows that it lives.
+    /// The leader assigns the input to itself, the only member that it knows to be alive.
     fn assignments(&self) -> Vec<(MemberId, Bytes)> {
         let all = |member: &MemberId| {
             let own = *member == self.member;
@@ -240,11 +233,11 @@ impl Process {
         self.members.iter().map(all).collect()
     }
 
-    fn begin(&mut self, from: Offset, around: &mut Around<'_>) {
+    fn begin(&mut self, from: Offset, context: &mut Context<'_>) {
         let Some(producer) = self.producer else { return };
-        let dice = &mut *around.dice;
-        let number = around.history.attempts.len();
-        let hasty = dice.once_in(around.swarm.hasty);
+        let dice = &mut *context.dice;
+        let number = context.history.attempts.len();
+        let pipelined = dice.once_in(context.swarm.pipelined);
         let mut steps = VecDeque::new();
         let mut batches = Vec::new();
         let mut chosen: Vec<PartitionId> = Vec::new();
@@ -260,7 +253,7 @@ impl Process {
             let records = 1 + i32::try_from(dice.roll(3)).unwrap();
             let sequence = self.sequences.entry(part).or_default();
             let batch = Batch {
-                of: Of::Attempt(number),
+                of: Origin::Attempt(number),
                 part,
                 producer: Some(producer),
                 sequence: *sequence,
@@ -268,7 +261,7 @@ impl Process {
                 acked: None,
             };
             *sequence += records;
-            let batch = around.history.batch(batch);
+            let batch = context.history.batch(batch);
             batches.push(batch);
             steps.push_back(Step::Produce(batch));
         }
@@ -276,8 +269,8 @@ impl Process {
         steps.insert(group_at, Step::Stage);
         steps.insert(group_at, Step::AddGroup);
         steps.push_back(Step::End);
-        let outcome = if dice.once_in(around.swarm.abort) { Outcome::Abort } else { Outcome::Commit };
-        around.history.attempts.push(Attempt {
+        let outcome = if dice.once_in(context.swarm.abort) { Outcome::Abort } else { Outcome::Commit };
+        context.history.attempts.push(Attempt {
             id: self.id.clone(),
             producer,
             group: self.group.clone(),
@@ -286,10 +279,10 @@ impl Process {
             to: from + 1 + dice.ms(3),
             batches,
             asked: None,
-            told: None,
+            reported: None,
             aborted: false,
         });
-        self.tx = Some(Tx { attempt: number, steps, outcome, hasty });
+        self.tx = Some(Tx { attempt: number, steps, outcome, pipelined });
     }
 
     fn step(&self, step: &Step, history: &History) -> Request {
@@ -323,14 +316,14 @@ impl Process {
         }
     }
 
-    /// Takes an answer, if it still waits for it.
-    pub fn hear(&mut self, exchange: u64, reply: &ClientReply, around: &mut Around<'_>) {
+    /// Handles a response, unless the process has stopped waiting for it.
+    pub fn on_response(&mut self, exchange: u64, reply: &ClientReply, context: &mut Context<'_>) {
         let Some((_, request)) = self.pending.remove(&exchange) else { return };
         if self.dead {
             return;
         }
         match reply {
-            ClientReply::Refused(refusal) => self.refused(&request, *refusal, around),
+            ClientReply::Refused(refusal) => self.refused(&request, *refusal, context),
             ClientReply::Producer(producer) => {
                 (self.producer, self.unsure) = (Some(*producer), false);
                 self.sequences.clear();
@@ -341,27 +334,27 @@ impl Process {
                 (self.assigned, self.position) = (None, None);
             }
             ClientReply::Synced(assignment) => {
-                (self.assigned, self.beat_ms) = (Some(!assignment.is_empty()), around.now_ms);
+                (self.assigned, self.beat_ms) = (Some(!assignment.is_empty()), context.now_ms);
                 self.position = None;
             }
             ClientReply::Position(seen) => match seen {
                 OffsetLookup::Absent => self.position = Some(0),
                 OffsetLookup::At(position) => self.position = Some(position.offset),
-                OffsetLookup::Unstable => self.asleep_until_ms = around.now_ms + around.dice.ms(100),
+                OffsetLookup::Unstable => self.asleep_until_ms = context.now_ms + context.dice.ms(100),
             },
-            ClientReply::Produced(_) | ClientReply::Done => self.done(&request, around),
+            ClientReply::Produced(_) | ClientReply::Done => self.done(&request, context),
         }
     }
 
-    fn done(&mut self, request: &Request, around: &mut Around<'_>) {
+    fn done(&mut self, request: &Request, context: &mut Context<'_>) {
         let Some(tx) = &mut self.tx else { return };
         match request {
             Request::Heartbeat { .. } => {}
             Request::End { outcome, .. } => {
-                let attempt = &around.history.attempts[tx.attempt];
+                let attempt = &context.history.attempts[tx.attempt];
                 self.position = if *outcome == Outcome::Commit { Some(attempt.to) } else { Some(attempt.from) };
-                // Batches nobody answered leave a hole in the sequence that only a new epoch closes.
-                self.unsure |= attempt.batches.iter().any(|batch| around.history.of(*batch).acked.is_none());
+                // Unacknowledged batches leave a sequence gap that only a new epoch closes.
+                self.unsure |= attempt.batches.iter().any(|batch| context.history.of(*batch).acked.is_none());
                 self.pending.clear();
                 self.tx = None;
             }
@@ -374,12 +367,12 @@ impl Process {
         }
     }
 
-    fn refused(&mut self, request: &Request, refusal: Refusal, around: &mut Around<'_>) {
+    fn refused(&mut self, request: &Request, refusal: Refusal, context: &mut Context<'_>) {
         match refusal {
             Refusal::ConcurrentTransactions
             | Refusal::NotCoordinator
             | Refusal::KafkaStorageError
-            | Refusal::CoordinatorLoadInProgress => self.again_later(around),
+            | Refusal::CoordinatorLoadInProgress => self.again_later(context),
             Refusal::IllegalGeneration
             | Refusal::UnknownMemberId
             | Refusal::RebalanceInProgress
@@ -387,7 +380,7 @@ impl Process {
                 if matches!(refusal, Refusal::UnknownMemberId) {
                     self.member = MemberId::from("");
                 }
-                self.shut_out(request, around);
+                self.on_evicted(request, context);
             }
             Refusal::ProducerFenced
             | Refusal::InvalidProducerEpoch
@@ -399,22 +392,22 @@ impl Process {
         }
     }
 
-    fn again_later(&mut self, around: &mut Around<'_>) {
-        self.asleep_until_ms = around.now_ms + around.dice.ms(60);
+    fn again_later(&mut self, context: &mut Context<'_>) {
+        self.asleep_until_ms = context.now_ms + context.dice.ms(60);
     }
 
-    /// The group went on without it. Now and then it does not care.
-    fn shut_out(&mut self, request: &Request, around: &mut Around<'_>) {
-        if matches!(request, Request::Heartbeat { .. }) && around.dice.once_in(3) {
+    /// Handles eviction from the group. Sometimes the process ignores it and continues as a zombie.
+    fn on_evicted(&mut self, request: &Request, context: &mut Context<'_>) {
+        if matches!(request, Request::Heartbeat { .. }) && context.dice.once_in(3) {
             return;
         }
         self.leave();
         if let Some(tx) = &mut self.tx
-            && around.history.attempts[tx.attempt].asked.is_none()
+            && context.history.attempts[tx.attempt].asked.is_none()
         {
             tx.outcome = Outcome::Abort;
             tx.steps = VecDeque::from([Step::End]);
-            tx.hasty = false;
+            tx.pipelined = false;
             self.unsure = true;
             self.pending.clear();
         }

@@ -1,26 +1,26 @@
-//! Consumers, of both isolations, that read as far as they may and write down what they were given.
+//! Consumers at both isolation levels that record everything they read.
 
 use std::collections::BTreeMap;
 
 use crate::edge::number_in;
 use crate::engine::{Offset, Outcome, PartitionId};
-use crate::history::{History, Of};
+use crate::history::{History, Origin};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::requests::ReadBatch;
 use crate::runtime::partition::published::{Availability, Published};
 
-/// What is at one offset, as far as it never changes: a marker written again by a later start names that start.
+/// The immutable content at an offset. A marker that recovery rewrites differs only in which startup it names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum There {
+enum Content {
     Records { number: Option<u64>, producer_id: i64, epoch: i16, sequence: i32 },
     Marker { producer_id: i64, outcome: Outcome },
 }
 
-fn there(found: &ReadBatch) -> There {
+fn there(found: &ReadBatch) -> Content {
     let header = &found.header;
     match found.marker {
-        Some(outcome) => There::Marker { producer_id: header.producer_id, outcome },
-        None => There::Records {
+        Some(outcome) => Content::Marker { producer_id: header.producer_id, outcome },
+        None => Content::Records {
             number: number_in(&found.payload),
             producer_id: header.producer_id,
             epoch: header.producer_epoch,
@@ -29,11 +29,10 @@ fn there(found: &ReadBatch) -> There {
     }
 }
 
-/// All readers together.
 #[derive(Debug, Default)]
 pub struct Readers {
     views: BTreeMap<PartitionId, Published>,
-    given: BTreeMap<PartitionId, BTreeMap<Offset, There>>,
+    given: BTreeMap<PartitionId, BTreeMap<Offset, Content>>,
     read_to: BTreeMap<PartitionId, Offset>,
     /// What a read_committed consumer delivered, in order, and how far it has read.
     delivered: BTreeMap<PartitionId, Vec<(Offset, Option<u64>)>>,
@@ -41,7 +40,7 @@ pub struct Readers {
 }
 
 impl Readers {
-    /// Everybody reads on in one partition.
+    /// Advances all readers of one partition.
     pub fn look(&mut self, harness: &Harness, part: PartitionId, history: &History) {
         let view = harness.published(part);
         assert_ne!(
@@ -52,7 +51,7 @@ impl Readers {
         if view.availability != Availability::Open {
             return;
         }
-        self.never_back(part, view);
+        self.check_monotonic(part, view);
         let from = self.read_to.get(&part).copied().unwrap_or(0).max(view.log_start);
         for found in harness.read_span(part, from, view.high_watermark) {
             let at = found.header.base_offset;
@@ -72,8 +71,8 @@ impl Readers {
         }
     }
 
-    /// T-1202 (1): last stable offset ≤ high watermark ≤ log end, and none of them moves back, over no restart.
-    fn never_back(&mut self, part: PartitionId, view: Published) {
+    /// T-1202 (1): last stable offset ≤ high watermark ≤ log end, and none of them decreases, even across a restart.
+    fn check_monotonic(&mut self, part: PartitionId, view: Published) {
         assert!(view.last_stable <= view.high_watermark, "T-1202 (1): {part:?} {view:?}");
         if let Some(before) = self.views.insert(part, view) {
             assert!(
@@ -88,7 +87,7 @@ impl Readers {
         }
     }
 
-    fn one_value(&mut self, part: PartitionId, at: Offset, what: There) {
+    fn one_value(&mut self, part: PartitionId, at: Offset, what: Content) {
         let given = self.given.entry(part).or_default();
         if let Some(before) = given.get(&at) {
             assert_eq!(before, &what, "one value per offset: {part:?} at {at}");
@@ -99,22 +98,22 @@ impl Readers {
 
     fn deliver(&mut self, part: PartitionId, found: &ReadBatch, history: &History) {
         let number = number_in(&found.payload);
-        if let Some(Of::Attempt(attempt)) = number.map(|number| history.of(number).of) {
+        if let Some(Origin::Attempt(attempt)) = number.map(|number| history.of(number).of) {
             let attempt = &history.attempts[attempt];
-            assert_ne!(attempt.told, Some(Outcome::Abort), "P3: a record of an aborted transaction: {attempt:?}");
+            assert_ne!(attempt.reported, Some(Outcome::Abort), "P3: a record of an aborted transaction: {attempt:?}");
             assert_eq!(attempt.asked, Some(Outcome::Commit), "P3: nobody asked for a commit: {attempt:?}");
         }
         self.delivered.entry(part).or_default().push((found.header.base_offset, number));
     }
 
-    /// After a start: all that was ever given is there, and nothing else in its place (P1, P7).
-    pub fn look_again(&mut self, harness: &Harness, part: PartitionId) {
+    /// Checks after a restart that everything read earlier is still there, unchanged (P1, P7).
+    pub fn check_after_restart(&mut self, harness: &Harness, part: PartitionId) {
         let view = harness.published(part);
         if view.availability != Availability::Open {
             return;
         }
-        self.never_back(part, view);
-        let now: BTreeMap<Offset, There> = harness
+        self.check_monotonic(part, view);
+        let now: BTreeMap<Offset, Content> = harness
             .read_span(part, view.log_start, view.high_watermark)
             .iter()
             .map(|found| (found.header.base_offset, there(found)))
@@ -124,7 +123,7 @@ impl Readers {
         }
     }
 
-    /// A consumer that begins again is given the same as one that read all along (T-1202 (5)).
+    /// Checks that a new consumer reads the same records as one that followed the log (T-1202 (5)).
     pub fn read_again(&self, harness: &Harness, part: PartitionId) {
         let view = harness.published(part);
         let reached = self.committed_to.get(&part).copied().unwrap_or(0);
@@ -138,10 +137,10 @@ impl Readers {
             .filter(|(at, _)| *at >= view.log_start)
             .copied()
             .collect();
-        assert_eq!(before, again, "P3, T-1202 (5): {part:?} read along, and read anew");
+        assert_eq!(before, again, "P3, T-1202 (5): {part:?} differs when it is read again");
     }
 
-    /// The partition is gone, with all that was said of it.
+    /// Forgets a deleted partition.
     pub fn forget(&mut self, part: PartitionId) {
         self.views.remove(&part);
         self.given.remove(&part);

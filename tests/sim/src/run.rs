@@ -1,4 +1,4 @@
-//! One seed, one run: a harness, its clients, its troubles, and the calm in the end in which everything is looked at.
+//! The run of one seed. Clients work under faults, then the faults stop and the final state is checked.
 
 mod steps;
 mod troubles;
@@ -7,15 +7,15 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::checks::p7_memory::Unseen;
-use crate::checks::{Found, end_to_end, p1_durable, p2_atomic, p3_isolated, p4_fenced, p5_once, p6_live};
+use crate::checks::{FinalState, end_to_end, p1_durable, p2_atomic, p3_isolated, p4_fenced, p5_once, p6_live};
 use crate::dice::Dice;
 use crate::edge::{Answered, ClientReply, Edge, Request};
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::log::Retention;
 use crate::engine::{Outcome, PartitionId};
 use crate::history::History;
-use crate::plain::{PASSING, Plain};
-use crate::process::{Around, Process};
+use crate::plain::{Plain, TEMPORARY_TOPICS};
+use crate::process::{Context, Process};
 use crate::reader::Readers;
 use crate::runtime::harness::{Db, Harness};
 use crate::runtime::messages::{Outgoing, PartitionMessage};
@@ -24,7 +24,7 @@ use crate::store::mem_disk::MemDisk;
 use crate::swarm::Swarm;
 use crate::vfs;
 
-/// Virtual milliseconds that everything may need to come to rest once nothing is wrong.
+/// The virtual time allowed for all work to finish after the faults stop.
 const CALM_MS: i64 = 60_000;
 /// Turns within which a run must have used all of the journal.
 const TURNS_MAX: u64 = 100_000;
@@ -33,9 +33,7 @@ const GROUPS: [&str; 2] = ["g0", "g1"];
 /// Transactional ids, each with the group it works for.
 const IDS: [(&str, usize); 4] = [("t0", 0), ("t1", 0), ("t2", 1), ("t3", 1)];
 
-/// A run under way.
 pub struct Run {
-    /// What it is like.
     pub swarm: Swarm,
     /// The broker.
     pub harness: Harness,
@@ -55,11 +53,11 @@ pub struct Run {
     whos: usize,
     /// A fault that ends the process may have struck since the start.
     fatal: bool,
-    /// The last turn was a risky moment; see [`Swarm::aimed`].
+    /// Whether the last turn opened a risky window; see [`Swarm::aimed`].
     is_at_risk: bool,
 }
 
-/// Gives SQLite the way to a disk. Each thread has one harness at a time.
+/// Mounts the disk for SQLite. Each thread has one harness at a time.
 fn mount(disk: &MemDisk) -> PathBuf {
     static THREADS: AtomicU64 = AtomicU64::new(0);
     thread_local! {
@@ -129,15 +127,16 @@ impl Run {
         Process::new(who, id, GROUPS[group], self.inputs[group], &self.outputs)
     }
 
-    /// Attempts, those told committed, those told aborted; batches.
+    /// Returns the numbers of attempts, acknowledged commits, acknowledged aborts and batches.
     #[must_use]
     pub fn counts(&self) -> [usize; 4] {
-        let told = |outcome| self.history.attempts.iter().filter(|attempt| attempt.told == Some(outcome)).count();
-        let (committed, aborted) = (told(Outcome::Commit), told(Outcome::Abort));
+        let reported =
+            |outcome| self.history.attempts.iter().filter(|attempt| attempt.reported == Some(outcome)).count();
+        let (committed, aborted) = (reported(Outcome::Commit), reported(Outcome::Abort));
         [self.history.attempts.len(), committed, aborted, self.history.batches.len()]
     }
 
-    /// Runs to the end. Panics where something does not hold.
+    /// Runs to completion, and panics on a violation.
     pub fn go(&mut self) {
         while self.turns < self.swarm.turns || !self.is_covered() {
             assert!(self.turns < TURNS_MAX, "the run does not exercise the journal: {:?}", self.coverage);
@@ -149,9 +148,9 @@ impl Run {
                 }
                 self.trouble();
             }
-            self.mend();
+            self.restart_if_failed();
         }
-        self.calm_down();
+        self.quiesce();
         self.judge();
     }
 
@@ -167,8 +166,8 @@ impl Run {
             }
             5 => self.client_step(),
             6 => {
-                if let Some(answered) = self.edge.heard(self.now_ms) {
-                    self.hear(&answered);
+                if let Some(answered) = self.edge.take_response(self.now_ms) {
+                    self.on_response(&answered);
                 }
             }
             _ => self.time_passes(),
@@ -179,7 +178,7 @@ impl Run {
         }
     }
 
-    /// Whether somebody could go on without time going by.
+    /// Whether any work is ready without advancing the clock.
     fn is_anything_now(&self) -> bool {
         let harness = &self.harness;
         let messages = !harness.inbox.is_empty() || harness.is_due() || harness.is_group_due();
@@ -188,7 +187,7 @@ impl Run {
     }
 
     fn time_passes(&mut self) {
-        // With nothing else to do, time goes on to where there is; else a little, now and then.
+        // When idle, the clock jumps to the next event. Otherwise it occasionally advances a little.
         let ms = match self.edge.next_ms() {
             _ if self.dice.once_in(self.swarm.leap) => self.dice.ms(8_000),
             Some(at) if !self.is_anything_now() => (at - self.now_ms).clamp(1, 500),
@@ -203,8 +202,8 @@ impl Run {
         self.harness.advance(ms);
     }
 
-    /// A copy that comes when its client has begun another transaction under the same epoch came over a connection that
-    /// the client has closed. The protocol has no defence against those: they are not delivered.
+    /// Whether the request is a duplicate whose client has begun another transaction under the same epoch. It would
+    /// come from a closed connection. The protocol cannot detect such requests, so they are not delivered.
     fn is_stale(&self, exchange: &crate::edge::Exchange) -> bool {
         match (&exchange.request, exchange.attempt) {
             (Request::Produce { .. }, _) => false,
@@ -216,9 +215,9 @@ impl Run {
                 let later = &self.history.attempts[attempt + 1..];
                 let same = |other: &crate::history::Attempt| other.producer == own.producer;
                 let ends = matches!(exchange.request, Request::End { .. });
-                // It asks for the end when all it asked before is answered: an add that comes later is a copy.
+                // The client sends EndTxn only after its adds have succeeded, so a later add is a duplicate.
                 let adds = matches!(exchange.request, Request::Add { .. } | Request::AddGroup { .. });
-                let ended = own.told.is_some() || adds && own.asked.is_some();
+                let ended = own.reported.is_some() || adds && own.asked.is_some();
                 let over = ended && !ends && !self.history.is_fenced(&own.id, own.producer);
                 over || later.iter().any(same)
             }
@@ -244,9 +243,9 @@ impl Run {
 
     fn client_step(&mut self) {
         let many = self.processes.len() + self.plains.len();
-        // Whoever works in transactions is asked more often.
+        // Transactional clients are chosen more often.
         let chosen = if self.dice.once_in(3) { self.dice.index(many) } else { self.dice.index(self.processes.len()) };
-        let mut around = Around {
+        let mut context = Context {
             now_ms: self.now_ms,
             edge: &mut self.edge,
             history: &mut self.history,
@@ -254,26 +253,26 @@ impl Run {
             dice: &mut self.dice,
         };
         match self.processes.get_mut(chosen) {
-            Some(process) => process.act(&mut around),
+            Some(process) => process.act(&mut context),
             None => {
                 let harness = &self.harness;
                 let parts = Self::writable(harness, &self.outputs);
                 let plain = &mut self.plains[chosen - self.processes.len()];
                 plain.forget(|part| !harness.parts.contains_key(&part));
-                plain.act(&parts, &mut around);
+                plain.act(&parts, &mut context);
             }
         }
-        self.succeed();
+        self.replace_processes();
     }
 
     /// Partitions that clients without transactions write to.
     fn writable(harness: &Harness, outputs: &[PartitionId]) -> Vec<PartitionId> {
-        let passing = PASSING.iter().filter_map(|name| harness.catalog.topic(name));
+        let passing = TEMPORARY_TOPICS.iter().filter_map(|name| harness.catalog.topic(name));
         outputs.iter().copied().chain(passing.flat_map(|topic| topic.parts.clone())).collect()
     }
 
-    /// Who is over is followed by another; now and then by another that comes too early.
-    fn succeed(&mut self) {
+    /// Replaces dead processes, and sometimes starts a replacement while the old process still runs.
+    fn replace_processes(&mut self) {
         for (at, (id, group)) in IDS.into_iter().enumerate() {
             let early = self.dice.once_in(self.swarm.takeover.saturating_mul(4));
             if self.processes[at].dead || (early && self.processes.len() < IDS.len() + 4) {
@@ -291,9 +290,9 @@ impl Run {
         });
     }
 
-    fn hear(&mut self, answered: &Answered) {
+    fn on_response(&mut self, answered: &Answered) {
         let (who, number) = (answered.exchange.who, answered.exchange.number);
-        let mut around = Around {
+        let mut context = Context {
             now_ms: self.now_ms,
             edge: &mut self.edge,
             history: &mut self.history,
@@ -301,17 +300,17 @@ impl Run {
             dice: &mut self.dice,
         };
         if let Some(process) = self.processes.iter_mut().find(|process| process.who == who) {
-            process.hear(number, &answered.reply, &mut around);
+            process.on_response(number, &answered.reply, &mut context);
         } else if let Some(plain) = self.plains.iter_mut().find(|plain| plain.who == who) {
-            plain.hear(number, &answered.reply, &mut around);
+            plain.on_response(number, &answered.reply, &mut context);
         }
     }
 
-    /// What the broker answered is a promise from now on, and on its way.
+    /// Records the broker's replies in the history and sends them to the clients.
     fn collect(&mut self) {
         for answered in self.edge.collect(&mut self.harness) {
             self.promise(&answered);
-            self.edge.give_back(answered, self.now_ms, &self.swarm, &mut self.dice);
+            self.edge.send_response(answered, self.now_ms, &self.swarm, &mut self.dice);
         }
     }
 
@@ -324,8 +323,8 @@ impl Run {
                 None => self.history.owner(&format!("nobody {}", answered.exchange.number), *producer),
             },
             (Request::Produce { batch, .. }, ClientReply::Produced(at)) => {
-                // A batch that its client did not wait for and that comes behind the end may be in the next one.
-                let over = attempt.is_some_and(|attempt| self.history.attempts[attempt].told.is_some());
+                // A pipelined batch that arrives after EndTxn may land in the next transaction.
+                let over = attempt.is_some_and(|attempt| self.history.attempts[attempt].reported.is_some());
                 if !over {
                     self.history.acked(*batch, *at);
                     self.note_acked(*batch);
@@ -333,7 +332,7 @@ impl Run {
             }
             (Request::End { outcome, .. }, ClientReply::Done) => {
                 if let Some(attempt) = attempt {
-                    self.history.told(attempt, *outcome);
+                    self.history.reported(attempt, *outcome);
                 }
             }
             (Request::AbortTxn { .. } | Request::Mark { .. }, ClientReply::Done) => {
@@ -351,7 +350,7 @@ impl Run {
         }
     }
 
-    /// Records leave: all that is decided and fills more than a little, or all below some offset.
+    /// Deletes records, either by size-based retention or below a chosen offset.
     fn trim(&mut self) {
         let part = self.dice.pick(&self.outputs);
         let view = self.harness.published(part);
@@ -379,9 +378,9 @@ impl Run {
 
     // ---- the end ----
 
-    /// Nothing is wrong any more. Whoever is in the middle of something brings it to an end.
-    fn calm_down(&mut self) {
-        self.mend();
+    /// Stops injecting faults and lets the clients finish their work.
+    fn quiesce(&mut self) {
+        self.restart_if_failed();
         self.harness.disk.faults().clear();
         self.harness.disk.power().on();
         let calm = Swarm { how: self.swarm.how, turns: 0, ..Swarm::calm() };
@@ -393,7 +392,7 @@ impl Run {
             assert!(self.now_ms < end_ms, "P6: stuck: {busy:?}");
             for _ in 0..30 {
                 self.step();
-                self.mend();
+                self.restart_if_failed();
             }
             self.advance(5);
         }
@@ -415,10 +414,10 @@ impl Run {
         for (id, _) in IDS {
             p6_live::still_works(&mut self.harness, id, &outputs);
         }
-        // What is paid is forgotten with the next commit, or a second later.
+        // The rows of completed decisions are deleted with the next commit, or a second later.
         self.harness.run_for(2_000);
         p6_live::check(&self.harness);
-        let found = Found::read(&self.harness);
+        let found = FinalState::read(&self.harness);
         p5_once::check(&self.harness, &self.history, &found);
         p2_atomic::check(&self.harness, &self.history, &found);
         p1_durable::check(&self.harness, &self.history, &found);

@@ -1,4 +1,4 @@
-//! Many runs: what became of each, and what of all.
+//! Runs a seed and captures its result.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
@@ -6,21 +6,19 @@ use std::sync::Once;
 use crate::known_bugs::{Bug, put_in};
 use crate::run::Run;
 
-/// Seeds that once found something, each with what it was.
+/// Regression seeds, each with the bug that it found.
 pub const KEPT: &str = include_str!("../seeds.txt");
 
-/// What became of one seed.
+/// The result of one seed.
 #[derive(Debug, Clone)]
 pub struct Verdict {
-    /// The seed.
     pub seed: u64,
     /// Steps taken.
     pub turns: u64,
-    /// Attempts, those told committed, those told aborted; batches.
+    /// The numbers of attempts, acknowledged commits, acknowledged aborts and batches.
     pub counts: [usize; 4],
-    /// What did not hold, if something did not.
     pub violation: Option<String>,
-    /// What happened last, where it was written down.
+    /// The last events, if tracing was on.
     pub trace: Vec<String>,
 }
 
@@ -29,7 +27,7 @@ thread_local! {
     static SAID: std::cell::RefCell<Option<String>> = const { std::cell::RefCell::new(None) };
 }
 
-/// Keeps what panics of runs say, instead of printing it. Other panics are none of its business.
+/// Installs a hook that captures panics inside runs instead of printing them. Other panics are unaffected.
 fn listen() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -39,19 +37,19 @@ fn listen() {
                 return others(panic);
             }
             if cfg!(panic = "abort") {
-                // Nothing comes after this: whoever started the process reads it.
+                // The process is about to abort, so the message is printed for the parent.
                 println!("{panic}");
                 return;
             }
             SAID.with(|said| {
-                // The first word counts: what unwinding meets afterwards follows from it.
+                // Only the first panic is kept, because later ones during unwinding result from it.
                 said.borrow_mut().get_or_insert_with(|| panic.to_string());
             });
         }));
     });
 }
 
-/// Runs one seed, with a bug put back or without.
+/// Runs one seed, optionally with a known bug enabled.
 #[must_use]
 pub fn run(seed: u64, bug: Option<Bug>, tracing: bool) -> Verdict {
     listen();

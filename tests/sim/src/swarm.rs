@@ -1,5 +1,5 @@
-//! What a run is like. Each run has some faults and habits and lacks the others: a fault that is always on hides what
-//! only happens without it.
+//! The parameters of a run. Each run enables only some faults and client behaviors (swarm testing), because a fault
+//! that is always on hides the bugs that occur only without it.
 
 use crate::config::Durability;
 use crate::dice::Dice;
@@ -8,32 +8,29 @@ use crate::runtime::harness::build::HarnessOptions;
 /// Sizes of the journal: none, halves that never grow, and halves that grow in one step or in several.
 pub const JOURNAL_BYTES: [u64; 8] = [0, 8 << 10, 8 << 10, 16 << 10, 16 << 10, 32 << 10, 32 << 10, 96 << 10];
 
-/// Chances are "once in so many turns"; 0 is never.
+/// A rate of n means once in n turns, and 0 means never.
 #[derive(Debug, Clone)]
 pub struct Swarm {
-    /// How the broker is set.
     pub how: HarnessOptions,
-    /// Turns before everything calms down.
+    /// The number of turns before the faults stop.
     pub turns: u64,
     /// `kill -9`, between two steps or inside one.
     pub kill: u64,
     /// Power cuts.
     pub cut: u64,
-    /// Of how many risky moments one is followed by an end: a marker ahead of its group, or a group beside a flush.
+    /// A crash follows one in this many risky windows: a marker written before its group, or a group during a flush.
     pub aimed: u64,
-    /// Stops in order.
+    /// Clean shutdowns.
     pub stop: u64,
-    /// Whether bits may flip in what was not synced.
+    /// Whether bits may flip in unsynced data.
     pub flips: bool,
-    /// Whether the end comes in the middle of a step, between two changes of the disk.
+    /// Whether a crash comes in the middle of a step, between two disk changes.
     pub inside: bool,
-    /// Whether the process can end again while it starts.
+    /// Whether the broker can crash again during startup.
     pub while_starting: bool,
-    /// No room for a write of a log or of `meta.db`.
+    /// Disk-full errors on a write to a log or to `meta.db`.
     pub no_space: u64,
-    /// A write that fails.
     pub write_error: u64,
-    /// A sync that fails.
     pub sync_error: u64,
     /// How much more often other things happen than a step of the journal's writer.
     pub slow_writer: u64,
@@ -49,37 +46,36 @@ pub struct Swarm {
     pub twice: u64,
     /// Requests or answers that never arrive.
     pub lost: u64,
-    /// Longest time a request is under way, in milliseconds.
+    /// The maximum network delay.
     pub delay_ms: i64,
-    /// A process that stands still for a while and does not know.
+    /// Client pauses that the client does not notice.
     pub stall: u64,
     /// A second process that takes over an id while the first goes on.
     pub takeover: u64,
-    /// Of how many transactions one is sent without waiting for answers; 0 for none.
-    pub hasty: u64,
-    /// Of how many transactions one is aborted by its client.
+    /// One in this many transactions is sent without waiting for responses.
+    pub pipelined: u64,
+    /// One in this many transactions is aborted by its client.
     pub abort: u64,
-    /// Topics made and deleted.
+    /// Topic creation and deletion.
     pub topics: u64,
-    /// An operator who aborts what others have open, by id or by a marker in one partition.
+    /// Aborts by an operator, by id or with a marker in one partition.
     pub operator: u64,
-    /// Records that leave, by their age or because somebody asks.
+    /// Record deletion, by retention or on request.
     pub trims: u64,
-    /// Leaps of time, long enough for timeouts.
+    /// Clock jumps long enough to trigger timeouts.
     pub leap: u64,
-    /// Work for quiet moments, on `meta.db`.
+    /// Idle-time maintenance of `meta.db`.
     pub tidy: u64,
 }
 
 impl Swarm {
-    /// The run of a seed.
     #[must_use]
     pub fn new(dice: &mut Dice) -> Self {
         let mut some = |chances: &[u64]| if dice.once_in(2) { dice.pick(chances) } else { 0 };
         let (kill, cut, stop) = (some(&[150, 400, 900]), some(&[150, 400, 900]), some(&[400, 900]));
         let (no_space, write_error, sync_error) = (some(&[60, 200, 500]), some(&[300, 1_000]), some(&[200, 800]));
         let (twice, lost, stall) = (some(&[4, 12, 30]), some(&[15, 40]), some(&[60, 200]));
-        let (takeover, hasty, topics) = (some(&[150, 500]), some(&[2, 4]), some(&[80, 250]));
+        let (takeover, pipelined, topics) = (some(&[150, 500]), some(&[2, 4]), some(&[80, 250]));
         let (leap, tidy, trims) = (some(&[100, 400]), some(&[20, 100]), some(&[40, 150]));
         let operator = some(&[3, 30]);
         Self {
@@ -111,7 +107,7 @@ impl Swarm {
             delay_ms: dice.pick(&[1, 5, 40, 400]),
             stall,
             takeover,
-            hasty,
+            pipelined,
             abort: dice.pick(&[3, 6, 20]),
             topics,
             operator,
@@ -121,7 +117,7 @@ impl Swarm {
         }
     }
 
-    /// Nothing goes wrong and nobody is in a hurry.
+    /// Returns parameters without faults or pipelining.
     #[must_use]
     pub fn calm() -> Self {
         Self {
@@ -147,7 +143,7 @@ impl Swarm {
             delay_ms: 1,
             stall: 0,
             takeover: 0,
-            hasty: 0,
+            pipelined: 0,
             abort: 0,
             topics: 0,
             operator: 0,

@@ -1,8 +1,7 @@
-//! SQLite's files on the simulated disk, so that one power cut hits the partition logs and `meta.db` alike.
+//! A SQLite VFS on the simulated disk, so that one power cut hits both the partition logs and `meta.db`.
 //!
-//! SQLite is given a file system of its own by way of its C interface, as the process's default. A path is
-//! `/<mount>/<file>`: each simulated harness mounts its disk under a name. There is one connection to a file at a time and
-//! it holds it exclusively, so locks are not needed, nor memory shared between connections.
+//! It is registered as the process's default VFS. A path is `/<mount>/<file>`, and each harness mounts its disk under
+//! its own name. A file has one exclusive connection at a time, so neither locks nor shared memory are needed.
 
 #![allow(unsafe_code, reason = "SQLite asks for a file system through C function pointers")]
 
@@ -22,10 +21,10 @@ use crate::store::mem_disk::MemDisk;
 /// Disks by the name they are mounted under.
 static DISKS: Mutex<BTreeMap<String, MemDisk>> = Mutex::new(BTreeMap::new());
 
-/// A number rising with every use: what stands for randomness here, so that a run repeats itself.
+/// A counter that replaces randomness, so that runs are reproducible.
 static DRAWN: Mutex<u64> = Mutex::new(0);
 
-/// Makes `disk` the one that paths below `/<name>/` lead to, and this the file system of all of the process's SQLite.
+/// Mounts `disk` at `/<name>/` and makes this VFS the process's default.
 pub fn mount(name: &str, disk: &MemDisk) {
     static REGISTERED: OnceLock<c_int> = OnceLock::new();
     let code = *REGISTERED.get_or_init(register);
@@ -33,19 +32,18 @@ pub fn mount(name: &str, disk: &MemDisk) {
     DISKS.lock().insert(name.to_owned(), disk.clone());
 }
 
-/// Forgets a disk.
 pub fn unmount(name: &str) {
     DISKS.lock().remove(name);
 }
 
-/// SQLite draws numbers as in a process that has just begun.
+/// Resets SQLite's random number generator.
 pub fn begin_again() {
     *DRAWN.lock() = 0;
     // SAFETY: no bytes are asked for; a null buffer with length 0 resets the generator, as documented.
     unsafe { ffi::sqlite3_randomness(0, std::ptr::null_mut()) };
 }
 
-/// An open file, behind what SQLite knows of it.
+/// SQLite's file struct, followed by a pointer to our state.
 #[repr(C)]
 struct Handle {
     base: ffi::sqlite3_file,
@@ -86,7 +84,7 @@ fn register() -> c_int {
         xGetSystemCall: None,
         xNextSystemCall: None,
     };
-    // SAFETY: the value lives as long as the process, and all its functions are of the right kind.
+    // SAFETY: the value is never freed, and its callbacks have the signatures that SQLite expects.
     unsafe { ffi::sqlite3_vfs_register(Box::into_raw(Box::new(vfs)), 1) }
 }
 
@@ -112,7 +110,7 @@ static METHODS: ffi::sqlite3_io_methods = ffi::sqlite3_io_methods {
     xUnfetch: None,
 };
 
-/// The disk and the path on it that a name means.
+/// Resolves a file name to a disk and a path on it.
 fn place(name: *const c_char) -> Option<(MemDisk, PathBuf)> {
     if name.is_null() {
         return None;
@@ -124,12 +122,12 @@ fn place(name: *const c_char) -> Option<(MemDisk, PathBuf)> {
     Some((disk, PathBuf::from(file)))
 }
 
-/// What is open behind a handle.
+/// Returns the state of an open file.
 ///
 /// # Safety
-/// `file` is one that [`open`] filled and [`close`] has not seen.
+/// `file` must have been initialized by [`open`] and not yet passed to [`close`].
 unsafe fn opened<'a>(file: *mut ffi::sqlite3_file) -> &'a mut Open {
-    // SAFETY: by the caller's word; SQLite uses a file from one thread at a time.
+    // SAFETY: the caller guarantees that the file is open, and SQLite uses it from one thread at a time.
     unsafe { &mut *(*file.cast::<Handle>()).open }
 }
 
@@ -149,7 +147,7 @@ unsafe extern "C" fn open(
     out_flags: *mut c_int,
 ) -> c_int {
     let handle = file.cast::<Handle>();
-    // SAFETY: SQLite gives room for a handle; without methods it does not close what was not opened.
+    // SAFETY: SQLite allocates space for a handle. Null methods keep it from closing a file that failed to open.
     unsafe { (*handle).base.pMethods = std::ptr::null() };
     let Some((disk, path)) = place(name) else { return ffi::SQLITE_CANTOPEN };
     let (found, fresh) = match disk.open(&path) {
@@ -179,7 +177,7 @@ unsafe extern "C" fn open(
 }
 
 unsafe extern "C" fn close(file: *mut ffi::sqlite3_file) -> c_int {
-    // SAFETY: SQLite closes once what `open` filled.
+    // SAFETY: SQLite closes each opened file exactly once.
     let open = unsafe { Box::from_raw((*file.cast::<Handle>()).open) };
     if open.delete_on_close {
         return code(open.disk.remove(&open.path), ffi::SQLITE_IOERR_DELETE);
@@ -193,7 +191,7 @@ unsafe extern "C" fn read(
     count: c_int,
     at: ffi::sqlite3_int64,
 ) -> c_int {
-    // SAFETY: an open file, and room for `count` bytes.
+    // SAFETY: SQLite passes an open file and a writable buffer of `count` bytes.
     let (open, into) = unsafe {
         (opened(file), std::slice::from_raw_parts_mut(into.cast::<u8>(), usize::try_from(count).unwrap_or(0)))
     };
@@ -213,31 +211,31 @@ unsafe extern "C" fn write(
     count: c_int,
     at: ffi::sqlite3_int64,
 ) -> c_int {
-    // SAFETY: an open file, and `count` bytes.
+    // SAFETY: SQLite passes an open file and `count` readable bytes.
     let (open, from) =
         unsafe { (opened(file), std::slice::from_raw_parts(from.cast::<u8>(), usize::try_from(count).unwrap_or(0))) };
     code(open.file.write_at(&[IoSlice::new(from)], u64::try_from(at).unwrap_or(0)), ffi::SQLITE_IOERR_WRITE)
 }
 
 unsafe extern "C" fn truncate(file: *mut ffi::sqlite3_file, size: ffi::sqlite3_int64) -> c_int {
-    // SAFETY: an open file.
+    // SAFETY: SQLite passes an open file.
     let open = unsafe { opened(file) };
     code(open.file.truncate(u64::try_from(size).unwrap_or(0)), ffi::SQLITE_IOERR_TRUNCATE)
 }
 
 unsafe extern "C" fn sync(file: *mut ffi::sqlite3_file, _: c_int) -> c_int {
-    // SAFETY: an open file.
+    // SAFETY: SQLite passes an open file.
     let open = unsafe { opened(file) };
     let mut synced = open.file.sync_data();
     if synced.is_ok() && std::mem::take(&mut open.fresh_journal) {
         synced = open.disk.sync_dir(open.path.parent().unwrap_or(Path::new("")));
     }
-    // No room at a sync is as bad as any other failure of one.
+    // A full disk during a sync counts as a failed sync.
     if synced.is_ok() { ffi::SQLITE_OK } else { ffi::SQLITE_IOERR_FSYNC }
 }
 
 unsafe extern "C" fn file_size(file: *mut ffi::sqlite3_file, size: *mut ffi::sqlite3_int64) -> c_int {
-    // SAFETY: an open file, and room for a number.
+    // SAFETY: SQLite passes an open file and a valid output pointer.
     let open = unsafe { opened(file) };
     match open.file.size() {
         Ok(bytes) => {
@@ -254,7 +252,7 @@ unsafe extern "C" fn locked(_: *mut ffi::sqlite3_file, _: c_int) -> c_int {
 }
 
 unsafe extern "C" fn reserved(_: *mut ffi::sqlite3_file, out: *mut c_int) -> c_int {
-    // SAFETY: room for a number.
+    // SAFETY: SQLite passes a valid output pointer.
     unsafe { *out = 0 };
     ffi::SQLITE_OK
 }
@@ -267,7 +265,7 @@ unsafe extern "C" fn sector_size(_: *mut ffi::sqlite3_file) -> c_int {
     512
 }
 
-/// What the simulated disk promises beyond the least: bytes beside those written are left alone.
+/// The simulated disk guarantees that a write never damages neighboring bytes.
 unsafe extern "C" fn characteristics(_: *mut ffi::sqlite3_file) -> c_int {
     ffi::SQLITE_IOCAP_POWERSAFE_OVERWRITE
 }
@@ -286,7 +284,7 @@ unsafe extern "C" fn delete(_: *mut ffi::sqlite3_vfs, name: *const c_char, sync_
 
 unsafe extern "C" fn access(_: *mut ffi::sqlite3_vfs, name: *const c_char, _: c_int, out: *mut c_int) -> c_int {
     let there = place(name).is_some_and(|(disk, path)| disk.exists(&path).unwrap_or(false));
-    // SAFETY: room for a number.
+    // SAFETY: SQLite passes a valid output pointer.
     unsafe { *out = c_int::from(there) };
     ffi::SQLITE_OK
 }
@@ -297,7 +295,7 @@ unsafe extern "C" fn full_pathname(
     room: c_int,
     out: *mut c_char,
 ) -> c_int {
-    // SAFETY: a name that ends with a zero byte, and `room` bytes to copy it to.
+    // SAFETY: SQLite passes a NUL-terminated name and an output buffer of the given size.
     unsafe {
         let bytes = CStr::from_ptr(name).to_bytes_with_nul();
         if bytes.len() > usize::try_from(room).unwrap_or(0) {
@@ -309,7 +307,7 @@ unsafe extern "C" fn full_pathname(
 }
 
 unsafe extern "C" fn randomness(_: *mut ffi::sqlite3_vfs, count: c_int, out: *mut c_char) -> c_int {
-    // SAFETY: room for `count` bytes.
+    // SAFETY: SQLite passes a writable buffer of `count` bytes.
     let out = unsafe { std::slice::from_raw_parts_mut(out.cast::<u8>(), usize::try_from(count).unwrap_or(0)) };
     let mut drawn = DRAWN.lock();
     for (byte, n) in out.iter_mut().zip(0_u64..) {
@@ -324,7 +322,7 @@ unsafe extern "C" fn sleep(_: *mut ffi::sqlite3_vfs, micros: c_int) -> c_int {
 }
 
 unsafe extern "C" fn current_time(_: *mut ffi::sqlite3_vfs, out: *mut f64) -> c_int {
-    // SAFETY: room for a number.
+    // SAFETY: SQLite passes a valid output pointer.
     unsafe { *out = 2_460_000.5 };
     ffi::SQLITE_OK
 }

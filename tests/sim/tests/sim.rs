@@ -1,4 +1,4 @@
-//! The simulator, for a minute: every seed that once found something, then fresh ones; the known bugs; every write point.
+//! Runs the regression seeds, a minute of fresh seeds, the known bugs, and every write point.
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
@@ -12,7 +12,7 @@ use oncelog_sim::known_bugs::ALL;
 use oncelog_sim::points::{self, Breadth};
 use oncelog_sim::seeds::{KEPT, Verdict, run};
 
-/// How long fresh seeds are run; `SIM_SECONDS` says otherwise.
+/// How long fresh seeds run, unless `SIM_SECONDS` is set.
 const SECONDS: u64 = 60;
 /// Seeds within which each known bug must be seen.
 const SEEN_WITHIN: u64 = 1_000;
@@ -21,13 +21,13 @@ fn threads() -> usize {
     available_parallelism().map_or(1, usize::from)
 }
 
-/// Said past the test's own output, which is shown only of tests that fail.
+/// Prints a line, bypassing the test harness's output capture.
 fn say(line: &str) {
     let said = std::io::stderr().write_all(format!("{line}\n").as_bytes());
     assert!(said.is_ok(), "{said:?}");
 }
 
-/// What did not hold, with the way to see it again.
+/// Describes a violation and how to reproduce it.
 fn shown(verdict: &Verdict) -> Option<String> {
     let violation = verdict.violation.as_ref()?;
     Some(format!("seed {}: {violation}\ncargo run -p oncelog-sim -- --seed {}", verdict.seed, verdict.seed))
@@ -65,7 +65,7 @@ fn kept_seeds_then_fresh_ones() {
     assert!(found.is_empty(), "{}", found.join("\n\n"));
 }
 
-/// A simulator that sees nothing proves nothing.
+/// Shows that the checks can detect real bugs.
 #[test]
 fn every_known_bug_is_seen() {
     let mut unseen = Vec::new();
@@ -81,7 +81,7 @@ fn every_known_bug_is_seen() {
     assert!(unseen.is_empty(), "{unseen:?} are put back and not seen within {SEEN_WITHIN} seeds");
 }
 
-/// One seed is one run: the same happens again, word for word.
+/// The same seed produces an identical trace.
 #[test]
 fn a_seed_repeats_itself() {
     for seed in 1..=12 {
@@ -93,7 +93,7 @@ fn a_seed_repeats_itself() {
     }
 }
 
-/// A full disk, a failing one, a kill and a power cut at every change that a transaction asks a disk for.
+/// Injects a full disk, an I/O error, a kill and a power cut at every disk change of a transaction.
 #[test]
 fn every_write_point() {
     let report = points::run(Breadth::Test, threads(), None);

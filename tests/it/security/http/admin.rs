@@ -1,4 +1,4 @@
-//! Who is served on the admin port.
+//! Access control on the admin port.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,4 +1,4 @@
-//! What each route needs, and what it leaves out.
+//! The rights that each route requires, and how it filters its response.
 
 use oncelog::config::{ListenerName, Mechanism, Tls};
 use serde_json::json;

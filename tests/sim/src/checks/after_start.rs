@@ -1,4 +1,4 @@
-//! What the journal promises of every start, checked before the coordinator's first turn.
+//! Checks the journal's guarantees after startup, before the coordinator's first turn.
 
 use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::History;

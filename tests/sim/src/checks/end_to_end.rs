@@ -4,14 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use super::Found;
+use super::FinalState;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::{Attempt, Batch, History};
 use crate::runtime::harness::Harness;
 
-/// One group.
-pub fn check(harness: &mut Harness, history: &History, found: &Found, (group, input): (&str, PartitionId)) {
+pub fn check(harness: &mut Harness, history: &History, found: &FinalState, (group, input): (&str, PartitionId)) {
     let committed = match harness.offset(group, input, true) {
         OffsetLookup::Absent => 0,
         OffsetLookup::At(position) => position.offset,
@@ -19,11 +18,11 @@ pub fn check(harness: &mut Harness, history: &History, found: &Found, (group, in
     };
     let own: Vec<&Attempt> = history.attempts.iter().filter(|attempt| attempt.group == group).collect();
     let visible = |attempt: &Attempt| attempt.batches.iter().any(|number| found.visible.contains(number));
-    let certain = |attempt: &&&Attempt| attempt.told == Some(Outcome::Commit) || visible(attempt);
-    // Committed, perhaps: nobody was told, and nothing of it can be seen either way.
+    let certain = |attempt: &&&Attempt| attempt.reported == Some(Outcome::Commit) || visible(attempt);
+    // An attempt may have committed if its outcome was not acknowledged and none of its batches can show it.
     let acked = |attempt: &Attempt| attempt.batches.iter().any(|number| is_kept(harness, history.of(*number)));
     let perhaps =
-        |attempt: &&&Attempt| attempt.told.is_none() && attempt.asked == Some(Outcome::Commit) && !acked(attempt);
+        |attempt: &&&Attempt| attempt.reported.is_none() && attempt.asked == Some(Outcome::Commit) && !acked(attempt);
     let sure: Vec<(Offset, Offset)> = own.iter().filter(certain).map(|attempt| (attempt.from, attempt.to)).collect();
     let maybe: Vec<(Offset, Offset)> = (own.iter())
         .filter(|attempt| perhaps(attempt) && !visible(attempt))
@@ -37,13 +36,13 @@ pub fn check(harness: &mut Harness, history: &History, found: &Found, (group, in
     );
 }
 
-/// Whether a batch was acknowledged and has not left since, with its topic or its time.
+/// Whether a batch was acknowledged and has not been removed by topic deletion or retention.
 pub fn is_kept(harness: &Harness, batch: &Batch) -> bool {
     let start = harness.parts.get(&batch.part).map(|entry| entry.shared.published().log_start);
     batch.acked.is_some_and(|at| start.is_some_and(|start| at >= start))
 }
 
-/// Whether all of `sure` and some of `maybe`, one behind the other, lead from `at` to `end`.
+/// Whether all ranges of `sure` and some of `maybe` form a contiguous chain from `at` to `end`.
 fn leads_to(at: Offset, end: Offset, sure: &[(Offset, Offset)], maybe: &[(Offset, Offset)], used: usize) -> bool {
     if at == end && used == sure.len() {
         return true;

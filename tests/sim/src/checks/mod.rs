@@ -1,8 +1,7 @@
-//! What must hold: one file for each promise. A check that fails panics, as does the broker's own code where it meets
-//! what cannot be; both are violations.
+//! The checked properties, one per file. Any panic, in a check or in the broker, is a violation.
 //!
-//! What must hold while a run goes on is looked at where it happens: `history` (answers), `reader` (records), `p4_fenced`
-//! (requests of former owners), `p7_memory` and `after_start` (after each start). The others are looked at when everything has come to rest.
+//! Some checks run continuously: `history` (responses), `reader` (records), `p4_fenced` (requests of fenced producers),
+//! and `p7_memory` and `after_start` (after startup). The others run once all work has finished.
 
 pub mod after_start;
 pub mod end_to_end;
@@ -20,17 +19,16 @@ use crate::edge::number_in;
 use crate::engine::{Offset, PartitionId};
 use crate::runtime::harness::Harness;
 
-/// What readers find in the end, in all partitions there are.
+/// The final contents of all partitions.
 #[derive(Debug, Default)]
-pub struct Found {
-    /// Every batch in the logs, and where.
+pub struct FinalState {
+    /// The locations of every batch in the logs.
     pub stored: BTreeMap<u64, Vec<(PartitionId, Offset)>>,
-    /// Batches that read_committed consumers are given.
+    /// The batches visible to `read_committed` consumers.
     pub visible: BTreeSet<u64>,
 }
 
-impl Found {
-    /// Reads everything.
+impl FinalState {
     #[must_use]
     pub fn read(harness: &Harness) -> Self {
         let mut found = Self::default();

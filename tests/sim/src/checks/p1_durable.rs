@@ -1,13 +1,13 @@
-//! P1: what was acknowledged is there, at the offset that was told, with its own content.
+//! P1: an acknowledged batch is stored unchanged at the acknowledged offset.
 
-use super::Found;
-use crate::history::{History, Of};
+use super::FinalState;
+use crate::history::{History, Origin};
 use crate::runtime::harness::Harness;
 
-/// Batches outside transactions; those of transactions are judged with their outcome.
-pub fn check(harness: &Harness, history: &History, found: &Found) {
+/// Checks non-transactional batches. P2 covers the transactional ones.
+pub fn check(harness: &Harness, history: &History, found: &FinalState) {
     for (number, batch) in (0_u64..).zip(&history.batches) {
-        let (Some(at), false) = (batch.acked, matches!(batch.of, Of::Attempt(_))) else { continue };
+        let (Some(at), false) = (batch.acked, matches!(batch.of, Origin::Attempt(_))) else { continue };
         if !harness.parts.contains_key(&batch.part) || at < harness.published(batch.part).log_start {
             continue;
         }

@@ -1,22 +1,21 @@
-//! P2: a transaction is committed or aborted, with all its batches, as it was told, and as it was asked.
+//! P2: all batches of a transaction share one outcome, which agrees with the request and the response.
 
-use super::Found;
+use super::FinalState;
 use super::end_to_end::is_kept;
 use crate::engine::Outcome;
 use crate::history::{Attempt, History};
 use crate::runtime::harness::Harness;
 
-/// Every attempt.
-pub fn check(harness: &Harness, history: &History, found: &Found) {
+pub fn check(harness: &Harness, history: &History, found: &FinalState) {
     for attempt in &history.attempts {
         let visible = |number: &u64| found.visible.contains(number);
         let any = attempt.batches.iter().any(visible);
-        // Without those of topics that were deleted, or whose records went with time.
+        // Batches removed by topic deletion or retention are skipped.
         let kept = |number: &&u64| is_kept(harness, history.of(**number));
         let lost: Vec<&u64> = attempt.batches.iter().filter(kept).filter(|number| !visible(number)).collect();
         let context = || context(attempt, history, found);
         assert!(!(attempt.aborted && any), "P2, P3: aborted by an operator, and visible: {}", context());
-        match attempt.told {
+        match attempt.reported {
             Some(Outcome::Commit) => assert!(lost.is_empty(), "P1, P2: committed, without {lost:?}: {}", context()),
             Some(Outcome::Abort) => assert!(!any, "P2, P3: aborted, and visible: {}", context()),
             None if any => {
@@ -28,7 +27,7 @@ pub fn check(harness: &Harness, history: &History, found: &Found) {
     }
 }
 
-fn context(attempt: &Attempt, history: &History, found: &Found) -> String {
+fn context(attempt: &Attempt, history: &History, found: &FinalState) -> String {
     let batch = |number: &u64| {
         let (stored, visible) = (found.stored.get(number), found.visible.contains(number));
         format!("{number}: {:?} stored {stored:?} visible {visible}", history.of(*number))

@@ -1,10 +1,10 @@
-//! P4: once a newer owner was told, a request of a former one that comes later changes nothing.
+//! P4: once an id is handed to a newer producer, later requests from an older one change nothing.
 
 use crate::edge::{Answered, ClientReply, Request};
 use crate::engine::Producer;
 use crate::history::History;
 
-/// Who of a transactional id a request comes from.
+/// Returns the transactional id and producer of a request.
 #[must_use]
 pub fn owner(request: &Request) -> Option<(&str, Producer)> {
     match request {
@@ -23,7 +23,7 @@ pub fn is_fenced(request: &Request, history: &History) -> bool {
     owner(request).is_some_and(|(id, producer)| history.is_fenced(id, producer))
 }
 
-/// An answer to a request that came from a former owner. A batch that was stored before may be said to be there.
+/// Checks the response to a fenced producer. A duplicate of a batch stored earlier may still be acknowledged.
 pub fn check(answered: &Answered) {
     if !answered.exchange.fenced {
         return;

@@ -1,17 +1,16 @@
 //! P5: a batch of a sequence is stored once, however often it was sent (T-1202 (4)).
 
-use super::Found;
-use crate::history::{History, Of};
+use super::FinalState;
+use crate::history::{History, Origin};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::invariants::nothing_twice;
 
-/// Every partition, and every batch.
-pub fn check(harness: &Harness, history: &History, found: &Found) {
+pub fn check(harness: &Harness, history: &History, found: &FinalState) {
     for part in harness.parts.keys() {
         nothing_twice(harness, *part);
     }
     for (number, places) in &found.stored {
-        let once = history.of(*number).of == Of::Plain || places.len() == 1;
+        let once = history.of(*number).of == Origin::Plain || places.len() == 1;
         assert!(once, "P5: batch {number} is at {places:?}");
         let part = history.of(*number).part;
         assert!(places.iter().all(|place| place.0 == part), "batch {number} of {part:?} is at {places:?}");

@@ -1,33 +1,33 @@
-//! P6: when nothing is wrong any more nothing is owed, nothing is held back, and every id can be used.
+//! P6: after the faults stop, no markers stay pending, no consumer stays blocked, and every id is usable.
 
 use crate::engine::{Outcome, PartitionId, Refusal};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
 use crate::runtime::messages::Reply;
 
-/// Everything has come to rest.
+/// Checks the state in memory after all work has finished.
 pub fn check(harness: &Harness) {
     nothing_hangs(harness);
     all_idle(harness);
 }
 
-/// And in the store nothing is owed either: a row that was forgotten there would be carried out again by a later start.
+/// Checks that the store has no pending markers either. A later startup would apply a leftover row again.
 pub fn nothing_stored(harness: &mut Harness) {
     harness.stop();
     assert_eq!(harness.broken, None, "P8: the last stop");
-    let debts = harness.stored_decisions().unwrap_or_else(|error| panic!("P8: {error}"));
-    assert_eq!(debts, 0, "P6: debts stay in the store");
+    let decisions = harness.stored_decisions().unwrap_or_else(|error| panic!("P8: {error}"));
+    assert_eq!(decisions, 0, "P6: pending markers stay in the store");
 }
 
-/// A new owner of `id` comes and commits a transaction in each of `parts`.
+/// Checks that a new producer for `id` can commit a transaction in each of `parts`.
 pub fn still_works(harness: &mut Harness, id: &str, parts: &[PartitionId]) {
     let mut producer = None;
     for _ in 0..20 {
         let to = harness.send_init(id, 60_000);
         harness.run_for(700);
         match harness.take_reply(to) {
-            Reply::Producer(told) => {
-                producer = Some(told);
+            Reply::Producer(reported) => {
+                producer = Some(reported);
                 break;
             }
             Reply::Refused(Refusal::ConcurrentTransactions | Refusal::NotCoordinator) => {}

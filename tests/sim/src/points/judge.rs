@@ -1,4 +1,4 @@
-//! What was answered is what readers find.
+//! Checks the logs against the responses that the client received.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,11 @@ use crate::runtime::harness::invariants::{all_idle, nothing_hangs, nothing_twice
 use crate::runtime::harness::requests::at;
 use crate::runtime::partition::published::Availability;
 
-/// How often readers of committed records meet a batch.
+/// How many times a `read_committed` consumer sees each batch.
 type Visible = BTreeMap<(Producer, i32, PartitionId), usize>;
 
 impl Play {
-    /// Compares what the client was told with what is there. Time has passed, and there is room.
+    /// Call this after pending work has had time to finish and the disk has free space.
     pub(super) fn judge(&mut self) {
         self.wait(70_000);
         let parts: Vec<PartitionId> = self.harness.parts.keys().copied().collect();
@@ -58,7 +58,7 @@ impl Play {
     }
 }
 
-/// Whether readers find the transaction; one that is half there is the worst of all.
+/// Whether the transaction is visible. Panics if only part of it is.
 fn is_committed(attempt: &Attempt, visible: &Visible) -> bool {
     let seen = |acked: bool| {
         let sent = attempt.sent.iter().filter(move |sent| sent.acked || !acked);
@@ -66,7 +66,7 @@ fn is_committed(attempt: &Attempt, visible: &Visible) -> bool {
     };
     let all = seen(true).all(|times| times == 1);
     let none = seen(false).all(|times| times == 0);
-    match attempt.told {
+    match attempt.reported {
         Some(Outcome::Commit) => assert!(all, "P1, P2: told committed: {attempt:?}, {visible:?}"),
         Some(Outcome::Abort) => assert!(none, "P3: told aborted: {attempt:?}, {visible:?}"),
         None => assert!(all || none, "P2: {attempt:?}, {visible:?}"),

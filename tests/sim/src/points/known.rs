@@ -1,20 +1,20 @@
-//! Weaknesses that are known: where a disk without room ends the process although it should not. Each is struck out when
-//! it is mended: the points at which it showed are findings from then on.
+//! Known limitations, where a full disk ends the process although it should not. Remove an entry when it is fixed, so
+//! that a regression is reported.
 
 use super::play::Phase;
 use crate::runtime::harness::flushes::is_journal_full;
 
-/// When, with which words, and why that is so.
+/// Each entry has the phase, a fragment of the error, and a description.
 const KNOWN: [(Phase, &str, &str); 2] = [
-    // A start writes its own number, and what decisions owe, before it can serve. The server gives up its reserve for
-    // that; this harness has none, as a server whose reserve is spent already.
+    // Startup must write its incarnation and the pending markers before serving. The server releases its disk reserve
+    // for that. The harness has no reserve, like a server that has used it up.
     (Phase::Starting, "meta.db", "a start on a full disk fails, until there is room"),
     // The same holds for acknowledged batches that are only in the journal.
     (Phase::Starting, ".log", "a replay on a full disk fails, until there is room"),
 ];
 
-/// What excuses a process that ended for want of space, if anything does.
-pub(super) fn excuse(phase: Phase, why: &str) -> Option<&'static str> {
+/// Returns the known limitation, if any, that explains an exit on a full disk.
+pub(super) fn limitation(phase: Phase, why: &str) -> Option<&'static str> {
     if phase == Phase::Serving && is_journal_full(why) {
         return Some("a copy-on-write file system refuses to overwrite the journal");
     }

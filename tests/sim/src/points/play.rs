@@ -1,10 +1,10 @@
-//! Drives a harness through whatever strikes it: what is broken starts again, what is refused is asked again.
+//! Drives a harness through injected faults, restarting the broker and retrying requests as needed.
 
 use std::cell::Cell;
 use std::path::PathBuf;
 
 use super::script::Attempt;
-use super::strike::{After, Strike, What};
+use super::strike::{CrashKind, FaultKind, Strike};
 use crate::engine::{Refusal, ReplyTo};
 use crate::runtime::coordinator::Coordinator;
 use crate::runtime::harness::build::HarnessOptions;
@@ -15,31 +15,27 @@ use crate::store::faults::{Change, Fault, Operation, Rule};
 use crate::store::mem_disk::MemDisk;
 use crate::vfs;
 
-/// Times a request is asked before it counts as stuck.
-const ASKED_MAX: u32 = 40;
-/// Refusals after which somebody makes room on the disk.
+/// The number of attempts after which a request counts as stuck.
+const ATTEMPTS_MAX: u32 = 40;
+/// The number of refusals after which disk space is freed.
 const REFUSED_BEFORE_SPACE: u32 = 7;
-/// Pause of a client that was refused, in milliseconds.
+/// The client's retry backoff.
 const PAUSE_MS: i64 = 120;
-/// Failed starts after which somebody makes room on the disk.
+/// The number of failed startups after which disk space is freed.
 const STARTS_BEFORE_SPACE: u32 = 2;
-/// Steps without time passing: more is a broker that spins.
+/// More steps than this without time passing mean that the broker is spinning.
 const STEPS_MAX: usize = 5_000;
-/// Restarts of one history: more is a broker that does not come up.
+/// More restarts than this in one history mean that the broker cannot start.
 const RESTARTS_MAX: u32 = 8;
 
-/// What the process is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Opening what the disk holds.
     Starting,
-    /// Serving clients.
     Serving,
-    /// Ending in order.
     Stopping,
 }
 
-/// Which files reach the disk first, where both have something to bring there.
+/// Which files are flushed first when both kinds have pending writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
     /// The journal's groups. A half is settled as soon as it is left.
@@ -56,17 +52,17 @@ pub(super) struct Play {
     order: Order,
     phase: Phase,
     strike: Option<Strike>,
-    /// What strikes the first start after that.
+    /// The fault to inject into the first restart.
     second: Option<Strike>,
     shown: ReaderHistory,
-    /// Something that was written may have been lost: a permission nobody built on, at most.
+    /// Whether an unsynced write may have been lost. At worst it was an unused grant.
     pub(super) lossy: bool,
     full: bool,
     restarts: u32,
     refused: u32,
-    /// Weaknesses met that are known.
+    /// The known limitations that this history hit.
     pub(super) known: Vec<&'static str>,
-    /// The changes that the first restart asked for.
+    /// The disk changes of the first restart.
     pub(super) recovery: Vec<Change>,
 }
 
@@ -102,7 +98,7 @@ impl Play {
         disk.faults().start_recording();
         let mut harness = Harness::on_disk(how, Db::Simulated { mount: mounted, wal: None }, disk);
         harness.tracing = tracing;
-        let full = strike.as_ref().is_some_and(|strike| strike.what == What::FullFromHere);
+        let full = strike.as_ref().is_some_and(|strike| strike.what == FaultKind::FullFromHere);
         let mut play = Self {
             harness,
             attempts: Vec::new(),
@@ -125,7 +121,7 @@ impl Play {
 
     // ---- time ----
 
-    /// Time passes. Gives whether the process is still the same one.
+    /// Advances time. Returns false if the broker restarted meanwhile.
     pub(super) fn wait(&mut self, ms: i64) -> bool {
         self.run_for(ms);
         self.tidy();
@@ -137,7 +133,7 @@ impl Play {
         same
     }
 
-    /// Time passes, and at every moment at which something is due it happens.
+    /// Advances time and fires each timer when it is due.
     fn run_for(&mut self, ms: i64) {
         let end = self.harness.now.mono_ms + ms;
         loop {
@@ -177,7 +173,7 @@ impl Play {
         harness.step_anything()
     }
 
-    /// What the coordinator's thread does in quiet moments.
+    /// Runs the coordinator's idle-time maintenance.
     fn tidy(&mut self) {
         let Some(owner) = self.harness.owner.as_mut().filter(|_| self.harness.broken.is_none()) else { return };
         if let Err(error) = owner.maintain(true) {
@@ -186,7 +182,6 @@ impl Play {
         self.harness.lost_power();
     }
 
-    /// There is room on the disk again.
     pub(super) fn make_space(&mut self) {
         self.full = false;
         self.harness.disk.faults().clear();
@@ -194,7 +189,7 @@ impl Play {
 
     // ---- restarts ----
 
-    /// A process that has ended is started, until one comes up.
+    /// Restarts a dead broker until startup succeeds.
     fn recover(&mut self) {
         self.harness.lost_power();
         while let Some(why) = self.harness.broken.clone() {
@@ -204,7 +199,7 @@ impl Play {
             self.phase = Phase::Starting;
             if let Some(second) = self.second.take() {
                 second.arm(&disk);
-                self.full = second.what == What::FullFromHere;
+                self.full = second.what == FaultKind::FullFromHere;
                 self.strike = Some(second);
             } else if self.full && self.restarts <= STARTS_BEFORE_SPACE {
                 for kind in [Operation::Write, Operation::Create] {
@@ -227,18 +222,18 @@ impl Play {
         self.lossy |= strike.loses();
         let off = self.harness.disk.power().is_off();
         match strike.what {
-            What::Gone(After::Cut(cut)) if off => return self.harness.disk.crash(cut),
-            What::Gone(_) => assert!(off, "broken by nothing: {why}"),
-            What::Once(_) | What::FullFromHere => {}
+            FaultKind::Gone(CrashKind::Cut(cut)) if off => return self.harness.disk.crash(cut),
+            FaultKind::Gone(_) => assert!(off, "broken by nothing: {why}"),
+            FaultKind::Once(_) | FaultKind::FullFromHere => {}
         }
         if strike.is_no_space() && self.phase != Phase::Stopping {
-            let known = super::known::excuse(self.phase, why);
+            let known = super::known::limitation(self.phase, why);
             self.known.push(known.unwrap_or_else(|| panic!("no space ended the process ({:?}): {why}", self.phase)));
         }
         self.harness.disk.killed()
     }
 
-    /// A stop in order, and the next start.
+    /// Shuts down cleanly and restarts.
     pub(super) fn stop_and_start(&mut self) {
         self.phase = Phase::Stopping;
         self.harness.stop();
@@ -253,16 +248,13 @@ impl Play {
 
     // ---- requests ----
 
-    /// Asks until there is an answer that is not "ask again".
-    ///
-    /// # Errors
-    /// Any other refusal.
+    /// Retries a request until it succeeds or gets a refusal that is not retriable.
     pub(super) fn ask(&mut self, question: impl Fn(&mut Harness) -> ReplyTo) -> Result<Reply, Refusal> {
-        for _ in 0..ASKED_MAX {
+        for _ in 0..ATTEMPTS_MAX {
             let to = question(&mut self.harness);
             match self.answered(to) {
                 None => {}
-                Some(Reply::Refused(refusal) | Reply::RefusedAt(refusal, _)) if is_passing(refusal) => {
+                Some(Reply::Refused(refusal) | Reply::RefusedAt(refusal, _)) if is_retriable(refusal) => {
                     self.refused += 1;
                     if self.refused >= REFUSED_BEFORE_SPACE {
                         self.make_space();
@@ -276,18 +268,18 @@ impl Play {
         panic!("P6: refused for ever");
     }
 
-    /// The answer to a request, unless the process ends before.
+    /// Waits for the reply. Returns `None` if the broker dies first.
     pub(super) fn answered(&mut self, to: ReplyTo) -> Option<Reply> {
         self.run_for(0);
         for _ in 0..100 {
             if self.harness.has_reply(to) {
-                // What was said before the process ended was said.
+                // A reply counts even if the broker dies right after it.
                 let answer = self.harness.take_reply(to);
                 self.wait(0);
                 return Some(answer);
             }
             if !self.wait(20) {
-                // The last thing it did may have been to answer.
+                // The broker may have replied just before it died.
                 return self.harness.has_reply(to).then(|| self.harness.take_reply(to));
             }
         }
@@ -302,7 +294,6 @@ impl Drop for Play {
     }
 }
 
-/// Whether a client asks again when it is told this.
-fn is_passing(refusal: Refusal) -> bool {
+fn is_retriable(refusal: Refusal) -> bool {
     matches!(refusal, Refusal::ConcurrentTransactions | Refusal::NotCoordinator | Refusal::KafkaStorageError)
 }

@@ -1,4 +1,4 @@
-//! The history: one transactional client's life, told chapter by chapter, and what it remembers of it.
+//! The scripted histories of one transactional client, and the results that it records.
 
 use std::collections::BTreeMap;
 
@@ -15,23 +15,22 @@ use crate::runtime::messages::{Command, Outgoing, PartitionMessage, Reply, State
 pub(super) const ID: &str = "a";
 /// The group whose offsets it carries.
 pub(super) const GROUP: &str = "g";
-/// The topic.
 const TOPIC: &str = "t";
-/// Timeout of a transaction that is to outlive it, in milliseconds.
+/// The timeout of a transaction that is meant to expire.
 const TIMEOUT_MS: i32 = 9_000;
 
 /// How the first transaction of a history ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Chapter {
-    /// On a disk that has never been used.
+pub(super) enum Scenario {
+    /// The history starts on an empty disk.
     Birth,
-    /// By its producer.
+    /// The producer ends it.
     Ends(Outcome),
-    /// By its producer; if that is not answered another one takes over, which does not know that it was asked for.
+    /// The producer requests a commit once. If there is no response, another producer takes over, unaware of the
+    /// request.
     Abandoned,
-    /// By its timeout.
     TimesOut,
-    /// By somebody else who becomes the id's owner.
+    /// Another producer takes over the id.
     NewOwner,
 }
 
@@ -50,49 +49,49 @@ pub(super) struct Attempt {
     pub(super) sent: Vec<Sent>,
     /// The offset it staged and for which partition, if that was acknowledged.
     pub(super) staged: Option<(PartitionId, Offset)>,
-    /// Whether somebody asked for its commit who might have got it.
+    /// Whether a commit was requested and could have succeeded.
     pub(super) asked_commit: bool,
-    /// What somebody was told of its end.
-    pub(super) told: Option<Outcome>,
+    /// The outcome reported to a client.
+    pub(super) reported: Option<Outcome>,
 }
 
-/// A producer and where it is in each partition.
+/// A producer and its sequence number in each partition.
 struct Owner {
     producer: Producer,
     next: BTreeMap<PartitionId, i32>,
 }
 
 impl Play {
-    /// The history from its beginning to the start after a stop in order.
-    pub(super) fn chapter(&mut self, chapter: Chapter) {
+    /// Runs the history, ending with a clean shutdown and a restart.
+    pub(super) fn scenario(&mut self, scenario: Scenario) {
         let parts = self.create();
-        let timeout_ms = if chapter == Chapter::TimesOut { TIMEOUT_MS } else { 60_000 };
+        let timeout_ms = if scenario == Scenario::TimesOut { TIMEOUT_MS } else { 60_000 };
         let mut owner = self.init(timeout_ms);
-        if chapter == Chapter::Birth {
+        if scenario == Scenario::Birth {
             return self.short(&mut owner, &parts, Outcome::Commit).unwrap_or_else(|refusal| self.lost(refusal));
         }
-        let (second, over) = match chapter {
-            Chapter::Birth => return,
-            Chapter::Ends(outcome) => {
+        let (second, over) = match scenario {
+            Scenario::Birth => return,
+            Scenario::Ends(outcome) => {
                 let over = self.work(&mut owner, &parts).and_then(|()| self.end(&owner, outcome));
                 (if outcome == Outcome::Commit { Outcome::Abort } else { Outcome::Commit }, over)
             }
-            Chapter::Abandoned => (Outcome::Commit, self.work(&mut owner, &parts).map(|()| self.abandon(&owner))),
-            Chapter::TimesOut => (Outcome::Commit, self.work(&mut owner, &parts).map(|()| self.time_out(&owner))),
-            Chapter::NewOwner => (Outcome::Commit, self.work(&mut owner, &parts)),
+            Scenario::Abandoned => (Outcome::Commit, self.work(&mut owner, &parts).map(|()| self.abandon(&owner))),
+            Scenario::TimesOut => (Outcome::Commit, self.work(&mut owner, &parts).map(|()| self.time_out(&owner))),
+            Scenario::NewOwner => (Outcome::Commit, self.work(&mut owner, &parts)),
         };
         if let Err(refusal) = over {
             self.lost(refusal);
         }
-        match chapter {
-            Chapter::Birth | Chapter::Ends(_) if over.is_ok() => {}
-            Chapter::Birth | Chapter::Ends(_) | Chapter::Abandoned | Chapter::TimesOut => owner = self.init(60_000),
-            Chapter::NewOwner => {
+        match scenario {
+            Scenario::Birth | Scenario::Ends(_) if over.is_ok() => {}
+            Scenario::Birth | Scenario::Ends(_) | Scenario::Abandoned | Scenario::TimesOut => owner = self.init(60_000),
+            Scenario::NewOwner => {
                 let zombie = std::mem::replace(&mut owner, self.init(60_000));
                 self.fenced(zombie, &parts);
             }
         }
-        // A permission that the power took: its transaction is begun again.
+        // If a power cut lost the grant, the client begins the transaction again.
         while let Err(refusal) = self.short(&mut owner, &parts, second) {
             self.lost(refusal);
             owner = self.init(60_000);
@@ -100,14 +99,14 @@ impl Play {
         self.stop_and_start();
     }
 
-    /// A fresh transaction of the same id, when all is well.
+    /// Runs one more transaction with the same id after the faults are over.
     pub(super) fn epilogue(&mut self) {
         let parts = self.create();
         let mut owner = self.init(60_000);
         self.short(&mut owner, &parts, Outcome::Commit).expect("nothing is in its way");
     }
 
-    /// The power may take a permission that nobody built on; nothing else makes a transaction disappear.
+    /// A transaction may disappear only if a power cut lost its unused grant.
     fn lost(&mut self, refusal: Refusal) {
         assert!(self.lossy && refusal == Refusal::InvalidTxnState, "an open transaction is refused: {refusal:?}");
         self.lossy = false;
@@ -133,15 +132,15 @@ impl Play {
             Ok(Reply::Producer(producer)) => producer,
             other => panic!("InitProducerId: {other:?}"),
         };
-        // Whoever asked for nothing is aborted now.
+        // Every attempt without a commit request is now aborted.
         for attempt in self.attempts.iter_mut().filter(|attempt| !attempt.asked_commit) {
-            attempt.told = attempt.told.or(Some(Outcome::Abort));
+            attempt.reported = attempt.reported.or(Some(Outcome::Abort));
         }
         Owner { producer, next: BTreeMap::new() }
     }
 
-    /// A transaction over three partitions: batches together, a large one, a segment that rolls, a recovery point on the
-    /// way, an offset.
+    /// Fills a transaction over three partitions. It covers pipelined batches, a large batch, a segment roll, a
+    /// recovery point and a staged offset.
     fn work(&mut self, owner: &mut Owner, parts: &[PartitionId]) -> Result<(), Refusal> {
         let (producer, [p, q, r]) = (owner.producer, [parts[0], parts[1], parts[2]]);
         self.begin(producer);
@@ -160,7 +159,7 @@ impl Play {
         self.stage(owner, p)
     }
 
-    /// A transaction over two partitions, whole.
+    /// Runs a complete transaction over two partitions.
     fn short(&mut self, owner: &mut Owner, parts: &[PartitionId], outcome: Outcome) -> Result<(), Refusal> {
         let (producer, [p, q]) = (owner.producer, [parts[0], parts[1]]);
         self.begin(producer);
@@ -172,7 +171,7 @@ impl Play {
     }
 
     fn begin(&mut self, producer: Producer) {
-        self.attempts.push(Attempt { producer, sent: Vec::new(), staged: None, asked_commit: false, told: None });
+        self.attempts.push(Attempt { producer, sent: Vec::new(), staged: None, asked_commit: false, reported: None });
     }
 
     fn attempt(&mut self) -> &mut Attempt {
@@ -204,8 +203,8 @@ impl Play {
         self.send(owner.producer, part, sequence, bytes).map(drop)
     }
 
-    /// One batch until it is acknowledged. Where the partition knows of no permission the coordinator is asked, as the
-    /// edge does.
+    /// Retries a batch until it is acknowledged. Like the API layer, it verifies with the coordinator if the partition
+    /// has no grant.
     fn send(&mut self, producer: Producer, part: PartitionId, sequence: i32, bytes: usize) -> Result<Offset, Refusal> {
         for _ in 0..5 {
             match self.ask(|harness| append(harness, producer, part, sequence, bytes))? {
@@ -220,7 +219,7 @@ impl Play {
         panic!("P6: a permission that is given and never there");
     }
 
-    /// Batches that come before the first of them is answered.
+    /// Sends several batches before the first is acknowledged.
     fn produce_together(&mut self, owner: &mut Owner, part: PartitionId, count: usize) -> Result<(), Refusal> {
         let producer = owner.producer;
         let sequences: Vec<i32> = (0..count).map(|_| self.next(owner, part)).collect();
@@ -228,7 +227,7 @@ impl Play {
             .map(|sequence| (sequence, append(&mut self.harness, producer, part, sequence, 10)))
             .collect();
         for (sequence, to) in asked {
-            match self.harness.has_reply(to).then(|| self.harness.take_reply(to)).or_else(|| self.heard(to)) {
+            match self.harness.has_reply(to).then(|| self.harness.take_reply(to)).or_else(|| self.take_response(to)) {
                 Some(Reply::Produced(_)) => self.acked(part, sequence),
                 Some(_) | None => self.send(producer, part, sequence, 10).map(drop)?,
             }
@@ -236,19 +235,19 @@ impl Play {
         Ok(())
     }
 
-    /// The answer to what was asked of this process; none if it was asked of the one before.
-    fn heard(&mut self, to: ReplyTo) -> Option<Reply> {
+    /// Returns the reply, or `None` if the request was sent before a restart.
+    fn take_response(&mut self, to: ReplyTo) -> Option<Reply> {
         self.wait(1);
         self.harness.has_reply(to).then(|| self.harness.take_reply(to))
     }
 
-    /// P5: the last batch once more.
+    /// P5: resends the last batch.
     fn produce_again(&mut self, owner: &Owner, part: PartitionId) -> Result<(), Refusal> {
         let sequence = owner.next[&part] - 1;
         self.send(owner.producer, part, sequence, 10).map(drop)
     }
 
-    /// A batch of nobody.
+    /// Sends a batch without a producer id.
     fn plain(&mut self, part: PartitionId) {
         let value = format!("plain {}", self.plain.len());
         self.plain.push((value.clone(), false));
@@ -270,20 +269,20 @@ impl Play {
         let producer = owner.producer;
         self.attempt().asked_commit = outcome == Outcome::Commit;
         self.done(|harness| harness.send_end(ID, producer, outcome))?;
-        self.attempt().told = Some(outcome);
+        self.attempt().reported = Some(outcome);
         Ok(())
     }
 
-    /// A commit asked for once.
+    /// Requests a commit without retrying.
     fn abandon(&mut self, owner: &Owner) {
         self.attempt().asked_commit = true;
         let to = self.harness.send_end(ID, owner.producer, Outcome::Commit);
         if matches!(self.answered(to), Some(Reply::Done)) {
-            self.attempt().told = Some(Outcome::Commit);
+            self.attempt().reported = Some(Outcome::Commit);
         }
     }
 
-    /// Nothing is said until the transaction has timed out; its producer then finds itself fenced (T-607).
+    /// Idles until the transaction times out, and checks that its producer is fenced (T-607).
     fn time_out(&mut self, owner: &Owner) {
         for round in 0.. {
             assert!(round < 60, "P6: a timeout that does not come");
@@ -303,13 +302,13 @@ impl Play {
                 state @ (State::Empty | State::PrepareCommit | State::CompleteCommit) => panic!("{state:?}"),
             }
         }
-        self.attempt().told = Some(Outcome::Abort);
+        self.attempt().reported = Some(Outcome::Abort);
         let producer = owner.producer;
         let late = self.done(|harness| harness.send_end(ID, producer, Outcome::Commit));
         assert_eq!(late, Err(Refusal::ProducerFenced), "P4");
     }
 
-    /// P4: whoever was the owner before changes nothing.
+    /// P4: the previous producer cannot change anything.
     fn fenced(&mut self, mut zombie: Owner, parts: &[PartitionId]) {
         let producer = zombie.producer;
         let late = self.done(|harness| harness.send_end(ID, producer, Outcome::Commit));

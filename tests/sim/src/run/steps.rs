@@ -40,7 +40,7 @@ impl Run {
             harness.parts.iter().filter(|(_, entry)| entry.sync.is_some()).map(|(part, _)| *part).collect();
         let writes = harness.is_group_due() || dice.once_in(LAZY) && harness.commits().has_queued();
         let settles = harness.commits().is_settlement_due() || dice.once_in(SETTLE);
-        // What is slow is seldom chosen, also when there is nothing else.
+        // A slow thread is rarely chosen, even if no other has work.
         let choices = [
             (!harness.inbox.is_empty() || harness.is_due()).then_some(Step::Coordinator),
             (!mailed.is_empty()).then_some(Step::Partition),

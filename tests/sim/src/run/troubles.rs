@@ -1,4 +1,4 @@
-//! What goes wrong: faults of the disk, ends of the process, and starts after them.
+//! Injects disk faults, crashes and restarts.
 
 use super::Run;
 use crate::checks::after_start;
@@ -50,15 +50,15 @@ impl Run {
         self.harness.disk.faults().add(Rule { path: path.to_owned(), after, ..rule });
     }
 
-    /// Whether the harness is broken, and may be.
-    pub(super) fn mend(&mut self) {
+    /// If the broker has failed, checks that an injected fault explains it and restarts the broker.
+    pub(super) fn restart_if_failed(&mut self) {
         let Some(why) = self.harness.broken.clone() else { return };
         let power = self.harness.disk.power().is_off();
         assert!(power || self.fatal || is_journal_full(&why), "P8: the process ends: {why}");
         self.end();
     }
 
-    /// The process ends, by a kill or with the power, and starts again: as often as it takes.
+    /// Simulates a kill or a power cut, then restarts until startup succeeds.
     fn end(&mut self) {
         loop {
             let cuts = self.swarm.cut > 0 && (self.swarm.kill == 0 || self.dice.once_in(2));
@@ -94,9 +94,9 @@ impl Run {
         self.harness.stop();
         self.collect();
         if self.harness.broken.is_some() {
-            return self.mend();
+            return self.restart_if_failed();
         }
-        // Nothing may be lost after a stop in order, whatever happens then.
+        // Nothing may be lost after a clean shutdown, even if a power cut follows.
         let cuts = self.dice.once_in(2);
         // The exception is what acks=1 wrote before an earlier kill, in a partition that this process never opened.
         if cuts && self.harness.parts.values().any(|entry| entry.lifecycle.is_unloaded()) {
@@ -118,11 +118,11 @@ impl Run {
         self.harness.replies.clear();
         for process in &mut self.processes {
             process.disconnected(self.now_ms);
-            // Some go with the broker, and what they were in the middle of is left to its timeout.
+            // Some clients die with the broker, leaving their transactions to time out.
             process.dead |= !process.closing && self.dice.once_in(4);
         }
         self.turns += 1;
-        // Not always, because a partition that stays closed until the next end is a case of its own.
+        // This is sometimes skipped, to cover partitions that stay closed until the next crash.
         if self.harness.broken.is_none() && self.dice.once_in(3) {
             for part in self.harness.parts.keys().copied().collect::<Vec<PartitionId>>() {
                 self.harness.deliver(Outgoing::Partition(part, PartitionMessage::Load));
