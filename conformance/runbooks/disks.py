@@ -32,7 +32,7 @@ def space_low(stage: Stage) -> None:
     until("the disk is full", lambda: "\noncelog_disk_space_low 1" in service.metrics(), 120)
     stage.begins()
     stage.fires()
-    stage.follow({"Stop its producers first": filling.stop}, ["The records of a topic can go", "In every case"])
+    stage.follow({"Stop the topic's producers first": filling.stop}, ["A topic can be deleted", "In every case"])
     stage.clears()
 
 
@@ -68,7 +68,7 @@ def nearly_full(stage: Stage) -> None:
         writer.flush(10)
     stage.begins()
     stage.fires()
-    stage.follow(cases=["The records of a topic can go", "In both cases"])
+    stage.follow(cases=["A topic can be deleted", "In both cases"])
     stage.clears()
 
 
@@ -82,7 +82,7 @@ def sync_slow(stage: Stage) -> None:
     volume.limit("write_iops", 1)
     stage.begins()
     stage.fires()
-    stage.follow({"Stop what else uses the disk": lambda: volume.limit("write_iops", 0)})
+    stage.follow({"Stop the other processes": lambda: volume.limit("write_iops", 0)})
     stage.clears()
 
 

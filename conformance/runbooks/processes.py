@@ -55,7 +55,7 @@ def open_files(stage: Stage) -> None:
 
     stage.callback(mend)
     stage.fires()
-    stage.follow({"Restart the application that forgets its connections": mend})
+    stage.follow({"Restart the application that leaks connections": mend})
     stage.clears()
 
 

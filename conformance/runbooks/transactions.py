@@ -93,7 +93,7 @@ def markers_fail(stage: Stage) -> None:
     committing.start()
     stage.begins()
     stage.fires()
-    stage.follow({"Make room on the disk": switch.unlink}, ["The error is storage_full"])
+    stage.follow({"Free disk space": switch.unlink}, ["The error is storage_full"])
     stage.clears()
 
 
@@ -186,7 +186,7 @@ def aborts(stage: Stage) -> None:
     # More than one a second, on any machine.
     stage.work(application, 0.05)
     stage.fires()
-    stage.follow({"Mend the application": poisoned.clear})
+    stage.follow({"Fix the application": poisoned.clear})
     stage.clears()
 
 
@@ -255,7 +255,7 @@ def producer_ids(stage: Stage) -> None:
     careless = stage.work(application, stage.faster(6))
     stage.begins()
     stage.fires()
-    stage.follow({"Mend the application": careless.stop})
+    stage.follow({"Fix the application": careless.stop})
     stage.clears()
 
 
