@@ -196,7 +196,7 @@ fn log_memory(loaded: &LoadedConfig) {
         from,
         requests_mib = mib(net.request_memory_bytes),
         answers_mib = mib(memory.answer_bytes),
-        "memory that the broker may take"
+        "memory limit of the broker"
     );
 }
 

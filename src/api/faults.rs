@@ -15,7 +15,7 @@ use crate::wire::Api;
 
 /// Handles a request and applies any matching fault. A request that is denied in any part triggers no fault.
 pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> Reply {
-    if !faults.affects(call.api.key()) || !rights::cover_each(ctx, call) {
+    if !faults.affects(call.api.key()) || !rights::allows_all(ctx, call) {
         return dispatch(ctx, call).await;
     }
     let request = RequestPattern {

@@ -168,7 +168,7 @@ pub(super) fn admit(ctx: &Ctx, call: &Call) -> Result<(), Reply> {
 }
 
 /// Whether the principal has the rights for everything that an admitted request names.
-pub(super) fn cover_each(ctx: &Ctx, call: &Call) -> bool {
+pub(super) fn allows_all(ctx: &Ctx, call: &Call) -> bool {
     let rights = call.rights(ctx);
     rights.are_unrestricted() || table::needs(call.api).each.is_none_or(|check| matches!(check(rights), Ok(Ok(()))))
 }

@@ -36,7 +36,7 @@ impl BackupDir {
         // A directory cannot be renamed over a symbolic link, so the link is resolved.
         let path = match path.canonicalize() {
             Ok(found) => found,
-            Err(_) if path.is_symlink() => return Err(format!("{label} is a link that leads nowhere")),
+            Err(_) if path.is_symlink() => return Err(format!("{label} is a dangling symbolic link")),
             Err(_) => path,
         };
         match std::fs::read_dir(&path).map(|mut entries| entries.next().is_some()) {

@@ -177,7 +177,7 @@ fn blocked(page: &Page<BlockedPartition>) -> String {
         match &part.holder {
             Some(holder) => row.extend([
                 holder.transactional_id.as_deref().map_or_else(
-                    || if holder.hidden { "(not shown)" } else { "(unknown: it hangs)" }.to_owned(),
+                    || if holder.hidden { "(not shown)" } else { "(unknown: hanging transaction)" }.to_owned(),
                     escape,
                 ),
                 holder.state.clone().unwrap_or_else(|| "-".to_owned()),

@@ -17,7 +17,7 @@ use crate::config::HostPort;
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The advice for a wrong advertised address.
-const ADVICE: &str = "set ONCELOG_LISTENERS__EXTERNAL__ADVERTISED (for clients of another listener its name in place of \
+const ADVICE: &str = "set ONCELOG_LISTENERS__EXTERNAL__ADVERTISED (for another listener, use its name in place of \
                        EXTERNAL, such as ONCELOG_LISTENERS__INTERNAL__ADVERTISED) to an address that reaches the broker \
                        from here";
 
@@ -70,7 +70,7 @@ fn record_nodes(
     report: &mut Report<'_>,
 ) {
     if let Some(other) = advertised.values().find(|other| other.cluster != metadata.cluster) {
-        let sentence = format!("{at} and {} belong to different clusters: name brokers of one", other.via);
+        let sentence = format!("{at} and {} belong to different clusters: list brokers of a single cluster", other.via);
         report.fail(format!("it belongs to another cluster than {}", other.via), sentence);
     }
     report.ok(format!("cluster {}; clients are told:", metadata.cluster));
@@ -98,7 +98,9 @@ fn compare(node: i32, at: &HostPort, metadata: &ClusterMetadata, advertised: &Ad
     } else {
         report.ok("the same cluster answers");
         if at.is_loopback() && !via.is_loopback() {
-            report.note(format!("{at} is each client's own machine: clients on other machines are told the same"));
+            report.note(format!(
+                "{at} is each client's own machine: clients on other machines get this address too and cannot connect"
+            ));
         }
     }
 }

@@ -175,7 +175,7 @@ impl AdminPort {
     }
 
     fn unreachable(&self, error: &io::Error) -> AdminError {
-        AdminError::Unreachable(format!("nobody answers at {} (admin.bind): {error}", self.address))
+        AdminError::Unreachable(format!("cannot connect to {} (admin.bind): {error}", self.address))
     }
 
     fn tls_error(&self, why: &str) -> AdminError {

@@ -96,7 +96,7 @@ impl BackupStep {
                 _ => return Err(format!("{parameter} is not a parameter: backup and meta_copied are")),
             }
         }
-        let which = || backup.ok_or_else(|| format!("{name} needs backup=… with the number that begin answered"));
+        let which = || backup.ok_or_else(|| format!("{name} needs backup=… with the number that begin returned"));
         match name {
             "begin" => Ok(Self::Begin),
             "renew" => Ok(Self::Renew { backup: which()?, meta_copied }),

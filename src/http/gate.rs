@@ -69,11 +69,11 @@ impl Gate {
     pub(super) fn refuse_other_pages<B>(&self, request: &Request<B>, remote: &Remote) -> Result<(), ApiError> {
         let (headers, hosts) = (request.headers(), &self.settings.hosts);
         if is_from_other_page(headers, request.method() == Method::GET) {
-            return Err(ApiError::forbidden("pages in a browser are not served"));
+            return Err(ApiError::forbidden("requests from web pages are not allowed"));
         }
         let knows_its_names = !hosts.is_empty() || has_local_peer(headers, remote.address);
         if knows_its_names && is_from_browser(headers) && !has_own_host(headers, hosts) {
-            let sentence = "a browser is not served under this host name: add it to admin.hosts";
+            let sentence = "browser requests for this host name are not allowed: add it to admin.hosts";
             return Err(ApiError::new(StatusCode::MISDIRECTED_REQUEST, sentence));
         }
         Ok(())

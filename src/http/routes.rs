@@ -138,7 +138,7 @@ async fn admit<B: Sync>(
     route.authorize(&caller).inspect_err(|ApiError { sentence: why, .. }| {
         if let (true, Ok(Requester { operator, address })) = (is_change, requester(request, &caller)) {
             let action = format!("{:.128}", request.uri().path());
-            tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "refused to an operator");
+            tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "operator action refused");
         }
     })?;
     serve(admin, route, request, caller).await
@@ -206,7 +206,7 @@ async fn transaction(admin: &dyn Admin, id: &str, caller: &Caller) -> RouteResul
 fn requester<B>(request: &Request<B>, caller: &Caller) -> Result<Requester, String> {
     // Browsers send `Origin` with every POST, whatever host name they use.
     if request.headers().contains_key(ORIGIN) {
-        return Err("pages in a browser are not served".to_owned());
+        return Err("requests from web pages are not allowed".to_owned());
     }
     caller.requester(request.headers())
 }

@@ -249,5 +249,5 @@ async fn shutdown_does_not_wait_for_an_idle_connection() {
     let admin = super::admin_client::AdminPort::open(&HostPort::new("127.0.0.1", port));
     let probed = tokio::task::spawn_blocking(move || probe::ready(&admin)).await.unwrap();
     let why = probed.unwrap_err();
-    assert!(why.starts_with(&format!("nobody answers at 127.0.0.1:{port} (admin.bind): ")), "{why}");
+    assert!(why.starts_with(&format!("cannot connect to 127.0.0.1:{port} (admin.bind): ")), "{why}");
 }

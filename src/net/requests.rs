@@ -100,8 +100,8 @@ async fn next_frame<R: AsyncRead + Unpin>(
     reader.fill_to(PREFIX_BYTES).await?;
     let kind = frame::classify(reader.peek(LENGTH_BYTES)?, length, &net.limits.frame)?;
     let count = match kind.api().versions().order {
-        Order::Ahead => 1,
-        Order::Alone => net.limits.max_ahead.max(1),
+        Order::Pipelined => 1,
+        Order::Exclusive => net.limits.max_ahead.max(1),
     };
     let permit = reader.while_connected(Arc::clone(permits).acquire_many_owned(count)).await?;
     // The semaphore is never closed.

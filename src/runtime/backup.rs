@@ -222,7 +222,7 @@ impl Backups {
         let why = match &*active {
             Some(active) if active.until_mono_ms <= now.mono_ms => "its lease was not renewed for 30 s",
             Some(active) if space == SpaceLevel::Low && active.keeps_files() => {
-                "it keeps files, and the disk is nearly full"
+                "it prevents file deletion, and the disk is nearly full"
             }
             Some(_) | None => return,
         };

@@ -164,10 +164,15 @@ impl FencingLog {
         }
         match previous {
             Some(PreviousClient::Connected) => {
-                line!(warn, "producer fenced by another one while it was connected: two use one transactional.id");
+                line!(
+                    warn,
+                    "producer fenced by another one while it was connected: both use the same transactional.id"
+                );
             }
-            Some(PreviousClient::Gone) => line!(info, "a client took over a transactional.id whose client had gone"),
-            Some(PreviousClient::Same) => line!(info, "a client came back and took its transactional.id again"),
+            Some(PreviousClient::Gone) => {
+                line!(info, "a client took over a transactional.id from a disconnected client")
+            }
+            Some(PreviousClient::Same) => line!(info, "a client came back and reinitialized its transactional.id"),
             None => line!(info, "producer fenced"),
         }
     }

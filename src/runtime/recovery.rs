@@ -70,7 +70,7 @@ impl PartitionRecovery<'_> {
             );
         }
         self.write_pending_markers(&mut recovered, partitions)?;
-        self.adopt(&mut recovered, partitions)?;
+        self.reconcile_open_txns(&mut recovered, partitions)?;
         self.restore_start_times(&mut recovered.opened);
         self.grant(&mut recovered.opened)?;
         for (part, OpenedPartition { shared, owner, backlog }) in recovered.opened {
@@ -209,7 +209,11 @@ impl PartitionRecovery<'_> {
 
     /// Compares the open transactions of the logs with the coordinator's state. An orphan is aborted, because it would
     /// block the last stable offset forever.
-    fn adopt(&mut self, recovered: &mut RecoveredPartitions, partitions: &Partitions) -> Result<(), StoreError> {
+    fn reconcile_open_txns(
+        &mut self,
+        recovered: &mut RecoveredPartitions,
+        partitions: &Partitions,
+    ) -> Result<(), StoreError> {
         let open: Vec<(PartitionId, Producer)> =
             recovered.opened.iter().flat_map(|(part, opened)| opened.undecided().map(|open| (*part, open))).collect();
         for (part, producer) in open {

@@ -113,11 +113,13 @@ fn replace(now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
             }
             // Block the signals until the new process has handlers, or a request to stop would look like a failure.
             if let Err(error) = stop_signals().thread_block() {
-                tracing::warn!(%error, "a signal to stop that comes now ends the process with the signal's own code");
+                tracing::warn!(%error, "a stop signal during the restart will kill the process instead of stopping it cleanly");
             }
-            tracing::error!(error = %command.exec(), "the process cannot start itself over");
+            tracing::error!(error = %command.exec(), "the process cannot restart itself");
         }
-        Err(error) => tracing::error!(%error, "the process cannot start itself over: its own program is not known"),
+        Err(error) => {
+            tracing::error!(%error, "the process cannot restart itself: the path of its executable is unknown")
+        }
     }
     STORAGE_FAILED
 }

@@ -65,7 +65,7 @@ pub(super) fn bind(setting: &str, at: &HostPort) -> Result<TcpSocket, StartError
             return StartError(what);
         }
         let holder = listener_at(address).map_or("another process".to_owned(), |listener| listener.to_string());
-        StartError(format!("{what}; {holder} has the port: end it, or set another one"))
+        StartError(format!("{what}; {holder} has the port: stop it, or set another one"))
     })?;
     Ok(socket)
 }

@@ -2,7 +2,7 @@
 //!
 //! 1. **Bind** all ports without listening, so that a taken port is reported before the data directory is touched.
 //! 2. **Lock** the data directory, unless it holds Kafka's data or an unfinished restore. Then read the
-//!    certificates and token keys, so that a mistake in them does not wait for a long recovery.
+//!    certificates and token keys, so that a mistake in them is reported before a long recovery.
 //! 3. **Open `meta.db`.** This assigns the incarnation and shows whether the last shutdown was clean.
 //! 4. **Replay the journal** ([`journal::start`]), which restores the commits and appends that were durable only there.
 //! 5. **Load the coordinator's state** from the replayed rows: topics, transactions, groups, offsets and ACLs.
@@ -10,7 +10,7 @@
 //!    that may hold unfinished transactions are opened. Pending markers are written, orphans are aborted and grants
 //!    are restored. The changed rows are flushed last. Every other partition is opened at its first use.
 //! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention and disk space.
-//! 8. **Apply the declared** topics, users and ACLs, with the same commands that client requests use.
+//! 8. **Apply the topics, users and ACLs** from the configuration, with the same commands that client requests use.
 //! 9. **Listen.** No client can connect earlier, so none sees a partly recovered state.
 //!
 //! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
@@ -74,13 +74,13 @@ use crate::store::space::Space;
 use crate::telemetry::{self, Traces};
 use crate::wire::Api;
 
-/// How often a held directory lock is retried.
+/// How many times to retry if the data directory is already locked.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
 /// The size of the pool for partition turns and flushes. Its threads mostly wait for the disk, and file systems benefit
 /// from this many concurrent flushes.
 const PARTITION_THREADS: usize = 16;
-/// The polling interval of the disk space thread under a manual clock, which gives no real time to sleep.
+/// The polling interval of the disk space thread when a test controls the clock.
 const MANUAL_CLOCK_POLL: Duration = Duration::from_millis(50);
 
 /// Starts a broker. When this returns, clients are served.
@@ -173,7 +173,7 @@ fn lock(root: &Path) -> Result<DirLock, StartError> {
     taken.map_err(|error| {
         StartError(if error.kind() == std::io::ErrorKind::WouldBlock {
             let holder = dir_lock::holder(root);
-            format!("data_dir = {path} is in use by another broker, {holder}: end it, or set another directory")
+            format!("data_dir = {path} is in use by another broker, {holder}: stop it, or set another directory")
         } else {
             format!("data_dir = {path} cannot be written by user {user}: {error}")
         })
@@ -189,7 +189,7 @@ struct DataDir {
     wal: WalFile,
 }
 
-/// Step 3: opens or creates `meta.db`. That writes a little, so it may use the reserve on a full disk.
+/// Step 3: opens or creates `meta.db`. That writes a little, so it may free `reserve.bin` on a full disk.
 fn open_data_dir(
     config: &Config,
     clock: &Clock,
@@ -216,12 +216,12 @@ fn log_opened(boot: &Boot, config: &Config) {
     let (cluster_id, path) = (&boot.cluster_id, config.data_dir.display());
     if boot.found == DirContents::Empty {
         let hint = "if there should be data, check that its volume is mounted";
-        tracing::info!(%path, %cluster_id, "begins with an empty data directory; {hint}");
+        tracing::info!(%path, %cluster_id, "starting with an empty data directory; {hint}");
     }
     tracing::info!(clean, incarnation, ?durability, %cluster_id, "data directory opened");
     if boot.cache == CacheTrust::Assumed {
         tracing::warn!(
-            "the file system neither drops its cache of meta.db nor reads past it: startup had to trust the cache"
+            "the file system can neither evict meta.db from the page cache nor bypass the cache: startup had to trust the cache"
         );
     }
 }
@@ -370,7 +370,9 @@ fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<Faults>> {
     if !config.faults.enabled {
         return None;
     }
-    tracing::warn!("faults.enabled: any client that reaches admin.bind can make this broker fail, and empty it");
+    tracing::warn!(
+        "faults.enabled: any client that reaches admin.bind can make this broker fail and delete all its data"
+    );
     Some(Arc::new(Faults::new(Arc::clone(metrics))))
 }
 

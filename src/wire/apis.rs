@@ -6,9 +6,9 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
     /// The request may start while earlier ones of its kind are in flight, so a producer's batches can share a flush.
-    Ahead,
+    Pipelined,
     /// The request waits for all earlier responses, and blocks later requests.
-    Alone,
+    Exclusive,
 }
 
 /// One row of the version table.
@@ -83,65 +83,65 @@ macro_rules! apis {
 // `transaction.version` 2, so clients use the classic transaction protocol. The other APIs reach at least the versions
 // used by clients that are configured with a Kafka version instead of negotiating one.
 apis! {
-    Produce = 0: listed 0, served 3..=9, flexible 9, Ahead;
-    Fetch = 1: listed 4, served 4..=12, flexible 12, Alone;
-    ListOffsets = 2: listed 1, served 1..=8, flexible 6, Alone;
-    Metadata = 3: listed 0, served 0..=13, flexible 9, Alone;
-    OffsetCommit = 8: listed 2, served 2..=8, flexible 8, Alone;
-    OffsetFetch = 9: listed 1, served 1..=8, flexible 6, Alone;
-    FindCoordinator = 10: listed 0, served 0..=4, flexible 3, Alone;
-    JoinGroup = 11: listed 0, served 0..=9, flexible 6, Alone;
-    Heartbeat = 12: listed 0, served 0..=4, flexible 4, Alone;
-    LeaveGroup = 13: listed 0, served 0..=5, flexible 4, Alone;
-    SyncGroup = 14: listed 0, served 0..=5, flexible 4, Alone;
-    DescribeGroups = 15: listed 0, served 0..=6, flexible 5, Alone;
-    ListGroups = 16: listed 0, served 0..=5, flexible 3, Alone;
-    SaslHandshake = 17: listed 0, served 0..=1, flexible 2, Alone;
-    ApiVersions = 18: listed 0, served 0..=4, flexible 3, Alone;
-    CreateTopics = 19: listed 2, served 2..=7, flexible 5, Alone;
-    DeleteTopics = 20: listed 1, served 1..=6, flexible 4, Alone;
-    DeleteRecords = 21: listed 0, served 0..=2, flexible 2, Alone;
-    InitProducerId = 22: listed 0, served 0..=4, flexible 2, Alone;
-    OffsetForLeaderEpoch = 23: listed 2, served 2..=4, flexible 4, Alone;
-    AddPartitionsToTxn = 24: listed 0, served 0..=3, flexible 3, Alone;
-    AddOffsetsToTxn = 25: listed 0, served 0..=3, flexible 3, Alone;
-    EndTxn = 26: listed 0, served 0..=3, flexible 3, Alone;
-    WriteTxnMarkers = 27: listed 1, served 1..=1, flexible 1, Alone;
-    TxnOffsetCommit = 28: listed 0, served 0..=3, flexible 3, Alone;
-    DescribeAcls = 29: listed 1, served 1..=3, flexible 2, Alone;
-    CreateAcls = 30: listed 1, served 1..=3, flexible 2, Alone;
-    DeleteAcls = 31: listed 1, served 1..=3, flexible 2, Alone;
-    DescribeConfigs = 32: listed 1, served 1..=4, flexible 4, Alone;
-    AlterConfigs = 33: listed 0, served 0..=2, flexible 2, Alone;
-    AlterReplicaLogDirs = 34: listed 1, served 1..=2, flexible 2, Alone;
-    DescribeLogDirs = 35: listed 1, served 1..=4, flexible 2, Alone;
-    SaslAuthenticate = 36: listed 0, served 0..=2, flexible 2, Alone;
-    CreatePartitions = 37: listed 0, served 0..=3, flexible 2, Alone;
-    CreateDelegationToken = 38: listed 1, served 1..=3, flexible 2, Alone;
-    RenewDelegationToken = 39: listed 1, served 1..=2, flexible 2, Alone;
-    ExpireDelegationToken = 40: listed 1, served 1..=2, flexible 2, Alone;
-    DescribeDelegationToken = 41: listed 1, served 1..=3, flexible 2, Alone;
-    DeleteGroups = 42: listed 0, served 0..=2, flexible 2, Alone;
-    ElectLeaders = 43: listed 0, served 0..=2, flexible 2, Alone;
-    IncrementalAlterConfigs = 44: listed 0, served 0..=1, flexible 1, Alone;
-    AlterPartitionReassignments = 45: listed 0, served 0..=1, flexible 0, Alone;
-    ListPartitionReassignments = 46: listed 0, served 0..=0, flexible 0, Alone;
-    OffsetDelete = 47: listed 0, served 0..=0, flexible 1, Alone;
-    DescribeClientQuotas = 48: listed 0, served 0..=1, flexible 1, Alone;
-    AlterClientQuotas = 49: listed 0, served 0..=1, flexible 1, Alone;
-    DescribeUserScramCredentials = 50: listed 0, served 0..=0, flexible 0, Alone;
-    AlterUserScramCredentials = 51: listed 0, served 0..=0, flexible 0, Alone;
-    DescribeQuorum = 55: listed 0, served 0..=2, flexible 0, Alone;
-    UpdateFeatures = 57: listed 0, served 0..=2, flexible 0, Alone;
-    DescribeCluster = 60: listed 0, served 0..=2, flexible 0, Alone;
-    DescribeProducers = 61: listed 0, served 0..=0, flexible 0, Alone;
-    UnregisterBroker = 64: listed 0, served 0..=0, flexible 0, Alone;
-    DescribeTransactions = 65: listed 0, served 0..=0, flexible 0, Alone;
-    ListTransactions = 66: listed 0, served 0..=0, flexible 0, Alone;
-    ConsumerGroupHeartbeat = 68: listed 0, served 0..=1, flexible 0, Alone;
-    ConsumerGroupDescribe = 69: listed 0, served 0..=1, flexible 0, Alone;
-    ListConfigResources = 74: listed 0, served 0..=1, flexible 0, Alone;
-    DescribeTopicPartitions = 75: listed 0, served 0..=0, flexible 0, Alone;
+    Produce = 0: listed 0, served 3..=9, flexible 9, Pipelined;
+    Fetch = 1: listed 4, served 4..=12, flexible 12, Exclusive;
+    ListOffsets = 2: listed 1, served 1..=8, flexible 6, Exclusive;
+    Metadata = 3: listed 0, served 0..=13, flexible 9, Exclusive;
+    OffsetCommit = 8: listed 2, served 2..=8, flexible 8, Exclusive;
+    OffsetFetch = 9: listed 1, served 1..=8, flexible 6, Exclusive;
+    FindCoordinator = 10: listed 0, served 0..=4, flexible 3, Exclusive;
+    JoinGroup = 11: listed 0, served 0..=9, flexible 6, Exclusive;
+    Heartbeat = 12: listed 0, served 0..=4, flexible 4, Exclusive;
+    LeaveGroup = 13: listed 0, served 0..=5, flexible 4, Exclusive;
+    SyncGroup = 14: listed 0, served 0..=5, flexible 4, Exclusive;
+    DescribeGroups = 15: listed 0, served 0..=6, flexible 5, Exclusive;
+    ListGroups = 16: listed 0, served 0..=5, flexible 3, Exclusive;
+    SaslHandshake = 17: listed 0, served 0..=1, flexible 2, Exclusive;
+    ApiVersions = 18: listed 0, served 0..=4, flexible 3, Exclusive;
+    CreateTopics = 19: listed 2, served 2..=7, flexible 5, Exclusive;
+    DeleteTopics = 20: listed 1, served 1..=6, flexible 4, Exclusive;
+    DeleteRecords = 21: listed 0, served 0..=2, flexible 2, Exclusive;
+    InitProducerId = 22: listed 0, served 0..=4, flexible 2, Exclusive;
+    OffsetForLeaderEpoch = 23: listed 2, served 2..=4, flexible 4, Exclusive;
+    AddPartitionsToTxn = 24: listed 0, served 0..=3, flexible 3, Exclusive;
+    AddOffsetsToTxn = 25: listed 0, served 0..=3, flexible 3, Exclusive;
+    EndTxn = 26: listed 0, served 0..=3, flexible 3, Exclusive;
+    WriteTxnMarkers = 27: listed 1, served 1..=1, flexible 1, Exclusive;
+    TxnOffsetCommit = 28: listed 0, served 0..=3, flexible 3, Exclusive;
+    DescribeAcls = 29: listed 1, served 1..=3, flexible 2, Exclusive;
+    CreateAcls = 30: listed 1, served 1..=3, flexible 2, Exclusive;
+    DeleteAcls = 31: listed 1, served 1..=3, flexible 2, Exclusive;
+    DescribeConfigs = 32: listed 1, served 1..=4, flexible 4, Exclusive;
+    AlterConfigs = 33: listed 0, served 0..=2, flexible 2, Exclusive;
+    AlterReplicaLogDirs = 34: listed 1, served 1..=2, flexible 2, Exclusive;
+    DescribeLogDirs = 35: listed 1, served 1..=4, flexible 2, Exclusive;
+    SaslAuthenticate = 36: listed 0, served 0..=2, flexible 2, Exclusive;
+    CreatePartitions = 37: listed 0, served 0..=3, flexible 2, Exclusive;
+    CreateDelegationToken = 38: listed 1, served 1..=3, flexible 2, Exclusive;
+    RenewDelegationToken = 39: listed 1, served 1..=2, flexible 2, Exclusive;
+    ExpireDelegationToken = 40: listed 1, served 1..=2, flexible 2, Exclusive;
+    DescribeDelegationToken = 41: listed 1, served 1..=3, flexible 2, Exclusive;
+    DeleteGroups = 42: listed 0, served 0..=2, flexible 2, Exclusive;
+    ElectLeaders = 43: listed 0, served 0..=2, flexible 2, Exclusive;
+    IncrementalAlterConfigs = 44: listed 0, served 0..=1, flexible 1, Exclusive;
+    AlterPartitionReassignments = 45: listed 0, served 0..=1, flexible 0, Exclusive;
+    ListPartitionReassignments = 46: listed 0, served 0..=0, flexible 0, Exclusive;
+    OffsetDelete = 47: listed 0, served 0..=0, flexible 1, Exclusive;
+    DescribeClientQuotas = 48: listed 0, served 0..=1, flexible 1, Exclusive;
+    AlterClientQuotas = 49: listed 0, served 0..=1, flexible 1, Exclusive;
+    DescribeUserScramCredentials = 50: listed 0, served 0..=0, flexible 0, Exclusive;
+    AlterUserScramCredentials = 51: listed 0, served 0..=0, flexible 0, Exclusive;
+    DescribeQuorum = 55: listed 0, served 0..=2, flexible 0, Exclusive;
+    UpdateFeatures = 57: listed 0, served 0..=2, flexible 0, Exclusive;
+    DescribeCluster = 60: listed 0, served 0..=2, flexible 0, Exclusive;
+    DescribeProducers = 61: listed 0, served 0..=0, flexible 0, Exclusive;
+    UnregisterBroker = 64: listed 0, served 0..=0, flexible 0, Exclusive;
+    DescribeTransactions = 65: listed 0, served 0..=0, flexible 0, Exclusive;
+    ListTransactions = 66: listed 0, served 0..=0, flexible 0, Exclusive;
+    ConsumerGroupHeartbeat = 68: listed 0, served 0..=1, flexible 0, Exclusive;
+    ConsumerGroupDescribe = 69: listed 0, served 0..=1, flexible 0, Exclusive;
+    ListConfigResources = 74: listed 0, served 0..=1, flexible 0, Exclusive;
+    DescribeTopicPartitions = 75: listed 0, served 0..=0, flexible 0, Exclusive;
 }
 
 impl Api {

@@ -275,7 +275,7 @@ fn replacing_removes_a_brokers_files_only_and_for_a_sound_backup_only() {
     symlink(&other, &to_other).unwrap();
     symlink(&backup, &link).unwrap();
     let admin = broker.admin().to_string();
-    refused(&["backup", text(&link), "--admin", &admin], "is a link that leads nowhere");
+    refused(&["backup", text(&link), "--admin", &admin], "is a dangling symbolic link");
     for target in [&backup, &to_other] {
         well(&["backup", text(target), "--admin", &admin]);
     }

@@ -89,7 +89,8 @@ fn all_that_was_answered_outlives_kills_of_the_broker_and_of_itself() {
     let said = std::io::read_to_string(load.0.stdout.take().unwrap()).unwrap();
     assert_eq!(status.code(), Some(0), "{said}");
     let last = said.lines().last().unwrap();
-    let expected = format!("ended: {} transactions answered, none lost, none twice, none torn", answered(dir.path()));
+    let expected =
+        format!("ended: {} transactions acknowledged, none lost, none twice, none torn", answered(dir.path()));
     assert_eq!(last, expected, "{said}");
 }
 

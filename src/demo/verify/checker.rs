@@ -145,9 +145,9 @@ impl fmt::Display for Findings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let none = |count: u64| if count == 0 { "none".to_owned() } else { count.to_string() };
         let (lost, twice, torn) = (none(self.lost), none(self.twice), none(self.torn));
-        write!(f, "{} transactions answered, {lost} lost, {twice} twice, {torn} torn", self.answered)?;
+        write!(f, "{} transactions acknowledged, {lost} lost, {twice} twice, {torn} torn", self.answered)?;
         if self.aborted > 0 {
-            write!(f, ", {} shown although aborted", self.aborted)?;
+            write!(f, ", {} visible although aborted", self.aborted)?;
         }
         if self.expired > 0 {
             write!(f, "; {} of them are older than what the topic keeps", self.expired)?;
@@ -187,7 +187,7 @@ impl Checker {
     pub(super) fn finish(mut self, starts: &[i64; PARTS], ends: &[i64; PARTS]) -> Findings {
         let shorter = |series: &Series| series.at.iter().zip(ends).any(|(at, end)| at >= end);
         if self.series.values().any(|(series, _)| shorter(series)) {
-            let why = "the log ends before records that were answered: the topic was deleted and made again, or the data \
+            let why = "the log ends before records that were acknowledged: the topic was recreated, or the data \
                        directory is an older copy. If that was intended, remove the file of this command (--state)";
             self.findings.report(why.to_owned());
         }
@@ -217,7 +217,7 @@ impl Checker {
                 findings.report(format!("{which}: torn, {missing} of {PARTS} partitions do not have it"));
             } else if missing > 0 && from <= series.answered {
                 findings.lost = findings.lost.saturating_add(count);
-                findings.report(format!("{which}: lost, the commit was answered"));
+                findings.report(format!("{which}: lost, the commit was acknowledged"));
             } else if expired > 0 && from <= series.answered {
                 findings.expired = findings.expired.saturating_add(count);
             }

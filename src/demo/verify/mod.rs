@@ -41,10 +41,8 @@ pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write
     let (mut state_file, acks) = StateFile::open(&path).map_err(DemoError::Unverified)?;
     let before = acks.answered();
     match before {
-        0 => writeln!(out, "answered transactions are remembered in {}", path.display())?,
-        _ => {
-            writeln!(out, "{before} transactions of earlier runs are checked too, which {} remembers", path.display())?
-        }
+        0 => writeln!(out, "acknowledged transactions are recorded in {}", path.display())?,
+        _ => writeln!(out, "{before} transactions of earlier runs are checked too, as recorded in {}", path.display())?,
     }
     let shared = Arc::new(SharedState::new(bootstrap, acks));
     let mut writers = JoinSet::new();
@@ -106,11 +104,12 @@ fn unchecked(shared: &SharedState, path: &Path, why: &str) -> DemoError {
     let (answered, known) = (acks.answered(), acks.cluster_id.unwrap_or_default());
     DemoError::Unverified(match shared.other_cluster() {
         Some(other_cluster) => format!(
-            "another cluster ({other_cluster}) answers now: its data directory is another one, or the address leads elsewhere. \
-             {answered} transactions were answered by cluster {known} and are not checked; remove {path} to start over"
+            "another cluster ({other_cluster}) answers now: the data directory was replaced, or the address belongs \
+             to another broker. \
+             {answered} transactions were acknowledged by cluster {known} and are not checked; remove {path} to start over"
         ),
         None => format!(
-            "{answered} transactions were answered and could not be checked at the end: {why}. {path} has them for the next run"
+            "{answered} transactions were acknowledged and could not be checked at the end: {why}. {path} has them for the next run"
         ),
     })
 }

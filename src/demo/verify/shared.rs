@@ -50,7 +50,7 @@ impl SharedState {
         let known = self.acks.lock().cluster_id.get_or_insert_with(|| id.clone()).clone();
         if known != id {
             *self.other_cluster.lock() = Some(id.clone());
-            return Err(ClientError::Unreachable(format!("cluster {known} is not there any more, but {id}")));
+            return Err(ClientError::Unreachable(format!("cluster {known} was replaced by cluster {id}")));
         }
         if !self.topics_exist.load(Ordering::Relaxed) {
             cluster.ensure_topic(TOPIC, Self::parts().len().try_into().unwrap_or(1), SETTINGS).await?;

@@ -31,7 +31,7 @@ pub(super) fn query(request: &Parts) -> Result<Query, ApiError> {
         ["topics"] => Query::Topics(given.listing()?),
         ["topics", topic] => Query::Topic(topic.into()),
         ["topics", topic, "records"] => {
-            let from = given.take("from", "newest, oldest, offset:N, time:MS, or the next of an answer")?;
+            let from = given.take("from", "newest, oldest, offset:N, time:MS, or the next field of a response")?;
             let from = from.unwrap_or(Start::Newest);
             Query::Records { topic: topic.into(), partition: given.partition()?, from, rows: given.rows()? }
         }

@@ -299,7 +299,7 @@ fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
     }
     if opened.cache_kept {
         CACHE_KEPT.call_once(|| {
-            tracing::warn!(%dir, "the file system neither drops its cache nor reads past it: recovery had to trust the cache");
+            tracing::warn!(%dir, "the file system can neither evict nor bypass the page cache: recovery had to trust the cache");
         });
     }
 }

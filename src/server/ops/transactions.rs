@@ -144,12 +144,12 @@ impl Ops {
                 let (producer_id, epoch) = (transaction.producer_id, transaction.producer_epoch);
                 tracing::warn!(
                     target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address, producer_id,
-                    epoch, fenced, done, "carried out for an operator"
+                    epoch, fenced, done, "operator action executed"
                 );
             }
             Err(why) => tracing::warn!(
                 target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address, ?why,
-                "refused to an operator"
+                "operator action refused"
             ),
         }
         result

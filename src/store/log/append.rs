@@ -21,7 +21,7 @@ pub struct Appended {
     /// The offset after the last batch.
     pub next_offset: Offset,
     pub bytes: u64,
-    /// Whether a new segment was started, which is a good time for a checkpoint.
+    /// Whether a new segment was started.
     pub rolled: bool,
 }
 
@@ -91,7 +91,7 @@ impl Log {
         }
     }
 
-    /// Returns a job for the bytes that no earlier job covers. It never includes sealed segments, because a roll
+    /// Returns a job for the bytes that no earlier job covers. It never includes older segments, because a roll
     /// flushes them.
     pub fn take_unsynced(&mut self) -> Option<SyncJob> {
         let taken = self.syncing.back().map_or(self.synced.offset, |position| position.offset);
@@ -135,7 +135,7 @@ impl Log {
             let size = check_header(&header, as_u64(length), expected)
                 .map_err(|flaw| self.invalid_append(&format!("batch for {}: {flaw:?}", expected.next_offset)))?;
             if size != length {
-                return Err(self.invalid_append("more than one batch in a piece"));
+                return Err(self.invalid_append("more than one batch in a buffer"));
             }
             if run.stats.must_roll(&header, as_u64(size), &self.settings, now_ms) {
                 plan.runs.push(run);

@@ -152,7 +152,7 @@ fn no_gauge_falls_while_its_cause_goes_on() {
 fn only_a_start_that_begins_a_directory_says_so_and_each_names_the_cluster() {
     let mut server = super::serve(&[]);
     let lines = |server: &Server, words: &str| server.log().lines().filter(|line| line.contains(words)).count();
-    let (begins, opened) = ("begins with an empty data directory", "data directory opened");
+    let (begins, opened) = ("starting with an empty data directory", "data directory opened");
     assert_eq!((lines(&server, begins), lines(&server, opened)), (1, 1), "{}", server.log());
     let log = server.log();
     let (_, id) = log.rsplit_once("cluster_id=").unwrap();

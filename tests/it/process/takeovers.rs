@@ -9,9 +9,9 @@ use super::serve;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 
-const FENCED: &str = "two use one transactional.id";
-const GONE: &str = "whose client had gone";
-const BACK: &str = "came back and took its transactional.id again";
+const FENCED: &str = "both use the same transactional.id";
+const GONE: &str = "from a disconnected client";
+const BACK: &str = "came back and reinitialized its transactional.id";
 
 /// The one line that says so, once it is there.
 fn told(server: &Server, what: &str) -> String {

@@ -113,7 +113,7 @@ fn a_visible_aborted_record_is_reported() {
     checker.add(0, 0, 6, &TxnTag { series: "unknown".to_owned(), n: 1, before: -1, aborted: true });
     let found = checker.finish(&[0; PARTS], &[10; PARTS]);
     assert_eq!((found.aborted, found.are_good()), (1, false));
-    assert!(found.to_string().ends_with("1 shown although aborted"), "{found}");
+    assert!(found.to_string().ends_with("1 visible although aborted"), "{found}");
 }
 
 #[test]
@@ -122,5 +122,5 @@ fn a_truncated_log_is_reported() {
     (series.answered, series.at) = (2, [0, 50, 0]);
     let found = Checker::new(BTreeMap::from([("s".to_owned(), series)])).finish(&[0; PARTS], &[40; PARTS]);
     assert!(found.problems[0].contains("the data directory is an older copy"), "{:?}", found.problems);
-    assert_eq!(found.to_string(), "2 transactions answered, 2 lost, none twice, none torn");
+    assert_eq!(found.to_string(), "2 transactions acknowledged, 2 lost, none twice, none torn");
 }

@@ -65,8 +65,8 @@ impl Console {
         };
         let (Requester { operator, address }, subject) = (requester, short(&subject));
         let (why, what) = match &result {
-            Ok(_) => (None, "carried out for an operator"),
-            Err(error) => (Some(short(&error.sentence)), "refused to an operator"),
+            Ok(_) => (None, "operator action executed"),
+            Err(error) => (Some(short(&error.sentence)), "operator action refused"),
         };
         tracing::warn!(target: "oncelog::audit", action, ?subject, details, ?operator, address, why, "{what}");
         result
