@@ -121,10 +121,7 @@ fn each_kind_of_anomaly_is_reported() {
     assert_eq!(server.connect().delete_topic(TOPIC), 0);
     let said = run(&server);
     says(&said, 1, &[" lost, none twice, none torn"]);
-    assert!(
-        said.stdout.contains("the topic was deleted and made again") && !said.stdout.contains("none lost"),
-        "{said:?}"
-    );
+    assert!(said.stdout.contains("the topic was recreated") && !said.stdout.contains("none lost"), "{said:?}");
 
     server.terminate();
     std::fs::remove_dir_all(server.dir().join("data")).unwrap();
