@@ -25,6 +25,11 @@ pub trait File: Send + Sync {
     /// Reads only from the page cache. Returns `None` if nothing is cached, and a short count if only a part is.
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>>;
 
+    /// Whether `read_at_nowait` works. Where it does not, as on tmpfs, its `None` says nothing about the page cache.
+    fn supports_nowait(&self) -> bool {
+        true
+    }
+
     /// Reads from the device, bypassing the page cache. Returns `None` if the file system cannot do that.
     fn read_direct(&self, _buf: &mut [u8], _pos: u64) -> io::Result<Option<usize>> {
         Ok(None)

@@ -263,6 +263,10 @@ impl File for FaultyFile {
         self.inner.read_at(buf, pos)
     }
 
+    fn supports_nowait(&self) -> bool {
+        self.inner.supports_nowait()
+    }
+
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         self.faults.check(Operation::Read, &self.path)?;
         self.inner.read_at_nowait(buf, pos)

@@ -321,6 +321,12 @@ impl File for OsFile {
         Ok(filled)
     }
 
+    fn supports_nowait(&self) -> bool {
+        // The position is past the end, so the probe starts no read.
+        let probe = rustix::io::preadv2(&self.fd, &mut [IoSliceMut::new(&mut [0])], 1 << 40, ReadWriteFlags::NOWAIT);
+        !matches!(probe, Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL))
+    }
+
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         let read =
             retry_on_intr(|| rustix::io::preadv2(&self.fd, &mut [IoSliceMut::new(buf)], pos, ReadWriteFlags::NOWAIT));

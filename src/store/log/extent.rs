@@ -76,9 +76,13 @@ impl LogReader {
             return Ok(None);
         }
         let Handle::File(file) = segment.handle(request.mode)? else { return Ok(None) };
-        let mut window =
-            Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).mode(ReadMode::NoWait);
+        let may_wait = request.mode == ReadMode::Block && !file.supports_nowait();
+        let mode = if may_wait { ReadMode::Block } else { ReadMode::NoWait };
+        let mut window = Window::new(Arc::clone(&file), segment.path(), segment.bytes(), WIDE_BYTES).mode(mode);
         let cold = || {
+            if !file.supports_nowait() {
+                return Ok(Some(ReadOutcome::WouldBlock.into()));
+            }
             self.shared.hints.lock().cold = (segment.base, pos..pos.saturating_add(COLD_BYTES).min(segment.bytes()));
             Ok(None)
         };

@@ -454,8 +454,13 @@ pub(super) struct Hints {
 }
 
 impl Hints {
-    pub(super) fn must_copy(&self, base: Offset, pos: u64) -> bool {
-        self.has_failed || (self.cold.0 == base && self.cold.1.contains(&pos))
+    pub(super) fn must_copy(&mut self, base: Offset, pos: u64) -> bool {
+        let is_cold = self.cold.0 == base && self.cold.1.contains(&pos);
+        if is_cold {
+            // The reader has brought the earlier bytes into the cache.
+            self.cold.1.start = pos;
+        }
+        self.has_failed || is_cold
     }
 
     fn find(&self, base: Offset, offset: Offset) -> Option<u64> {
