@@ -42,7 +42,9 @@ fn send(producer: &crate::clients::Producer, payment: &Payment) -> Result<(), Fa
 fn make_topics(bootstrap: &str) -> Result<(), Failure> {
     let admin: AdminClient<DefaultClientContext> = ClientConfig::new().set("bootstrap.servers", bootstrap).create()?;
     let topics = [(PAYMENTS, PARTITIONS), (CHANGES, PARTITIONS), (AUDIT, AUDIT_PARTITIONS)]
-        .map(|(name, partitions)| NewTopic::new(name, partitions, TopicReplication::Fixed(1)));
+        .map(|(name, partitions)| NewTopic::new(name, partitions, TopicReplication::Fixed(1)))
+        // The balances are restored from this topic, so its records must never expire.
+        .map(|topic| if topic.name == CHANGES { topic.set("retention.ms", "-1") } else { topic });
     let patient = AdminOptions::new().request_timeout(Some(TIMEOUT)).operation_timeout(Some(TIMEOUT));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     for made in runtime.block_on(admin.create_topics(&topics, &patient))? {
