@@ -475,6 +475,8 @@ fn sources_and_docs_use_the_fields_words() {
 /// Returns the ids of rules and cases in a text.
 fn rule_ids(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_');
+    // A second hyphen begins a case within the rule, as in T-253-Empty.
+    let words = words.map(|word| word.match_indices('-').nth(1).map_or(word, |(at, _)| word.split_at(at).0));
     words.filter(|word| matches!(word.as_bytes(), [kind, b'-', b'0'..=b'9', ..] if b"ACFGMOSTVX".contains(kind)))
 }
 

@@ -11,7 +11,8 @@ pub fn on_error(error: &io::Error) -> Option<String> {
     use CertificateError::{BadSignature, NotValidForName, NotValidForNameContext, UnknownIssuer};
     let error = error.get_ref()?.downcast_ref::<Error>()?;
     Some(if matches!(error, Error::InvalidCertificate(UnknownIssuer | BadSignature)) {
-        "the broker's certificate is not signed by a trusted CA: name its CA with --ca-file, and their ONCELOG_CLIENT_ variables".to_owned()
+        "the broker's certificate is not signed by a trusted CA: name its CA with --ca-file or ONCELOG_CLIENT_CA_FILE"
+            .to_owned()
     } else if let Error::InvalidCertificate(why @ (NotValidForName | NotValidForNameContext { .. })) = error {
         format!("{why}: add the name to the broker's certificate (tls.dev_hosts), or use a name that it has")
     } else if matches!(error, Error::AlertReceived(CertificateRequired)) {

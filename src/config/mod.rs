@@ -12,6 +12,7 @@
 //! 2. In `settings.rs`, add a row to `SETTINGS` and a default to `RawConfig::default`.
 //! 3. If Kafka has an equivalent property, add it to `SAME` in `kafka_names.rs`.
 //! 4. Regenerate `docs/settings.md`: `UPDATE_DOCS=1 cargo test --lib settings_reference`.
+//! 5. Regenerate the Helm chart's schema: `conformance/run chart --update`.
 
 mod acls;
 mod address;

@@ -11,7 +11,7 @@ use super::{
     Sasl, Secret, Tls, console, syntax, users,
 };
 
-/// `tls.*`, or what a listener overrides of it.
+/// The `tls.*` settings, or a listener's overrides of them.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct RawTls {

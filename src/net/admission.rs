@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::api::service::Peer;
 use crate::auth;
 
-/// A connection is not displaced before it is this old.
+/// An unauthenticated connection is not closed to make room for another before it is this old.
 const GRACE: Duration = Duration::from_millis(250);
 
 /// Counts the open connections of each address.

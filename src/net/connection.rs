@@ -128,8 +128,8 @@ async fn repolled<F: Future>(mut future: Pin<&mut F>) -> F::Output {
     poll_fn(|task| {
         for _ in 0..MAX_POLLS {
             *relay.0.lock() = PollState::Polling;
-            if let sender @ Poll::Ready(_) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
-                return sender;
+            if let ready @ Poll::Ready(_) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+                return ready;
             }
             let mut state = relay.0.lock();
             if matches!(*state, PollState::Polling) {

@@ -232,7 +232,7 @@ pub(super) fn unexpected_reply() -> Refusal {
 
 // ---- Produce ----
 
-/// How often a Produce asks the coordinator for its grant before the client is told to retry.
+/// How many times a Produce asks the coordinator for its grant before the client is told to retry.
 const MAX_VERIFICATIONS: u32 = 3;
 
 impl Broker {

@@ -34,9 +34,9 @@ const LAZY: Duration = Duration::from_millis(100);
 const SETTLE: Duration = Duration::from_secs(5);
 /// The longest wait for a group to fill.
 const LINGER: Duration = Duration::from_millis(4);
-/// With fewer transactions under way no group waits to fill.
+/// The writer waits for more entries only if at least this many transactions are active.
 const LINGER_TRANSACTIONS: usize = 8;
-/// From this many files on, one flush of the whole file system is cheaper than one for each.
+/// With at least this many files, one flush of the whole file system is cheaper than one for each.
 const SYNC_ALL_FILES: usize = 32;
 
 /// Flushes every commit that `meta.db` has written so far.
@@ -207,7 +207,8 @@ impl GroupCommit {
         let mut flushes = shared.flushes.lock();
         if shared.published().availability != Availability::Gone {
             let entry = self.state.lock().journal.add_end(done.part, done.job.position());
-            // Other batches depend on no row, and recovery keeps them unless they follow a marker that it truncates.
+            // Non-transactional batches need not wait for this entry. They depend on nothing in `meta.db`, and recovery
+            // keeps them unless they follow a marker that it truncates.
             if done.is_transactional {
                 flushes.last_entry = entry;
             }
@@ -417,7 +418,8 @@ impl GroupCommit {
         let disk = &self.storage.disk;
         let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));
         let has_many = settlement.logs.len() >= SYNC_ALL_FILES && disk.trusts_sync_all();
-        // The failure may concern another program's file. Each of our descriptors still reports its own.
+        // A flush of the whole file system can fail because of another program's file. Our files are then flushed one
+        // by one, which still reports their own errors.
         if !has_many || self.timed(SyncedFile::Log, sync_all).is_err() {
             settlement.logs.iter().try_for_each(|job| self.timed(SyncedFile::Log, || job.run()))?;
         }
@@ -428,7 +430,7 @@ impl GroupCommit {
         Ok(())
     }
 
-    /// Grows the idle half by one step if it should grow, and returns whether it tried. A full disk is not an error.
+    /// Grows the idle journal file by one step if needed, and returns whether it tried. A full disk is not an error.
     pub fn extend(&self) -> Result<bool, StoreError> {
         let Some(extension) = self.state.lock().journal.next_extension() else { return Ok(false) };
         let written = match (self.storage.space.level() == SpaceLevel::Ample).then(|| extension.write()) {

@@ -299,7 +299,7 @@ impl Partitions {
         self.damages.lock().values().cloned().collect()
     }
 
-    /// Returns the source of a partition that has not been opened since startup.
+    /// Returns the directory and settings of a partition that has not been opened since startup.
     #[must_use]
     pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
         slot.lifecycle.lock().unopened().cloned()

@@ -1,4 +1,4 @@
-//! The retention thread. It periodically sends `Retain` to the partitions that seem to have expired segments.
+//! The retention thread. It periodically sends `ApplyRetention` to partitions that seem to have expired segments.
 //!
 //! The sweep uses the published view of a loaded partition, and file names and sizes otherwise, so it neither loads nor
 //! wakes idle partitions. The owner decides what to delete when it handles the message.

@@ -1,4 +1,4 @@
-//! Delivers messages to owners, and replies to the requests that wait for them.
+//! Delivers messages to the coordinator and the partitions, and hands their replies to the waiting requests.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -98,7 +98,7 @@ impl DirWatcher<'_> {
                 Some(problem) => problem.to_owned(),
                 None => format!("a copy is there that cannot be opened ({})", accept_copy(self.root).err()?),
             },
-            Ok(Some(found)) => format!("those of another one ({found}) are there"),
+            Ok(Some(found)) => format!("the data of another broker ({found}) is there"),
             Ok(None) => "there are none".to_owned(),
             // An incomplete copy also causes this error.
             Err(error) => format!("what is there cannot be read ({error})"),

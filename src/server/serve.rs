@@ -65,19 +65,20 @@ async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Outpu
             if is_listening.load(Ordering::SeqCst) {
                 return starting.await?.stop().await;
             }
-            tracing::info!("stopped before any client was served: the next startup repeats the recovery");
+            tracing::info!(target: "oncelog::server", "stopped before any client was served: the next startup repeats the recovery");
             return Ok(());
         }
     };
     let bound: Vec<(ListenerName, u16)> =
         running.listening.iter().map(|(name, at)| (name.clone(), at.port())).collect();
+    // This target is exempt from `log.max_lines_per_second`.
     for line in reported.listener_summary(&bound) {
-        tracing::info!("{line}");
+        tracing::info!(target: "oncelog::server", "{line}");
     }
     if let Some(at) = running.console {
         http_ports::announce(at, &reported.console);
     }
-    tracing::info!(admin = %running.admin, data_dir = %reported.data_dir.display(), "ready");
+    tracing::info!(target: "oncelog::server", admin = %running.admin, data_dir = %reported.data_dir.display(), "ready");
     stop.await;
     running.stop().await
 }

@@ -2,7 +2,7 @@
 //!
 //! Records are refused below the low threshold and accepted again from the high one. Other writes continue. The filler
 //! file `reserve.bin` holds space for decisions and markers. It is deleted when one of them finds the disk full, and
-//! created again when there is plenty of space. Deleting it also refuses records, which would otherwise use up the
+//! created again when there is plenty of space. Once it is deleted, records are refused, or they would use up the
 //! freed space.
 
 use std::io::{self, IoSlice};

@@ -6,7 +6,7 @@ const RENAMED: &[(&str, &str)] = &[
     ("net::outlet", "net::responses"),
     ("runtime::complaints", "runtime::warnings"),
     ("runtime::ends", "runtime::log_ends"),
-    ("runtime::partition::debt", "runtime::partition::checkpoint"),
+    ("runtime::partition::debt", "runtime::warnings"),
     ("runtime::partition::place", "runtime::partition::lifecycle"),
     ("runtime::room", "runtime::disk_space"),
     ("runtime::sizes", "runtime::disk_use"),

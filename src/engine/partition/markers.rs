@@ -111,7 +111,7 @@ pub enum MarkerStep {
     Write(AppendedMarker),
     /// The marker is already in the log.
     AlreadyDone,
-    /// A higher epoch has written here, so any open transaction is a different one. The caller reports this and treats
+    /// A higher epoch has written here, so any open transaction is a different one. The caller treats
     /// the marker as written (T-413).
     Fenced,
 }

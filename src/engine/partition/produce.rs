@@ -1,5 +1,7 @@
 //! Decides whether a partition accepts a Produce batch, and which error the client gets otherwise.
 //!
+//! A transactional batch needs a *grant*, which the coordinator sends to the partition for AddPartitionsToTxn.
+//!
 //! INVALID_TXN_STATE has these causes:
 //!
 //! - The batch is transactional, but the partition is not in an open transaction of its producer. AddPartitionsToTxn
@@ -34,7 +36,7 @@ pub enum Admission {
     Duplicate {
         base_offset: Offset,
         last_offset: Offset,
-        /// When the original arrived. Only topics that use LogAppendTime report it (T-352 R).
+        /// When the original arrived. The response does not report it (T-352 R).
         arrived_wall_ms: i64,
     },
 }
@@ -43,7 +45,7 @@ pub enum Admission {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NotAdmitted {
     Refused(Refusal),
-    /// The producer has no grant here. The caller asks the coordinator, which sends a grant or the error (T-373).
+    /// There is no grant for this epoch. The caller asks the coordinator, which sends a grant or the error (T-373).
     Unverified,
     /// The transaction is sealed, or the marker of an earlier one is pending. The caller treats this as
     /// CONCURRENT_TRANSACTIONS (X-98, T-373).

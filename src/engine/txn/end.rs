@@ -1,4 +1,4 @@
-//! Decides whether a transaction may commit or abort, and tracks its markers afterward.
+//! The rules for committing or aborting a transaction, which `runtime/coordinator/end_txn.rs` applies.
 //!
 //! A transaction commits if three conditions hold, in this order:
 //!
@@ -157,7 +157,7 @@ impl PendingMarkers {
         parked.map(|part| part.state = MarkerState::Deferred).count() > 0
     }
 
-    /// Whether the producer may begin its next transaction.
+    /// Whether every marker is on disk or deferred, so that the producer may begin its next transaction.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.parts.values().all(|part| match part.state {

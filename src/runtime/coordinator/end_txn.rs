@@ -1,8 +1,8 @@
 //! The end of a transaction, from the request to the reply. The sections of this file follow the steps below.
 //!
 //! **A transaction may commit** when three checks pass: `engine::txn::end::check_end` accepts the request,
-//! [`Ending::ready_decision`] finds its records on disk in every partition, and it is still open when
-//! [`Coordinator::decide`] stores the decision.
+//! [`Ending::ready_decision`] finds its records on disk in every partition and no request that fences its producer, and
+//! it is still open when [`Coordinator::decide`] runs.
 //!
 //! `api/end_txn.rs` decodes an EndTxn and calls `Broker::end_txn`. The `Router` registers a pending reply and puts the
 //! command into the coordinator's `Inbox`, and [`Coordinator::turn`] dispatches it to this file.
@@ -23,7 +23,7 @@
 //! 5. **Complete and reply.** `complete_decisions` frees the id and publishes the offsets. `reply_to_waiting` sends the
 //!    reply, which `Router::deliver` hands to `Broker::end_txn`. A later commit removes the list of markers.
 //!
-//! Steps 2 to 5 each emit an [`Event`], which log lines, metrics, traces and the console's history read. For a commit
+//! Steps 2 to 5 emit [`Event`]s, which log lines, metrics, traces and the console's history read. For a commit
 //! the order is `EndRequested`, `Sealed`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
 //! `Completed`, `Finished`.
 

@@ -88,7 +88,7 @@ pub struct Coordinator {
     ending_this_turn: BTreeSet<u64>,
     /// The number of seal rounds started so far.
     rounds: u64,
-    /// Partitions whose "holds transactions" flag is not flushed yet. All their grants wait for that flush.
+    /// Partitions whose `transactional` flag is not flushed yet. All their grants wait for that flush.
     first_unflushed: BTreeSet<PartitionId>,
     waiting: BTreeMap<TransactionalId, Vec<WaitingRequest>>,
     /// The decisions with marker reports that `complete_decisions` has not checked yet.
@@ -121,7 +121,7 @@ pub struct CoordinatorTurn {
     pub at_once: Vec<Outgoing>,
     /// Messages to send when all commits so far are on disk.
     pub held: Vec<Outgoing>,
-    /// The markers to write, by decision id. They must not become durable before those commits.
+    /// The markers to write in each partition, with their decision ids. They must follow those commits in the journal.
     pub markers: BTreeMap<PartitionId, Vec<(u64, MarkerRequest)>>,
     /// How many commits the turn made. It is more than one only on a full disk.
     pub commits: u64,

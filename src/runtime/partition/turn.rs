@@ -43,7 +43,6 @@ pub(super) struct TurnBuffer {
     pub(super) batches: Vec<AssignedBatch>,
     aborted: Vec<Aborted>,
     pub(super) deferred: Vec<DeferredSend>,
-    at_once: Vec<Outgoing>,
     /// The replies to send if the write fails.
     pub(super) on_failure: Vec<Outgoing>,
     /// The decisions whose markers are in `batches`, or already in the log.
@@ -64,7 +63,8 @@ pub(super) struct DeferredSend {
 }
 
 enum Until {
-    /// The turn's data is in the file, and follows no marker at which recovery could truncate the log.
+    /// The turn's data is in the file, and all earlier markers are on disk. Recovery may truncate the log at an
+    /// unflushed marker.
     Written,
     /// The turn's data is on disk.
     Synced,
@@ -340,7 +340,7 @@ impl PartitionOwner {
     fn close(&mut self, buffer: &mut TurnBuffer, turn: &mut PartitionTurn) -> Result<(), StoreError> {
         if buffer.batches.is_empty() && self.shared.synced_end() >= self.engine.log_end() {
             // After a clean shutdown, the largest timestamp is read from the indexes alone.
-            self.log.seal();
+            self.log.close_time_index();
             return self.checkpoint(&self.engine.snapshot(), self.engine.log_end(), turn);
         }
         buffer.deferred.push(DeferredSend::until_synced(Outgoing::Partition(self.part, PartitionMessage::Close)));
@@ -385,7 +385,6 @@ impl PartitionOwner {
     }
 
     fn finish(&mut self, buffer: TurnBuffer, turn: &mut PartitionTurn) {
-        turn.at_once.extend(buffer.at_once);
         self.report_seals(buffer.seals, turn);
         for deferred in buffer.deferred {
             self.defer(deferred, turn);
@@ -396,7 +395,8 @@ impl PartitionOwner {
         }
     }
 
-    /// A transaction that is not on disk yet is reported twice, because an abort need not wait for the disk.
+    /// Reports each seal as `Durable` once its records are on disk. If they are not yet, it first reports `Closed`,
+    /// which is enough for an abort.
     fn report_seals(&self, seals: Vec<(Sealed, Offset)>, turn: &mut PartitionTurn) {
         for (seal, end) in seals {
             if end > self.shared.synced_end() {

@@ -35,7 +35,7 @@ pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
 const FIRST_BYTES: usize = if cfg!(simulator) { 4 << 10 } else { 128 << 10 };
 /// A half grows by at most this much with one write.
 const STEP_BYTES: usize = 4 * FIRST_BYTES;
-/// The size limit of an entry. Writing more than this twice costs more than flushing its own file.
+/// The size limit of an entry. For a larger append, flushing the segment is cheaper than copying it here.
 pub const SMALL_BYTES: usize = if cfg!(simulator) { 600 } else { 64 << 10 };
 /// The size limit of the queue. Beyond it, files are flushed directly, so a slow disk cannot exhaust memory.
 const QUEUE_BYTES: usize = 32 * SMALL_BYTES;
@@ -44,7 +44,7 @@ const SETTLE_BYTES: u64 = if cfg!(simulator) { 8 << 10 } else { 4 << 20 };
 /// With many files to flush, settling waits for this many bytes for each of them.
 const SETTLE_BYTES_PER_FILE: u64 = SETTLE_BYTES / 8;
 
-/// Whether a name in the data directory is that of a half or of a kept file.
+/// Whether a name in the data directory is a journal file, or holds entries saved for a damaged partition.
 #[must_use]
 pub fn is_journal_file(name: &str) -> bool {
     FILES.contains(&name) || is_kept_file(name)

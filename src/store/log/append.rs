@@ -199,7 +199,7 @@ impl Log {
         let mut written = 0_u64;
         for run in plan.runs {
             if run.starts.is_some() {
-                self.seal();
+                self.close_time_index();
                 self.active = created.next().unwrap_or_else(|| Arc::clone(&self.active));
             }
             written = written.saturating_add(run.stats.bytes.saturating_sub(run.position));
@@ -228,7 +228,7 @@ impl Log {
 
     /// Adds the closing entry to the active segment's time index. This must precede a roll and the checkpoint of a
     /// clean shutdown, because the largest timestamp is then read from the index alone. Appends may continue.
-    pub fn seal(&mut self) {
+    pub fn close_time_index(&mut self) {
         let Some(stats) = self.stats else { return };
         let closing = stats.closing_entry();
         if let Some(entry) = closing {

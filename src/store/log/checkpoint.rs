@@ -51,7 +51,7 @@ impl Log {
             job.run()?;
         }
         self.record_synced(self.next_offset);
-        self.seal();
+        self.close_time_index();
         let end = self.next_offset;
         let path = path_text(&self.active.path());
         self.checkpoint(snapshot, end)?

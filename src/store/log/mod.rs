@@ -94,7 +94,7 @@ impl SharedLog {
 ///    `open_damaged` (`salvage.rs`) returns a reader for its intact prefix.
 /// 2. Write (`append.rs`), in each turn: `append`, `record_aborted` for each abort marker, then `take_unsynced`.
 ///    `record_synced` follows once that job's bytes are durable.
-/// 3. Checkpoint (`checkpoint.rs`), periodically: `checkpoint` returns a new recovery point. At shutdown, `seal`
+/// 3. Checkpoint (`checkpoint.rs`), periodically: `checkpoint` returns a new recovery point. At shutdown, `close_time_index`
 ///    precedes the last one.
 /// 4. Delete old segments (`retention.rs`): `expired`, `roll` if the active segment has expired too, and a checkpoint.
 ///    Once the new log start is durable, `drop_below` and then `unlink`.

@@ -124,7 +124,7 @@ impl Log {
         self.shared.location.sync_dir()?;
         let next = Arc::new(Segment::create(&self.shared.location, self.next_offset)?);
         self.shared.location.sync_dir()?;
-        self.seal();
+        self.close_time_index();
         let segments = self.shared.segments();
         let list: Vec<_> = segments.iter().cloned().chain([Arc::clone(&next)]).collect();
         *self.shared.segments.write() = Arc::new(list);

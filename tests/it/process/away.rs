@@ -127,7 +127,7 @@ fn neither_an_empty_place_nor_the_data_of_another_are_taken() {
     assert_eq!(std::fs::read_dir(&data).unwrap().count(), 0, "nothing was begun there");
     std::fs::remove_dir(&data).unwrap();
     rename(&theirs, &data);
-    misses(&server, "those of another one");
+    misses(&server, "another broker");
     ends(&mut server, "waiting");
     assert!(!server.log().contains("is back"), "{}", server.log());
 }
@@ -150,7 +150,7 @@ fn the_data_of_another_cluster_are_not_written_to() {
         client.produce("orders", 0, None, &Batch::plain(1).values("ours", 1)).code
     });
     let acknowledged = producing.join().is_ok_and(|code| code == 0);
-    misses(&server, "those of another one");
+    misses(&server, "another broker");
     rename(&data, &theirs);
     rename(&away, &data);
     if acknowledged {
@@ -185,9 +185,9 @@ fn a_copy_is_not_opened_before_it_is_whole() {
     for name in ["meta.db", "meta.db-wal", "journal-0", "journal-1"] {
         assert!(std::fs::copy(away.join(name), data.join(name)).is_ok(), "{name}");
     }
-    misses(&server, "a copy");
+    misses(&server, "copy is there");
     std::thread::sleep(Duration::from_secs(6));
-    misses(&server, "a copy");
+    misses(&server, "copy is there");
     copy_dir(&away.join("topic-0"), &data.join("topic-0"));
     let mut client = server.connect_again();
     assert_eq!(client.read_all("topic", 0, COMMITTED), ["kept-0"]);

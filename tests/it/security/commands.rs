@@ -244,11 +244,21 @@ fn the_log_drops_lines_beyond_its_limit_but_no_audit_line() {
     let topics: String = (0..40).map(|n| format!("t{n},")).collect();
     let acls: String = (0..40).map(|n| format!("allow reader Read topic t{n};")).collect();
     let (topics, acls) = (format!("create_topics={topics}"), format!("acls={acls}"));
-    let server = serve(&["log.max_lines_per_second=5", "console.bind=off", "acl.enabled=true", &topics, &acls]);
+    let [bind, advertised] = ["listeners.internal.bind=127.0.0.1:0", "listeners.internal.advertised=broker:1"];
+    let server = serve(&[
+        "log.max_lines_per_second=5",
+        bind,
+        advertised,
+        "console.bind=off",
+        "acl.enabled=true",
+        &topics,
+        &acls,
+    ]);
     let log =
         eventually("a line about dropped lines", || Some(server.log()).filter(|log| log.contains("were dropped")));
     assert!((1..40).contains(&log.matches("declared topic created").count()), "{log}");
     assert_eq!(log.matches("User:reader").count(), 40, "{log}");
+    eventually("a line for each listener", || (server.log().matches(" advertises ").count() == 2).then_some(()));
 }
 
 #[test]

@@ -230,9 +230,10 @@ fn an_open_transaction_holds_its_segments() {
     harness.retain(p, NO_BYTES);
     harness.turn_part(p);
     harness.turn_part(p);
-    assert!(
-        harness.log_start(p) <= first && !harness.happened("to coordinator MoveLogStart(MoveLogStart { log_start: 1")
-    );
+    assert!(harness.log_start(p) <= first);
+    let moves = harness.trace.iter().filter(|line| line.contains("MoveLogStart {"));
+    let starts = moves.map(|line| line.split("log_start: ").nth(1).unwrap().split(',').next().unwrap());
+    assert!(starts.map(|start| start.parse::<i64>().unwrap()).all(|start| start <= first));
     harness.run_until_idle();
     assert_eq!(harness.status(ended), Ok(()));
     assert_eq!(harness.read_committed(p).iter().filter(|found| found.header.is_transactional()).count(), 1);

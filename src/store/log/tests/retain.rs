@@ -101,7 +101,7 @@ fn expiry_is_computed_from_the_time_indexes() {
         let none = Retention { age_ms: None, bytes: Some(0) };
         assert_eq!(log.reader().expired(&none, end, end, 0).unwrap(), Some(end), "through the reader, {what}");
     }
-    rig.log.seal();
+    rig.log.close_time_index();
     rig.checkpoint();
     let has_expired = |age_ms| may_expire(&rig.disk, Path::new(DIR), &by_age(age_ms), now).unwrap();
     assert!(has_expired(0) && has_expired(1) && !has_expired(5_000), "from outside");
