@@ -1,4 +1,4 @@
-//! Transactions, one after the other, each with records in two topics and an offset; and how long each answer took.
+//! Runs sequential transactions, each with records in two topics and an offset, and times every response.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -16,18 +16,18 @@ pub(crate) const PARTITIONS: i32 = 3;
 pub(crate) const RECORDS: usize = 3;
 /// Every nth transaction is aborted.
 const ABORTED: u32 = 5;
-/// Bytes of a record, so that segments are full now and then.
+/// The padding of a record in bytes, which makes segments roll during the run.
 const PADDING: usize = 1_500;
 
 /// One producer with its transactional id.
 pub(crate) struct Writer {
     pub(crate) name: String,
     number: i32,
-    /// The last transaction whose end was answered.
+    /// The last transaction whose EndTxn got a response.
     pub(crate) answered: AtomicU32,
 }
 
-/// When answers came, and how long each took.
+/// The arrival time and latency of each response.
 #[derive(Default)]
 pub(crate) struct Answers(Vec<(Instant, Duration)>);
 
@@ -51,12 +51,12 @@ impl Writer {
         !transaction.is_multiple_of(ABORTED)
     }
 
-    /// Where its records go.
+    /// Returns the partitions that this writer writes to.
     pub(crate) fn places(&self) -> [(&'static str, i32); 2] {
         [(TOPICS[0], self.number % PARTITIONS), (TOPICS[1], (self.number + 1) % PARTITIONS)]
     }
 
-    /// Writes until told to stop; the last transaction is finished.
+    /// Writes until `stop` is set, and finishes the last transaction.
     pub(crate) fn work(&self, address: SocketAddr, stop: &AtomicBool) -> Answers {
         let (mut client, mut answers) = (Client::connect(address), Answers::default());
         let owner = client.owner(&self.name);

@@ -40,7 +40,7 @@ struct Options {
     writers: i32,
     /// The amount of extra data to copy.
     megabytes: usize,
-    /// Where backups are made, if not beside the broker's data.
+    /// The directory for backups. By default they are stored beside the broker's data.
     target: Option<PathBuf>,
 }
 
@@ -103,7 +103,7 @@ fn run(options: &Options) -> ExitCode {
     if said.is_ok() && wrong.nothing() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// The median over all rounds, and the worst.
+/// Formats the median and the maximum over all rounds.
 fn spread(all: &[Stalls], of: impl Fn(&Stalls) -> f64) -> String {
     let mut values: Vec<f64> = all.iter().map(of).collect();
     values.sort_by(f64::total_cmp);

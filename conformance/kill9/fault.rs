@@ -58,7 +58,7 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// The fault of a round. Where there is no volume that may be filled, a kill takes its place.
+    /// Returns the fault of a round. A kill replaces the full-disk faults if the volume may not be filled.
     pub(crate) fn of(round: u32, can_fill: bool) -> Self {
         let turn = usize::try_from(round.wrapping_sub(1)).unwrap() % ORDER.len();
         match ORDER[turn] {

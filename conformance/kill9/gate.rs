@@ -88,7 +88,7 @@ impl Registration<'_> {
         self.gate.inside.lock().phase == Phase::Open
     }
 
-    /// Waits until work may go on; false when the run is over.
+    /// Waits until the client may resume. Returns false if the run has ended.
     pub(crate) fn wait(&self) -> bool {
         let mut inside = self.gate.inside.lock();
         inside.places.insert(self.name.clone(), ClientState::Waiting);

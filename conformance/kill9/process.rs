@@ -13,9 +13,9 @@ use crate::child::{PATIENCE, now, quiet};
 
 pub(crate) struct Broker {
     program: PathBuf,
-    /// Holds `data`.
+    /// The parent of the broker's `data` directory.
     dir: PathBuf,
-    /// Holds its log and process id, and stays writable when `dir` is full.
+    /// The directory for the broker's log and process id. It stays writable when `dir` is full.
     notes: PathBuf,
     port: u16,
     advertised: SocketAddr,
@@ -84,7 +84,7 @@ impl Broker {
         child.unwrap_or_else(|error| panic!("{}: {error}", self.program.display()))
     }
 
-    /// Waits until it answers.
+    /// Waits until the broker responds to requests.
     pub(crate) fn serves(&mut self) -> Result<(), Failed> {
         let began = now();
         loop {
@@ -110,7 +110,7 @@ impl Broker {
         }
     }
 
-    /// SIGKILL, in the middle of whatever it does.
+    /// Sends SIGKILL and waits for the process to exit.
     pub(crate) fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             child.kill().unwrap();
@@ -118,14 +118,14 @@ impl Broker {
         }
     }
 
-    /// SIGSTOP, and after a while SIGCONT.
+    /// Sends SIGSTOP, and SIGCONT after `how_long`.
     pub(crate) fn freeze(&mut self, how_long: Duration) {
         self.signal(Signal::STOP);
         std::thread::sleep(how_long);
         self.signal(Signal::CONT);
     }
 
-    /// SIGTERM, and the clean end that must follow.
+    /// Sends SIGTERM. Fails unless the process exits successfully in time.
     pub(crate) fn terminate(&mut self) -> Result<(), Failed> {
         self.signal(Signal::TERM);
         let mut child = self.child.take().unwrap();

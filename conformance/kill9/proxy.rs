@@ -15,10 +15,10 @@ use crate::dice::Dice;
 const REPEATABLE: [i16; 3] = [0, 22, 24];
 /// The client id prefix of raw clients.
 const RAW: &[u8] = b"raw";
-/// No request here is larger.
+/// An upper bound on the size of this test's requests.
 const LARGEST: usize = 1 << 20;
 
-/// What all connections share.
+/// State shared by all connections.
 struct Network {
     broker: SocketAddr,
     seed: u64,
@@ -123,7 +123,7 @@ impl Network {
         }
     }
 
-    /// Whole requests of a raw client.
+    /// Forwards the requests of a raw client frame by frame, with random faults.
     fn requests(
         self: &Arc<Self>,
         mut client: &TcpStream,
@@ -134,7 +134,7 @@ impl Network {
         let mut frame = first;
         loop {
             match dice.roll(1_000) {
-                // Lost with its connection, as far as the client can see.
+                // The client loses its connection, but the request is still delivered later.
                 0..15 => {
                     self.deliver_later(frame, dice.ms(1, 700));
                     return Ok(());
@@ -194,7 +194,7 @@ fn answers(mut broker: &TcpStream, mut client: &TcpStream, doubled: &Doubled) ->
     }
 }
 
-/// A frame with its length in front.
+/// Reads a frame, including its length prefix.
 fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
     let mut frame = vec![0; 4];
     from.read_exact(&mut frame)?;

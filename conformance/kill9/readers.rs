@@ -28,7 +28,7 @@ fn isolation(view: View) -> Isolation {
     }
 }
 
-/// A librdkafka consumer of all partitions, from the first record to the end of the run.
+/// Consumes all partitions with librdkafka, from the first record until the run ends.
 pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
     let level = match view {
         View::Committed => "read_committed",
@@ -88,7 +88,7 @@ impl<'a> Poller<'a> {
         Self { run, line: Reconnecting::new(run, run.broker, "asker") }
     }
 
-    /// Where a partition ends in this view.
+    /// Requests a partition's end offset in this view and records it in the history.
     pub(crate) fn end(&mut self, part: Part, view: View) -> Option<i64> {
         let known = self.run.history.lock().known_end(view, part);
         let request = list_offsets_request(part.topic.name(), part.number, LATEST, isolation(view));

@@ -17,16 +17,16 @@ use crate::readers::{Poller, parts};
 
 /// How long clients may take to finish an attempt. This exceeds all their own timeouts.
 const OUTCOME: Duration = Duration::from_secs(25);
-/// How long transactions may take to end by their timeout, markers and all.
+/// How long transactions may take to time out and have their markers written.
 const AT_REST: Duration = Duration::from_secs(10);
 const GLANCE: Duration = Duration::from_millis(10);
 
-/// How the loop is run.
+/// The options of a run.
 pub(crate) struct Plan {
     pub(crate) rounds: u32,
-    /// How long clients work in a round; the fault and the rest after it come on top.
+    /// How long clients work in a round, excluding the fault and the pause.
     pub(crate) work: Duration,
-    /// Where the data is, and whether it may be filled.
+    /// The volume that holds the broker's data.
     pub(crate) volume: PathBuf,
     pub(crate) can_fill: bool,
     pub(crate) clients: Vec<String>,
@@ -38,7 +38,7 @@ pub(crate) struct Rounds<'a> {
     broker: Broker,
     dice: Dice,
     poller: Poller<'a>,
-    /// Up to where everything has been checked.
+    /// The offset up to which each partition has been checked.
     checked: BTreeMap<Part, i64>,
 }
 
@@ -164,7 +164,7 @@ impl<'a> Rounds<'a> {
         self.broker.terminate()
     }
 
-    /// Ends the process, whatever it does.
+    /// Kills the broker.
     pub(crate) fn end(&mut self) {
         self.broker.kill();
     }

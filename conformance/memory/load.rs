@@ -12,11 +12,10 @@ use crate::host::Host;
 use crate::raw::Client;
 use crate::{readers, writers};
 
-/// Records of 1 KiB in batches of up to a megabyte, each partition by a producer of its own.
+/// The topic for records of 1 KiB in batches of up to a megabyte. Each partition has its own producer.
 pub(crate) const SMALL: (&str, i32) = ("small", 4);
-/// Messages of 20 MB.
+/// The topic for messages of 20 MB.
 pub(crate) const LARGE: (&str, i32) = ("large", 1);
-/// Transactions.
 pub(crate) const TRANSACTIONAL: (&str, i32) = ("paid", 4);
 
 /// With the five verifying readers and the transactional one, this makes fifty readers.
@@ -26,7 +25,7 @@ const OTHER_READERS_OF_LARGE: usize = 4;
 /// The number of idle connections.
 const IDLE: usize = 200;
 
-/// How long the rest may take to be read.
+/// How long followers may take to read the remaining records.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The maximum lead of a producer over its verifying reader. With more, retention could delete unverified records.
@@ -36,15 +35,14 @@ fn parts((topic, partitions): (&'static str, i32)) -> impl Iterator<Item = (&'st
     (0..partitions).map(move |part| (topic, part))
 }
 
-/// What the clients of one run share.
+/// State shared by the clients of a run.
 pub(crate) struct Run {
     pub(crate) address: SocketAddr,
     until: Instant,
-    /// The writers are done. Only followers read on.
+    /// Set when the writers have finished. Only followers keep reading after that.
     written: AtomicBool,
-    /// The followers have read all.
+    /// Set when the followers may stop reading.
     compared: AtomicBool,
-    /// Acknowledged and read back, by topic and partition.
     pub(crate) tracks: BTreeMap<(&'static str, i32), Track>,
     pub(crate) read_bytes: AtomicU64,
     pub(crate) transactions: AtomicU64,
@@ -53,7 +51,7 @@ pub(crate) struct Run {
     wrong: Mutex<Vec<String>>,
 }
 
-/// How far a partition was written and followed.
+/// How much of a partition has been acknowledged and read back.
 #[derive(Default)]
 pub(crate) struct Track {
     pub(crate) acknowledged: AtomicU64,
@@ -74,7 +72,7 @@ impl Track {
 }
 
 impl Run {
-    /// Makes the topics.
+    /// Creates the topics.
     fn new(address: SocketAddr, time: Duration) -> Self {
         let mut tracks = BTreeMap::new();
         for (topic, partitions) in [SMALL, LARGE, TRANSACTIONAL] {
@@ -104,7 +102,7 @@ impl Run {
         !if follows { &self.compared } else { &self.written }.load(Ordering::Relaxed)
     }
 
-    /// What the writers have left is followed to its end.
+    /// Waits until the followers have read all acknowledged records.
     fn wait_until_read(&self) {
         self.written.store(true, Ordering::Relaxed);
         let began = now();
@@ -134,7 +132,7 @@ pub(crate) struct Figures {
     transactions: u64,
     large: u64,
     peak_bytes: u64,
-    /// What was tried again, and how often.
+    /// Counts of retried errors, by message.
     pub(crate) retried: BTreeMap<String, u64>,
     pub(crate) wrong: Vec<String>,
 }

@@ -20,7 +20,7 @@ const OFFSET_OUT_OF_RANGE: i16 = 1;
 /// Retriable leader and storage error codes.
 const RETRIABLE: [i16; 3] = [5, 6, 56];
 
-/// One reader of all partitions of a topic.
+/// A reader of some partitions of one topic.
 struct Reader<'a> {
     run: &'a Run,
     topic: &'static str,
@@ -28,7 +28,7 @@ struct Reader<'a> {
     positions: BTreeMap<i32, i64>,
 }
 
-/// Reads until everything is compared.
+/// Reads until the run no longer needs this reader, reconnecting after errors.
 pub(crate) fn read(run: &Run, (topic, partitions): (&'static str, Range<i32>), follows: bool) {
     let mut reader = Reader { run, topic, follows, positions: partitions.map(|part| (part, 0)).collect() };
     while run.reads(follows) {
@@ -47,7 +47,7 @@ pub(crate) fn read(run: &Run, (topic, partitions): (&'static str, Range<i32>), f
 }
 
 impl Reader<'_> {
-    /// One Fetch, with the limits that consumers have.
+    /// Sends one Fetch with a consumer's usual limits and processes the response.
     fn turn(&mut self, client: &mut Client) -> io::Result<()> {
         let answer = client.try_call(12, &self.request())?;
         for partition in answer.responses.iter().flat_map(|topic| &topic.partitions) {
@@ -97,7 +97,7 @@ impl Reader<'_> {
     }
 }
 
-/// The next offset and the number of records. All batches are whole, and each begins where the one before it ends.
+/// Returns the next offset and the record count. Fails unless the batches are complete and contiguous.
 fn count(mut records: &[u8], mut next: i64) -> Result<(i64, u64), String> {
     let (mut count, mut is_first) = (0, true);
     while !records.is_empty() {
@@ -120,7 +120,7 @@ fn count(mut records: &[u8], mut next: i64) -> Result<(i64, u64), String> {
     Ok((next, count))
 }
 
-/// One of librdkafka's consumers reads what transactions committed.
+/// Reads the committed transactions with a librdkafka consumer.
 pub(crate) fn follow_transactions(run: &Run) {
     let mut config = ClientConfig::new();
     config

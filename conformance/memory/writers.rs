@@ -16,7 +16,7 @@ type Producer = BaseProducer<Deliveries>;
 /// How long a call is retried.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// What became of a producer's records.
+/// Counts a producer's stored and failed records.
 #[derive(Default, Clone)]
 struct Deliveries(Arc<Counts>);
 
@@ -56,7 +56,7 @@ fn producer(run: &Run, settings: &[(&str, &str)]) -> (Producer, Arc<Counts>) {
     (config.create_with_context(deliveries).unwrap(), counts)
 }
 
-/// Puts a record into the producer's queue, which may be full for a while.
+/// Queues a record, waiting while the producer's queue is full.
 fn send(producer: &Producer, (topic, part): (&str, i32), value: &[u8]) {
     loop {
         match producer.send(BaseRecord::<(), [u8]>::to(topic).partition(part).payload(value)) {
@@ -69,7 +69,7 @@ fn send(producer: &Producer, (topic, part): (&str, i32), value: &[u8]) {
     }
 }
 
-/// Tells how many records are stored, and whether any was given up.
+/// Copies the acknowledged counts to `track` and reports failed deliveries.
 fn tell(run: &Run, track: &Track, counts: &Counts) {
     track.acknowledged.store(counts.stored.load(Ordering::Relaxed), Ordering::Relaxed);
     track.acknowledged_bytes.store(counts.stored_bytes.load(Ordering::Relaxed), Ordering::Relaxed);
@@ -79,13 +79,13 @@ fn tell(run: &Run, track: &Track, counts: &Counts) {
     }
 }
 
-/// Records of 1 KiB as fast as they are taken, in batches of up to a megabyte.
+/// Writes records of 1 KiB as fast as possible, in batches of up to a megabyte.
 pub(crate) fn small(run: &Run, place: (&'static str, i32)) {
     let settings = [("batch.size", "1000000"), ("linger.ms", "20"), ("queue.buffering.max.kbytes", "32768")];
     write(run, place, &settings, 1024, Duration::ZERO);
 }
 
-/// Messages of 20 MB, one after the other with a second between them.
+/// Writes messages of 20 MB with a pause of one second between them.
 pub(crate) fn large(run: &Run, place: (&'static str, i32)) {
     let settings = [("message.max.bytes", "20500000"), ("queue.buffering.max.messages", "1")];
     write(run, place, &settings, 20_000_000, Duration::from_secs(1));
@@ -110,7 +110,7 @@ fn write(run: &Run, place: (&'static str, i32), settings: &[(&str, &str)], recor
     tell(run, track, &counts);
 }
 
-/// Transactions of ten records; each tenth is aborted.
+/// Writes transactions of ten records and aborts every tenth transaction.
 pub(crate) fn transactions(run: &Run, place: (&'static str, i32)) {
     let id = format!("payer-{}", place.1);
     let (producer, counts) = producer(run, &[("transactional.id", &id), ("linger.ms", "0")]);

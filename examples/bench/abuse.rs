@@ -1,5 +1,5 @@
-//! The memory of a SASL_SSL broker, and the commits of one client, while others misbehave. The broker is started here and
-//! listens on loopback. Calm and disturbed periods take turns.
+//! Measures a SASL_SSL broker's memory and one client's commit latency while other clients misbehave. The benchmark
+//! starts the broker on loopback and alternates calm and disturbed periods.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -18,8 +18,8 @@ use crate::raw::{Client, text};
 use crate::security::{secured, sign_in};
 use crate::transactions::Producer;
 
-/// What docs/sizing.md states, in KiB: for each connection that is authenticating, for their long frames together, and for
-/// an idle connection with TLS.
+/// The limits in docs/sizing.md, in KiB: per authenticating connection, for all their long frames together, and per
+/// idle TLS connection.
 const UNAUTHENTICATED_KIB: u64 = 128;
 const LONG_FRAMES_KIB: u64 = 2048;
 const IDLE_KIB: u64 = 32;
@@ -34,7 +34,7 @@ pub(crate) fn run(program: &Path, connections: u32, time: Duration) {
     let mut producer = Producer::over(sign_in(&server), 0);
     let period = time / 10;
     commits(&mut producer, || sleep(period / 4));
-    // The first scrape takes memory too, which is not the doing of the strangers.
+    // The first scrape allocates memory, which must not be attributed to the misbehaving clients.
     open(&server);
     let before_kib = resident_kib(server.pid());
     let memory = |limit_kib: u64| {
@@ -91,7 +91,7 @@ fn idle_users(server: &Server, count: u32) -> [Vec<Client>; 4] {
     })
 }
 
-/// How long each transaction takes while `meanwhile` runs.
+/// Returns the latency of each transaction while `meanwhile` runs.
 fn commits(producer: &mut Producer, meanwhile: impl FnOnce() + Send) -> Vec<Duration> {
     std::thread::scope(|scope| {
         let (other, mut times) = (scope.spawn(meanwhile), Vec::new());
@@ -122,9 +122,9 @@ struct Strangers<'a> {
 }
 
 impl Strangers<'_> {
-    /// Everything at once; no connection is closed from here before the end. Gives how long the logins of a user took.
+    /// Runs all disturbances at once and keeps their connections until the end. Returns a valid user's login times.
     fn disturb(&self, connections: u32) -> Vec<Duration> {
-        // Strangers encrypt on their own machines. Here they share the cores, so this thread and those it starts give way.
+        // Real clients would encrypt on their own machines, so this thread and its children run at low priority.
         rustix::process::nice(19).unwrap();
         let socket = || TcpStream::connect(self.server.address());
         let hello = self.client_hello();
@@ -150,7 +150,7 @@ impl Strangers<'_> {
         })
     }
 
-    /// Makes so many things, spread evenly over the period. Says so if half as much time again was not enough.
+    /// Calls `make` `count` times, spread evenly over the period. Stops after 1.5 periods and prints any shortfall.
     fn paced<T>(&self, count: u32, make: impl Fn(&mut [T]) -> Option<T>) -> Vec<T> {
         let (began, mut made) = (now(), Vec::new());
         for n in (1..=count).take_while(|_| began.elapsed() < self.period * 3 / 2) {
@@ -174,7 +174,7 @@ impl Strangers<'_> {
         Client::try_connect(self.server.address()).ok()?.try_tls(&self.ca_file, None).ok()
     }
 
-    /// Sends most of an ApiVersions of 16 or 64 KiB, and one more byte for the senders before it.
+    /// Sends most of an ApiVersions request of 16 or 64 KiB, and one more byte on each of the last 20 connections.
     fn slow_sender(&self, earlier: &mut [Client]) -> Option<Client> {
         earlier.iter_mut().rev().take(20).for_each(|client| client.send_bytes(&[0]));
         let length: u16 = if earlier.len().is_multiple_of(2) { 16 << 10 } else { u16::MAX };

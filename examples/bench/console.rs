@@ -34,7 +34,7 @@ fn compare(rounds: u32, round: impl Fn(u32) -> [f64; 2]) {
     figure("loss, and its standard error", &format!("{:.1} % ± {error:.1}", mean(&loss)));
 }
 
-/// How often a second `work` can be done.
+/// Returns how many times per second `work` runs.
 pub(crate) fn rate(slice: Duration, mut work: impl FnMut()) -> f64 {
     let (began, mut count) = (now(), 0.0);
     while began.elapsed() < slice {
@@ -61,7 +61,7 @@ fn commits(program: &Path, producers: i32, round: u32) -> [f64; 2] {
     };
     let mut rates = [0.0; 2];
     for (slice, turn) in (0..4 * SLICES).zip(TURNS.into_iter().cycle()) {
-        // The first half does not count: a new broker touches its memory for the first time, which takes milliseconds.
+        // The first half is discarded, because a new broker loses milliseconds to page faults.
         if slice == 2 * SLICES {
             rates = [0.0; 2];
         }
@@ -80,7 +80,7 @@ fn searches(program: &Path) -> [f64; 2] {
     let server = Server::of(program, &[&format!("console.bind={console}")]);
     let mut client = server.connect();
     client.create_topic("topic", 1);
-    // 5,000 of these records are 8 MB, so a search meets its limits of offsets and of bytes together.
+    // 5,000 of these records are 8 MB, so a search reaches its offset and byte limits together.
     let batch = Batch::plain(100).values(&"payment ".repeat(200), 100).bytes();
     let mut produce = || assert_eq!(client.produce_bytes("topic", 0, None, batch.clone()).code, 0);
     (0..500).for_each(|_| produce());

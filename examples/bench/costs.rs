@@ -1,4 +1,4 @@
-//! What a durable transaction costs in time, flushes and CPU, and how that changes with the load around it.
+//! Measures the time, flushes and CPU of a durable transaction under different loads.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::load::{Load, Measured, Pace, measure};
 use crate::starts;
 
 const USUAL: Load = Load { durability: "strict", producers: 16, partitions: 6, pace: Pace::Unthrottled, bulk: None };
-/// Rates that leave CPU free on two cores: transactions, and megabytes of bulk, a second.
+/// Transactions per second and bulk megabytes per second that do not saturate two cores.
 const PACED: (u32, u32) = (1_000, 50);
 
 type Section = (&'static str, fn(&Plan));
@@ -22,7 +22,7 @@ const SECTIONS: [Section; 6] = [
     ("bulk", |plan| beside(plan, "unthrottled", Pace::Unthrottled, Pace::Unthrottled)),
 ];
 
-/// Which broker is measured, how often under each load, and for how long each time.
+/// The broker to measure, the number of rounds per load, and the length of a round.
 pub(crate) struct Plan<'a> {
     pub(crate) program: &'a Path,
     pub(crate) rounds: u32,
@@ -100,7 +100,7 @@ impl Plan<'_> {
     }
 }
 
-/// All rounds of one load. Figures come from their sums, so a burst of flushes in one round is not left out.
+/// All rounds of one load. Results use their sums, so that a burst of flushes in one round is counted.
 struct Rounds {
     load: Load,
     measured: Vec<Measured>,

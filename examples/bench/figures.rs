@@ -3,12 +3,11 @@
 use std::io::Write;
 use std::time::Duration;
 
-/// A line above others.
 pub(crate) fn heading(text: &str) {
     say(text);
 }
 
-/// One figure.
+/// Prints one labeled measurement.
 pub(crate) fn figure(what: &str, value: &str) {
     say(&format!("  {what:<64} {value}"));
 }
@@ -18,7 +17,7 @@ fn say(line: &str) {
     out.write_all(line.as_bytes()).and_then(|()| out.write_all(b"\n")).unwrap();
 }
 
-/// Durations as their median, 99th percentile and highest.
+/// Prints the median, 99th percentile and maximum.
 pub(crate) fn spread(what: &str, mut durations: Vec<Duration>) {
     if durations.is_empty() {
         return figure(what, "none");
@@ -36,12 +35,11 @@ pub(crate) fn mib(bytes: u64) -> String {
     format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
 }
 
-/// Resident memory of a process, in KiB.
 pub(crate) fn resident_kib(pid: u32) -> u64 {
     status_kib(pid, "VmRSS:")
 }
 
-/// The most it ever was.
+/// Returns the peak resident memory of a process.
 pub(crate) fn peak_kib(pid: u32) -> u64 {
     status_kib(pid, "VmHWM:")
 }
@@ -52,7 +50,7 @@ fn status_kib(pid: u32, field: &str) -> u64 {
     line.split_whitespace().nth(1).unwrap().parse().unwrap()
 }
 
-/// What it ran on, as far as it matters.
+/// Describes the machine by its number of cores.
 pub(crate) fn machine() -> String {
     format!("on {} cores", std::thread::available_parallelism().map_or(0, usize::from))
 }

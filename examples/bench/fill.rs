@@ -1,4 +1,4 @@
-//! Writes a data directory that holds batches of every kind, for others to read.
+//! Writes a data directory with batches of every kind, for other tools to read.
 
 use std::path::Path;
 
@@ -8,13 +8,13 @@ use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec};
 use crate::raw::txn::Member;
 
-/// Segments are closed at so many bytes, so that there are many of them.
+/// The size is small so that there are many segments.
 const SEGMENT_BYTES: &str = "16384";
 const PARTITIONS: i32 = 3;
-/// Batches of each kind to each partition.
+/// The number of batches of each kind per partition.
 const BATCHES: i32 = 60;
 
-/// Writes through this program into `data`, and ends it in order.
+/// Runs the broker on `data`, writes the batches and shuts it down cleanly.
 pub(crate) fn fill(program: &Path, data: &Path) {
     let mut server = Server::of(program, &[&format!("data_dir={}", data.display())]);
     let mut client = server.connect();
@@ -56,7 +56,7 @@ fn idempotent(client: &mut Client, topic: &str, part: i32) {
     }
 }
 
-/// Two owners take turns; every third transaction is aborted, and one is open at the end.
+/// Writes with two transactional ids in sequence. Every third transaction is aborted, and one is left open.
 fn transactions(client: &mut Client, topic: &str) {
     let parts: Vec<_> = (0..PARTITIONS).map(|part| (topic, part)).collect();
     let ids = [format!("{topic}-a"), format!("{topic}-b")];

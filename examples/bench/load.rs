@@ -29,41 +29,39 @@ const BULK_RECORDS: i32 = 976;
 const AHEAD: usize = 5;
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 
-/// How fast a writer goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pace {
     Unthrottled,
     PerSecond(u32),
 }
 
-/// What a broker is given to do.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Load {
     pub(crate) durability: &'static str,
     pub(crate) producers: i32,
     pub(crate) partitions: i32,
-    /// Transactions of all producers together.
+    /// The transaction rate of all producers together.
     pub(crate) pace: Pace,
-    /// Batches of a megabyte, if there is a bulk writer.
+    /// The rate of one-megabyte batches, if there is a bulk writer.
     pub(crate) bulk: Option<Pace>,
 }
 
-/// What happened in the measured time.
+/// The results of the measured period.
 pub(crate) struct Measured {
     pub(crate) seconds: f64,
-    /// How long each transaction took, from AddPartitionsToTxn to the answer to EndTxn.
+    /// The latency of each transaction, from AddPartitionsToTxn to the EndTxn response.
     pub(crate) transactions: Vec<Duration>,
-    /// How long each bulk batch waited for its answer.
+    /// The latency of each bulk batch.
     pub(crate) batches: Vec<Duration>,
     pub(crate) flushes: f64,
     /// The broker's user and system time.
     pub(crate) cpu_seconds: f64,
 }
 
-/// When something was sent, and when it was answered.
+/// The times of a request and its response.
 type Span = (Instant, Instant);
 
-/// What the writers of a run share.
+/// State shared by the writers of a run.
 struct Run<'a> {
     server: &'a Server,
     load: Load,
@@ -84,7 +82,7 @@ pub(crate) fn measure(program: &Path, load: Load, time: Duration) -> Measured {
         let bulk = load.bulk.map(|pace| scope.spawn(move || run.write_bulk(pace)));
         run.warm.wait();
         std::thread::sleep(WARM_UP);
-        // A scrape costs CPU with many partitions, so both lie outside the two readings of the CPU time.
+        // A scrape costs CPU with many partitions, so both scrapes happen outside the CPU measurement.
         let (flushes_before, cpu_before, began) = (flushes(server), cpu_seconds(server), now());
         std::thread::sleep(time);
         let (ended, cpu_after) = (now(), cpu_seconds(server));
@@ -153,7 +151,7 @@ impl Run<'_> {
         let (code, producer) = client.init_producer(None, 60_000);
         assert_eq!(code, 0, "InitProducerId");
         let mut batches = Batches::like(Batch::idempotent(producer, 0, 0), BULK_RECORDS, BULK_PARTITIONS);
-        // An answer that lay unread while the writer sleeps would look slow.
+        // A paced writer does not pipeline, because its sleep would count as the latency of unread responses.
         let ahead = if pace == Pace::Unthrottled { AHEAD } else { 1 };
         self.warm.wait();
         let (began, mut in_flight, mut spans) = (now(), VecDeque::new(), Vec::new());
@@ -180,7 +178,7 @@ struct Producer {
 }
 
 impl Producer {
-    /// One transaction in three requests: both batches travel in one Produce.
+    /// Runs one transaction in three requests, with both batches in one Produce.
     fn commit(&mut self, [first, second]: [i32; 2]) {
         loop {
             let codes = self.client.add_partitions(&self.id, self.owner, &[(TOPIC, first), (TOPIC, second)]);
@@ -227,7 +225,7 @@ impl Batches {
     }
 }
 
-/// A copy of an encoded batch with another base sequence, and the checksum that goes with it.
+/// Copies an encoded batch and updates its base sequence and checksum.
 pub(crate) fn numbered(template: &[u8], sequence: i32) -> Vec<u8> {
     let mut batch = template.to_vec();
     batch[53..57].copy_from_slice(&sequence.to_be_bytes());

@@ -1,19 +1,19 @@
-//! Figures of the broker as a process: how soon it serves, how much memory it takes, how fast transactions end. Prints,
-//! and asserts nothing. What is measured is a client's view over loopback.
+//! Measures the startup time, memory use and transaction speed of a broker process from a client on loopback.
+//! It prints the results and asserts no limits.
 //!
 //! usage: bench [PROGRAM]
 //!        bench costs [--only start,producers,relaxed,partitions,paced,bulk] [--rounds N] [--seconds S] [PROGRAM]
 //!                                        time, flushes and CPU of a transaction under several loads; about 90 s
 //!        bench recovery [--gigabytes N] [--partitions N] [--transactional PERCENT] [PROGRAM]
-//!                                        fills a directory, kills the broker under load, and measures the next starts
+//!                                        fills a directory, kills the broker under load, and measures its restarts
 //!        bench recovery-ids [--ids N] [PROGRAM]   the same with many transactional ids
-//!        bench console [--rounds N] [PROGRAM]     what the console costs commits, and its search a producer
+//!        bench console [--rounds N] [PROGRAM]     the overhead of the console and of its searches
 //!        bench security [--seconds N] [--before OLD_PROGRAM] [PROGRAM]   what TLS, SASL and ACLs cost
 //!        bench abuse [--seconds N] [--connections N] [PROGRAM]   memory and commits while other clients misbehave
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
-//! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker; by default the one that
-//! `cargo build --release` has built. Directories are made in `TMPDIR`, which should be on a real disk.
+//! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker. The default is the one that
+//! `cargo build --release` has built. Directories are created in `TMPDIR`, which should be on a real disk.
 
 #![expect(clippy::unwrap_used, reason = "a measurement that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a measurement that finds less than it asked for has failed")]
@@ -83,7 +83,7 @@ fn main() {
     }
 }
 
-/// What is measured, where it is not everything that is quickly done.
+/// The benchmark to run instead of the quick default set.
 #[derive(Debug, Clone, Copy)]
 enum Mode {
     Costs,
@@ -108,7 +108,7 @@ impl Mode {
     }
 }
 
-/// Takes an option and its number out of the words.
+/// Removes a numeric option from the arguments and returns its value, or `default`.
 fn number<T: std::str::FromStr>(words: &mut Vec<PathBuf>, name: &str, default: T) -> T {
     option(words, name).unwrap_or(default)
 }

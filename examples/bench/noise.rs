@@ -9,7 +9,7 @@ impl Noise {
         Self(0x9E37_79B9_7F4A_7C15 + u64::try_from(number).unwrap())
     }
 
-    /// Bytes that no compression makes smaller; `count` is a multiple of eight.
+    /// Returns incompressible bytes. `count` must be a multiple of eight.
     pub(crate) fn bytes(&mut self, count: usize) -> Vec<u8> {
         (0..count / 8).flat_map(|_| self.draw().to_ne_bytes()).collect()
     }

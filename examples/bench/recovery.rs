@@ -18,7 +18,7 @@ use crate::raw::txn::{add_partitions_request, end_txn_request};
 use crate::raw::{Client, Sent};
 use crate::restart::{Broker, TOPIC};
 
-/// How much, into how many partitions, how many of which in a hundred are written in transactions.
+/// The amount of data, the number of partitions, and the percentage of partitions written in transactions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fill {
     pub(crate) gigabytes: u64,
@@ -26,19 +26,18 @@ pub(crate) struct Fill {
     pub(crate) transactional_percent: i32,
 }
 
-/// Longer it is not filled.
+/// The time limit for writing the data.
 const LIMIT: Duration = Duration::from_secs(420);
 const WRITERS: i32 = 16;
-/// Requests of one connection that are under way.
+/// The number of requests in flight per connection.
 const AHEAD: usize = 5;
-/// Records of a batch, and bytes of each.
+/// The number of records in a batch.
 const RECORDS: usize = 250;
 const RECORD_BYTES: usize = 1_000;
-/// Batches of each partition in a transaction; every fifth transaction is aborted.
+/// The number of batches per partition in a transaction. Every fifth transaction is aborted.
 const ROUNDS: usize = 4;
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 
-/// Measures it.
 pub(crate) fn run(program: &Path, fill: Fill) {
     let Fill { gigabytes, partitions, transactional_percent } = fill;
     heading(&format!("{gigabytes} GB in {partitions} partitions, {transactional_percent} % written in transactions"));
@@ -55,15 +54,15 @@ pub(crate) fn run(program: &Path, fill: Fill) {
     broker.start("start after SIGTERM", partitions);
 }
 
-/// What the writers share.
+/// State shared by the writers.
 struct Load {
     bytes: AtomicU64,
-    /// The end of what was acknowledged, for each partition.
+    /// The acknowledged end offset of each partition.
     ends: Vec<AtomicI64>,
     over: AtomicBool,
 }
 
-/// Gives the offset behind the last acknowledged record of each partition.
+/// Returns the offset after the last acknowledged record of each partition.
 fn fill_and_kill(broker: &mut Broker, fill: Fill) -> Vec<i64> {
     let load = Load {
         bytes: AtomicU64::new(0),
@@ -84,7 +83,7 @@ fn fill_and_kill(broker: &mut Broker, fill: Fill) -> Vec<i64> {
                 let (inside, outside): (Vec<i32>, Vec<i32>) = parts.into_iter().partition(|part| *part < few);
                 let mut writer = Writer::new(Client::connect(address), number, load);
                 let ended = writer.write(&inside, &outside);
-                // That the broker goes away is what is wanted.
+                // An I/O error is expected once the broker is killed.
                 assert!(load.over.load(Ordering::Relaxed) || ended.is_ok(), "{ended:?}");
             });
         }
@@ -106,7 +105,7 @@ struct Writer<'a> {
     id: String,
     load: &'a Load,
     sent: VecDeque<(Sent, i32)>,
-    /// Templates: outside and inside of transactions.
+    /// The templates of a non-transactional and a transactional batch.
     batches: [Vec<u8>; 2],
 }
 
@@ -124,7 +123,7 @@ impl<'a> Writer<'a> {
         Self { client, id, load, sent: VecDeque::new(), batches: [outside.bytes(), inside.bytes()] }
     }
 
-    /// Goes on until the broker does not.
+    /// Writes until the broker is killed.
     fn write(&mut self, inside: &[i32], outside: &[i32]) -> io::Result<()> {
         let (mut sequence, step) = (0, i32::try_from(RECORDS).unwrap());
         for transaction in 0.. {

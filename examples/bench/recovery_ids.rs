@@ -15,17 +15,16 @@ use crate::restart::{Broker, TOPIC};
 
 const PARTITIONS: i32 = 100;
 const CONNECTIONS: usize = 32;
-/// Requests of one connection that are under way.
+/// The number of requests in flight per connection.
 const AHEAD: usize = 16;
-/// Of so many ids one has a transaction that was committed, and another one that is open.
+/// One id in this many commits a transaction, and another leaves one open.
 const ONE_IN: usize = 10;
-/// A transaction that is open must be so at the end of the measurement.
+/// Open transactions must not time out during the measurement.
 const TIMEOUT_MS: i32 = 900_000;
-/// Longer no ids are made.
+/// The time limit for creating the ids.
 const LIMIT: Duration = Duration::from_secs(420);
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 
-/// Measures it.
 pub(crate) fn run(program: &Path, ids: usize) {
     heading(&format!("{ids} transactional ids, {} % committed once, {} % open", 100 / ONE_IN, 100 / ONE_IN));
     let mut broker = Broker::of(program);
@@ -76,7 +75,7 @@ fn make(client: &mut Client, own: &[usize]) {
     take(client, &mut sent, 0);
     for (n, owner) in own.iter().zip(owners) {
         assert!(began.elapsed() < LIMIT, "transactions take too long");
-        // The connection's number is the id's by its remainder, so the share is taken of what is left of it.
+        // The remainder of `n` selects the connection, so the quotient selects the ids that write.
         match (n / CONNECTIONS) % ONE_IN {
             0 => write(client, *n, owner, true),
             1 => write(client, *n, owner, false),
@@ -85,7 +84,7 @@ fn make(client: &mut Client, own: &[usize]) {
     }
 }
 
-/// A transaction of one record.
+/// Writes a transaction of one record, and commits it or leaves it open.
 fn write(client: &mut Client, n: usize, owner: Pid, commit: bool) {
     let (id, part) = (format!("id-{n}"), i32::try_from(n).unwrap() % PARTITIONS);
     loop {

@@ -12,16 +12,15 @@ use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 
-/// Longer no start may take.
+/// The time limit for a startup.
 const LIMIT: Duration = Duration::from_secs(300);
-/// The pause between two looks is a fiftieth of the time waited so far, within these bounds.
+/// The polling interval is a fiftieth of the time waited so far, within these bounds.
 const GLANCE: (Duration, Duration) = (Duration::from_micros(100), Duration::from_millis(1));
-/// Connections that fetch at one time.
+/// The number of connections that fetch concurrently.
 const READERS: usize = 8;
 /// Returned while a partition or its topic is being opened.
 const AGAIN: [i16; 3] = [3, 5, 6];
 
-/// The topic that is measured.
 pub(crate) const TOPIC: &str = "t";
 
 /// A broker whose process and directory are cleaned up even after a panic, which does not unwind in a release build.
@@ -30,7 +29,7 @@ pub(crate) struct Broker {
     admin: u16,
 }
 
-/// What a panic ends and removes.
+/// The process to kill and the directory to remove after a panic.
 static OURS: Mutex<Option<(u32, std::path::PathBuf)>> = Mutex::new(None);
 
 impl Broker {
@@ -40,7 +39,7 @@ impl Broker {
         broker
     }
 
-    /// The same with these settings, and without a line of output.
+    /// Starts a broker with these settings and prints nothing.
     pub(crate) fn with(program: &std::path::Path, settings: &[&str]) -> Self {
         static HOOK: Once = Once::new();
         HOOK.call_once(Self::clear_up_on_panic);
@@ -55,7 +54,7 @@ impl Broker {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |why| {
             before(why);
-            // Held to the end of the process: other threads may panic for the same reason, and must not end it before.
+            // The lock keeps another panicking thread from ending the process before the cleanup is done.
             let mut ours = OURS.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
             if let Some((pid, dir)) = ours.take() {
                 let pid = i32::try_from(pid).ok().and_then(rustix::process::Pid::from_raw);
@@ -72,7 +71,7 @@ impl Broker {
         rustix::fs::syncfs(std::fs::File::open(self.server.dir()).unwrap()).unwrap();
     }
 
-    /// Starts it after its end and waits until its port is open; gives the moment of the spawn.
+    /// Restarts the exited broker and waits until its port is open. Returns the time of the spawn.
     pub(crate) fn listen(&mut self) -> Instant {
         let began = now();
         self.server.spawn_again();
@@ -86,7 +85,7 @@ impl Broker {
         *OURS.lock().unwrap() = Some((self.server.pid(), self.server.dir().to_path_buf()));
     }
 
-    /// SIGTERM, and how long the end took.
+    /// Sends SIGTERM and prints how long the shutdown took.
     pub(crate) fn stop(&mut self) {
         let began = now();
         let status = self.server.terminate();
@@ -117,7 +116,7 @@ impl Broker {
         figure("peak memory until then", &mib(peak_kib(self.server.pid()) << 10));
     }
 
-    /// Bytes of logs that this process has verified.
+    /// Returns the number of log bytes that the broker has verified since startup.
     fn verified(&self) -> u64 {
         let page = self.page("/metrics").unwrap_or_default();
         let line = page.lines().find_map(|line| line.strip_prefix("oncelog_log_verified_bytes_total "));
@@ -133,7 +132,7 @@ impl Broker {
         Some(page)
     }
 
-    /// Reads every committed record from the front on; gives bytes.
+    /// Reads all committed records and returns the number of bytes.
     pub(crate) fn read_everything(&self, partitions: i32) -> u64 {
         let began = now();
         let next = AtomicI32::new(0);
@@ -167,7 +166,7 @@ impl Broker {
         }
     }
 
-    /// Each partition's end.
+    /// Returns each partition's high watermark.
     pub(crate) fn ends(&self, partitions: i32) -> Vec<i64> {
         let mut client = self.server.connect();
         let end = |part| client.list_offsets(TOPIC, part, crate::raw::data::LATEST, ReadUncommitted).1;
@@ -176,13 +175,13 @@ impl Broker {
 }
 
 impl Drop for Broker {
-    /// The server ends its process itself, and its directory goes with it.
+    /// Dropping the server kills its process and removes its directory, so the panic hook no longer has to.
     fn drop(&mut self) {
         *OURS.lock().unwrap() = None;
     }
 }
 
-/// Looks until there is something to see.
+/// Polls until the closure returns a value.
 fn until<T>(began: Instant, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     loop {
         if let Some(seen) = look() {
@@ -193,13 +192,13 @@ fn until<T>(began: Instant, what: &str, mut look: impl FnMut() -> Option<T>) -> 
     }
 }
 
-/// Whether it was; if not, it must be something that passes.
+/// Returns whether the code means success. Panics on an error that is not transient.
 fn accepted(code: i16, what: &str) -> bool {
     assert!(code == 0 || AGAIN.contains(&code), "{what}: error {code}");
     code == 0
 }
 
-/// One fetch of each partition, from its front; gives when the first one was answered.
+/// Fetches once from the start of each partition. Returns the time until the first successful response.
 fn fetch_all(broker: &Broker, partitions: i32, began: Instant) -> Duration {
     let next = AtomicI32::new(0);
     let one = || {
@@ -224,7 +223,7 @@ fn fetch_one(client: &mut Client, part: i32, began: Instant) {
     until(began, "a fetch", || accepted(client.fetch(TOPIC, part, 0, ReadCommitted).code, "Fetch").then_some(()));
 }
 
-/// The offset behind the last whole batch.
+/// Returns the offset after the last complete batch.
 fn next_offset(mut records: &[u8]) -> Option<i64> {
     let mut next = None;
     while let (Some(base), Some(length)) = (records.first_chunk::<8>(), records.get(8..12)) {

@@ -1,5 +1,5 @@
-//! What TLS, SASL and ACLs cost, and whether a broker without them is as fast as an older program. The cases take turns in
-//! short slices, and every round has new brokers. The client's share of the encryption runs on the same cores.
+//! Measures the cost of TLS, SASL and ACLs, and compares a broker without them with an older build. The cases alternate
+//! in short slices, and every round uses new brokers. The client's encryption runs on the same cores.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::transactions::Producer;
 const SLICE: Duration = Duration::from_millis(80);
 const SLICES: u8 = 6;
 
-/// A broker on SASL_SSL whose user is not a super user, and has two rules among a thousand.
+/// Starts a SASL_SSL broker with a thousand ACL rules. Two apply to its user, which is not a super user.
 pub(crate) fn secured(program: &Path, more: &[&str]) -> Server {
     let others: String = (0..998).map(|n| format!("; allow user-{n} Read topic topic-{n}*")).collect();
     let acls = format!("acls=allow bench Create,Write topic topic; allow bench Write transactional-id id-*{others}");
@@ -32,9 +32,9 @@ enum Case<'a> {
     Secured(&'a Path),
 }
 
-/// What one connection does over and over.
+/// The operation that one connection repeats.
 type Work = Box<dyn FnMut() + Send>;
-/// Makes the work of a connection for a partition.
+/// Creates the operation for a connection and a partition.
 type Load = fn(Client, i32) -> Work;
 
 fn commit(client: Client, part: i32) -> Work {

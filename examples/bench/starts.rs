@@ -13,16 +13,16 @@ use crate::raw::data::produce_request;
 use crate::raw::{Client, text};
 use crate::restart::Broker;
 
-/// How often each start is measured.
+/// How many times each startup is measured.
 const TIMES: usize = 5;
-/// An empty start is short, so it is measured more often.
+/// Startup on an empty directory is short, so it is measured more often.
 const EMPTY_TIMES: usize = 15;
-/// After a start, so long until memory is looked at.
+/// The delay between startup and the memory measurement.
 const REST: Duration = Duration::from_secs(2);
 /// Partitions of each topic.
 const A_TOPIC: i32 = 50;
 
-/// Until a record is accepted; the topic is made on the way if it is not there.
+/// Returns the time from `began` until a record is accepted. Creates the topic if it is missing.
 fn first_produce(server: &Server, topic: &str, began: Instant) -> Duration {
     let mut client = server.connect();
     loop {
@@ -33,7 +33,7 @@ fn first_produce(server: &Server, topic: &str, began: Instant) -> Duration {
     }
 }
 
-/// With an empty data directory.
+/// Measures startup on an empty data directory.
 pub(crate) fn empty(program: &Path) {
     heading("empty start");
     let mut broker = Broker::with(program, &[]);
@@ -53,7 +53,7 @@ pub(crate) fn empty(program: &Path) {
     figure("resident memory at rest", &format!("{} KiB", resident_kib(broker.server.pid())));
 }
 
-/// With a data directory that holds so many partitions with a record in each.
+/// Measures startup with `count` partitions of one record each.
 pub(crate) fn with_partitions(program: &Path, count: i32) {
     heading(&format!("start with {count} partitions"));
     let mut server = Server::of(program, &[]);
@@ -97,7 +97,7 @@ pub(crate) fn with_partitions(program: &Path, count: i32) {
     figure("resident memory at rest", &format!("{} KiB", resident_kib(server.pid())));
 }
 
-/// One record to each partition, a few requests ahead of their answers.
+/// Writes one record to each partition, with pipelined requests.
 fn fill(client: &mut Client, count: i32) {
     let mut sent = std::collections::VecDeque::new();
     for n in 0..count {

@@ -35,7 +35,7 @@ impl Producer {
         Self { client, id, owner, part, sequence: 0 }
     }
 
-    /// A transaction of one record, up to its end.
+    /// Opens a transaction and writes one record.
     pub(crate) fn open(&mut self) {
         let codes = self.client.add_partitions(&self.id, self.owner, &[("topic", self.part)]);
         assert_eq!(codes, [0], "AddPartitionsToTxn");
@@ -50,7 +50,7 @@ impl Producer {
     }
 }
 
-/// A reader of committed records waits while transactions commit: the time from sending EndTxn to its record.
+/// Measures the time from sending EndTxn until a waiting `read_committed` reader gets the record.
 pub(crate) fn visibility(program: &Path) {
     heading("visibility of a commit to a waiting reader");
     let server = Server::of(program, &[]);
@@ -79,7 +79,7 @@ pub(crate) fn visibility(program: &Path) {
     spread("EndTxn sent to record read", seen);
 }
 
-/// Transactions of one record each.
+/// Measures the throughput of single-record transactions.
 pub(crate) fn rate(program: &Path, producers: i32) {
     heading(&format!("{producers} producers, one record and one partition a transaction"));
     let server = Server::of(program, &[]);

@@ -1,4 +1,4 @@
-//! ACL patterns: the indexed decision against a model that reads every ACL.
+//! Compares the indexed ACL lookup with a model that scans every ACL.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ fn covers(acl: &Acl, kind: ResourceType, name: &str) -> bool {
     acl.resource_type == kind && is_named
 }
 
-/// Few characters, so that names are often prefixes of each other. Two of them share their first byte.
+/// The alphabet is small, so that names are often prefixes of each other. Two characters share their first byte.
 fn name(choices: &mut Choices<'_>) -> String {
     (0..choices.below(5)).map(|_| choices.pick(&['a', 'a', 'b', '*', 'ä', 'ö', '\0'])).collect()
 }
@@ -90,7 +90,7 @@ pub(crate) fn check(input: &[u8]) {
     let address = CLIENTS[model.client].parse().unwrap();
     let real = Permissions::new(Arc::clone(&access), &model.policy, &model.principal, address);
     let (operation, kind, asked) = (choices.pick(&OPERATIONS[1..]), choices.pick(&TYPES), name(choices));
-    // No ACL has a `z`, so these names stand for all that the ACLs can tell apart.
+    // No ACL contains a `z`, so these names cover every case that the ACLs can distinguish.
     let names = acls.iter().flat_map(|acl| [acl.name.clone(), format!("{}z", acl.name)]);
     let mut any = false;
     for name in names.chain(["z".to_owned(), asked.clone()]) {

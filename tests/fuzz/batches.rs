@@ -30,7 +30,8 @@ pub(crate) fn check(input: &[u8]) {
     is_accepted(input);
 }
 
-/// Four bytes of choices, then a batch. Its length and checksum are usually corrected, or no mutation would get past them.
+/// The input is four bytes of choices and a batch. The batch's length and checksum are usually corrected, because
+/// otherwise no mutation would pass those checks.
 fn is_accepted(input: &[u8]) -> bool {
     let mut choices = Choices(input);
     let (wrapping, packing) = (choices.pick(&[0, 1, 2, 3, 4, 5, -1]), choices.pick(&PACKINGS));
@@ -110,7 +111,7 @@ pub(crate) fn sample(codec: i16, count: i32) -> Vec<u8> {
     sealed(samples::header(count), codec, &payload(count))
 }
 
-/// Each codec twice: mutations reach the compressed bytes of one seed, and the records inside the other.
+/// Each codec has two kinds of seed. Mutations change the compressed bytes of one and the records of the other.
 pub(crate) fn seeds() -> Seeds {
     let mut seeds = Vec::new();
     for (codec, count) in (0..=5).flat_map(|codec| [(codec, 1), (codec, 4)]) {

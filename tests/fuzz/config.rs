@@ -1,4 +1,5 @@
-//! Configuration: a line that starts with a capital is a variable, one with `--` a flag, and the rest is `oncelog.toml`.
+//! Fuzzes configuration loading. An input line is a variable if it starts with a capital, a flag if it starts with
+//! `--`, and otherwise part of `oncelog.toml`.
 
 use std::sync::LazyLock;
 
@@ -16,7 +17,7 @@ pub(crate) fn check(input: &[u8]) {
 fn load(text: &str) -> Result<(), ConfigError> {
     let mut around = Environment { dir: DIR.path().into(), hostname: "broker-0".to_owned(), ..Default::default() };
     let (mut flags, mut file) = (Flags::default(), String::new());
-    // It changes with the input, so that the fuzzer cannot learn it and write it into another setting.
+    // The secret depends on the input, so that the fuzzer cannot learn it and write it into another setting.
     let secret = format!("hidden-{:016x}", crc32c::crc32c(text.as_bytes()));
     around.vars.insert("ONCELOG_ADMIN__TOKEN".to_owned(), secret.clone());
     for line in text.lines() {

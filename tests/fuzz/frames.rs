@@ -1,4 +1,4 @@
-//! Frames of every API and version, from their first byte to the codec.
+//! Fuzzes framing, the guard and the codec for every API and version.
 
 use bytes::Bytes;
 use kafka_protocol::messages::{self, ProduceRequest};
@@ -34,7 +34,7 @@ pub(crate) fn check(input: &[u8]) {
     }
 }
 
-/// The request in a frame without its length, if a connection would hand it on.
+/// Parses a frame without its length prefix. Returns `None` if a connection would reject it.
 pub(crate) fn request(frame: &[u8]) -> Option<Incoming> {
     let opening = frame::classify(*frame.first_chunk()?, frame.len(), &FrameLimits::default());
     let Ok(FrameKind::Request(api, version)) = opening else { return None };
@@ -60,7 +60,7 @@ fn check_skim(version: i16, frame: &[u8]) {
     assert_eq!(decoded(&whole.unwrap()), Some(expected));
 }
 
-/// Decodes a body of a version, and says how many bytes that took.
+/// Decodes a body of the given version and returns the number of bytes consumed.
 type Decode = fn(i16, Bytes) -> Result<usize, String>;
 
 pub(crate) struct Codec {

@@ -1,4 +1,4 @@
-//! Replay of the journal into a log and a `meta.db` that have lost everything since the start.
+//! Fuzzes journal replay into a log and a `meta.db` that have lost all writes since startup.
 
 use std::fs;
 use std::path::Path;

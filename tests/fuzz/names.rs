@@ -26,14 +26,14 @@ fn check_certificate(der: &[u8]) {
     assert!(read.subject.is_empty() || split(&read.subject).len().is_multiple_of(2), "{read:?}");
 }
 
-/// No value can pose as another attribute: the subject splits into exactly what was put in.
+/// Checks that the subject splits into the original values, so that no value can pose as another attribute.
 fn check_escapes(text: &str) {
     let parts: Vec<u8> = text.split('\n').flat_map(|value| part(UTF8_STRING, value.as_bytes())).collect();
     let subject = certificate::parse(&with_subject(&parts)).unwrap().subject;
     assert_eq!(split(&subject), text.rsplit('\n').flat_map(|value| ["CN", value]).collect::<Vec<_>>());
 }
 
-/// Types and values of a name in the form of RFC 2253, in turn.
+/// Splits an RFC 2253 name into alternating types and values.
 fn split(mut name: &str) -> Vec<String> {
     let mut pieces = vec![String::new()];
     while let Some(first) = name.chars().next() {
@@ -52,7 +52,7 @@ fn split(mut name: &str) -> Vec<String> {
     pieces
 }
 
-/// A subject in the first line, then rules.
+/// The first line of the input is a subject, and the rest are mapping rules.
 fn check_rules(text: &str) {
     let Some((subject, text)) = text.split_once('\n') else { return };
     let apply = |rules: &str| MappingRules::parse(rules).map(|rules| rules.apply(subject));
@@ -74,12 +74,12 @@ fn value(tag: u8, content: &[u8]) -> Vec<u8> {
     [&[tag], length, content].concat()
 }
 
-/// One common name, as a string of the type `tag`.
+/// Encodes one common name as a string of the type `tag`.
 fn part(tag: u8, content: &[u8]) -> Vec<u8> {
     value(0x31, &value(SEQUENCE, &[value(0x06, &[0x55, 4, 3]), value(tag, content)].concat()))
 }
 
-/// A certificate up to the end of its subject.
+/// Encodes a certificate that ends after its subject.
 fn with_subject(parts: &[u8]) -> Vec<u8> {
     let validity = value(SEQUENCE, &value(0x17, b"491231235959Z").repeat(2));
     let fields = [value(0x02, &[1]), value(SEQUENCE, &[]).repeat(2), validity, value(SEQUENCE, parts)];

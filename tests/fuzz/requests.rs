@@ -1,7 +1,7 @@
-//! Requests that have passed the guard, answered by a whole broker.
+//! Sends requests that pass the guard to a complete broker.
 //!
-//! A start takes too long to have one for each input, so a broker serves many. The input of a crash may therefore need
-//! the state that earlier ones left.
+//! Startup is too slow to repeat for each input, so one broker serves many. Reproducing a crash may therefore need the
+//! state that earlier inputs left.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ struct Broker {
 }
 
 impl Broker {
-    /// A broker on which a topic and a transactional id are called `t`.
+    /// Starts a broker with a topic and a transactional id that are both named `t`.
     async fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("oncelog.toml"), SETTINGS).unwrap();
@@ -91,7 +91,7 @@ impl Broker {
         }
     }
 
-    /// No request may store something that the next start refuses.
+    /// Checks that no request has stored anything that makes the next startup fail.
     async fn restart_and_stop(self) {
         drop(self.handlers);
         self.running.stop().await.unwrap();
@@ -127,7 +127,7 @@ fn frame<R: Request>(request: &R, version: i16) -> Vec<u8> {
     frame
 }
 
-/// Every version with small numbers, and the requests that such numbers cannot make valid.
+/// Returns samples of every version filled with small numbers, plus requests that need other values to be valid.
 pub(crate) fn seeds() -> Seeds {
     let samples = |(api, version)| [0, 1, 2].map(|number| frames::sample(api, version, 1, number));
     let mut seeds: Seeds = frames::versions().flat_map(samples).collect();

@@ -57,7 +57,7 @@ fn check_message(message: &[u8]) {
     }
 }
 
-/// A client that knows the password. In its final message, `$` stands for the nonce that the server has sent.
+/// Runs an exchange as a client that knows the password. In `last`, `$` stands for the server's nonce.
 fn check_exchange(first: &str, last: &str) {
     let Ok(parsed) = scram::parse_client_first(first.as_bytes()) else { return };
     if first.len() + last.len() > 1000 {
@@ -90,7 +90,7 @@ fn proof(transcript: &str) -> String {
     STANDARD.encode(key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect::<Vec<u8>>())
 }
 
-/// The issuer signs whatever the input says, so that the claims are reached.
+/// Signs the input with the issuer's key, so that validation reaches the claims.
 fn check_claims(header: &str, claims: &str) {
     let Ok(said) = serde_json::from_str::<Value>(claims) else { return };
     let Some(user) = user(&KEYS, &signed(header, claims)) else { return };

@@ -37,7 +37,7 @@ impl Replay for State {
     }
 }
 
-/// What was written.
+/// A record of the writes to the log.
 #[derive(Default)]
 struct History {
     batches: Vec<(Header, Vec<u8>)>,
@@ -151,7 +151,7 @@ pub(crate) fn batch(choice: u8, base_offset: i64) -> Vec<u8> {
     samples::assemble(&header, &payload(count))
 }
 
-/// Damages or removes one file, and says which.
+/// Damages or removes one file and returns its name.
 fn damage(disk: &MemDisk, choices: &mut Choices<'_>) -> String {
     let name = choices.pick(&disk.list(Path::new(DIR)).unwrap());
     let path = Path::new(DIR).join(&name);

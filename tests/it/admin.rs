@@ -15,7 +15,7 @@ use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
 
-/// V-123, V-124 and the empty list of features: what keeps clients on the classic protocol.
+/// V-123, V-124: the advertised versions and features keep clients on the classic protocol.
 #[test]
 fn api_versions_lists_what_is_served() {
     let broker = TestBroker::start();
@@ -29,7 +29,7 @@ fn api_versions_lists_what_is_served() {
         };
         let answer = client.call(version, &request);
         assert_eq!(answer.error_code, 0, "version {version}");
-        // The classic transaction protocol is what clients choose by this level.
+        // This level makes clients choose the classic transaction protocol.
         let level = answer.finalized_features.iter().find(|feature| feature.name.as_str() == "transaction.version");
         assert_eq!(level.map(|feature| feature.max_version_level), (version >= 3).then_some(1), "version {version}");
         assert_eq!(answer.finalized_features_epoch >= 0, version >= 3, "version {version}");
@@ -193,7 +193,7 @@ fn topics_are_created_one_by_one() {
     assert_eq!(codes, [44, 44], "M-221");
 }
 
-/// M-231, M-232; and what was deleted stays deleted, what was made stays made.
+/// M-231, M-232: topic deletion and creation are durable.
 #[test]
 fn topics_are_deleted_and_stay_so() {
     let mut broker = TestBroker::start();
@@ -281,7 +281,7 @@ fn the_cluster_is_described() {
     }
 }
 
-/// M-202, M-233, P7: a topic made again under its old name has nothing of the old one, before and after a restart.
+/// M-202, M-233, P7: a recreated topic inherits nothing from the old one, before or after a restart.
 #[test]
 fn a_topic_made_again_is_another() {
     let mut broker = TestBroker::start();
@@ -306,7 +306,7 @@ fn a_topic_made_again_is_another() {
     }
 }
 
-/// M-243: sizes are those of the files, whether or not the partition has been used since the start.
+/// M-243: the reported sizes match the files, whether or not the partition has been used since startup.
 #[test]
 fn the_log_dir_is_described() {
     let mut broker = TestBroker::start();
@@ -363,7 +363,8 @@ fn the_log_dir_is_described() {
     }
 }
 
-/// As in Kafka it is there when the first group is, holds nothing, and is no client's to write to or delete.
+/// As in Kafka, the offsets topic appears with the first group. It is empty, and clients cannot write to it or delete
+/// it.
 #[test]
 fn the_topic_of_offsets_comes_with_the_first_group() {
     const NAME: &str = "__consumer_offsets";

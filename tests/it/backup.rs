@@ -1,4 +1,4 @@
-//! `oncelog backup` of a broker that serves, and `oncelog restore`.
+//! Tests `oncelog backup` on a running broker, and `oncelog restore`.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -20,7 +20,7 @@ use crate::retention::{by_hand, names, until};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 
-/// `oncelog …` to its end.
+/// Runs `oncelog` with these arguments to completion.
 fn said(words: &[&str]) -> Said {
     let dir = TempDir::new().unwrap();
     run(oncelog(dir.path()).args(words))
@@ -42,7 +42,7 @@ fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// A step of a backup, as the command takes it: the status, and what was answered.
+/// Requests one backup step, as the command does. Returns the HTTP status and body.
 fn step(admin: SocketAddr, step: &str) -> (u16, Value) {
     let mut stream = TcpStream::connect(admin).unwrap();
     let head = format!("POST /v1/backup/{step} HTTP/1.1\r\nHost: a\r\nX-Oncelog-Operator: ada\r\n");
@@ -66,7 +66,7 @@ fn transaction(client: &mut Client, (id, owner): (&str, Pid), number: i32, commi
     }
 }
 
-/// A broker on what was restored.
+/// Starts a broker on a restored directory.
 fn on(data_dir: &Path) -> TestBroker {
     TestBroker::with(|config| config.data_dir = data_dir.to_path_buf())
 }
@@ -75,7 +75,7 @@ fn on(data_dir: &Path) -> TestBroker {
 fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
-    // Segments of two or three batches: most are closed.
+    // A segment holds two or three batches, so most segments are closed.
     assert_eq!(client.create_topic_with("t", 1, &[("internal.segment.bytes", "300")]), 0);
     assert_eq!(client.create_topic("later", 1), 0);
     let [a, b] = ["a", "b"].map(|id| (id, client.owner(id)));
@@ -88,7 +88,7 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
     let [backup, first, second] = ["backup", "first", "second"].map(|name| place.path().join(name));
     let said = well(&["backup", text(&backup), "--admin", &broker.admin().to_string()]);
     assert!(said.contains("1 partitions"), "{said}");
-    // What comes later is not in it.
+    // These later changes must not appear in the backup.
     client.end_txn_surely(b.0, b.1, false);
     transaction(&mut client, a, 6, Some(true));
     assert_eq!(client.produce("later", 0, None, &Batch::plain(1)).code, 0);
@@ -103,7 +103,7 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
     assert_eq!(client.read_all("t", 0, COMMITTED), of("a", &[0, 2, 3, 5]));
     assert_eq!(client.offset_fetch("a", "t", 0, true), (0, 5));
     assert!(client.read_all("later", 0, COMMITTED).is_empty());
-    // The open transaction is open, and its producer may go on with it.
+    // The transaction is still open after the restore, and its producer can continue it.
     client.end_txn_surely(b.0, b.1, true);
     transaction(&mut client, a, 6, Some(true));
     assert_eq!(client.read_all("t", 0, COMMITTED), [of("a", &[0, 2, 3, 5]), of("b", &[0]), of("a", &[6])].concat());
@@ -111,7 +111,7 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
     drop(client);
     drop(restored);
 
-    // What was done with the first copy has not changed the backup.
+    // Writes to the first restored copy have not changed the backup.
     well(&["restore", text(&backup), text(&second)]);
     assert_eq!(on(&second).connect().read_all("t", 0, COMMITTED), of("a", &[0, 2, 3, 5]));
 }
@@ -201,7 +201,7 @@ fn no_backup_lacks_a_partition_that_cannot_be_read() {
     broker.start_again(|_| {});
     let (status, said) = step(broker.admin(), "begin");
     assert!(status == 503 && said["error"].as_str().unwrap().contains("the files of t-0 cannot be read"), "{said}");
-    // It is over, so another one may be begun.
+    // The failed backup has ended, so it does not block another attempt.
     assert_eq!(step(broker.admin(), "begin").0, 503);
 }
 
@@ -219,14 +219,14 @@ fn a_restore_overwrites_nothing_and_refuses_modified_files() {
     refused(&["restore", text(&backup), text(&own)], "is in use by a broker");
     refused(&["restore", text(place.path()), text(&data)], "has no backup.json");
 
-    // One byte of a record.
+    // Corrupt one byte of a record.
     let log = backup.join("t-0/00000000000000000000.log");
     let mut bytes = Vec::new();
     fs::File::open(&log).unwrap().read_to_end(&mut bytes).unwrap();
     *bytes.last_mut().unwrap() ^= 1;
     fs::File::create(&log).unwrap().write_all(&bytes).unwrap();
     refused(&["restore", text(&backup), text(&data)], "its checksum differs");
-    // A part of it is there now: no broker begins with that, and another try does away with it.
+    // A broker refuses to start on the partial restore, and the next restore replaces it.
     let start = said(&["--data-dir", text(&data), "--set", "admin.bind=127.0.0.1:0"]);
     assert!(start.code == Some(1) && start.stderr.contains("its restore was interrupted"), "{}", start.stderr);
     *bytes.last_mut().unwrap() ^= 1;
@@ -289,7 +289,7 @@ fn replacing_removes_a_brokers_files_only_and_for_a_sound_backup_only() {
     }
     assert!(!backup.join("new").exists());
     replace(&other, "so it is a backup");
-    // A closed segment, whose batches have the only checksums, and the one that was written to.
+    // Corrupt a closed segment, which only its batch checksums protect, and then the active segment.
     let mut logs: Vec<_> = fs::read_dir(backup.join("t-0")).unwrap().map(|entry| entry.unwrap().path()).collect();
     logs.retain(|path| path.extension().is_some_and(|kind| kind == "log"));
     logs.sort();
@@ -298,7 +298,7 @@ fn replacing_removes_a_brokers_files_only_and_for_a_sound_backup_only() {
         let sound = fs::read(log).unwrap();
         let mut torn = sound.clone();
         *torn.last_mut().unwrap() ^= 1;
-        // The broker has the same file under another name.
+        // The file may be a hard link to the broker's segment, so it must not be changed in place.
         fs::remove_file(log).unwrap();
         fs::write(log, torn).unwrap();
         replace(&data, "so nothing was removed");

@@ -14,7 +14,7 @@ use crate::raw::data::{Isolation, produce_request};
 
 const ANYONE: Pid = Pid { id: 7_000, epoch: 0 };
 
-/// Changes the bytes of a good batch; the checksum is made right again afterwards.
+/// Modifies a valid batch and recomputes its checksum.
 fn sealed(change: impl Fn(&mut Vec<u8>)) -> Vec<u8> {
     let mut bytes = Batch::plain(3).bytes();
     change(&mut bytes);
@@ -22,7 +22,7 @@ fn sealed(change: impl Fn(&mut Vec<u8>)) -> Vec<u8> {
     bytes
 }
 
-/// The same, and the checksum stays as it was.
+/// Modifies a valid batch and keeps its old checksum.
 fn unsealed(change: impl Fn(&mut Vec<u8>)) -> Vec<u8> {
     let mut bytes = Batch::plain(3).bytes();
     change(&mut bytes);
@@ -40,7 +40,7 @@ fn packed(codec: Codec, payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// One bad and one good partition in a request of this version: the codes of both.
+/// Produces `bad` to one partition and a valid batch to another in one request. Returns both error codes.
 fn produce_both(client: &mut Client, version: i16, bad: Option<Vec<u8>>) -> (i16, i16) {
     let request: ProduceRequest = produce_request("t", 0, None, Vec::new());
     let mut topic = request.topic_data[0].clone();
@@ -109,7 +109,7 @@ fn bomb(codec: Codec) -> Vec<u8> {
         }
         Codec::Lz4 => drain(lz4_flex::frame::FrameEncoder::new(Vec::new())).finish().unwrap(),
         Codec::Zstd => drain(zstd::Encoder::new(Vec::new(), 3).unwrap()).finish().unwrap(),
-        // Not larger than a batch may be, packed.
+        // The value is smaller, so that the compressed batch stays within the size limit.
         Codec::Snappy => snappy_zeros(&front(16 << 20), 16 << 20),
     };
     let mut bytes = packed(codec, &payload);
@@ -119,7 +119,7 @@ fn bomb(codec: Codec) -> Vec<u8> {
     bytes
 }
 
-/// A record up to its value of so many bytes; the last zero of what follows says that there are no headers.
+/// Encodes the part of a record before its value. The caller appends the value and a header count of zero.
 fn front(value_bytes: u32) -> Vec<u8> {
     let (mut value, mut record) = (Vec::new(), Vec::new());
     put_varint(&mut value, i64::from(value_bytes));
@@ -129,7 +129,7 @@ fn front(value_bytes: u32) -> Vec<u8> {
     [record, value].concat()
 }
 
-/// A record with a value of sixty-five megabytes through this encoder.
+/// Writes a record with a 65 MiB value to the encoder.
 fn drain<W: Write>(mut encoder: W) -> W {
     const VALUE_BYTES: u32 = 65 << 20;
     encoder.write_all(&front(VALUE_BYTES)).unwrap();
@@ -141,8 +141,8 @@ fn drain<W: Write>(mut encoder: W) -> W {
     encoder
 }
 
-/// These few bytes and as many zeros and one more: the length, a literal that ends with a zero, and copies of it by
-/// sixty-four.
+/// Encodes `front` and `count + 1` zeros in Snappy format. The output is the length, a literal that ends with a zero,
+/// and copies of that zero in runs of 64.
 fn snappy_zeros(front: &[u8], count: u32) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut rest = count + 1 + u32::try_from(front.len()).unwrap();

@@ -85,7 +85,7 @@ impl TestBroker {
         &self.config
     }
 
-    /// Changes the configuration of the next start.
+    /// Changes the configuration for the next startup.
     pub(crate) fn reconfigure(&mut self, change: impl FnOnce(&mut Config)) {
         change(&mut self.config);
     }

@@ -1,4 +1,4 @@
-//! `oncelog topic` and `oncelog group`: the program itself against a broker.
+//! Runs `oncelog topic` and `oncelog group` against a broker.
 
 use std::io::pipe;
 use std::net::{SocketAddr, TcpListener};
@@ -16,13 +16,13 @@ use crate::raw::batch::Batch;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 
-/// A command against the broker at this address.
+/// Runs a command against the broker at this address.
 fn ask(at: impl ToString, line: &str) -> Said {
     let dir = TempDir::new().unwrap();
     run(oncelog(dir.path()).args(line.split(' ')).args(["--bootstrap", &at.to_string()]))
 }
 
-/// What it prints, which must be well.
+/// Runs a command that must succeed, and returns its output.
 pub(crate) fn told(broker: &TestBroker, line: &str) -> String {
     let said = ask(broker.address(), line);
     assert_eq!((said.code, said.stderr.as_str()), (Some(0), ""), "{line}: {said:?}");
@@ -33,7 +33,7 @@ fn told_json(broker: &TestBroker, line: &str) -> Value {
     serde_json::from_str(&told(broker, &format!("{line} --json"))).unwrap()
 }
 
-/// Fails with one sentence that holds all of these words.
+/// Asserts that the command fails with one line that contains all of these words.
 fn refused(broker: &TestBroker, line: &str, words: &[&str]) {
     let said = ask(broker.address(), line);
     assert_eq!((said.code, said.stdout.as_str(), said.stderr.lines().count()), (Some(1), "", 1), "{line}: {said:?}");
@@ -127,7 +127,8 @@ fn invalid_topic_commands_are_refused() {
     assert_eq!(told_json(&broker, "topic").as_array().unwrap().len(), 1);
 }
 
-/// Six records in `t-0`, behind them two of an open transaction, two in `t-1`; `g` has read two and none.
+/// Writes six records and two of an open transaction to `t-0`, and two records to `t-1`. Group `g` commits offsets 2
+/// and 0.
 fn behind(client: &mut Client) {
     assert_eq!(client.create_topic("t", 2), 0);
     assert_eq!(client.produce("t", 0, None, &Batch::plain(6)).code, 0);
@@ -140,7 +141,7 @@ fn behind(client: &mut Client) {
     }
 }
 
-/// The first partition of a topic, as the leader of a group gives it to a member.
+/// Encodes a consumer assignment of the topic's first partition.
 fn first_of(topic: &str) -> Vec<u8> {
     let length = i16::try_from(topic.len()).unwrap();
     let one = [0, 0, 0, 1];
@@ -197,7 +198,7 @@ fn groups_go_on_from_elsewhere() {
         dry,
         "PARTITION  FROM  TO\nt-0        2     8\nt-1        0     2\nnothing is changed: this is a dry run\n"
     );
-    // The batches of these tests were written in 2023.
+    // The batches of these tests have timestamps in 2023.
     for (target, offsets) in [
         ("--to-latest", [8, 2]),
         ("--to-earliest", [1, 0]),

@@ -70,8 +70,8 @@ fn a_batch_must_fit_as_it_comes_and_as_it_is_stored() {
     }
 }
 
-/// What one connection sends in order is stored in order, though the first batch takes the longest; and a transaction
-/// finds its batches where it left them.
+/// A connection's batches are stored in order and within their transaction, even if the first is the slowest to
+/// process.
 #[test]
 fn a_slow_batch_is_not_overtaken() {
     let broker = TestBroker::start();
@@ -104,7 +104,7 @@ fn a_slow_batch_is_not_overtaken() {
     assert_eq!((code, offset), (0, 0), "a timestamp is looked for in a batch that takes long");
 }
 
-/// KAFKA-14920, X-62: the first batch of a producer's life is too large, and comes again in pieces.
+/// KAFKA-14920, X-62: a producer's first batch is too large, so the producer splits and resends it.
 #[test]
 fn a_first_batch_that_was_refused_is_not_overtaken() {
     let broker = TestBroker::start();

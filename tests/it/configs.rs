@@ -166,7 +166,7 @@ fn settings_are_changed_resource_by_resource() {
     }
 }
 
-/// and that what was answered is there after a crash.
+/// Acknowledged changes also survive a crash.
 #[test]
 fn settings_are_changed_key_by_key() {
     let mut broker = TestBroker::start();
@@ -207,7 +207,7 @@ fn only_what_the_configuration_changes_counts_as_stated() {
     }
 }
 
-/// The built-in configuration of a test with what these variables say.
+/// Loads a configuration from these variables, keeping the test's directory, ports and storage settings.
 fn configured(own: &Config, vars: &[(&str, &str)]) -> Config {
     let vars = vars.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let around = Environment { vars, dir: own.data_dir.clone(), ..Environment::default() };
@@ -216,7 +216,7 @@ fn configured(own: &Config, vars: &[(&str, &str)]) -> Config {
     Config { data_dir, listeners, admin, storage, ..loaded.config }
 }
 
-/// What the broker says of itself: value and source by name.
+/// Returns the value and source of each broker setting, by name.
 fn said_of_itself(client: &mut Client) -> BTreeMap<String, (Option<String>, i8)> {
     let resource = DescribeConfigsResource::default().with_resource_type(4).with_resource_name(text("1"));
     let answer = client.call(4, &DescribeConfigsRequest::default().with_resources(vec![resource]));
@@ -224,7 +224,7 @@ fn said_of_itself(client: &mut Client) -> BTreeMap<String, (Option<String>, i8)>
     entries.map(|one| (one.name.to_string(), (one.value.as_deref().map(str::to_owned), one.config_source))).collect()
 }
 
-/// Kafka's name of each setting that has one, and a value that is not built in.
+/// The Kafka name of each setting that has one, with a non-default value.
 const SET_OTHERWISE: &[(&str, &str)] = &[
     ("auto.create.topics.enable", "false"),
     ("compression.gzip.level", "9"),
@@ -269,7 +269,7 @@ fn a_broker_tells_the_truth_about_itself() {
     let said = said_of_itself(&mut broker.connect());
     for property in builtin.iter().filter(|property| property.name != "log.dirs") {
         let (value, source) = &said[property.name];
-        // As in Kafka, what is built in as hours has no value in milliseconds.
+        // As in Kafka, a default that is defined in hours has no value in milliseconds.
         let value = value.clone().unwrap_or_else(|| {
             let hours = &said[&property.name.replace(".ms", ".hours")].0;
             (hours.as_ref().unwrap().parse::<i64>().unwrap() * 3_600_000).to_string()
@@ -308,7 +308,7 @@ fn a_default_that_is_set_counts_as_set() {
     assert_eq!(said["log.retention.bytes"], (Some("-1".to_owned()), 5));
 }
 
-/// What a broker is set to holds for topics that say nothing.
+/// Broker settings apply to topics that do not override them.
 #[test]
 fn the_brokers_settings_hold_for_topics() {
     let vars = [
@@ -358,7 +358,7 @@ fn offsets_are_kept_for_the_configured_time() {
     }
 }
 
-/// appends are held to a change from the next one on, and after a start.
+/// a change applies from the next append on, and after a restart.
 #[test]
 fn a_change_holds_for_the_next_append() {
     let (mut broker, clock) = by_hand();
@@ -388,7 +388,7 @@ fn a_change_holds_for_the_next_append() {
     assert_eq!(put(&mut client, &short), 0, "A-319");
 }
 
-/// a log that is in use, one that was never opened, and one that is opened after a start are kept as set.
+/// a change applies to an open log, a log that was never opened, and a log that is opened after a restart.
 #[test]
 fn a_change_holds_for_the_next_segment_and_look() {
     let (mut broker, clock) = by_hand();

@@ -40,7 +40,7 @@ fn declared_topics_are_there_and_stay_as_declared() {
     assert_eq!(client.create_partitions(3, &[("c", 4)], false)[0].1, 0);
     assert_eq!(client.delete_topic("b"), 0);
     drop(client);
-    // A crash: what was made is on disk before anyone was served.
+    // Declared topics survive a crash, because they are on disk before the first request is served.
     broker.crash();
     broker.reconfigure(|config| config.create_topics[0].partitions = Some(5));
     broker.start_again(|_| {});
@@ -56,7 +56,7 @@ fn declared_topics_are_there_and_stay_as_declared() {
     assert_eq!(client.produce("a", 2, None, &Batch::plain(1)).base_offset, 1);
 }
 
-/// The start says what is wrong, has changed nothing, and leaves a directory that the next one opens at once.
+/// Startup reports the error and changes nothing. The next startup can open the directory immediately.
 #[test]
 fn a_declaration_that_cannot_be_stops_the_start() {
     let mut broker = TestBroker::start();

@@ -1,4 +1,4 @@
-//! `oncelog demo`: the program itself as a load on a broker in a process of its own.
+//! Runs `oncelog demo` against a broker process.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -27,7 +27,7 @@ const MOVES: &[&str] = &[
     "oncelog_partition_lso_lag_records{topic=\"demo-audit\"}",
 ];
 
-/// The value of a series, 0 while it is not there.
+/// Returns the value of a series, or 0 if it is missing.
 fn value(metrics: &str, series: &str) -> f64 {
     let line = metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
     line.map_or(0.0, |value| value.parse().unwrap())
@@ -42,7 +42,7 @@ fn metrics(server: &Server) -> Option<String> {
     Some(answer)
 }
 
-/// The demo, ended however the test ends.
+/// The demo process, which is killed on drop.
 struct Load(Child);
 
 impl Load {
@@ -68,7 +68,7 @@ impl Drop for Load {
     }
 }
 
-/// Looks until each of the series has been above zero at one time or another.
+/// Polls until each series has been above zero at least once.
 fn all_move(server: &Server, mut still: Vec<&str>) {
     while !still.is_empty() {
         let names = still.join(", ");

@@ -27,7 +27,7 @@ fn for_a_second(dir: &Path, server: &Server) -> Said {
     run(verify(dir, server).args(["--seconds", "1"]))
 }
 
-/// All series that are remembered, by name.
+/// Returns all series in the state file, by name.
 fn series(dir: &Path) -> Vec<(String, Value)> {
     let text = std::fs::read_to_string(dir.join(STATE)).unwrap_or_default();
     let state: Value = serde_json::from_str(&text).unwrap_or_default();
@@ -45,7 +45,7 @@ fn put(server: &Server, part: i32, value: &str) {
     assert_eq!(server.connect().produce(TOPIC, part, None, &batch).code, 0);
 }
 
-/// Says this in its last line, and ends so.
+/// Asserts the exit code, and that the last line of output contains these words.
 fn says(said: &Said, code: i32, words: &[&str]) {
     assert_eq!(said.code, Some(code), "{said:?}");
     let last = said.stdout.lines().last().unwrap_or_default();
@@ -54,7 +54,7 @@ fn says(said: &Said, code: i32, words: &[&str]) {
     }
 }
 
-/// The program while it runs, ended however the test ends.
+/// The verifier process, which is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -80,7 +80,7 @@ fn all_that_was_answered_outlives_kills_of_the_broker_and_of_itself() {
     let before = answered(dir.path());
     let mut load = begin(&server);
     more(before + 20);
-    // The broker is killed under it.
+    // The broker is killed while the verifier runs.
     server.kill();
     server.start_again();
     more(answered(dir.path()) + 20);

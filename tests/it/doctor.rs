@@ -1,4 +1,4 @@
-//! `oncelog doctor`: the program itself against brokers that can be reached and brokers that cannot.
+//! Runs `oncelog doctor` against reachable and unreachable brokers.
 
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
@@ -15,7 +15,7 @@ fn doctor(bootstrap: &str, flags: &[&str]) -> Said {
     run(oncelog(dir.path()).args(["doctor", "--bootstrap", bootstrap]).args(flags))
 }
 
-/// A broker that tells its clients to go elsewhere.
+/// Starts a broker that advertises this address.
 fn sending_to(host: &str, port: Option<u16>) -> TestBroker {
     TestBroker::with(|config| {
         config.listeners.open(ListenerName::External).advertised.host = host.to_owned();

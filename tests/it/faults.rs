@@ -32,7 +32,7 @@ fn broker() -> TestBroker {
     TestBroker::with(|config| config.faults.enabled = true)
 }
 
-/// A broker that declares a topic.
+/// Starts a broker with a declared topic.
 fn declaring(name: &str, partitions: i32) -> TestBroker {
     let configs = BTreeMap::from([("retention.ms".to_owned(), "5000000".to_owned())]);
     TestBroker::with(|config| {
@@ -41,14 +41,14 @@ fn declaring(name: &str, partitions: i32) -> TestBroker {
     })
 }
 
-/// A broker whose time is moved by hand.
+/// Starts a broker with a manual clock.
 fn by_hand() -> (TestBroker, Clock) {
     let clock = Clock::manual(1_700_000_000_000);
     let hand = clock.clone();
     (TestBroker::on(|config| config.faults.enabled = true, |parts| parts.clock = hand), clock)
 }
 
-/// Asks for a fault: the status, and what was answered.
+/// Requests a fault and returns the HTTP status and body.
 fn ask(broker: &TestBroker, fault: &str) -> (u16, Value) {
     post(broker, fault, "X-Oncelog-Operator: tests\r\n")
 }
@@ -63,7 +63,7 @@ fn post(broker: &TestBroker, fault: &str, headers: &str) -> (u16, Value) {
     (head[9..12].parse().unwrap(), serde_json::from_str(body).unwrap())
 }
 
-/// Asks for a fault that is not refused.
+/// Requests a fault and asserts success.
 fn cause(broker: &TestBroker, fault: &str) -> Value {
     let (status, said) = ask(broker, fault);
     assert_eq!(status, 200, "{fault}: {said}");
@@ -80,7 +80,7 @@ fn counted(broker: &TestBroker, fault: &str) -> f64 {
     series(broker, &format!("oncelog_faults_total{{fault=\"{fault}\"}}"))
 }
 
-/// A transaction with a record in each of the two partitions of `t`, and an offset.
+/// Opens a transaction with an offset and a record in both partitions of `t`.
 fn begin(client: &mut Client, id: &str, value: &str) -> Pid {
     let owner = client.owner(id);
     assert_eq!(client.add_partitions(id, owner, &[("t", 0), ("t", 1)]), [0, 0]);
@@ -97,7 +97,7 @@ fn committed(client: &mut Client) -> [Vec<String>; 2] {
     [0, 1].map(|part| client.read_all("t", part, ReadCommitted))
 }
 
-/// All or nothing, and a broker that does its work as before.
+/// Asserts that no fault is active, both partitions hold `expected`, and a new transaction commits.
 fn check_clean(broker: &TestBroker, expected: &[&str]) {
     let mut client = broker.connect();
     assert_eq!(active(broker), 0, "every fault has ended");
@@ -161,7 +161,7 @@ fn invalid_faults_are_refused_with_a_reason() {
     assert_eq!(cause(&broker, "lift")["total"], 100);
 }
 
-/// The same as `timeouts.rs` has for one that timed out by itself.
+/// The producer gets the same responses after an injected timeout as after a real one.
 #[test]
 fn a_transaction_times_out_now_and_its_producer_sees_what_it_would() {
     let (broker, clock) = by_hand();
@@ -312,7 +312,7 @@ fn requests_are_answered_with_an_error_and_not_carried_out() {
     assert_eq!(unlucky.produce("t", 1, None, &Batch::plain(1).values("b", 1)).code, 19);
     assert_eq!(unlucky.produce("t", 1, None, &Batch::plain(1).values("a", 1)).code, 0);
     assert_eq!(counted(&broker, "error"), 3.0);
-    // A producer's first batch comes again, and the second one does not get in before it (KAFKA-14920).
+    // A producer's second batch must not overtake the retry of its first (KAFKA-14920).
     let (_, producer) = client.init_producer(None, 0);
     let batch = |sequence| Batch::idempotent(producer, sequence, 1).values("a", 1);
     assert_eq!(client.create_topic("ordered", 1), 0);
@@ -398,11 +398,11 @@ fn a_reset_releases_waiting_requests() {
     cause(&broker, "reset");
     assert_eq!(client.end_txn("id", owner, true), 0, "it was decided, and no marker is pending");
     assert_eq!(series(&broker, "oncelog_transaction_markers_pending"), 0.0);
-    // The declared topic is there again.
+    // The reset has recreated the declared topic.
     check_clean(&broker, &[]);
 }
 
-/// Clients that run on ask for the topic all the time: were it gone for a moment, they would have it made with one partition.
+/// Running clients keep requesting the topic. If it were briefly missing, they would auto-create it with one partition.
 #[test]
 fn a_declared_topic_is_never_away_while_the_broker_is_emptied() {
     let mut broker = declaring("orders", 6);
@@ -439,7 +439,7 @@ fn a_declared_topic_is_never_away_while_the_broker_is_emptied() {
     assert_eq!((partitions(&mut client), client.read_all("orders", 5, ReadUncommitted).len()), (6, 1));
 }
 
-/// The broker's own topic may be declared where it exists; no start on an empty directory would take that.
+/// Declaring the internal topic is valid only while it exists, so a reset must fail without deleting anything.
 #[test]
 fn a_declaration_that_cannot_be_leaves_everything() {
     let mut broker = broker();

@@ -74,7 +74,7 @@ fn below_the_low_mark_records_are_refused_and_all_else_goes_on_c_66() {
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(producer, 0, 2)).code, 0);
     drop(client);
     broker.stop();
-    // More than any disk has.
+    // No disk has this much free space.
     broker.reconfigure(|config| config.storage.low_free_bytes = 1 << 50);
     broker.start_again(|_| {});
     let mut client = broker.connect();
@@ -111,13 +111,13 @@ const SMALL_VOLUME: &str = "ONCELOG_TEST_SMALL_VOLUME";
 #[test]
 #[ignore = "needs a small file system of its own: ONCELOG_TEST_SMALL_VOLUME names where it is mounted"]
 fn a_volume_filled_to_the_last_block_c_66() {
-    // With the marks of the disk's size, and without any: then only what is set aside helps.
+    // The threshold is first derived from the disk's size, then disabled, so that only the reserved space helps.
     for low_free_bytes in [-1, 0] {
         fill_to_the_last_block(low_free_bytes);
     }
 }
 
-/// Until there is no byte left.
+/// Fills the volume to the last byte.
 fn fill(volume: &Path) {
     let filler = fs::File::options().create(true).append(true).open(volume.join("filler")).unwrap();
     let mut size = 1 << 20;
@@ -159,7 +159,7 @@ fn fill_to_the_last_block(low_free_bytes: i64) {
     }
     let ready = admin(&broker, "/readyz");
     assert!(low_free_bytes == 0 || ready.contains("storage.low_free_bytes"), "{ready}");
-    // The power of the process goes, and it starts on the full disk.
+    // The broker crashes and restarts on the full disk.
     drop(client);
     broker.crash();
     broker.start_again(|_| {});

@@ -1,11 +1,11 @@
-//! Groups described, listed and deleted, as operators and their tools see it.
+//! Describing, listing and deleting groups.
 
 use crate::broker::TestBroker;
 use crate::raw::Client;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 
-/// A simple group, one that is in use, one whose member left, one that waits for its leader.
+/// Creates a group with only offsets, a stable one, one whose member left, and one that waits for its assignment.
 fn stage(client: &mut Client) -> Member {
     assert_eq!(client.create_topic("t", 2), 0);
     assert_eq!(client.create_topic("u", 1), 0);
@@ -89,7 +89,7 @@ fn groups_are_listed() {
     assert_eq!(ids(&mut client, 5, &["Dead"], &[]), [] as [&str; 0], "G-463");
 }
 
-/// G-465, in every version; what is deleted stays so over a crash.
+/// G-465, in every version. The deletion survives a crash.
 #[test]
 fn groups_are_deleted_and_stay_so() {
     let mut broker = TestBroker::start();
@@ -112,7 +112,7 @@ fn groups_are_deleted_and_stay_so() {
     assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1));
 }
 
-/// T-824, T-825: the group goes though a transaction carries an offset of it, and the commit brings nothing back.
+/// T-824, T-825: a group with a staged offset can be deleted, and the commit does not restore it.
 #[test]
 fn a_group_is_deleted_under_a_transaction() {
     let mut broker = TestBroker::start();
@@ -164,7 +164,7 @@ fn offsets_are_deleted() {
     assert_eq!(client.offset_fetch("busy", "u", 0, true), (0, -1));
 }
 
-/// T-244: offsets that name no generation are taken, as Kafka takes them, and counted if the group has members.
+/// T-244: as in Kafka, offsets without a generation are accepted. A metric counts them if the group has members.
 #[test]
 fn offsets_that_no_generation_guards_are_counted() {
     let broker = TestBroker::start();

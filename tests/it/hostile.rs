@@ -18,13 +18,14 @@ use crate::broker::TestBroker;
 use crate::raw::{Client, framed, text};
 use shapes::{Weak, default_body, weak_spot};
 
-/// Most that the peak of the process's memory may rise, client side and all: the largest frame sent is 4 MiB.
+/// The allowed growth of peak memory, including the client side. The largest frame sent is 4 MiB.
 const FRAMES_KIB: u64 = 48 << 10;
 
-/// The same with bombs: the broker's two threads and four that do what takes long each unpack a batch in some 10 MiB.
+/// The allowed growth with compression bombs. Two broker threads and four blocking threads each need about 10 MiB to
+/// decompress a batch.
 const WINDOWS_KIB: u64 = FRAMES_KIB + (2 + 4) * (10 << 10);
 
-/// Longest that a client of good manners may have waited meanwhile.
+/// The highest latency allowed for a well-behaved client during the test.
 const SLOWEST: Duration = Duration::from_secs(5);
 
 /// Unknown tags in one section.
@@ -60,7 +61,7 @@ fn request(api: Api, version: i16, body: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Sends these bytes and nothing more, and expects the end without a byte of an answer.
+/// Sends these bytes and asserts that the broker closes the connection without a response.
 fn closes(address: SocketAddr, bytes: &[u8], what: &str) {
     let mut client = Client::connect(address);
     client.send_bytes(bytes);
@@ -68,7 +69,7 @@ fn closes(address: SocketAddr, bytes: &[u8], what: &str) {
     assert!(received.is_empty(), "{what}: answered with {} bytes", received.len());
 }
 
-/// What other protocols say, and lengths that no frame has (C-107, V-101, V-1003).
+/// Sends the opening bytes of other protocols, and invalid frame lengths (C-107, V-101, V-1003).
 fn odd_lengths(address: SocketAddr) {
     closes(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "HTTP");
     closes(address, b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS");
@@ -86,7 +87,7 @@ fn odd_lengths(address: SocketAddr) {
     assert!(client.ended().received.is_empty(), "a frame of which hardly anything comes");
 }
 
-/// Keys and versions that are not offered (C-112).
+/// Sends unsupported API keys and versions (C-112).
 fn odd_versions(address: SocketAddr) {
     for key in [-1, 4, 7, 9999, i16::MAX, i16::MIN] {
         closes(address, &framed(&header(key, 0, None, false)), &format!("key {key}"));
@@ -99,7 +100,7 @@ fn odd_versions(address: SocketAddr) {
     }
 }
 
-/// Every request cut off at every byte (V-105).
+/// Sends every request truncated at every byte (V-105).
 fn truncated(address: SocketAddr) {
     for (api, version) in served() {
         let whole = request(api, version, &default_body(api, version));
@@ -113,7 +114,7 @@ fn truncated(address: SocketAddr) {
     }
 }
 
-/// Counts and lengths that no frame could hold, where the request's first array or text is (C-107).
+/// Sends impossible sizes for each request's first array or string (C-107).
 fn monstrous_counts(address: SocketAddr) {
     for (api, version) in served() {
         let flexible = api.is_flexible(version);
@@ -132,7 +133,7 @@ fn monstrous_counts(address: SocketAddr) {
     }
 }
 
-/// A million unknown tags, in the header and behind the body.
+/// Sends a million unknown tags, in the header and after the body.
 fn countless_tags(address: SocketAddr) {
     let mut tags = Vec::new();
     put_unsigned(&mut tags, TAGS);
@@ -182,7 +183,7 @@ fn mannered(broker: &TestBroker, stop: &AtomicBool) -> (u32, Duration) {
 
 type Attack = fn(SocketAddr);
 
-/// Ends the witness also when an attack succeeds.
+/// Stops the well-behaved client even if an assertion fails.
 struct StopAtEnd<'a>(&'a AtomicBool);
 
 impl Drop for StopAtEnd<'_> {
@@ -232,7 +233,7 @@ fn hostile_bytes() {
     assert!(output.status.success() && said.contains("1 passed"), "{said}");
 }
 
-/// C-108, V-120: an answer of version 0 with one row, and the connection stays.
+/// C-108, V-120: the broker sends a version 0 response with one entry and keeps the connection open.
 #[test]
 fn api_versions_of_the_future() {
     let broker = TestBroker::start();
@@ -251,7 +252,7 @@ fn api_versions_of_the_future() {
     }
 }
 
-/// C-111: every API in every version, by a client without a name: what it asks is no reason to close the connection.
+/// C-111: a null or empty client id does not close the connection, in any API or version.
 #[test]
 fn clients_without_a_name() {
     let broker = TestBroker::start();
@@ -273,7 +274,7 @@ fn clients_without_a_name() {
     }
 }
 
-/// C-119: names that would forge a line of the log or of the metrics, or climb out of a directory.
+/// C-119: names cannot forge a log or metrics line, or escape from a directory.
 #[test]
 fn names_that_are_not_names() {
     let broker = TestBroker::start();

@@ -40,7 +40,7 @@ fn open(client: &mut Client, id: &str, producer: Pid, batch: &Batch) {
     assert_eq!(codes, [0; 4]);
 }
 
-/// `verify` ends with this code, says these words, and changes nothing.
+/// Asserts that `verify` exits with this code, prints these words and changes nothing.
 #[track_caller]
 fn check_verify(data: &Path, code: i32, words: &str) {
     let (before, said) = (state(data), verify(data, &[]));
@@ -53,7 +53,7 @@ fn journal_files(dir: &Path) -> Vec<String> {
     names.filter(|name| name.starts_with("journal")).collect()
 }
 
-/// A busy machine can split a group, so the cheapest transaction is what counts.
+/// A busy machine can split a group, so the test checks the transaction with the fewest flushes.
 #[test]
 fn a_transaction_over_four_partitions_needs_two_flushes() {
     for (setting, wanted) in [("storage.journal_bytes=1000000", 2.0..=2.0), ("storage.journal_bytes=0", 10.0..=12.0)] {

@@ -20,9 +20,9 @@ use crate::raw::data::{Fetched, Isolation, fetch_request};
 use crate::raw::{Client, Sent};
 
 const STORAGE_ERROR: i16 = 56;
-/// The memory that the records of one partition count as while they are in their file.
+/// The memory charged for one partition's records when they are sent from a file.
 const CHARGE: usize = 128 << 10;
-/// Batches that are more than the buffers of a connection hold.
+/// This many batches exceed a connection's buffers.
 const MANY: usize = 60;
 const ALL: usize = 50 << 20;
 
@@ -31,7 +31,7 @@ fn sized(mut batch: Batch, bytes: usize) -> Batch {
     batch
 }
 
-/// Creates the topic `t` with this many large batches, and gives the size of one.
+/// Creates the topic `t` with this many large batches, and returns the size of one.
 fn fill(client: &mut Client, count: usize) -> usize {
     assert_eq!(client.create_topic_with("t", 1, &[("retention.ms", "-1")]), 0);
     let batch = sized(Batch::plain(1), 300_000).bytes();
@@ -78,7 +78,7 @@ fn await_held(broker: &TestBroker, bytes: usize) {
     eventually(&format!("answers hold {bytes} bytes"), || (held(broker) == bytes).then_some(()));
 }
 
-/// Asks for everything and returns while the answer is being sent from its file.
+/// Requests all records and returns while the response is being sent from the file.
 fn begin(broker: &TestBroker, client: &mut Client) -> Sent {
     await_held(broker, 0);
     // Records outside the page cache would be copied.
@@ -96,7 +96,7 @@ fn with_faults() -> (TestBroker, Faults) {
 
 #[test]
 fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
-    // Markers are dated like the batches, so that no segment rolls for its age.
+    // The manual clock gives markers the batches' timestamp, so that no segment rolls because of its age.
     let (broker, _clock) = crate::retention::by_hand();
     let mut client = broker.connect();
     let size = fill(&mut client, 3);
@@ -113,7 +113,7 @@ fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
     assert_eq!((all.batches().len(), all.last_stable, all.aborted.unwrap().len()), (66, 66, 2));
     for offset in [0, 2, 4, 23, 50, 65, 66] {
         for max_bytes in [1, size - 1, size, 2 * size - 1, 2 * size, 3 * size, 4 * size, ALL] {
-            // A copied answer ends where the page cache does, so the file is read into it first.
+            // A copied response includes only cached data, so the file is read into the page cache first.
             std::io::copy(&mut segment(&broker.config().data_dir), &mut std::io::sink()).unwrap();
             let expected = copied(&mut client, offset, max_bytes);
             assert_same(&fetch(&mut client, offset, max_bytes), &expected);

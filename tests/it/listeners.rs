@@ -8,7 +8,7 @@ use oncelog::config::{Config, Environment, Flags};
 use crate::broker::TestBroker;
 use crate::raw::{Client, text};
 
-/// As a compose file would say it, on free ports.
+/// The listener settings of a typical compose file, on free ports.
 const VARIABLES: &[(&str, &str)] = &[
     ("KAFKA_LISTENERS", "BROKER://127.0.0.1:0,HOST://127.0.0.1:0,LAN://127.0.0.1:0,TC-0://127.0.0.1:0"),
     ("KAFKA_ADVERTISED_LISTENERS", "BROKER://kafka:1,HOST://localhost:2,LAN://192.0.2.7:3,TC-0://[fd00::1]:4"),

@@ -1,4 +1,4 @@
-//! Integration tests: the whole broker in this process, spoken to over loopback.
+//! Integration tests that connect to a complete broker over loopback.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a test that finds less than it asked for has failed")]

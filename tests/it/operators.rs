@@ -1,4 +1,4 @@
-//! What operators see of transactions, and do to them: `/v1/…`, `oncelog txn`, and the metrics beside them.
+//! Inspecting and ending transactions through `/v1/…` and `oncelog txn`, and the related metrics.
 
 use std::io::{Read, Write};
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ fn json(broker: &TestBroker, page: &str) -> Value {
     serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap()
 }
 
-/// A series of the metrics.
+/// Returns the value of a metric series.
 pub(crate) fn series(broker: &TestBroker, name: &str) -> f64 {
     let text = admin(broker, "/metrics");
     let line = text.lines().find(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(' ')));
@@ -122,7 +122,7 @@ fn an_operator_aborts_and_fences() {
     assert_eq!(series(&broker, "oncelog_operator_actions_total{action=\"fence\"}"), 1.0);
 }
 
-/// C-122: a group that has read all that read_committed members may have is not behind to them, and is to others.
+/// C-122: a group at the last stable offset has no lag to that offset, but still lags behind the high watermark.
 #[test]
 fn a_groups_lag_is_counted_to_both_ends() {
     let broker = TestBroker::start();
@@ -141,7 +141,7 @@ fn a_groups_lag_is_counted_to_both_ends() {
     assert_eq!((lag("last_stable_offset"), lag("watermark")), (0.0, 0.0), "never negative");
 }
 
-/// Figures that a rate needs from the first event on, and those that come of a restart.
+/// Covers counters that must exist before their first event so that rates work, and metrics that a restart sets.
 #[test]
 fn figures_of_topics_sizes_and_starts() {
     let mut broker = TestBroker::start();
@@ -261,7 +261,7 @@ fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
     }
 }
 
-/// A fence raises the epoch in any case: also where what is open is being aborted at its producer's own wish.
+/// Fencing always bumps the epoch, even while the producer's own abort is in progress.
 #[test]
 fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
     let faults = Faults::default();

@@ -27,17 +27,17 @@ use crate::broker::TestBroker;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 
-/// A topic whose markers can be held back.
+/// A topic whose markers can be delayed.
 pub(crate) const HELD: &str = "held";
-/// A topic whose markers never are.
+/// A topic whose markers are never delayed.
 pub(crate) const FREE: &str = "free";
-/// Partitions of each.
+/// The number of partitions in each topic.
 pub(crate) const PARTS: i32 = 4;
 
-/// A Fetch is given records of one segment, and the batches here are older than a segment lasts by default.
+/// Prevents rolling by age. A Fetch reads only one segment, and the test batches are older than the default age limit.
 pub(crate) const ONE_SEGMENT: [(&str, &str); 1] = [("segment.ms", "9000000000000000")];
 
-/// A broker with the two topics, and the hand on its disk.
+/// A broker with both topics and disk fault injection.
 pub(crate) struct Scene {
     pub(crate) broker: TestBroker,
     faults: Faults,
@@ -47,22 +47,22 @@ pub(crate) struct Scene {
 /// The state of a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Standing {
-    /// Never initialised.
+    /// The id was never initialized.
     Unknown,
-    /// Owned, nothing begun.
+    /// The id is initialized and has had no transaction.
     Empty,
     /// A transaction is open, with partition 0 of both topics and the group `group`.
     Ongoing,
-    /// Ended, true for a commit; its markers are held back.
+    /// The outcome is decided (true for a commit), and markers are pending.
     Deciding(bool),
-    /// Ended, true for a commit, and over.
+    /// The transaction is complete (true for a commit).
     Over(bool),
 }
 
 /// The sender of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Claim {
-    /// Its owner.
+    /// The current producer id and epoch.
     Owner,
     /// The right producer id with the previous epoch.
     Lower,
@@ -88,7 +88,7 @@ impl Scene {
         Self::on(|_| {}, |_| {})
     }
 
-    /// On a clock that is moved by hand.
+    /// Creates a scene with a manual clock.
     pub(crate) fn by_hand() -> (Self, Clock) {
         let clock = Clock::manual(1_700_000_000_000);
         let own = clock.clone();
@@ -105,7 +105,7 @@ impl Scene {
         let mut client = broker.connect();
         for topic in [HELD, FREE] {
             assert_eq!(client.create_topic_with(topic, PARTS, &ONE_SEGMENT), 0);
-            // The files are there before any write of theirs can fail.
+            // Create the partitions' files before any fault is injected.
             for part in 0..PARTS {
                 assert_eq!(client.produce(topic, part, None, &Batch::plain(1).values("first", 1)).code, 0);
             }
@@ -117,7 +117,7 @@ impl Scene {
         self.broker.connect()
     }
 
-    /// From here on no marker of [`HELD`] can be written; nothing else can either.
+    /// Makes all writes to [`HELD`] fail, including markers.
     pub(crate) fn hold(&self) {
         self.faults.add(Rule::always(Operation::Write, &format!("{HELD}-"), Fault::NoSpace));
     }
@@ -126,7 +126,7 @@ impl Scene {
         self.faults.clear();
     }
 
-    /// A kill and a new start, on the clock of `rebuild`. Nothing is held back any more.
+    /// Crashes the broker, clears the faults and restarts it with the dependencies that `rebuild` sets.
     pub(crate) fn crash_and_start(&mut self, rebuild: impl FnOnce(&mut Dependencies)) {
         self.broker.crash();
         self.release();
@@ -137,13 +137,12 @@ impl Scene {
         });
     }
 
-    /// A transactional id never used before.
     fn fresh_id(&self) -> String {
         format!("id-{}", self.ids.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Brings `id` to stand like this. Its epoch is 1, so that there is a lower one. Markers that are to be held back
-    /// must be held already.
+    /// Puts `id` into this state with epoch 1, so that a lower epoch exists. For a state with pending markers, the
+    /// caller must call `hold` first.
     fn bring(&self, client: &mut Client, id: &str, standing: Standing) -> Pid {
         if standing == Standing::Unknown {
             return Pid { id: 5, epoch: 1 };
@@ -171,7 +170,7 @@ impl Scene {
         owner
     }
 
-    /// Runs `check` on every line at once, each on a connection of its own: lines share nothing but the broker.
+    /// Runs `check` on all rows concurrently, each on its own connection. The rows share only the broker.
     fn check_all<T: Sync>(&self, lines: &[T], check: impl Fn(&Self, &mut Client, &T) + Sync) {
         std::thread::scope(|scope| {
             for line in lines {
@@ -186,7 +185,7 @@ fn faulty(faults: &Faults) -> impl FnOnce(&mut Dependencies) + use<> {
     move |parts| parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)))
 }
 
-/// Asks until it is so. Nothing here is right by luck of timing: what must come about does, or the test fails.
+/// Polls until the condition holds. Panics after 20 seconds.
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let clock = Clock::system();
     while !is_so() {

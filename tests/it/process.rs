@@ -19,7 +19,6 @@ use std::process::Command;
 
 use child::Server;
 
-/// The program that is tested.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_oncelog");
 
 /// The broker command without arguments.
@@ -27,12 +26,12 @@ pub(crate) fn oncelog(dir: &Path) -> Command {
     child::quiet(Path::new(PROGRAM), dir)
 }
 
-/// The program as a broker on a directory of its own.
+/// Starts a broker process on a new temporary directory.
 pub(crate) fn serve(settings: &[&str]) -> Server {
     Server::of(Path::new(PROGRAM), settings)
 }
 
-/// The same, with these variables in its environment.
+/// Like `serve`, with environment variables.
 pub(crate) fn serve_among(settings: &[&str], variables: &[(&str, &str)]) -> Server {
     Server::among(Path::new(PROGRAM), settings, variables)
 }

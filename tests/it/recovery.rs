@@ -26,12 +26,12 @@ fn change(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
     fs::write(path, bytes).unwrap();
 }
 
-/// A page of the admin port.
+/// Returns the whole HTTP response for a page of the admin port.
 pub(crate) fn admin(broker: &TestBroker, page: &str) -> String {
     page_at(broker.admin(), page)
 }
 
-/// The same, by the port's address.
+/// Like `admin`, but takes the port's address.
 pub(crate) fn page_at(admin: SocketAddr, page: &str) -> String {
     let mut stream = TcpStream::connect(admin).unwrap();
     write!(stream, "GET {page} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").unwrap();
@@ -48,7 +48,7 @@ fn values(batches: std::ops::Range<i32>) -> Vec<String> {
     batches.flat_map(|n| [format!("b{n}-0"), format!("b{n}-1")]).collect()
 }
 
-/// A topic with five batches of two records by an idempotent producer.
+/// Starts a broker and writes five idempotent batches of two records.
 fn filled() -> (TestBroker, Pid) {
     fill(TestBroker::start())
 }
@@ -333,7 +333,7 @@ fn the_mark_of_a_clean_stop_is_gone_before_anything_is_loaded_c_71() {
     server.start_again();
     assert!(server.started_clean());
     server.kill();
-    // Nothing was written by that process but the mark; its tail is torn now all the same.
+    // The killed process only recorded that it was running. Recovery must still detect a torn tail.
     change(&server.dir().join("data/t-0/00000000000000000000.log"), |bytes| bytes.extend([7; 100]));
     for _ in 0..2 {
         server.start_again();

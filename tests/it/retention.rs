@@ -17,12 +17,12 @@ use crate::raw::text;
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
 const OUT_OF_RANGE: i16 = 1;
-/// When batches are dated, and hand-moved clocks begin.
+/// The timestamp of test batches and the start time of manual clocks.
 pub(crate) const START_MS: i64 = 1_700_000_000_000;
 /// The default retention check interval.
 pub(crate) const LOOK_MS: u32 = 300_000;
 
-/// Two or three batches a segment; a minute.
+/// The settings for two or three batches per segment and one minute of retention.
 const MINUTE: [(&str, &str); 2] = [("internal.segment.bytes", "300"), ("retention.ms", "60000")];
 
 pub(crate) fn by_hand() -> (TestBroker, Clock) {
@@ -31,7 +31,7 @@ pub(crate) fn by_hand() -> (TestBroker, Clock) {
     (TestBroker::on(|_| {}, |parts| parts.clock = own), clock)
 }
 
-/// Asks until it is so, or fails.
+/// Polls until the condition holds. Panics after 20 seconds.
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let clock = Clock::system();
     while !is_so() {
@@ -64,7 +64,7 @@ fn metric(broker: &TestBroker, name: &str) -> f64 {
     line.rsplit(' ').next().unwrap().parse().unwrap()
 }
 
-/// Ten batches of one record of a producer without a transactional id.
+/// Writes ten single-record batches as an idempotent producer.
 fn fill(client: &mut Client, topic: &str) -> Pid {
     let (code, producer) = client.init_producer(None, 60_000);
     assert_eq!(code, 0);
@@ -121,7 +121,7 @@ fn old_records_go_and_an_open_transaction_holds_its_segments() {
     check_over_starts(&mut broker, producer, owner);
 }
 
-/// C-64, C-73: producers are known when their records, or all but a marker, are gone.
+/// C-64, C-73: producer state survives the deletion of the producer's records, whether or not a marker remains.
 fn check_over_starts(broker: &mut TestBroker, producer: Pid, owner: Pid) {
     let end = 22;
     for (markers, crash) in (0..).zip([true, false, true]) {
@@ -165,7 +165,7 @@ fn idle_partitions_are_not_opened_to_look_at_them() {
         let all = broker.running().broker.router().partitions.all();
         all.iter().filter(|(_, slot)| slot.shared.published().availability == Availability::Open).count()
     };
-    // One partition is in use, and tells when a look is over.
+    // This partition is in use, and its deletions show when a retention check has run.
     let mut client = broker.connect();
     assert_eq!(client.create_topic_with("used", 1, &[("retention.ms", "1000")]), 0);
     assert_eq!(client.produce("used", 0, None, &Batch::plain(1)).code, 0);
@@ -208,7 +208,7 @@ fn a_client_may_say_where_a_log_starts() {
     assert_eq!(client.delete_records(2, "t", 0, 2), (0, 10));
 }
 
-/// M-246: one that is refused holds up no other.
+/// M-246: an error in one partition does not affect the others.
 #[test]
 fn not_every_log_may_be_cut() {
     let broker = TestBroker::start();
@@ -243,7 +243,7 @@ fn not_every_log_may_be_cut() {
     assert_eq!((read.code, read.log_start, read.batches()[0].base_offset), (0, 1, 0), "F-726: the batch comes whole");
 }
 
-/// C-90, T-541: the transaction stays open, readers stand at the log start, and it commits.
+/// C-90, T-541: the transaction stays open and can commit. Until then, the last stable offset is the log start offset.
 #[test]
 fn a_log_may_be_cut_into_an_open_transaction() {
     let mut broker = TestBroker::start();
@@ -308,7 +308,7 @@ fn read_until(broker: &TestBroker, over: &AtomicBool) -> usize {
         assert!(records.iter().all(|(_, value)| value.starts_with("kept")), "P3: {records:?}");
         assert!(batches.first().is_none_or(|batch| batch.base_offset <= offset), "nothing is left out at {offset}");
         shown += records.len();
-        // From the front again at the end: old segments are the ones that go.
+        // At the end of the log the reader starts over, because retention deletes the oldest segments.
         offset = batches.last().map_or_else(|| earliest(&mut client, "t", 0), |batch| batch.last_offset + 1);
     }
     shown

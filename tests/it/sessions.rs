@@ -13,7 +13,7 @@ use crate::raw::{Client, text};
 const NOT_FOUND: i16 = 70;
 const WRONG_EPOCH: i16 = 71;
 
-/// A Fetch that is answered at once.
+/// Builds a Fetch request that does not wait for data.
 fn request((id, epoch): (i32, i32), wanted: &[(&str, i32, i64)], forgotten: &[(&str, i32)]) -> FetchRequest {
     let topic = |(name, index, offset): &(&str, i32, i64)| {
         let partition = FetchPartition::default().with_partition(*index).with_fetch_offset(*offset);
@@ -32,7 +32,7 @@ fn request((id, epoch): (i32, i32), wanted: &[(&str, i32, i64)], forgotten: &[(&
         .with_forgotten_topics_data(forgotten.collect())
 }
 
-/// Every partition of an answer: topic, number, code, first offsets of its batches.
+/// Returns the topic, index, error code and batch base offsets of each partition in a response.
 fn shown(answer: &FetchResponse) -> Vec<(&str, i32, i16, Vec<i64>)> {
     let partitions = answer.responses.iter().flat_map(|topic| {
         topic.partitions.iter().map(move |partition| {
@@ -91,7 +91,7 @@ fn a_session_from_its_beginning_to_its_end() {
         assert_eq!(ask((new, -1), &whole[..1], &[]).session_id, 0, "F-704 v{version}");
         assert_eq!(ask((new, 1), &[], &[]).error_code, NOT_FOUND, "F-704 v{version}");
     }
-    // An empty session is made, and ends with its next request.
+    // An empty session is created, and its next request closes it.
     let empty = client.call(12, &request((0, 0), &[], &[])).session_id;
     assert!(empty > 0, "F-711");
     assert_eq!(client.call(12, &request((empty, 1), &[], &[])).session_id, 0, "F-710");
@@ -131,7 +131,7 @@ fn errors_and_topics_that_are_made_again() {
     assert_eq!(store(&mut admin, "t", 0), 0);
     assert_eq!(ask(&[("t", 0, 0)]), t(0, vec![0]));
     assert_eq!(ask(&[("t", 0, 1)]), []);
-    // Made again with the same offsets between two requests.
+    // The topic is recreated with the same offsets between two requests.
     assert_eq!(admin.delete_topic("t"), 0);
     assert_eq!(admin.create_topic("t", 1), 0);
     assert_eq!(store(&mut admin, "t", 0), 0);
@@ -141,7 +141,7 @@ fn errors_and_topics_that_are_made_again() {
     assert_eq!(ask(&[("t", 0, 0)]), t(1, vec![]), "F-732");
 }
 
-/// F-712: where not all fits, the next answers have the others.
+/// F-712: partitions that do not fit in one response are served in the following ones.
 #[test]
 fn no_partition_starves() {
     let broker = TestBroker::start();
@@ -188,7 +188,7 @@ fn an_incremental_request_waits_for_records() {
     assert!(matches!(code, NOT_FOUND | WRONG_EPOCH), "{code}");
 }
 
-/// What a client knows of a partition: code, high watermark, last stable offset, log start.
+/// A client's view of a partition: error code, high watermark, last stable offset and log start offset.
 type Known = (i16, i64, i64, i64);
 
 fn known(answer: &FetchResponse) -> impl Iterator<Item = ((String, i32), Known)> {
@@ -207,7 +207,7 @@ fn session_responses_add_up_to_a_full_fetch() {
     println!("ONCELOG_TEST_SEED={seed}");
     let mut dice: u64 = seed;
     let mut roll = |sides: u64| {
-        // Numerical Recipes' generator; its upper half is good enough to choose by.
+        // This is a linear congruential generator, so only its upper bits are used.
         dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (dice >> 33) % sides
     };

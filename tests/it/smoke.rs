@@ -1,4 +1,4 @@
-//! One transaction that commits and one that aborts, with records and offsets, through a restart of either kind.
+//! Commits one transaction and aborts another, then checks their records and offsets after a shutdown or a crash.
 
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;

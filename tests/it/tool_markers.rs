@@ -14,7 +14,7 @@ use crate::raw::{Client, text};
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
 
-/// The producer of the transaction that begins at this offset, as `kafka-transactions.sh abort` looks for it (T-845).
+/// Finds the producer whose transaction begins at this offset, as `kafka-transactions.sh abort` does (T-845).
 fn producer_at(client: &mut Client, topic: &str, part: i32, start: i64) -> Option<Pid> {
     let topic = TopicRequest::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let answer = client.call(0, &DescribeProducersRequest::default().with_topics(vec![topic]));
@@ -23,7 +23,7 @@ fn producer_at(client: &mut Client, topic: &str, part: i32, start: i64) -> Optio
     Some(Pid { id: found.producer_id.0, epoch: i16::try_from(found.producer_epoch).unwrap() })
 }
 
-/// Whose marker the producer's last one was, which is what tools name in theirs.
+/// Returns the coordinator epoch of the producer's last marker, which tools copy into their own markers.
 fn coordinator_epoch(client: &mut Client, topic: &str, part: i32, producer: Pid) -> i32 {
     let topic = TopicRequest::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let answer = client.call(0, &DescribeProducersRequest::default().with_topics(vec![topic]));
@@ -97,7 +97,7 @@ fn what_a_tool_may_not_do() {
         assert_eq!(client.write_markers(producer, commit, &[("t", 0), ("t", 1)]), [code, code], "{why}");
     }
     assert_eq!(stable(&mut client, 0), 0);
-    // Nothing of it is open in the other partition: a marker is written there (T-408), and ends nothing.
+    // The producer has no open transaction in the other partition, so a marker there ends nothing (T-408).
     assert_eq!(client.write_markers(owner, false, &[("t", 1)]), [0]);
     assert_eq!((client.list_offsets("t", 1, LATEST, ALL).1, stable(&mut client, 1), stable(&mut client, 0)), (1, 1, 0));
     client.end_txn_surely("id", owner, true);
@@ -112,7 +112,7 @@ fn what_a_tool_may_not_do() {
     assert_eq!(client.read_all("t", 0, COMMITTED), ["kept-0"]);
 }
 
-/// T-847: what `find-hanging` asks; on a broker that is well it finds that the owner lists the partition.
+/// T-847: on a healthy broker, the requests of `find-hanging` show that the transaction includes the partition.
 #[test]
 fn nothing_hangs_on_a_broker_that_is_well() {
     let broker = TestBroker::start();
@@ -129,7 +129,6 @@ fn nothing_hangs_on_a_broker_that_is_well() {
     assert!(topics.iter().any(|topic| topic.topic.as_str() == "t" && topic.partitions == [0]));
 }
 
-/// However often a marker is named, it is asked for once.
 #[test]
 fn a_marker_that_is_named_often_is_written_once() {
     let broker = TestBroker::start();

@@ -15,17 +15,18 @@ use collector::{Collector, Manners, Span};
 
 const SERVER: i32 = 2;
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
-/// What the end may take that waits for a collector in vain: its five seconds, and a busy machine.
+/// The time limit for a shutdown that waits five seconds for an unresponsive collector, with a margin for a busy
+/// machine.
 const BOUND: Duration = Duration::from_secs(14);
 
-/// The context of a producer of ours, and what its records carry.
+/// Returns a producer's trace and span ids, and the matching `traceparent` header.
 fn context(n: usize) -> ((String, String), String) {
     let (trace, span) = (format!("{:032x}", 0xabc0 + n), format!("{:016x}", 0xdef0 + n));
     let header = format!("00-{trace}-{span}-01");
     ((trace, span), header)
 }
 
-/// A transaction over three partitions, one of them packed, then one that is ended by the next owner of its id.
+/// Runs a transaction over three partitions, one with a compressed batch, and then one that a takeover aborts.
 fn two_transactions(client: &mut Client) {
     assert_eq!(client.create_topic("out", 3), 0);
     let producer = client.owner("paying");
@@ -56,7 +57,7 @@ fn transaction<'a>(spans: &'a [Span], id: &str) -> &'a Span {
     own[0]
 }
 
-/// The spans of its trace: the three phases belong to it, and a marker in each partition to the second.
+/// Asserts that the three phases are children of `root`, and that the second has a marker span for each partition.
 fn check_phases(spans: &[Span], root: &Span, places: &[&str]) {
     let inside: Vec<_> = spans.iter().filter(|span| span.trace == root.trace && span.id != root.id).collect();
     assert_eq!(inside.len(), 3 + places.len(), "{inside:?}");
@@ -161,7 +162,7 @@ fn check_requests(spans: &[Span], port: u16) {
 fn every_span_of_a_transaction_arrives() {
     for settings in [&[][..], &["storage.journal_bytes=0"]] {
         let collector = Collector::listen(Manners::Takes);
-        // No batch leaves by itself while the test runs: what arrives was sent at the end.
+        // The long delay prevents periodic exports, so all spans are sent at shutdown.
         let slow = [(ENDPOINT, &*collector.endpoint()), ("OTEL_BSP_SCHEDULE_DELAY", "600000")];
         let mut server = serve_among(settings, &slow);
         two_transactions(&mut server.connect());

@@ -1,4 +1,4 @@
-//! `oncelog verify` on directories that a broker left, whole and damaged.
+//! Runs `oncelog verify` on intact and damaged data directories.
 
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
@@ -14,11 +14,11 @@ use crate::process::copies::copy_dir;
 use crate::process::{oncelog, serve};
 use crate::raw::batch::Batch;
 
-/// A broker with records, transactions of both outcomes and one that is open, and its data.
+/// Starts a broker with plain records and committed, aborted and open transactions. Also returns its data directory.
 fn with_transactions() -> (Server, PathBuf) {
     let server = serve(&[]);
     let mut client = server.connect();
-    // A few batches a segment.
+    // Each segment holds a few batches.
     assert_eq!(
         client.create_topic_with("topic", 2, &[("internal.segment.bytes", "2000"), ("index.interval.bytes", "100")]),
         0
@@ -115,7 +115,7 @@ fn each_damage_is_named_by_file_and_byte() {
         assert!(said.stderr.contains("damaged"), "{said:?}");
         file.write_all_at(&old, byte).unwrap();
     }
-    // As a copy that was begun before the end and holds an older log.
+    // Simulate a copy that began before shutdown and so has an older log.
     let last = names.iter().rfind(|name| name.ends_with(".log")).unwrap();
     let file = File::options().write(true).open(last).unwrap();
     file.set_len(0).unwrap();

@@ -11,11 +11,10 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer as _};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 
-/// Why a scenario has failed.
 pub(crate) type Failure = Box<dyn std::error::Error>;
 /// The measurements of a passed scenario, or its failure.
 pub(crate) type Outcome = Result<String, Failure>;
-/// What was read, a list for each partition.
+/// The values that were read from each partition.
 pub(crate) type Read = Result<Vec<Vec<String>>, Failure>;
 
 pub(crate) const WAIT: Duration = Duration::from_secs(30);
@@ -65,7 +64,7 @@ pub(crate) fn past(until: Instant) -> bool {
     now() > until
 }
 
-/// The error code of something that must not succeed.
+/// Returns the error code of a call that must fail.
 pub(crate) fn refusal<T: Debug>(what: &str, done: Result<T, KafkaError>) -> Result<RDKafkaErrorCode, Failure> {
     match done {
         Err(failure) => failure.rdkafka_error_code().ok_or_else(|| format!("{what}: {failure}").into()),
@@ -195,7 +194,7 @@ pub(crate) fn text(message: &impl Message) -> String {
     String::from_utf8_lossy(message.payload().unwrap_or_default()).into_owned()
 }
 
-/// The next record of a consumer; ends of partitions are passed over.
+/// Returns the consumer's next record, skipping end-of-partition events.
 pub(crate) async fn next(consumer: &StreamConsumer) -> Result<(i64, String), Failure> {
     loop {
         match tokio::time::timeout(WAIT, consumer.recv()).await? {

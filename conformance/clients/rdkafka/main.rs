@@ -1,6 +1,6 @@
-//! An application of the crate rdkafka: transactions, a group, an idempotent producer, the admin client.
+//! Tests transactions, a group, an idempotent producer and the admin client with the rdkafka crate.
 //!
-//! usage: rdkafka-client CRATE_VERSION [SCENARIO...]; the broker is in the environment, as `BOOTSTRAP`.
+//! usage: rdkafka-client CRATE_VERSION [SCENARIO...]; the variable `BOOTSTRAP` holds the broker's address.
 
 mod admin;
 mod app;

@@ -1,4 +1,4 @@
-//! Transactions, and the idempotent producer without them.
+//! Scenarios for transactional and idempotent producers.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use rdkafka::{Offset, TopicPartitionList};
 
 use super::app::{ALL, App, COMMITTED, Outcome, WAIT, eventually, expect, next, now, numbers, refusal, write};
 
-/// Two topics, three partitions each, one transaction over all of them at a time.
+/// Commits sequential transactions that each span two topics of three partitions.
 pub(crate) async fn commit(app: &App) -> Outcome {
     let topics = [app.topic("-a", 3).await?, app.topic("-b", 3).await?];
     let producer = app.transactional("", 60_000)?;
@@ -60,7 +60,7 @@ pub(crate) async fn abort(app: &App) -> Outcome {
     Ok(format!("36 transactions, {unseen} of 216 records unseen"))
 }
 
-/// Reads, doubles and writes; each third transaction is aborted at first. Cases C-14, C-58.
+/// Reads numbers and writes their doubles. Every third transaction is aborted and retried. Cases C-14, C-58.
 pub(crate) async fn offsets(app: &App) -> Outcome {
     let (source, target) = (app.topic("-in", 1).await?, app.topic("-out", 1).await?);
     write(&app.plain()?, &source, 0, &numbers(0, 100, 1)).await?;
@@ -146,7 +146,7 @@ pub(crate) async fn fencing(app: &App) -> Outcome {
     Ok(format!("{code:?}"))
 }
 
-/// The broker aborts what was left open, and its producer is fenced. Cases C-12, C-35.
+/// The broker aborts a transaction that times out, and fences its producer. Cases C-12, C-35.
 pub(crate) async fn timeout(app: &App) -> Outcome {
     let topic = app.topic("", 1).await?;
     let producer = app.transactional("", 2000)?;

@@ -1,4 +1,4 @@
-//! Feeds the processors, as a plain idempotent producer.
+//! An idempotent producer that writes the processors' input.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -37,7 +37,7 @@ pub(crate) struct Run {
     pub(crate) gate: Gate,
     /// Whether this round refuses single batches; see [`producer::InFlight`].
     pub(crate) refuses: AtomicBool,
-    /// Codes that raw clients were refused with, and how often.
+    /// How often raw clients got each error code.
     pub(crate) refusals: Mutex<BTreeMap<i16, u32>>,
 }
 
@@ -55,14 +55,13 @@ trait Client {
     fn rest(&mut self) {}
 }
 
-/// The clients of a run, by name.
 pub(crate) fn names(count: usize) -> Vec<String> {
     (0..count).map(|n| format!("{}-{}", KINDS[n % KINDS.len()], n / KINDS.len())).collect()
 }
 
 const KINDS: [&str; 6] = ["processor-a", "duellist-a", "feeder", "processor-b", "duellist-b", "raw"];
 
-/// Works until the run is over.
+/// Runs the named client until the run ends.
 pub(crate) fn work(run: &Run, name: &str, number: u64) {
     let registration = run.gate.registration(name);
     let dice = Dice::new(run.seed, (1 << 40) + number);

@@ -1,4 +1,4 @@
-//! Consume, process, produce: members of one group, each with a transactional id of its own.
+//! Consume-process-produce clients. They share one group, and each has its own transactional id.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,7 +25,7 @@ const SILENCE: Duration = Duration::from_millis(20);
 /// A consumer that stalls this long is replaced, because it may be waiting for a response that was lost.
 const SILENT: Duration = Duration::from_secs(15);
 
-/// Notes that the group gave or took partitions while a poll was under way.
+/// Records whether a rebalance assigned or revoked partitions during a poll.
 #[derive(Default)]
 struct Assignment {
     changed: AtomicBool,

@@ -1,4 +1,4 @@
-//! librdkafka's producer, whose reports go into the history.
+//! A librdkafka producer whose delivery reports are recorded in the history.
 
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ impl Producer {
         Self { client: config.create_with_context(Reports::default()).unwrap() }
     }
 
-    /// A producer that owns the id from here on.
+    /// Creates a transactional producer and initializes its id, which fences any earlier producer.
     pub(super) fn owner(run: &Run, id: &str) -> Result<Self, Stop> {
         let mut config = librdkafka::client(&run.bootstrap());
         config
@@ -97,7 +97,7 @@ impl Producer {
         sent.map_err(|(error, _)| Stop::Abort(error))
     }
 
-    /// Waits until each record is acknowledged or given up, at most so long.
+    /// Waits up to `at_most` until every record is acknowledged or has failed.
     pub(super) fn flush(&self, run: &Run, at_most: Duration) {
         let began = crate::child::now();
         while self.client.in_flight_count() > 0 && began.elapsed() < at_most {
@@ -106,7 +106,7 @@ impl Producer {
         self.report(run);
     }
 
-    /// Tells the history what has been acknowledged.
+    /// Copies the acknowledgements to the history.
     pub(super) fn report(&self, run: &Run) {
         let acknowledged = std::mem::take(&mut *self.client.context().acknowledged.lock());
         let mut history = run.history.lock();

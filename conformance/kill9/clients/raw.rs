@@ -23,10 +23,10 @@ const DUPLICATE_SEQUENCE_NUMBER: i16 = 46;
 /// Retriable error codes: leader or coordinator unavailable, timeout, concurrent transactions, disk full.
 pub(crate) const RETRIABLE: [i16; 7] = [6, 7, 14, 15, 16, 51, 56];
 
-/// Why an attempt goes no further.
+/// The reason why an attempt ended early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stopped {
-    /// The connection ended before the answer came.
+    /// The connection closed before the response arrived.
     Lost,
     /// A non-retriable error code: the producer is fenced or the transaction has ended.
     Refused(i16),

@@ -14,7 +14,7 @@ pub(crate) enum AnomalyKind {
     Duplicate,
     /// Only some records of a transaction are visible.
     Torn,
-    /// A committed offset, a watermark or a last stable offset that is lower than it was.
+    /// A committed offset, high watermark or last stable offset decreased.
     WentBack,
     /// An offset held two different values, or a record is not at its acknowledged offset.
     Divergent,
@@ -47,7 +47,6 @@ impl fmt::Display for Anomaly {
 }
 
 impl History {
-    /// All that is known of an attempt.
     pub(super) fn describe(&self, number: usize) -> String {
         let Some(attempt) = self.attempts.get(number) else { return format!("no attempt {number}") };
         let mut text = format!(

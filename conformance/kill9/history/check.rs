@@ -7,7 +7,7 @@ use super::{Ack, AnomalyKind, Attempt, History, Kind, KnownOutcome, Part, Topic,
 /// The broker's state while all clients are paused.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rest {
-    /// Last stable offset and watermark of each partition.
+    /// The last stable offset and high watermark of each partition.
     pub(crate) ends: Vec<(Part, i64, i64)>,
     /// The transactional ids with an unfinished transaction, and their states.
     pub(crate) open: Vec<String>,

@@ -14,12 +14,11 @@ use std::fmt;
 pub(crate) use anomaly::{Anomaly, AnomalyKind};
 pub(crate) use check::Rest;
 
-/// The topics of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Topic {
-    /// Read by the processors; holds plain records only.
+    /// The processors' input, which holds only non-transactional records.
     In,
-    /// Written by everyone else.
+    /// The topic that all clients except the feeders write to.
     Out,
 }
 
@@ -76,7 +75,7 @@ pub(crate) enum View {
     Uncommitted,
 }
 
-/// What an attempt consists of.
+/// The kind of records that an attempt writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Non-transactional records.
@@ -100,7 +99,7 @@ pub(crate) enum KnownOutcome {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ack {
     None,
-    /// Acknowledged, with its offset unless the answer had none.
+    /// The record was acknowledged. The offset is `None` if the response had none.
     At(Option<i64>),
 }
 
@@ -108,11 +107,10 @@ pub(crate) enum Ack {
 struct Write {
     part: Part,
     ack: Ack,
-    /// Partition and offset of the record this is the result of.
+    /// The partition and offset of the input record that produced this one.
     source: Option<(i32, i64)>,
 }
 
-/// One attempt of one client.
 #[derive(Debug, Clone)]
 struct Attempt {
     who: String,
@@ -135,7 +133,7 @@ pub(crate) struct History {
     shown: BTreeSet<(Part, i64)>,
     /// The offsets that the long-running consumers received since the last check.
     live: BTreeSet<(View, Part, i64)>,
-    /// The highest end each view of a partition had.
+    /// The highest end offset seen in each view of each partition.
     ends: BTreeMap<(View, Part), i64>,
     /// The highest committed offsets, by group and partition.
     offsets: BTreeMap<(String, i32), i64>,
@@ -160,7 +158,7 @@ pub(crate) struct Count {
 
 /// Events from writers.
 impl History {
-    /// What follows belongs to this round.
+    /// Sets the round that later events belong to.
     pub(crate) fn enter_round(&mut self, round: u32) {
         self.round = round;
     }
@@ -172,14 +170,13 @@ impl History {
         self.attempts.len() - 1
     }
 
-    /// A record that is about to be sent.
+    /// Registers a record before it is sent, and returns its value.
     pub(crate) fn write(&mut self, attempt: usize, part: Part, source: Option<(i32, i64)>) -> Value {
         let writes = &mut self.attempts[attempt].writes;
         writes.push(Write { part, ack: Ack::None, source });
         Value { attempt, n: writes.len() - 1 }
     }
 
-    /// Where a record was sent.
     pub(crate) fn part_of(&self, value: Value) -> Part {
         self.attempts[value.attempt].writes[value.n].part
     }
@@ -188,7 +185,7 @@ impl History {
         self.attempts[value.attempt].writes[value.n].ack = Ack::At(offset);
     }
 
-    /// The attempt stages this offset of its client's own group.
+    /// Records that the attempt stages this offset for its client's own group.
     pub(crate) fn stage(&mut self, attempt: usize, offset: i64) {
         self.attempts[attempt].mark = Some(offset);
     }

@@ -22,7 +22,7 @@ impl Fixture {
         parts.iter().map(|part| self.history.write(attempt, *part, None)).collect()
     }
 
-    /// A record of `in`, and a transaction that holds its result at this place.
+    /// Adds an input record at `source`, and a committed transaction with its result at `offset`.
     fn processed(&mut self, source: i64, offset: i64) {
         let value = self.attempt(Kind::Plain, KnownOutcome::Nothing, &[IN])[0];
         self.both(IN, source, value);
@@ -32,7 +32,7 @@ impl Fixture {
         self.both(A, offset, value);
     }
 
-    /// Every reader is given it.
+    /// Records that the value was read at both isolation levels.
     fn both(&mut self, part: Part, offset: i64, value: Value) {
         self.seen(View::Committed, part, offset, value);
         self.seen(View::Uncommitted, part, offset, value);

@@ -30,7 +30,7 @@ const SECURED: [(&str, &str); 5] = [
 const PERMISSIVE: [(&str, &str); 2] =
     [("ONCELOG_ACL__ALLOW_EVERYONE_IF_NO_ACL_FOUND", "true"), ("ONCELOG_SASL__MAX_REAUTH_MS", "3600000")];
 
-/// The program as it ships, on a free port and a directory of its own.
+/// A broker process on a free port with its own directory.
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
@@ -94,7 +94,6 @@ impl Drop for Process {
     }
 }
 
-/// A broker inside this process.
 pub(crate) struct InProcess {
     runtime: Runtime,
     running: Option<Running>,

@@ -1,11 +1,11 @@
-//! Fields to bytes and back, by the schema.
+//! Encodes and decodes messages according to the schema.
 
 use crate::records;
 use crate::schema::{Field, Kind};
 use crate::tree::{Tree, Unreadable};
 
-/// Adds the defaults of all fields that `given` leaves out, in the order of the wire, and leaves out what this version
-/// does not have. A field that no version has is a mistake.
+/// Returns the fields of this version in wire order, with defaults for those that `given` omits. Fails if `given` has a
+/// field that exists in no version.
 pub(crate) fn complete(fields: &[Field], version: i16, given: &Tree) -> Result<Tree, Unreadable> {
     let own = given.as_fields().ok_or_else(|| Unreadable(format!("fields are wanted, not {}", given.compact())))?;
     if let Some((name, _)) = own.iter().find(|(name, _)| !fields.iter().any(|field| field.name == *name)) {
@@ -42,7 +42,7 @@ pub(crate) struct Form {
 }
 
 impl Form {
-    /// The bytes of fields that [`complete`] has completed.
+    /// Encodes a tree that [`complete`] returned.
     pub(crate) fn encode(self, fields: &[Field], tree: &Tree, out: &mut Vec<u8>) -> Result<(), Unreadable> {
         let mut tags = Vec::new();
         for field in fields.iter().filter(|field| field.versions.has(self.version)) {
@@ -196,7 +196,7 @@ impl Form {
     }
 }
 
-/// Bytes that are read from the front.
+/// A cursor over the unread bytes.
 #[derive(Debug)]
 pub(crate) struct Bytes<'a>(pub(crate) &'a [u8]);
 
@@ -226,7 +226,7 @@ impl<'a> Bytes<'a> {
         Err(Unreadable("a length without end".to_owned()))
     }
 
-    /// A number in zigzag form.
+    /// Reads a zigzag-encoded integer.
     pub(crate) fn varint(&mut self) -> Result<i64, Unreadable> {
         let mut number = 0_u64;
         for shift in (0..70).step_by(7) {

@@ -1,11 +1,11 @@
-//! What is different from a recording, and whether there is a reason for it.
+//! Finds the differences from a recording and matches them with the accepted reasons.
 
 use std::collections::BTreeSet;
 
 use crate::play::Exchange;
 use crate::tree::{Tree, Unreadable};
 
-/// One field that is not as recorded.
+/// A field that differs from the recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Difference {
     pub(crate) script: String,
@@ -15,11 +15,11 @@ pub(crate) struct Difference {
     pub(crate) ours: String,
 }
 
-/// Why a field may be different, and what it then must be.
+/// An accepted difference, with its reason and the expected value.
 #[derive(Debug)]
 pub(crate) struct Reason {
     pub(crate) script: String,
-    /// Ends in `*` where it is so in several steps.
+    /// The step's title. It ends in `*` if the reason applies to several steps.
     step: String,
     field: String,
     ours: String,
@@ -58,7 +58,7 @@ impl Reason {
     }
 }
 
-/// Whether the text is as the pattern says, in which each `*` stands for anything.
+/// Returns whether the text matches the pattern, in which `*` is a wildcard.
 fn matches(pattern: &str, text: &str) -> bool {
     let mut parts = pattern.split('*');
     let Some(mut rest) = parts.next().and_then(|front| text.strip_prefix(front)) else { return false };

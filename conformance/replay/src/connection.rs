@@ -18,7 +18,7 @@ pub(crate) enum Answer {
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: TcpStream,
-    /// Frames that came while another one was waited for.
+    /// Responses that arrived while the caller was waiting for a different one.
     early: BTreeMap<i32, Vec<u8>>,
 }
 
@@ -30,12 +30,12 @@ impl Connection {
         Ok(Self { stream, early: BTreeMap::new() })
     }
 
-    /// False if the other end is not there any more.
+    /// Returns false if the write fails.
     pub(crate) fn send(&mut self, bytes: &[u8]) -> bool {
         self.stream.write_all(bytes).is_ok()
     }
 
-    /// The answer with this correlation id.
+    /// Waits for the response with this correlation id.
     pub(crate) fn receive(&mut self, id: i32, patience: Duration) -> std::io::Result<Answer> {
         self.stream.set_read_timeout(Some(patience))?;
         loop {

@@ -1,7 +1,7 @@
-//! Whether a user without rights can tell a broker that is full of things from an empty one.
+//! Checks that a user without rights cannot distinguish a populated broker from an empty one.
 //!
-//! Both get the requests of the macro `everything`, in every version that is served. The answers must be equal and take
-//! about as long, and afterwards nothing may have changed.
+//! Both get the requests of the macro `everything` in every supported version. The responses must be equal and take
+//! about the same time, and the requests must change nothing.
 
 use std::path::Path;
 
@@ -22,7 +22,7 @@ const ROUNDS: usize = 200;
 /// A latency ratio of this size or more counts as a leak.
 const LEAK_RATIO: f64 = 2.0;
 
-/// Whether nothing leaks.
+/// Returns true if nothing leaks.
 pub(crate) fn check(program: &Path, macros: &str) -> Result<bool, String> {
     let schema = Schema::built_in().map_err(|wrong| wrong.to_string())?;
     let script = |text: &str| Script::parse("leaks", macros, text).map_err(|wrong| wrong.to_string());
@@ -49,7 +49,7 @@ pub(crate) fn check(program: &Path, macros: &str) -> Result<bool, String> {
     if before != [players[0].play(&inventory)?, players[1].play(&inventory)?] {
         found.push("the requests changed something".to_owned());
     }
-    // The measurement must be able to see a difference where there is one.
+    // As a control, the measurement must detect a real difference.
     let listing = script("Metadata/12 {Topics: null}")?;
     let control = ratio(&mut players, asks(&listing).next().unwrap().1)?;
     if !is_telling(control) {
@@ -71,7 +71,7 @@ fn asks(script: &Script) -> impl Iterator<Item = (&str, &Ask)> {
     })
 }
 
-/// How many frames were compared, and the differences. Every API must have a request in the script.
+/// Returns the number of compared frames and the differences. Every API must have a request in the script.
 fn compare_answers(players: &mut [Player<'_>; 2], script: &Script) -> Result<(usize, Vec<String>), String> {
     let (mut frames, mut found) = (0, Vec::new());
     for api in Api::ALL {
@@ -122,8 +122,8 @@ fn steady_ratio(players: &mut [Player<'_>; 2], ask: &Ask) -> Result<f64, String>
     ratio(players, ask)
 }
 
-/// The full broker's time over the empty one's. They are asked in turn, and the tenth percentiles are compared, since
-/// noise only adds time.
+/// Returns the full broker's latency divided by the empty one's. Requests alternate between them, and the tenth
+/// percentiles are compared because noise only adds time.
 fn ratio(players: &mut [Player<'_>; 2], ask: &Ask) -> Result<f64, String> {
     let mut times = [Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {

@@ -1,4 +1,4 @@
-//! Plays scripts of requests against a broker: against Apache Kafka to record what it says, against oncelog to compare.
+//! Runs scripts of requests, either to record the responses of Apache Kafka or to compare those of oncelog with them.
 //!
 //! usage: replay [--record] [--bootstrap HOST:PORT [--setup KIND]] [--broker PROGRAM] [--hold FROM:PORT,TO:PORT] [--jobs N] [NAME…]
 //!        replay --leaks --broker PROGRAM

@@ -52,13 +52,13 @@ const SETS: &[&str] = &["Partitions", "PartitionIndexes"];
 /// A timestamp this close to the present is assumed to come from a clock.
 const NEAR_MS: i64 = 24 * 3_600_000;
 
-/// What an answer's values are called in one run of one script.
+/// The names that replace varying values in one run of a script.
 #[derive(Debug, Clone)]
 pub(crate) struct Names {
-    /// What `~` stands for in this run.
+    /// The text that replaces `~` in this run.
     pub(crate) suffix: String,
     pub(crate) started_ms: i64,
-    /// Kept values, in the order in which their names were first used.
+    /// Saved values, in the order in which their names were first used.
     kept: Vec<(String, &'static str, Tree)>,
 }
 
@@ -66,7 +66,7 @@ fn kind_of(field: &str) -> Option<&'static str> {
     KINDS.iter().find(|(_, fields)| fields.contains(&field)).map(|(kind, _)| *kind)
 }
 
-/// Values that mean "none" and are the same everywhere.
+/// Returns whether the value means "none". Such values are the same in every run.
 fn is_nothing(kind: &str, value: &Tree) -> bool {
     match value {
         Tree::Null => true,
@@ -94,7 +94,7 @@ impl Names {
         self.kept.iter().find(|(own, _, _)| own == name).map(|(_, _, value)| value)
     }
 
-    /// What `$name`, `$name+1` and `~` in a script stand for.
+    /// Substitutes the values of `$name`, `$name+1` and `~`.
     pub(crate) fn resolve(&self, tree: &Tree) -> Result<Tree, String> {
         Ok(match tree {
             Tree::Text(text) if text.starts_with('$') => self.value_of(text)?,
@@ -123,7 +123,7 @@ impl Names {
         }
     }
 
-    /// The answer as it is recorded, and the paths of what was changed.
+    /// Returns the normalized response and the paths of the replaced values.
     pub(crate) fn normal(&self, answer: &Tree, mine: bool) -> (Tree, Vec<String>) {
         let mut tree = self.named("", answer);
         if mine {

@@ -12,7 +12,7 @@ use crate::schema::Schema;
 use crate::script::{Act, Ask, Expects, Script, Step};
 use crate::tree::Tree;
 
-/// How long an answer may take.
+/// The timeout for a response.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// How long a request is retried.
 const RETRIES: Duration = Duration::from_secs(30);
@@ -85,7 +85,7 @@ pub(crate) struct Player<'a> {
 }
 
 impl Player<'_> {
-    /// The whole script, or which step could not be played and why.
+    /// Runs the whole script. An error names the step that failed and the reason.
     pub(crate) fn play(&mut self, script: &Script) -> Result<Vec<Exchange>, String> {
         let mut exchanges = Vec::new();
         for step in &script.steps {
@@ -264,7 +264,7 @@ fn bare(value: &Tree) -> String {
     value.as_text().map_or_else(|| value.compact(), str::to_owned)
 }
 
-/// Every error code in an answer.
+/// Returns every error code in a response.
 fn codes(tree: &Tree) -> Vec<i64> {
     match tree {
         Tree::List(list) => list.iter().flat_map(codes).collect(),

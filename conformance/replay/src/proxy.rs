@@ -1,7 +1,7 @@
-//! Stands between a Kafka broker and itself, so that its markers can be held back.
+//! A proxy that delays a Kafka broker's transaction markers.
 //!
-//! A Kafka broker sends the markers of a transaction to itself as WriteTxnMarkers requests over its inter-broker
-//! listener. That listener is advertised at this proxy, which keeps such requests back while it is told to.
+//! A Kafka broker sends markers to itself as WriteTxnMarkers requests over its inter-broker listener. That listener
+//! advertises the address of this proxy, which delays those requests on demand.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -36,7 +36,7 @@ impl Gate for MarkerGate {
 }
 
 impl MarkerGate {
-    /// Listens at `from` and carries to `to`, for as long as the process lives.
+    /// Listens at `from` and forwards to `to` until the process exits.
     pub(crate) fn between(from: SocketAddr, to: SocketAddr) -> std::io::Result<Self> {
         let listener = TcpListener::bind(from)?;
         let gate = Self::default();

@@ -1,4 +1,4 @@
-//! Record batches as trees: written with whatever damage a script asks for, and read field by field.
+//! Converts between record batches and trees. A script can set any field, so it can build invalid batches.
 
 use crate::codec::{Bytes, hex, put_varint, unhex};
 use crate::tree::{Tree, Unreadable};
@@ -60,7 +60,7 @@ fn batch(of: &Tree, now_ms: i64) -> Result<Vec<u8>, Unreadable> {
     Ok(bytes)
 }
 
-/// The records of a batch: `values` for those that are nothing but a value.
+/// Returns the records of a batch. `values` is shorthand for records that have only a value.
 fn listed(of: &Tree) -> Vec<Tree> {
     let values = of.get("values").and_then(Tree::as_list).unwrap_or_default();
     let plain = values.iter().map(|value| Tree::Fields(vec![("value".to_owned(), value.clone())]));

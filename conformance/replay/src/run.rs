@@ -46,7 +46,7 @@ pub(crate) struct Options {
     /// How the broker at `bootstrap` is set up. Scripts that need another kind are left out.
     pub(crate) setup: Setup,
     pub(crate) broker: Option<PathBuf>,
-    /// What a recording says it was taken from.
+    /// The name of the recorded broker, which is written into each recording.
     pub(crate) source: String,
     /// The advertised and the real address of Kafka's inter-broker listener.
     pub(crate) hold: Option<(SocketAddr, SocketAddr)>,
@@ -108,7 +108,7 @@ fn macros() -> Result<String, String> {
     ["common.txt", "secured.txt"].iter().map(|name| text_of(&Path::new(HERE).join("scripts").join(name))).collect()
 }
 
-/// The scripts that were asked for, or all.
+/// Loads the named scripts, or all of them if none is named.
 fn scripts(options: &Options) -> Result<Vec<Script>, String> {
     let dir = Path::new(HERE).join("scripts");
     let mut paths: Vec<PathBuf> =
@@ -132,7 +132,7 @@ fn scripts(options: &Options) -> Result<Vec<Script>, String> {
 
 type Played = BTreeMap<String, Result<Vec<Exchange>, String>>;
 
-/// Plays each script, several at a time. One that holds markers back runs alone where it must, or not at all.
+/// Runs the scripts, several at a time. A script that delays markers may have to run alone or be skipped.
 fn play(options: &Options, setup: Setup, scripts: &[&Script]) -> Result<Played, String> {
     let schema = Schema::built_in().map_err(|wrong| wrong.to_string())?;
     let failed = |error: std::io::Error| error.to_string();
@@ -142,7 +142,7 @@ fn play(options: &Options, setup: Setup, scripts: &[&Script]) -> Result<Played, 
     };
     let address = options.bootstrap.or(process.as_ref().map(|process| process.address));
     let address = address.ok_or("--bootstrap or --broker is wanted")?;
-    // Scripts with ACLs share their users, so they take turns.
+    // Scripts with ACLs share their users, so they run one at a time.
     let (login, jobs) = if setup == Setup::Plain { ("", options.jobs) } else { ("login(a, admin)", 1) };
     let warm_up =
         Script::parse("warm-up", &macros()?, &format!("{login}\n{WARM_UP}")).map_err(|wrong| wrong.to_string())?;
@@ -249,7 +249,7 @@ fn recorded(name: &str) -> Result<Vec<Exchange>, String> {
 }
 
 fn reasons(options: &Options) -> Result<Vec<Reason>, String> {
-    // Against Kafka itself nothing may be different.
+    // No difference is accepted when Kafka is compared with its own recordings.
     if options.check {
         return Ok(Vec::new());
     }

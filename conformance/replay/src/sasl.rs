@@ -17,7 +17,7 @@ pub(crate) struct Tokens {
 }
 
 impl Tokens {
-    /// The body with its named token, if it has one, as bytes.
+    /// Replaces the named token in the body, if there is one, with its bytes.
     pub(crate) fn fill(&mut self, body: Tree) -> Result<Tree, String> {
         let Some(words) = body.get(FIELD).and_then(Tree::as_list) else { return Ok(body) };
         let words: Vec<&str> = words.iter().filter_map(Tree::as_text).collect();
@@ -38,7 +38,7 @@ impl Tokens {
         Ok(Tree::Fields(vec![(FIELD.to_owned(), Tree::Text(hex(&token)))]))
     }
 
-    /// Remembers the broker's token, if the answer has one.
+    /// Saves the broker's token if the response has one.
     pub(crate) fn hear(&mut self, answer: &Tree) {
         if let Some(digits) = answer.get(FIELD).and_then(Tree::as_text) {
             self.challenge = unhex(digits).unwrap();

@@ -1,8 +1,8 @@
-//! The shapes of Kafka's messages, read from `messages.txt` beside this.
+//! The schemas of Kafka's messages, parsed from `messages.txt`.
 //!
-//! A line names an API, its key and the first version with compact lengths and tags; the two below it list the fields of
-//! request and response in the order of the wire: `Name type(versions; tag n; def value)`, `?` for what may be null,
-//! `[…]` for arrays and `{…}` for structures.
+//! One line gives an API's name, key and first flexible version. The next two list the request and response fields in
+//! wire order, as `Name type(versions; tag n; def value)`. `?` marks a nullable field, `[…]` an array and `{…}` a
+//! structure.
 
 use std::collections::BTreeMap;
 
@@ -62,13 +62,13 @@ impl Api {
         version >= self.flexible
     }
 
-    /// Whether the answer's header ends in tags; that of ApiVersions never does (V-103).
+    /// Whether the response header has tagged fields. The header of ApiVersions never has them (V-103).
     pub(crate) fn has_response_tags(&self, version: i16) -> bool {
         self.is_flexible(version) && self.name != "ApiVersions"
     }
 }
 
-/// Every API that scripts may ask.
+/// The APIs that scripts can use.
 #[derive(Debug)]
 pub(crate) struct Schema {
     pub(crate) apis: BTreeMap<String, Api>,
@@ -145,7 +145,7 @@ impl Reader<'_> {
         Ok(word.to_owned())
     }
 
-    /// Up to and without the next `end`.
+    /// Returns the text before the next `end`, and consumes both.
     fn until(&mut self, end: char) -> Result<String, Unreadable> {
         let (inside, rest) = self.rest.split_once(end).ok_or_else(|| self.wrong("an end"))?;
         self.rest = rest;
@@ -220,7 +220,7 @@ impl Reader<'_> {
     }
 }
 
-/// `3`, `3+` or `3-5`.
+/// Parses `3`, `3+` or `3-5`.
 fn range(text: &str) -> Result<Range, Unreadable> {
     let number = |text: &str| text.parse::<i16>().map_err(|_| Unreadable(format!("`{text}` is no version")));
     if let Some(first) = text.strip_suffix('+') {

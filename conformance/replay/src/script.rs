@@ -18,7 +18,7 @@ pub(crate) enum Setup {
     Plain,
     /// SASL and ACLs, with the users admin (a super user), alice and bob, whose password is `secret`.
     Secured,
-    /// The same with `allow.everyone.if.no.acl.found`, and with sessions that can be renewed.
+    /// Like `Secured`, with `allow.everyone.if.no.acl.found` and re-authentication.
     Permissive,
 }
 
@@ -49,14 +49,14 @@ pub(crate) enum Act {
     Ask(Ask),
     /// Sends a named request without waiting.
     Send(String, Ask),
-    /// Waits for the answer to what was sent under this name.
+    /// Waits for the response to the request with this name.
     Await(String),
-    /// From here on no marker reaches a partition.
+    /// Starts delaying markers.
     Hold,
     Release,
 }
 
-/// Whether there must be an answer.
+/// Whether a response is expected.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Expects {
     #[default]
@@ -78,15 +78,15 @@ pub(crate) struct Ask {
     pub(crate) until: Vec<(String, String, bool)>,
     /// The milliseconds after which a missing response is recorded as the result.
     pub(crate) patience: Option<u64>,
-    /// Bytes taken from the end of the frame.
+    /// The number of bytes to remove from the end of the frame.
     pub(crate) cut: usize,
-    /// Hexadecimal bytes put behind it.
+    /// The bytes to append to the frame, in hexadecimal.
     pub(crate) add: String,
-    /// The version the answer is read in, if not the request's.
+    /// The version for decoding the response, if it differs from the request's.
     pub(crate) read_as: Option<i16>,
     /// Paths that are not recorded.
     pub(crate) ignore: Vec<String>,
-    /// Entries of lists that are not of this run are not recorded.
+    /// Whether to omit list entries that belong to other runs.
     pub(crate) mine: bool,
     pub(crate) expects: Expects,
     /// Only the fields whose names end in one of these are recorded. All are if it is empty.
@@ -117,12 +117,12 @@ impl Script {
         Ok(Self { name: name.to_owned(), about, steps: reader.steps })
     }
 
-    /// The first word of its name says which broker it needs.
+    /// Returns the kind of broker that the script needs, from the first word of its name.
     pub(crate) fn setup(&self) -> Setup {
         self.name.split('-').next().unwrap_or_default().parse().unwrap_or(Setup::Plain)
     }
 
-    /// Whether markers are held back in it.
+    /// Whether the script delays markers.
     pub(crate) fn holds(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.act, Act::Hold))
     }
@@ -198,7 +198,7 @@ struct Steps {
     macros: BTreeMap<String, Macro>,
     steps: Vec<Step>,
     title: Option<(String, Vec<String>)>,
-    /// Steps without a title so far, by what they do.
+    /// The number of untitled steps so far, by action.
     unnamed: BTreeMap<String, usize>,
 }
 

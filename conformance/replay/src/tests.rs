@@ -14,7 +14,7 @@ use crate::schema::{Field, Kind, Range, Schema};
 use crate::script::{Act, Script};
 use crate::tree::{Tree, parse};
 
-/// A tree with two entries in each list and something in each field.
+/// Builds a tree with two entries in each list and a value in each field.
 fn filled(fields: &[Field], version: i16) -> Tree {
     let of = |field: &Field| (field.name.clone(), sample(&field.kind, version));
     Tree::Fields(fields.iter().filter(|field| field.versions.has(version)).map(of).collect())
@@ -39,7 +39,7 @@ fn sample(kind: &Kind, version: i16) -> Tree {
     }
 }
 
-/// What the schema encodes the other codec decodes, and encodes to the same bytes again.
+/// Checks that the other codec decodes this codec's output and encodes it to the same bytes.
 fn check<M: Message + Encodable + Decodable>(fields: &[Field], flexible: i16, what: &str) {
     for version in M::VERSIONS.min..=M::VERSIONS.max {
         let form = Form { version, flexible: version >= flexible, now_ms: 0 };

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-/// A value of JSON. Fractions are not needed.
+/// A JSON value whose numbers are integers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Tree {
     Null,
@@ -44,7 +44,7 @@ impl Tree {
         self.as_fields()?.iter().find(|(own, _)| own == name).map(|(_, value)| value)
     }
 
-    /// What a path such as `/Topics/0/Name` leads to.
+    /// Returns the value at a path such as `/Topics/0/Name`.
     pub(crate) fn at(&self, path: &str) -> Option<&Self> {
         path.split('/').skip(1).try_fold(self, |inside, step| match inside {
             Self::List(list) => list.get(step.parse::<usize>().unwrap_or(usize::MAX)),
@@ -53,7 +53,7 @@ impl Tree {
         })
     }
 
-    /// Takes out what the path leads to.
+    /// Removes the field at this path.
     pub(crate) fn remove(&mut self, path: &str) {
         let Some((parent, last)) = path.rsplit_once('/') else { return };
         let inside = parent.split('/').skip(1).try_fold(&mut *self, |inside, step| match inside {
@@ -66,7 +66,7 @@ impl Tree {
         }
     }
 
-    /// Keeps the fields whose names have one of these endings, and what leads to them. Says whether any is left.
+    /// Keeps only the fields whose names have one of these endings, and their ancestors. Returns whether any remain.
     pub(crate) fn keep_only(&mut self, endings: &[String]) -> bool {
         match self {
             Self::List(list) => {
@@ -83,7 +83,7 @@ impl Tree {
         }
     }
 
-    /// On one line.
+    /// Formats the tree on one line.
     pub(crate) fn compact(&self) -> String {
         let mut out = String::new();
         self.write(&mut out);
@@ -117,7 +117,7 @@ impl Tree {
         }
     }
 
-    /// Over as many lines as it takes to be read.
+    /// Formats the tree with line breaks and indentation.
     pub(crate) fn pretty(&self) -> String {
         let mut out = String::new();
         self.spread(0, 0, &mut out);
@@ -125,7 +125,7 @@ impl Tree {
         out
     }
 
-    /// A recording with one line for each exchange.
+    /// Formats a recording with one line for each exchange.
     pub(crate) fn dense(&self) -> String {
         self.compact().replace(", {\"step\": ", ",\n{\"step\": ").replacen("[{\"step\": ", "[\n{\"step\": ", 1) + "\n"
     }

@@ -74,7 +74,7 @@ impl Joined {
     }
 }
 
-/// Everyone joins, the first one first; the others make it join again. Its answers: the leader's first.
+/// Joins the first member, then the others, which forces the first to rejoin. Returns the responses, leader first.
 fn join_all(members: &mut [Joined]) -> Vec<JoinGroupResponse> {
     let sent = members[0].send_join();
     members[0].joined(sent);
@@ -138,7 +138,7 @@ fn c_84_an_instance_beside_an_old_leader() {
     assert_eq!((leader.heartbeat(), other.heartbeat()), (0, 0));
 }
 
-/// Three members, one of them an instance, over a stop and a kill: they go on, and are fenced as before.
+/// Three members, one of them static, continue after a shutdown and a kill. Fencing works as before.
 #[test]
 fn c_75_members_go_on_after_a_restart() {
     let mut broker = broker();
@@ -182,7 +182,7 @@ fn c_75_members_go_on_after_a_restart() {
     }
 }
 
-/// One partition's line of an OffsetCommit with this metadata.
+/// Builds one partition's entry of an OffsetCommit request.
 fn line(part: i32, offset: i64, metadata: &str) -> OffsetCommitRequestPartition {
     OffsetCommitRequestPartition::default()
         .with_partition_index(part)
@@ -263,7 +263,7 @@ fn c_87_offsets_that_are_not_there() {
     }
 }
 
-/// What protocols a member offers, in its order.
+/// Sends JoinGroup for a new member that offers these protocols in order of preference.
 fn offers(broker: &TestBroker, protocols: &[&str]) -> (Client, Sent) {
     let protocols = protocols.iter().map(|name| JoinGroupRequestProtocol::default().with_name(text(name)));
     let request = Client::join_request(GROUP, &Member::default()).with_protocols(protocols.collect());

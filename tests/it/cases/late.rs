@@ -14,7 +14,7 @@ use crate::raw::txn::Member;
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
 
-/// A transaction of one record in each of two partitions.
+/// Opens a transaction with one record in each of two partitions.
 fn write(client: &mut Client, id: &str, owner: Pid, sequence: i32, value: &str) {
     assert_eq!(client.add_partitions(id, owner, &[(FREE, 0), (FREE, 1)]), [0, 0]);
     for part in 0..2 {
@@ -23,13 +23,13 @@ fn write(client: &mut Client, id: &str, owner: Pid, sequence: i32, value: &str) 
     }
 }
 
-/// The markers of a partition: whose, and whether they commit.
+/// Returns the producer of each marker in a partition, and whether it is a commit.
 fn markers(client: &mut Client, topic: &str, part: i32) -> Vec<(Pid, bool)> {
     let batches = client.fetch(topic, part, 0, ALL).batches();
     batches.iter().filter_map(|batch| Some((batch.producer, batch.marker?))).collect()
 }
 
-/// An EndTxn that was given up, and comes when another owner has begun or when nothing is open, ends nothing.
+/// A late EndTxn has no effect if no transaction is open or a new producer has taken over the id.
 #[test]
 fn c_01_a_late_end_ends_nothing_of_another_owner() {
     let mut scene = Scene::new();
@@ -79,7 +79,7 @@ fn c_01_a_late_end_within_one_epoch_ends_the_next_transaction_as_a_whole() {
     at_rest(&mut scene, None);
 }
 
-/// How a transaction ended whose records come late.
+/// How the transaction ended before its late records arrive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Over {
     TimedOut,
@@ -106,7 +106,7 @@ fn c_11_a_late_produce_opens_nothing() {
             Over::Replaced => drop(client.owner(&id)),
         }
         let code = if matches!(over, Over::TimedOut | Over::Replaced) { 47 } else { 48 };
-        // The partition knows the producer, was in the transaction without a record of it, was never in it.
+        // The first partition has a record of the transaction, the second was only added, and the third was not added.
         let other = (part + 1) % 4;
         for (topic, part, sequence) in [(FREE, part, 1), (HELD, part, 0), (HELD, other, 0)] {
             let end = client.list_offsets(topic, part, LATEST, ALL).1;
@@ -153,7 +153,7 @@ fn c_12_a_timed_out_producer_cannot_write() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// A process dies in its transaction, the next one takes its id. No time passes: it does not wait for the timeout.
+/// A producer dies in a transaction. The next one takes over its id without waiting for the timeout.
 #[test]
 fn c_13_the_next_producer_ends_the_open_transaction_once() {
     let (mut scene, clock) = by_hand_from_now();
@@ -180,8 +180,8 @@ fn c_13_the_next_producer_ends_the_open_transaction_once() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// Consume, process, produce in a tight loop whose markers are slow: the next transaction waits, and is never mistaken for
-/// the last one.
+/// In a tight consume-process-produce loop with slow markers, each transaction waits for the previous one and is never
+/// mistaken for it.
 #[test]
 fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
     let mut scene = Scene::new();
@@ -223,7 +223,7 @@ fn c_16_an_end_whose_answer_was_lost_is_asked_for_again() {
     for (n, commit) in (0..10).zip([true, false].into_iter().cycle()) {
         let owner = client.owner("id");
         write(&mut client, "id", owner, 0, &format!("txn{n}"));
-        // The connection goes before the answer can be read.
+        // The connection closes before the response is read.
         scene.connect().send_end("id", owner, commit);
         until("the outcome", || match scene.connect().end_txn("id", owner, commit) {
             0 => true,
@@ -238,7 +238,7 @@ fn c_16_an_end_whose_answer_was_lost_is_asked_for_again() {
     at_rest(&mut scene, None);
 }
 
-/// A pair for InitProducerId whose answer was lost, and two new instances of which the later one wins.
+/// InitProducerId can be retried after a lost response. If two new instances send it, the later one wins.
 #[test]
 fn c_34_an_owner_asked_for_twice() {
     let mut scene = Scene::new();
@@ -320,7 +320,7 @@ fn c_53_a_commit_by_another_process() {
     at_rest(&mut scene, None);
 }
 
-/// The wall clock steps back before a transaction begins and forth while it is open.
+/// The wall clock jumps backward before a transaction begins, and forward while it is open.
 #[test]
 fn c_23_a_wall_clock_that_jumps() {
     let (mut scene, clock) = Scene::by_hand();

@@ -18,7 +18,7 @@ use crate::raw::{Client, text};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
-/// ListOffsets: where the largest timestamp is.
+/// The ListOffsets timestamp that selects the record with the largest timestamp.
 const LARGEST_TIME: i64 = -3;
 
 fn topic(configs: &[(&str, &str)]) -> (TestBroker, Client) {
@@ -28,14 +28,14 @@ fn topic(configs: &[(&str, &str)]) -> (TestBroker, Client) {
     (broker, client)
 }
 
-/// A transaction of one record.
+/// Writes and ends a transaction of one record.
 fn transaction(client: &mut Client, owner: Pid, sequence: i32, commit: bool) {
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, sequence, 1)).code, 0);
     client.end_txn_surely("id", owner, commit);
 }
 
-/// A consumer of librdkafka's on the one partition.
+/// Creates a librdkafka consumer of `t-0`.
 fn consumer(broker: &TestBroker, isolation: &str, from: i64) -> BaseConsumer {
     let consumer = librdkafka::consumer(&broker.address().to_string(), "nobody", isolation);
     let mut at = TopicPartitionList::new();
@@ -83,7 +83,7 @@ fn c_46_the_last_offset_is_a_marker() {
     }
 }
 
-/// A marker is not only for brokers: clients take it apart.
+/// Clients parse markers, so the exact bytes matter.
 #[test]
 fn c_47_the_bytes_of_a_marker() {
     let (broker, mut client) = topic(&ONE_SEGMENT);
@@ -100,7 +100,8 @@ fn c_47_the_bytes_of_a_marker() {
         assert_eq!((bytes.get_i64(), bytes.get_i16()), (owner.id, owner.epoch));
         assert_eq!((bytes.get_i32(), bytes.get_i32()), (-1, 1), "base sequence, records");
         let kind = u8::from(commit);
-        // Length, attributes, deltas; a key of 4 bytes: version 0, type; a value of 6: version 0, coordinator epoch.
+        // The length, attributes and deltas precede a 4-byte key (version 0, type) and a 6-byte value (version 0,
+        // coordinator epoch).
         let mut record = vec![32, 0, 0, 0, 8, 0, 0, 0, kind, 12, 0, 0];
         record.extend(incarnation.to_be_bytes());
         record.push(0);
@@ -162,7 +163,7 @@ fn c_88_offsets_by_time() {
     let again = Batch { timestamp: 30, ..Batch::plain(1) };
     assert_eq!(client.produce("t", 0, None, &again).code, 0);
     assert_eq!(client.list_offsets("t", 0, LARGEST_TIME, ALL), (0, 2, 30), "the first of equal ones");
-    // Within one batch, and within an open transaction.
+    // The next lookups target records inside one batch of an open transaction.
     let owner = client.owner("id");
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     let open = Batch { timestamp: 40, ..Batch::transactional(owner, 0, 3) };
@@ -176,7 +177,7 @@ fn c_88_offsets_by_time() {
     assert_eq!(client.list_offsets("t", 0, 41, COMMITTED), (0, 5, 41));
 }
 
-/// The leader epoch of what is found is that of its batch: here, of the start that wrote it.
+/// A lookup returns the leader epoch of the matching batch, which is the incarnation that wrote it.
 #[test]
 fn c_88_and_their_epochs() {
     let mut broker = TestBroker::start();
@@ -201,14 +202,14 @@ fn c_88_and_their_epochs() {
     }
 }
 
-/// A start within the second of the one before has its epoch.
+/// Restarts with a later clock, because two startups within one second share an epoch.
 fn crash_for_minutes(broker: &mut TestBroker, minutes: i64) {
     broker.crash();
     let began = Clock::system().now().wall_ms;
     broker.start_again(|parts| parts.clock = Clock::manual(began + 60_000 * minutes));
 }
 
-/// Code, epoch and end offset, for an epoch and what the client takes for the current one.
+/// Returns the error code, epoch and end offset for `epoch`. `current` is the client's current leader epoch.
 fn end_of(client: &mut Client, version: i16, epoch: i32, current: i32) -> (i16, i32, i64) {
     let part = OffsetForLeaderPartition::default().with_leader_epoch(epoch).with_current_leader_epoch(current);
     let topic = OffsetForLeaderTopic::default().with_topic(text("t").into()).with_partitions(vec![part]);
@@ -223,7 +224,7 @@ fn end_of(client: &mut Client, version: i16, epoch: i32, current: i32) -> (i16, 
 fn c_89_epochs_that_are_not_there() {
     let mut broker = TestBroker::start();
     assert_eq!(broker.connect().create_topic_with("t", 1, &ONE_SEGMENT), 0);
-    // Two starts that write, one before them and one between them that does not.
+    // Only the second and fourth incarnations write records.
     let mut epochs = Vec::new();
     for writes in [false, true, false, true] {
         let epoch = broker.running().broker.identity().incarnation;

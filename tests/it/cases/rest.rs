@@ -11,7 +11,6 @@ use crate::oracle::{FREE, HELD, PARTS, Scene};
 use crate::raw::data::{Isolation, LATEST};
 use crate::raw::{Client, text};
 
-/// Every partition of the scene.
 fn partitions() -> impl Iterator<Item = (&'static str, i32)> {
     [HELD, FREE].into_iter().flat_map(|topic| (0..PARTS).map(move |part| (topic, part)))
 }
@@ -25,7 +24,7 @@ pub(super) fn producers(client: &mut Client, topic: &str, part: i32) -> Vec<Prod
     described.active_producers.clone()
 }
 
-/// Nothing holds readers back anywhere, and no transaction is open or on its way.
+/// Asserts that every last stable offset equals its high watermark, and that no transaction is open or ending.
 pub(super) fn nothing_is_open(client: &mut Client) {
     for (topic, part) in partitions() {
         let mut end = |isolation| client.list_offsets(topic, part, LATEST, isolation).1;
@@ -44,7 +43,7 @@ fn committed(client: &mut Client) -> BTreeMap<(&'static str, i32), Vec<String>> 
     partitions().map(|at| (at, client.read_all(at.0, at.1, Isolation::ReadCommitted))).collect()
 }
 
-/// The same, and it is all there after a kill. A scene on a clock moved by hand stays on it.
+/// Asserts that nothing is open and that committed records survive a kill. The restarted broker uses `clock`, if given.
 pub(super) fn at_rest(scene: &mut Scene, clock: Option<&Clock>) {
     let mut client = scene.connect();
     nothing_is_open(&mut client);

@@ -1,4 +1,4 @@
-//! Transactions and ids that elsewhere were stuck, forgotten too early or never, or refused for the wrong reason.
+//! Cases in which other brokers left transactions stuck, expired ids too early or never, or returned the wrong error.
 
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ListTransactionsRequest, ProduceRequest};
@@ -17,7 +17,7 @@ use crate::raw::{Client, text};
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const DAY_MS: u32 = 24 * 60 * 60 * 1_000;
 
-/// On a clock moved by hand.
+/// Creates a scene with a manual clock.
 fn by_hand(change: impl FnOnce(&mut Config)) -> (Scene, Clock) {
     let clock = Clock::manual(1_700_000_000_000);
     let own = clock.clone();
@@ -52,7 +52,7 @@ fn c_21_empty_transactions() {
     send(&"x".repeat(2_000_000));
     assert_eq!(producer.context().failed(), 1, "it is too large");
     abort(&producer).unwrap();
-    // After a record that failed for good librdkafka may ask for one more abort, to begin its sequences again.
+    // After a record fails permanently, librdkafka may require another abort to reset its sequences.
     until("the next one", || {
         settle(|| producer.begin_transaction()).unwrap();
         send("next");
@@ -65,7 +65,7 @@ fn c_21_empty_transactions() {
     at_rest(&mut scene, None);
 }
 
-/// The same on the wire: what was begun by a produce that failed is closed by the abort.
+/// Covers empty transactions at the protocol level. An abort closes a transaction whose only Produce failed.
 #[test]
 fn c_21_an_end_without_anything_to_end() {
     let mut scene = Scene::new();
@@ -93,13 +93,14 @@ fn c_21_an_end_without_anything_to_end() {
     at_rest(&mut scene, None);
 }
 
-/// Lets the partition forget producers that have been idle for a minute: at a turn, and not at every one.
+/// Expires idle producers. A partition checks only periodically and during a turn, so this advances the clock and
+/// writes.
 fn forget_the_idle(client: &mut Client, clock: &Clock) {
     clock.advance(600_001);
     assert_eq!(client.produce(FREE, 0, None, &Batch::plain(1)).code, 0);
 }
 
-/// The producer of the first epoch is forgotten while the second one's transaction is open.
+/// The first epoch's producer state expires while the second epoch's transaction is open.
 #[test]
 fn c_22_the_first_epoch_is_forgotten_and_the_second_is_not() {
     let (mut scene, clock) = by_hand(|config| config.producers.id_expiration_ms = 60_000);
@@ -132,7 +133,7 @@ fn c_22_the_first_epoch_is_forgotten_and_the_second_is_not() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// An id outlives its idle time as long as its transaction is open; then it goes, and can be taken again.
+/// An id does not expire while its transaction is open. Afterwards it expires and can be initialized again.
 #[test]
 fn c_36_an_id_with_an_open_transaction_is_not_forgotten() {
     let (mut scene, clock) = by_hand(|config| config.transactions.id_expiration_ms = 5_000);
@@ -160,8 +161,8 @@ fn c_36_an_id_with_an_open_transaction_is_not_forgotten() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// Ids that are asked for once, as a sink does that looks for transactions it may have left: over eight connections.
-/// They cost a flush for many, and are forgotten in time.
+/// Eight connections initialize many ids once each, like a sink that probes for its abandoned transactions. The
+/// requests share flushes, and the ids eventually expire.
 #[test]
 fn c_37_c_54_a_crowd_of_ids_that_are_never_used() {
     const EACH: usize = 125;
@@ -177,7 +178,7 @@ fn c_37_c_54_a_crowd_of_ids_that_are_never_used() {
             scope.spawn(move || probe(prefix, EACH));
         }
     });
-    // One whose client never hears that it was made.
+    // This client disconnects before it reads the response.
     scene.connect().send(4, &crate::raw::txn::init_producer_request(Some("half"), 60_000, NOBODY));
     let mut client = scene.connect();
     let listed = |client: &mut Client| client.call(0, &ListTransactionsRequest::default()).transaction_states.len();
@@ -198,7 +199,7 @@ fn c_37_c_54_a_crowd_of_ids_that_are_never_used() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// Producers of a single record: a partition forgets them in time, and with them what it writes beside its log.
+/// Producers that wrote a single record eventually expire from the partition, unless their transaction is open.
 #[test]
 fn c_38_a_crowd_of_producers_of_one_record() {
     const CROWD: usize = 150;
@@ -242,7 +243,7 @@ fn c_39_a_partition_that_is_added_twice() {
     at_rest(&mut scene, None);
 }
 
-/// Idle offsets go, and groups without any; an offset that a transaction carries does not, nor does its group.
+/// Idle offsets and groups without offsets expire. An offset staged in a transaction does not, nor does its group.
 #[test]
 fn c_44_an_offset_of_an_open_transaction_is_not_forgotten() {
     let (mut scene, clock) = by_hand(|config| config.transactions.max_timeout_ms = i64::from(20 * DAY_MS));
@@ -276,7 +277,7 @@ fn c_44_an_offset_of_an_open_transaction_is_not_forgotten() {
     at_rest(&mut scene, Some(&clock));
 }
 
-/// What is deleted takes along what a transaction carries for it; what is staged afterwards counts again.
+/// Deleting an offset also drops its staged value. A value that is staged after the deletion is committed.
 #[test]
 fn c_44_an_offset_deleted_under_a_transaction() {
     let mut scene = Scene::new();
@@ -305,7 +306,7 @@ fn c_44_an_offset_deleted_under_a_transaction() {
     at_rest(&mut scene, None);
 }
 
-/// A Produce of one batch to each of the partitions.
+/// Builds a Produce request with one batch for each partition.
 fn to_each(id: Option<&str>, batches: &[(i32, Batch)]) -> ProduceRequest {
     let data = batches.iter().map(|(part, batch)| {
         PartitionProduceData::default().with_index(*part).with_records(Some(batch.bytes().into()))
@@ -318,7 +319,7 @@ fn to_each(id: Option<&str>, batches: &[(i32, Batch)]) -> ProduceRequest {
         .with_topic_data(vec![topic])
 }
 
-/// Batches of two producers in one request, and transactional ones without an id.
+/// Covers batches of two producers in one request, and transactional batches without a transactional id.
 #[test]
 fn c_50_who_writes_in_whose_name() {
     let mut scene = Scene::new();

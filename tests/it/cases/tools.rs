@@ -140,7 +140,7 @@ fn c_56_startup_serves_no_request_before_state_is_loaded() {
             client = None;
         }
         let began = now();
-        // The first connection that is taken, however early.
+        // Connect as early as the broker allows.
         let mut client = loop {
             match client.take().map_or_else(|| Client::try_connect(server.address()), Ok) {
                 Ok(client) => break client,
@@ -183,7 +183,7 @@ fn counted(server: &Server, reason: &str) -> u64 {
     value.parse().unwrap()
 }
 
-/// "Fenced, but only one instance runs": the log and the metrics know better.
+/// The log and the metrics explain why a producer was fenced, even if only one instance was running.
 #[test]
 fn c_57_why_a_producer_was_fenced() {
     let server = serve(&[]);

@@ -21,7 +21,7 @@ fn each_diagnosis_has_its_cause() {
     let owner = open(&mut client, "first", 2);
     client.end_txn_surely("first", owner, true);
     let member = client.join("g", "consumer", &reads("t"));
-    // An assignment that claims two thousand million topics.
+    // This assignment claims to have two billion topics.
     assert_eq!(client.sync("g", &member, b"\0\0\x7f\xff\xff\xff"), 0);
     assert_eq!(seen(), json!(["well", 2, 3, 3]));
     clock.advance(2_000);
@@ -65,7 +65,7 @@ fn a_reset_changes_only_what_the_operator_saw() {
         assert_eq!(client.offset_fetch("g", "t", 0, false), (0, after), "{item}");
     }
 
-    // What changes between the console's look and the coordinator's step is refused there.
+    // The coordinator refuses a reset if the group has changed since the console read it.
     let (inside, runtime) = (&broker.running().broker, tokio::runtime::Builder::new_current_thread().build().unwrap());
     let part = inside.catalog().part_id("t", 0).unwrap();
     let late =

@@ -1,4 +1,4 @@
-//! What one request reads at most, and the stream of new records.
+//! The read limits of a request, and the stream of new records.
 
 use std::io::BufRead;
 
@@ -53,7 +53,7 @@ fn a_batch_that_unpacks_beyond_the_memory_is_skipped_and_counted() {
 #[test]
 fn long_text_is_cut_between_characters_and_around_a_match() {
     let (broker, mut client) = with_topic(1);
-    // The match lies across the 16,384th byte, where the search takes its next piece.
+    // The match spans byte 16,384, where the search starts its next chunk.
     let text = format!("{0}Needle{0}", "€".repeat(5_460));
     client.produce("t", 0, None, &one(text.clone()).headed("name", "value"));
     let item = |query: &str| broker.get(&format!("topics/t/records?{query}"))["items"][0].clone();

@@ -1,4 +1,4 @@
-//! The console's port and its JSON API. Its pages are tried in a browser by `tests/console`.
+//! Tests the console's port and JSON API. `tests/console` tests its pages in a browser.
 
 mod changes;
 mod groups;
@@ -13,7 +13,7 @@ use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::http::{Answer, request};
 
-/// What the console's own page sends with a change.
+/// The headers that the console's own page sends with a change.
 const OWN: [&str; 4] =
     ["Host: localhost:1", "Origin: http://localhost:1", "Content-Type: application/json", "X-Oncelog-Operator: me"];
 
@@ -35,14 +35,14 @@ impl TestBroker {
         self.call(&format!("GET /v1/{path}"), "", 200)
     }
 
-    /// Every page of topic `t` that its cursors lead to.
+    /// Follows the cursors and returns every page of topic `t`.
     fn pages(&self, from: &str, query: &str) -> Vec<Value> {
         let page = |from: &str| self.get(&format!("topics/t/records?from={from}&{query}"));
         std::iter::successors(Some(page(from)), |last| last["next"].as_str().map(page)).take(2_000).collect()
     }
 }
 
-/// A broker with a topic `t`.
+/// Starts a broker with a topic `t`.
 fn with_topic(partitions: i32) -> (TestBroker, Client) {
     let broker = TestBroker::start();
     let mut client = broker.connect();
@@ -50,7 +50,7 @@ fn with_topic(partitions: i32) -> (TestBroker, Client) {
     (broker, client)
 }
 
-/// Leaves a transaction with so many records open in `t-0`.
+/// Opens a transaction with this many records in `t-0`.
 fn open(client: &mut Client, id: &str, records: usize) -> Pid {
     let owner = client.owner(id);
     assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
@@ -62,12 +62,12 @@ fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap()
 }
 
-/// These fields of an object, as a list.
+/// Returns the named fields of an object as a list.
 fn fields(object: &Value, names: &str) -> Value {
     names.split(' ').map(|name| object[name].clone()).collect()
 }
 
-/// One field of each object of a list.
+/// Returns the named field of each object in a list.
 fn column(objects: &Value, name: &str) -> Value {
     list(objects).iter().map(|object| object[name].clone()).collect()
 }

@@ -1,4 +1,4 @@
-//! Pages of records against a model of what was written.
+//! Compares pages of records with a model of the writes.
 
 use std::collections::BTreeMap;
 
@@ -97,7 +97,7 @@ proptest! {
 
 #[test]
 fn the_state_is_right_where_the_marker_is_beyond_reach() {
-    // With 64 partitions, 128 headers of each are within reach.
+    // With 64 partitions, a request scans at most 128 batch headers in each.
     let (mut broker, mut client) = with_topic(64);
     let [_, commits, aborts] = ["stays", "commits", "aborts"].map(|id| open(&mut client, id, 1));
     for _ in 0..400 {

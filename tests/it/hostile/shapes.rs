@@ -21,11 +21,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Encodable;
 use oncelog::wire::Api;
 
-/// Where a request's first count or length is, behind these bytes of a right body.
+/// The kind of a request's first count or length, with the valid body bytes that precede it.
 pub(super) enum Weak {
     /// The count of an array.
     Array(Vec<u8>),
-    /// The length of a text.
+    /// The length of a string.
     Text(Vec<u8>),
     /// The version has neither.
     Nowhere,
@@ -103,7 +103,7 @@ fn encoded<R: Encodable + Default>(version: i16) -> Vec<u8> {
     body.to_vec()
 }
 
-/// The most harmful place of this version.
+/// Returns the position where a false length does the most harm in this version.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
     let text: &[u8] = if api.is_flexible(version) { &[1] } else { &[0, 0] };

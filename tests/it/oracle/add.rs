@@ -27,7 +27,7 @@ const LINES: &[Line] = &[
     (Ongoing, Claim::Higher, 47, 90),
     (Over(false), Claim::Lower, 47, 90),
     (Over(false), Claim::Higher, 47, 90),
-    // Rows 8 and 9.
+    // The current producer succeeds when no markers are pending.
     (Empty, Claim::Owner, 0, 0),
     (Ongoing, Claim::Owner, 0, 0),
     (Over(true), Claim::Owner, 0, 0),
@@ -41,7 +41,7 @@ const ASKS: [(&str, Ask); 4] = [
     ("a partition", |client, version, who| client.add_in(version, who, &[(FREE, 0)])),
     ("new partitions", |client, version, who| client.add_in(version, who, &[(FREE, 2), (FREE, 3)])),
     ("a group", |client, version, who| client.add_offsets_in(version, who, "group")),
-    // T-232: the group is not looked up, an empty name will do.
+    // T-232: the group is not looked up, so an empty name is accepted.
     ("a group nobody knows", |client, version, who| client.add_offsets_in(version, who, "")),
 ];
 

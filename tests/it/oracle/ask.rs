@@ -44,7 +44,7 @@ impl Client {
         (answer.error_code, given)
     }
 
-    /// AddPartitionsToTxn of partitions that all get one code (T-212).
+    /// Sends AddPartitionsToTxn and returns the error code that all partitions share (T-212).
     pub(crate) fn add_in(&mut self, version: i16, (id, producer): (&str, Pid), parts: &[(&str, i32)]) -> i16 {
         let topic = |(name, part): &(&str, i32)| {
             AddPartitionsToTxnTopic::default().with_name(text(name).into()).with_partitions(vec![*part])
@@ -77,7 +77,7 @@ impl Client {
         self.call(version, &end_request(id, producer, commit)).error_code
     }
 
-    /// EndTxn, to be answered later.
+    /// Sends EndTxn without waiting for the response.
     pub(crate) fn send_end(&mut self, id: &str, producer: Pid, commit: bool) -> Sent {
         self.send(3, &end_request(id, producer, commit))
     }
@@ -125,7 +125,7 @@ impl Client {
         }
     }
 
-    /// The state of a transactional id as tools are shown it; the code if there is none.
+    /// Returns the id's state from DescribeTransactions, or the error code.
     pub(crate) fn state_of(&mut self, id: &str) -> Result<String, i16> {
         let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![text(id).into()]);
         let answer = self.call(0, &request);
@@ -133,7 +133,7 @@ impl Client {
         if state.error_code == 0 { Ok(state.transaction_state.to_string()) } else { Err(state.error_code) }
     }
 
-    /// The owner of an id as tools are shown it.
+    /// Returns the producer id and epoch from DescribeTransactions.
     pub(crate) fn who(&mut self, id: &str) -> Pid {
         let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![text(id).into()]);
         let answer = self.call(0, &request);
@@ -141,7 +141,6 @@ impl Client {
         Pid { id: state.producer_id.0, epoch: state.producer_epoch }
     }
 
-    /// JoinGroup, to be received later.
     pub(crate) fn join_request(id: &str, member: &Member) -> JoinGroupRequest {
         let protocol = JoinGroupRequestProtocol::default().with_name(text("range"));
         JoinGroupRequest::default()
@@ -154,7 +153,7 @@ impl Client {
             .with_protocols(vec![protocol])
     }
 
-    /// Joins a group as its only member. Version 3 asks for no member id first; an instance is named from 5 on.
+    /// Joins a group as its only member. It uses version 3, which needs no member id, or 5 for a static member.
     pub(crate) fn join_alone(&mut self, id: &str, instance: Option<&str>) -> Member {
         let version = if instance.is_some() { 5 } else { 3 };
         let nobody = Member { instance: instance.map(str::to_owned), ..Member::default() };
@@ -163,7 +162,7 @@ impl Client {
         Member { generation: answer.generation_id, id: answer.member_id.to_string(), ..nobody }
     }
 
-    /// Gives everything to itself.
+    /// Sends SyncGroup as the group's only member.
     pub(crate) fn sync_alone(&mut self, id: &str, member: &Member) {
         let own = SyncGroupRequestAssignment::default().with_member_id(text(&member.id));
         let request = SyncGroupRequest::default()
@@ -175,7 +174,6 @@ impl Client {
         assert_eq!(self.call(3, &request).error_code, 0, "SyncGroup");
     }
 
-    /// Heartbeat.
     pub(crate) fn heartbeat(&mut self, id: &str, member: &Member) -> i16 {
         let request = HeartbeatRequest::default()
             .with_group_id(text(id).into())

@@ -12,7 +12,7 @@ use crate::raw::text;
 
 const TOPIC: &str = "t";
 
-/// One record to each of the partitions, in one request.
+/// Builds a request that writes the batch to every partition.
 fn everywhere(id: &str, batch: &Batch, parts: i32) -> ProduceRequest {
     let records = bytes::Bytes::from(batch.bytes());
     let data =
@@ -25,7 +25,7 @@ fn everywhere(id: &str, batch: &Batch, parts: i32) -> ProduceRequest {
         .with_topic_data(vec![topic])
 }
 
-/// Every request of every transaction succeeds at its first try. How long each took.
+/// Asserts that every request succeeds without a retry. Returns the mean duration of a transaction.
 fn check(parts: i32, transactions: i32) -> Duration {
     let scene = Scene::new();
     let mut client = scene.connect();
@@ -64,7 +64,7 @@ fn over_fifty_partitions() {
     println!("each transaction over fifty partitions: {:?}", check(50, 1_000));
 }
 
-/// How long after the answer to EndTxn a consumer at the tail has the records. Printed, not judged.
+/// Prints the time from the EndTxn response until a waiting consumer has the records. No limit is asserted.
 #[test]
 fn the_consumer_at_the_tail() {
     const COMMITS: i32 = 200;

@@ -9,7 +9,7 @@ use crate::raw::txn::Member;
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const TOPICS: [&str; 2] = [HELD, FREE];
 
-/// With a journal and without one.
+/// Runs the check with and without a journal.
 fn both(check: fn(i64)) {
     [64 << 20, 0].into_iter().for_each(check);
 }
@@ -99,7 +99,7 @@ fn check_between_the_decision_and_the_last_marker(journal_bytes: i64) {
     }
 }
 
-/// Markers that cannot be written after the restart either are written later, and hold their partition back till then.
+/// A marker that still fails after the restart is retried, and blocks its partition's readers until it is written.
 #[test]
 fn a_kill_while_a_marker_is_retried_again_and_again() {
     both(check_a_kill_while_a_marker_is_retried_again_and_again);
@@ -195,7 +195,7 @@ fn check_after_an_owner_was_made(journal_bytes: i64) {
     assert!(idempotent.id > other.id, "T-132 R");
 }
 
-/// P4 over a kill: the take-over's abort was decided, its markers were not all written.
+/// P4: the broker is killed after a takeover's abort is decided and before all its markers are written.
 #[test]
 fn while_an_owner_is_fenced() {
     both(check_while_an_owner_is_fenced);

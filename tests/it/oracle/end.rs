@@ -14,10 +14,10 @@ const VERSIONS: [i16; 4] = [0, 1, 2, 3];
 type Line = (Standing, Claim, bool, i16, i16);
 
 const LINES: &[Line] = &[
-    // T-253 step 3.
+    // T-253 step 3: the id must exist.
     (Unknown, Claim::Owner, COMMIT, 49, 49),
     (Unknown, Claim::Owner, ABORT, 49, 49),
-    // Step 4 before step 5; both before the state is looked at.
+    // The producer id is checked first (step 4), then the epoch (step 5), then the state.
     (Empty, Claim::Other, COMMIT, 49, 49),
     (Ongoing, Claim::Other, COMMIT, 49, 49),
     (Deciding(COMMIT), Claim::Other, COMMIT, 49, 49),
@@ -30,7 +30,7 @@ const LINES: &[Line] = &[
     (Deciding(ABORT), Claim::Higher, ABORT, 47, 90),
     (Over(ABORT), Claim::Lower, ABORT, 47, 90),
     (Over(ABORT), Claim::Higher, ABORT, 47, 90),
-    // The table of step 7.
+    // For the current producer, the result depends on the state (step 7).
     (Empty, Claim::Owner, COMMIT, 48, 48),
     (Empty, Claim::Owner, ABORT, 48, 48),
     (Deciding(COMMIT), Claim::Owner, COMMIT, 51, 51),
@@ -71,7 +71,7 @@ fn every_row() {
     scene.check_all(&lines, check);
 }
 
-/// T-253 step 1, and an open transaction that ends as asked (T-254).
+/// An empty id is refused (T-253 step 1), and an open transaction ends with the requested outcome (T-254).
 #[test]
 fn an_open_transaction_ends_as_asked() {
     let scene = Scene::new();
@@ -88,7 +88,7 @@ fn an_open_transaction_ends_as_asked() {
     }
 }
 
-/// A version, a decision, and the id it is made for. Each version has a partition of its own.
+/// A version, an outcome and a transactional id. Each version has its own partition.
 type Held = (i16, bool, String);
 
 /// Both decisions of a version write to the same partitions.

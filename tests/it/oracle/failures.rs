@@ -146,7 +146,7 @@ fn a_marker_that_cannot_be_written_is_tried_again() {
     until("the first try", || scraped(&scene, RETRIES) >= tries);
     for pause in [10, 20, 40, 80, 160, 320, 640, 1_000, 1_000] {
         clock.advance(pause - 1);
-        // The coordinator has looked at the clock since: it has taken a turn for this.
+        // This request forces a coordinator turn, so the coordinator has seen the new time.
         assert_eq!(client.state_of("id").as_deref(), Ok("PrepareCommit"));
         assert_eq!(client.state_of("id").as_deref(), Ok("PrepareCommit"));
         assert!(scraped(&scene, RETRIES) <= tries, "before {pause} ms have gone by");

@@ -8,20 +8,20 @@ use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 
-/// What happened to it.
+/// The reason why the producer was fenced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Why {
     /// Its transaction timed out.
     TimedOut,
-    /// A second instance came while its transaction was open.
+    /// A second instance took over during its transaction.
     Replaced,
-    /// A second instance came while nothing was open.
+    /// A second instance took over while no transaction was open.
     ReplacedIdle,
-    /// Its id was forgotten.
+    /// Its transactional id expired.
     Expired,
 }
 
-/// Rows a to d and h of T-607, the columns of the classic protocol.
+/// The expected error codes in the classic protocol (T-607, cases a to d and h).
 struct Codes {
     produce: i16,
     add: i16,
@@ -34,7 +34,7 @@ struct Codes {
 const FENCED: Codes = Codes { produce: 47, add: 90, add_old: 47, stage: 47, init: 90, init_old: 47 };
 const FORGOTTEN: Codes = Codes { produce: 49, add: 49, add_old: 49, stage: 49, init: 0, init_old: 0 };
 
-/// Asks with what was the owner's, everywhere.
+/// Sends every request with the old producer id and epoch, and checks the error codes.
 fn check(client: &mut Client, id: &str, was: Pid, why: Why, codes: &Codes) {
     let nobody = Member::default();
     for version in 3..=9 {
@@ -96,14 +96,14 @@ fn when_another_instance_came() {
     let now = client.owner("idle");
     assert_eq!(now, Pid { epoch: was.epoch + 1, ..was }, "T-122");
     check(&mut client, "idle", was, Why::ReplacedIdle, &FENCED);
-    // The new owner works, and what the old one sent has changed nothing (P4).
+    // The new producer can write, and the old one's requests have changed nothing (P4).
     assert_eq!(client.add_partitions("idle", now, &[(FREE, 0)]), [0]);
     assert_eq!(client.produce(FREE, 0, Some("idle"), &Batch::transactional(now, 0, 1).values("new", 1)).code, 0);
     check(&mut client, "idle", was, Why::Replaced, &FENCED);
     assert_eq!(client.end_txn("idle", now, true), 0);
     let shown = client.read_all(FREE, 0, Isolation::ReadCommitted);
     assert_eq!(shown.last().map(String::as_str), Some("new-0"), "P4");
-    // T-607i: it may come again as a new instance, and fences the other by that.
+    // T-607i: the fenced producer can initialize again as a new instance, which fences the other one.
     let again = client.owner("idle");
     check(&mut client, "idle", now, Why::ReplacedIdle, &FENCED);
     assert_eq!(again.epoch, now.epoch + 1);
@@ -129,7 +129,7 @@ fn when_its_id_was_forgotten() {
     assert_ne!(new.id, was.id, "T-613");
 }
 
-/// T-607g: while the markers of its abort are outstanding.
+/// T-607g: the producer sends requests while the markers of its abort are pending.
 #[test]
 fn while_its_abort_is_carried_out() {
     let (scene, clock) = Scene::by_hand();
@@ -163,7 +163,7 @@ fn while_its_abort_is_carried_out() {
     check(&mut client, "id", was, Why::TimedOut, &FENCED);
 }
 
-/// Lets time go by, a little at a step, while `doing` is done.
+/// Advances the clock in small steps while `doing` runs.
 fn with_time(clock: &Clock, doing: impl FnOnce()) {
     let done = std::sync::atomic::AtomicBool::new(false);
     std::thread::scope(|scope| {

@@ -5,13 +5,13 @@ use super::{Claim, FREE, Scene};
 use crate::raw::Client;
 use crate::raw::batch::{NOBODY, Pid};
 
-/// A call: which pair it names, and what it is to get.
+/// The producer id and epoch that a request sends, and the expected result.
 #[derive(Debug, Clone, Copy)]
 struct Call(Named, Gets);
 
 #[derive(Debug, Clone, Copy)]
 enum Named {
-    /// No pair: a new instance.
+    /// No producer id or epoch, as from a new instance.
     Nothing,
     /// The owner's producer id, and this epoch.
     Epoch(i16),
@@ -23,7 +23,7 @@ enum Named {
 enum Gets {
     /// The producer id of the first call, with this epoch.
     Epoch(i16),
-    /// 90; 47 in version 3, which does not know it (T-116).
+    /// Error 90, or 47 in version 3, which predates that code (T-116).
     Fenced,
 }
 
@@ -38,7 +38,7 @@ const fn again(epoch: i16, gets: Gets) -> Call {
     Call(Named::Epoch(epoch), gets)
 }
 
-/// Calls on an idle id, one after the other.
+/// Sequences of calls on an idle id.
 const IDLE: &[(&str, &[Call])] = &[
     ("T-122: a new instance each time", &[new(0), new(1), new(2)]),
     ("T-123: a pair for an id nobody knows", &[Call(Stranger, Gets::Epoch(0)), new(1)]),
@@ -86,7 +86,7 @@ fn of_an_idle_id() {
     scene.check_all(&lines, check_idle);
 }
 
-/// T-104 to T-109, T-115, T-132, T-149: what is judged before the id's state.
+/// T-104 to T-109, T-115, T-132, T-149.
 #[test]
 fn checks_that_precede_the_state_check() {
     let scene = Scene::new();
@@ -148,7 +148,7 @@ fn check_open(scene: &Scene, client: &mut Client, (version, line): &(i16, (Optio
         assert_eq!(client.end_txn(&id, owner, true), 0, "version {version}: {line:?}");
         return;
     }
-    // T-144: the pair is worth nothing any more, the classic protocol does not remember it.
+    // T-144: the old producer id and epoch are now refused, because the classic protocol does not remember them.
     if claim.is_some() {
         let fenced = if *version < 4 { 47 } else { 90 };
         assert_eq!(client.init_in(*version, Some(&id), pair).0, fenced, "version {version}: {line:?}");
@@ -182,7 +182,7 @@ fn of_an_id_whose_decision_is_carried_out() {
     });
 }
 
-/// T-147, the classic column: epochs as an application sees them.
+/// T-147: the epochs that an application sees in the classic protocol.
 #[test]
 fn epochs_as_they_are_seen() {
     let scene = Scene::new();

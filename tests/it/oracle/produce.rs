@@ -9,7 +9,7 @@ use crate::raw::data::{Isolation, LATEST, produce_request};
 /// The id's state, the sender, the partition of the free topic (0 is in the transaction), and the error code.
 type Line = (Standing, Claim, i32, i16);
 
-/// T-385 and T-373 where the partition holds nothing of the producer.
+/// The cases of T-385 and T-373 in which the partition has no state for the producer.
 const LINES: &[Line] = &[
     (Ongoing, Claim::Owner, 0, 0),
     (Ongoing, Claim::Owner, 1, 48),
@@ -51,7 +51,7 @@ fn every_row() {
     scene.check_all(&lines, check);
 }
 
-/// X-98 R: once the end is decided nothing joins the transaction any more, though it is open on the partition.
+/// X-98 R: after the decision no batch can join the transaction, even if it is still open on the partition.
 #[test]
 fn what_comes_after_the_decision_is_not_in_it() {
     let scene = Scene::new();
@@ -93,7 +93,7 @@ fn what_comes_after_the_decision_is_not_in_it() {
     }
 }
 
-/// T-385: the decision is another's (a new owner, a timeout), so the epoch is a former one.
+/// T-385: when a takeover or timeout aborts the transaction, the producer's epoch is already stale.
 #[test]
 fn a_producer_is_fenced_while_its_abort_is_in_progress() {
     let scene = Scene::new();
@@ -154,7 +154,7 @@ fn forged_batches() {
         seal(&mut marker);
         let answer = client.call(version, &produce_request(FREE, 0, Some("id"), marker));
         assert_eq!(answer.responses[0].partition_responses[0].error_code, 87, "T-334, C-48, version {version}");
-        // T-357, T-314: others may write among it, and a header's id is nothing to a plain batch.
+        // T-357, T-314: a plain batch is accepted during a transaction, and its request's transactional id is ignored.
         let plain = client.produce_in(version, (FREE, 0), Some("unknown"), &Batch::plain(1));
         assert_eq!(plain.code, 0, "T-314, T-357, version {version}");
     }
@@ -162,8 +162,8 @@ fn forged_batches() {
     client.end_txn_surely("other", stranger, true);
 }
 
-/// T-377, X-95 R: a late copy is refused when nothing is open, answered as the duplicate it is in the next transaction,
-/// and spoils nothing either way.
+/// T-377, X-95 R: a late copy of a batch is refused between transactions and treated as a duplicate during the next
+/// one. It changes nothing in either case.
 #[test]
 fn a_late_copy_leaves_no_trace() {
     let scene = Scene::new();

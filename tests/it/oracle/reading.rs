@@ -31,7 +31,7 @@ impl Writer {
         Self { id: id.to_owned(), owner: client.owner(id), next: 0 }
     }
 
-    /// Adds a batch of this many records to the transaction, and gives its offset.
+    /// Adds a batch of this many records to the transaction, and returns its offset.
     fn write(&mut self, client: &mut Client, prefix: &str, count: usize) -> i64 {
         assert_eq!(client.add_partitions(&self.id, self.owner, &[(TOPIC, 0)]), [0]);
         let batch = Batch::transactional(self.owner, self.next, count).values(prefix, count);
@@ -46,7 +46,7 @@ impl Writer {
     }
 }
 
-/// C-02, C-10, T-510 to T-512, T-515, with this many records in front.
+/// C-02, C-10, T-510 to T-512, T-515. `front` is the number of records before the transaction.
 fn check_bounds(front: i64) {
     let scene = Scene::new();
     let mut client = topic(&scene);
@@ -102,7 +102,7 @@ fn nothing_open_is_shown() {
     check_bounds(3);
 }
 
-/// C-03: an abort and a commit of one producer, also after a kill.
+/// C-03: one producer aborts and then commits. The reads are repeated after a kill.
 fn check_abort_and_commit(configs: &[(&str, &str)]) {
     let mut scene = Scene::new();
     let mut client = topic_with(&scene, configs);
@@ -124,14 +124,14 @@ fn check_abort_and_commit(configs: &[(&str, &str)]) {
     }
 }
 
-/// In one segment, and with a segment between the data and its marker.
+/// Runs once in a single segment, and once with a segment boundary between the data and its marker.
 #[test]
 fn an_abort_and_then_a_commit() {
     check_abort_and_commit(&ONE_SEGMENT);
     check_abort_and_commit(&[("segment.ms", "1")]);
 }
 
-/// C-06: transactions of three producers in one another. Ranges of the log, and the aborts that belong to each.
+/// C-06: three producers interleave transactions, and each fetch lists the aborted ones that overlap its range.
 #[test]
 fn transactions_in_one_another() {
     let mut scene = Scene::new();
@@ -162,7 +162,7 @@ fn transactions_in_one_another() {
         ] {
             assert_eq!(client.fetch(TOPIC, 0, from, COMMITTED).aborted, Some(expected), "C-06, {from}, round {round}");
         }
-        // One batch at a time: no entry that begins behind what was returned, in the list's own order.
+        // A fetch of one batch omits aborted transactions that begin after it, and keeps the order of the rest.
         for (from, expected) in [(0, vec![]), (1, vec![b1]), (3, vec![b1]), (4, vec![b1, a4]), (6, vec![b1])] {
             let mut request = fetch_request(TOPIC, 0, from, COMMITTED);
             request.topics[0].partitions[0].partition_max_bytes = 1;
@@ -178,7 +178,7 @@ fn transactions_in_one_another() {
     }
 }
 
-/// C-07: an abort of a transaction that wrote nothing here hides nothing.
+/// C-07: an abort hides no records in a partition that its transaction did not write to.
 #[test]
 fn an_abort_without_records() {
     let scene = Scene::new();
@@ -194,7 +194,7 @@ fn an_abort_without_records() {
     assert_eq!(client.read_all(TOPIC, 1, COMMITTED), Vec::<String>::new());
 }
 
-/// C-04, C-08, T-515, T-516: a fetch that waits at the tail is answered by the marker, with the abort that belongs to it.
+/// C-04, C-08, T-515, T-516: a marker wakes a waiting fetch, and the response lists the transaction if it aborted.
 #[test]
 fn a_waiting_fetch_is_answered_by_the_marker() {
     let scene = Scene::new();
@@ -220,7 +220,8 @@ fn a_waiting_fetch_is_answered_by_the_marker() {
     }
 }
 
-/// C-48: the position of a consumer moves over a trailing marker; T-501: the earliest open transaction bounds all.
+/// C-48: a consumer's position moves past a trailing marker. T-501: the earliest open transaction sets the last stable
+/// offset.
 #[test]
 fn the_earliest_open_transaction_bounds_all() {
     let scene = Scene::new();

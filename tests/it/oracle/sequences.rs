@@ -4,20 +4,20 @@ use super::{FREE, Scene};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 
-/// What a batch is to get.
+/// The expected result for a batch.
 #[derive(Debug, Clone, Copy)]
 enum Gets {
-    /// A place at the end of the log.
+    /// The batch is appended.
     Stored,
-    /// The place of an earlier batch, by its number.
+    /// The batch is a duplicate and gets the offset of the earlier batch with this index.
     Repeat(usize),
-    /// This error.
+    /// The batch is refused with this error code.
     Code(i16),
 }
 
 use Gets::{Code, Repeat, Stored};
 
-/// Epoch, first sequence, records.
+/// The epoch, first sequence, record count and expected result.
 type Sent = (i16, i32, usize, Gets);
 
 const END: i32 = i32::MAX;
@@ -57,7 +57,7 @@ const LINES: &[(&str, &[Sent])] = &[
             (0, 7, 2, Repeat(4)),
             (0, 3, 3, Repeat(2)),
             (0, 6, 1, Repeat(3)),
-            // T-355: the sixth.
+            // T-355: the sixth most recent batch is no longer recognized as a duplicate.
             (0, 0, 2, Code(45)),
             (0, 10, 1, Stored),
             (0, 2, 1, Code(45)),
@@ -126,7 +126,7 @@ fn plain_batches_are_never_judged() {
     }
 }
 
-/// X-86, T-712 R, P5: all five are known after a kill and after a stop, with their places.
+/// X-86, T-712 R, P5: the last five batches and their offsets are remembered after a kill and after a shutdown.
 #[test]
 fn duplicates_are_known_over_a_restart() {
     let mut scene = Scene::new();

@@ -9,7 +9,7 @@ use crate::raw::txn::Member;
 type Line = (Standing, Claim, &'static str, i16);
 
 const LINES: &[Line] = &[
-    // T-242, T-243: what the coordinator says, in every version.
+    // T-242, T-243: the coordinator's error codes are the same in every version.
     (Unknown, Claim::Owner, "group", 49),
     (Empty, Claim::Other, "group", 49),
     (Empty, Claim::Lower, "group", 47),
@@ -23,7 +23,7 @@ const LINES: &[Line] = &[
     (Over(true), Claim::Owner, "group", 48),
     (Over(false), Claim::Owner, "group", 48),
     (Over(true), Claim::Lower, "group", 47),
-    // Whose it is comes before whether it is being decided (T-222).
+    // The producer id and epoch are checked before the state (T-222).
     (Deciding(true), Claim::Owner, "group", 51),
     (Deciding(false), Claim::Owner, "group", 51),
     (Deciding(true), Claim::Other, "group", 49),
@@ -65,7 +65,7 @@ fn unknown_partitions() {
     }
 }
 
-/// What the group looks like when an offset is staged for it.
+/// The state of the group when an offset is staged for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Group {
     Absent,
@@ -73,7 +73,7 @@ enum Group {
     Simple,
     /// One member with its assignment.
     Stable,
-    /// The same with an instance id.
+    /// Like `Stable`, with an instance id.
     Static,
     /// One member without an assignment yet.
     Completing,
@@ -85,11 +85,11 @@ enum Group {
 #[derive(Debug, Clone, Copy)]
 enum Says {
     Nothing,
-    /// A generation, no member.
+    /// This generation without a member id.
     Generation(i32),
-    /// The member's own words.
+    /// The right member id and generation.
     Itself,
-    /// The member, with a generation so far from its own.
+    /// The right member id, with this number added to its generation.
     Later(i32),
     /// A different member id with the right generation.
     Stranger,
@@ -157,7 +157,7 @@ fn make(scene: &Scene, client: &mut Client, id: &str, group: Group) -> (Member, 
     }
     let mut other = scene.connect();
     let _: crate::raw::Sent = other.send(3, &Client::join_request(id, &Member::default()));
-    // The member hears of it by its heartbeat.
+    // The member learns of the rebalance from its heartbeat.
     super::until("a rebalance", || client.heartbeat(id, &member) == 27);
     (member, Some(other))
 }

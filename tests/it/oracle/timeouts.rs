@@ -11,7 +11,7 @@ use crate::raw::txn::Member;
 const TIMEOUT_MS: i32 = 5_000;
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 
-/// A transaction with a record and an offset.
+/// Opens a transaction with a record and an offset.
 fn begin(client: &mut Client, id: &str) -> Pid {
     let (code, owner) = client.init_for(4, Some(id), TIMEOUT_MS, NOBODY);
     assert_eq!(code, 0);
@@ -53,7 +53,7 @@ fn an_open_transaction_is_aborted_when_it_times_out() {
     check_aborted(&mut client, "id", owner);
 }
 
-/// T-602, T-606: nothing that the producer does lengthens it, and the wall clock has no say.
+/// T-602, T-606: neither the producer's requests nor changes of the wall clock move the deadline.
 #[test]
 fn nothing_lengthens_a_transaction() {
     let (scene, clock) = Scene::by_hand();
@@ -68,7 +68,7 @@ fn nothing_lengthens_a_transaction() {
     check_open(&mut client, "id", "the wall clock stands elsewhere");
     clock.advance(2_001);
     check_aborted(&mut client, "id", owner);
-    // The next one counts from its own beginning.
+    // The next transaction's timeout counts from its own start.
     let later = client.owner("id");
     clock.advance(50_000);
     assert_eq!(client.add_partitions("id", later, &[(FREE, 0)]), [0]);
@@ -76,7 +76,7 @@ fn nothing_lengthens_a_transaction() {
     assert_eq!(client.end_txn("id", later, true), 0);
 }
 
-/// The time starts again with a restart, and is full again (T-704 is not ours).
+/// After a restart the transaction gets its full timeout again. This differs from Kafka (T-704).
 #[test]
 fn a_restart_starts_the_time_again() {
     for kill in [true, false] {
@@ -100,7 +100,7 @@ fn a_restart_starts_the_time_again() {
     }
 }
 
-/// A transaction that lived through a restart can go on, and commits.
+/// A transaction can continue and commit after a restart.
 #[test]
 fn a_restart_ends_no_transaction() {
     let (mut scene, clock) = Scene::by_hand();

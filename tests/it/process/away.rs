@@ -13,12 +13,12 @@ use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::recovery::page_at;
 
-/// A stop that has nothing left to do.
+/// The time limit for a shutdown that has no work to do.
 const SOON: Duration = Duration::from_secs(3);
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 
-/// A broker with a record, and where its data are.
+/// Starts a broker and writes a record. Also returns the data directory.
 fn with_record() -> (Server, PathBuf) {
     set_so_with_record(&[])
 }
@@ -37,7 +37,7 @@ fn rename(from: &Path, to: &Path) {
     std::fs::rename(from, to).unwrap();
 }
 
-/// Waits until the broker says that its data are not there, for this reason.
+/// Waits until the broker reports that its data is missing for this reason.
 fn misses(server: &Server, why: &str) {
     eventually("a broker that misses its data", || {
         server.log().contains("waiting for the data directory").then_some(())
@@ -70,7 +70,7 @@ fn ends(server: &mut Server, what: &str) {
 
 #[test]
 fn a_broker_goes_on_when_its_data_are_back() {
-    // A supervisor's next process would not know what was there, so the end is not left to it.
+    // The broker waits under both policies, because a new process would not know that there had been data.
     for policy in ["on_sync_failure=restart", "on_sync_failure=exit"] {
         let (server, data) = set_so_with_record(&[policy]);
         let (away, pid) = (server.dir().join("away"), server.pid());
@@ -85,8 +85,8 @@ fn a_broker_goes_on_when_its_data_are_back() {
     }
 }
 
-/// Clients ignore a partition whose leader epoch is below one that they have seen. Starts in quick succession, then an older
-/// copy of the directory, then a new one.
+/// Clients ignore a partition whose leader epoch decreases. The test covers rapid restarts, an older copy of the
+/// directory, and an empty directory.
 #[test]
 fn no_start_is_below_what_clients_have_seen() {
     let (mut server, data) = with_record();
@@ -115,7 +115,7 @@ fn no_start_is_below_what_clients_have_seen() {
     }
 }
 
-/// What is left at the place of a volume that was unmounted, and what may be put there instead.
+/// The broker accepts neither the empty mount point of an unmounted volume nor another broker's data.
 #[test]
 fn neither_an_empty_place_nor_the_data_of_another_are_taken() {
     let (mut other, theirs) = with_record();
@@ -174,7 +174,7 @@ fn a_copy_from_before_the_end_is_not_opened() {
     misses(&server, "begun while this broker still wrote");
 }
 
-/// As a slow copy does it: what says whose data they are comes first, the records later.
+/// As in a slow copy, the files that identify the cluster arrive before the records.
 #[test]
 fn a_copy_is_not_opened_before_it_is_whole() {
     let (server, data) = with_record();
@@ -196,7 +196,7 @@ fn a_copy_is_not_opened_before_it_is_whole() {
 
 #[test]
 fn a_stop_is_not_forgotten_on_the_way() {
-    // At once, while the broker still serves from files that are open; and when it has noticed.
+    // Shutdown is requested both before and after the broker notices that the directory is missing.
     for waits in [false, true] {
         let (mut server, data) = with_record();
         rename(&data, &server.dir().join("away"));

@@ -10,10 +10,10 @@ use tempfile::TempDir;
 use super::child::{Said, free_port, run};
 use super::{oncelog, serve};
 
-/// How long a start may take that fails; a debug build on a busy machine is slow.
+/// The time limit for a failing startup. It allows for a debug build on a busy machine.
 const SOON: Duration = Duration::from_secs(5);
 
-/// A start with these settings on free ports.
+/// Builds a broker command with these settings and free ports.
 fn start(dir: &Path, settings: &[&str]) -> Command {
     let mut command = oncelog(dir);
     command.args(["--set", "admin.bind=127.0.0.1:0", "--set", "listeners.external.bind=127.0.0.1:0"]);
@@ -24,7 +24,7 @@ fn start(dir: &Path, settings: &[&str]) -> Command {
     command
 }
 
-/// Fails with one line that holds all of these words.
+/// Asserts that the command fails with one line that contains all of these words.
 fn fails(command: &mut Command, code: i32, words: &[&str]) {
     let Said { code: ended, stdout, stderr, took } = run(command);
     assert_eq!((ended, stdout.as_str()), (Some(code), ""), "{words:?}: {stderr}");

@@ -127,7 +127,7 @@ impl Server {
         Self::run(command, dir, port)
     }
 
-    /// A program that will listen at this port and writes its log to standard error.
+    /// Spawns the command and waits until it serves. It must listen on `port` and log to standard error.
     pub(crate) fn run(mut command: Command, dir: TempDir, port: u16) -> Self {
         let child = spawn(&mut command, dir.path());
         let mut server = Self { child, command, port, dir };
@@ -172,7 +172,7 @@ impl Server {
         self.child.id()
     }
 
-    /// Whether it has this process id, and still runs.
+    /// Whether the broker is still running with this process id.
     pub(crate) fn is_same_process(&self, pid: u32) -> bool {
         self.child.id() == pid && Path::new(&format!("/proc/{pid}")).exists()
     }
@@ -272,7 +272,7 @@ fn log_path(dir: &Path) -> PathBuf {
     dir.join("log")
 }
 
-/// Its standard input stays open as long as this process lives.
+/// The child's standard input is a pipe, which closes when this process exits.
 fn spawn(command: &mut Command, dir: &Path) -> Child {
     let log = File::options().create(true).append(true).open(log_path(dir)).unwrap();
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).spawn().unwrap()

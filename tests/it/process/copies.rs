@@ -1,4 +1,4 @@
-//! A directory that is copied while its broker writes, and one that is copied after its end.
+//! Copies of a data directory, taken while the broker writes and after it exits.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,10 +11,10 @@ use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 
-/// Copies that are made of a broker under load; `conformance/backup/copies` makes more.
+/// The number of copies taken under load. `conformance/backup/copies` takes more.
 const ROUNDS: usize = 5;
 
-/// Copies a directory as `cp -r` does, but for files that go meanwhile.
+/// Copies a directory like `cp -r`, skipping files that are deleted during the copy.
 pub(crate) fn copy_dir(from: &Path, to: &Path) {
     std::fs::create_dir(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {

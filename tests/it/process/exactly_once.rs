@@ -1,4 +1,4 @@
-//! Consume, process, produce with librdkafka, a thousand transactions long, while the broker is stopped five times.
+//! Runs a thousand consume-process-produce transactions with librdkafka while the broker is stopped five times.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -17,36 +17,35 @@ use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, LATEST};
 
-/// Groups, and the processors behind them, each with a transactional id of its own.
+/// The number of groups. Each has one processor with its own transactional id.
 const GROUPS: usize = 2;
-/// Attempts of each.
+/// The number of attempts per processor.
 const ATTEMPTS: usize = 500;
 const STOPS: usize = 5;
-/// Of the topic that is read. A transaction reads one record of each partition.
+/// The number of input partitions. A transaction reads one record from each.
 const SOURCES: i32 = 2;
-/// Of the topic that is written.
+/// The number of output partitions.
 const PARTITIONS: i32 = 6;
-/// Each so many attempts one is aborted on purpose.
+/// One attempt in this many is aborted on purpose.
 const ABORT_EVERY: usize = 3;
-/// Each so many attempts another owner takes the id in the middle of a transaction.
+/// One attempt in this many is fenced by another producer during its transaction.
 const FENCE_EVERY: usize = 100;
-/// How long all of it may take: everything here happens on conditions, and a machine may be slow.
+/// The time limit for the whole test, which allows for a slow machine.
 const LIMIT: Duration = Duration::from_secs(180);
 
-/// One processor.
 struct Processor<'a> {
     bootstrap: &'a str,
     group: String,
     producer: Producer,
     consumer: BaseConsumer,
-    /// The source's position: all its partitions are read evenly.
+    /// The next input offset, which is the same in all input partitions.
     position: i64,
     /// The last record read of each source partition, with its offset.
     read: Vec<(i64, String)>,
     oracle: Oracle,
 }
 
-/// How an attempt shall end.
+/// The intended outcome of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Plan {
     Commit,
@@ -67,7 +66,7 @@ impl<'a> Processor<'a> {
         Self { bootstrap, group: group.to_owned(), producer, consumer, position: 0, read, oracle }
     }
 
-    /// The record of each source partition that is due: the last ones again, if their transaction came to nothing.
+    /// Returns the next record of each input partition. After an abort, it returns the same records again.
     fn gather(&mut self) -> Vec<String> {
         let began = now();
         while self.read.iter().any(|(offset, _)| *offset < self.position) {
@@ -89,7 +88,6 @@ impl<'a> Processor<'a> {
         self.read.iter().map(|(_, value)| value.clone()).collect()
     }
 
-    /// One attempt at the transaction that is due.
     fn attempt(&mut self, n: usize) {
         let plan = match n {
             _ if n % FENCE_EVERY == FENCE_EVERY - 1 => Plan::BeFenced,
@@ -117,7 +115,7 @@ impl<'a> Processor<'a> {
         self.oracle.note(attempt);
     }
 
-    /// The transaction up to the end that is planned; an error leaves the outcome open.
+    /// Runs the transaction to its planned end. After an error the outcome is unknown.
     fn work(&self, attempt: &mut Attempt, plan: Plan) -> Result<(), Stop> {
         let failed = self.producer.context().failed();
         settle(|| self.producer.begin_transaction())?;
@@ -144,7 +142,7 @@ impl<'a> Processor<'a> {
         }
     }
 
-    /// Finds out what became of the transaction: the committed offsets say it, once nothing of the id is open.
+    /// Ends any open transaction, then derives the outcome from the committed offsets.
     fn start_over(&mut self, stop: Stop) -> Outcome {
         let aborted = match &stop {
             Stop::Abort(_) => abort(&self.producer).is_ok(),
@@ -174,7 +172,7 @@ fn source_of(message: &impl Message) -> usize {
     usize::try_from(message.partition()).unwrap()
 }
 
-/// A producer that owns the id of this group.
+/// Creates a producer and initializes this group's transactional id.
 fn owner(bootstrap: &str, group: &str) -> Producer {
     let began = now();
     loop {
@@ -195,7 +193,7 @@ fn prepare(client: &mut Client) {
     }
 }
 
-/// T-513 and further: nothing holds a last stable offset back, and no id is open.
+/// T-513: every last stable offset reaches its high watermark, and no transaction stays open.
 fn comes_to_rest(server: &Server) {
     let mut client = server.connect();
     eventually("a last stable offset at every watermark", || {
@@ -228,7 +226,7 @@ fn check(server: &Server, processors: &[Processor<'_>]) {
     }
 }
 
-/// All of it, with the broker stopped in this way.
+/// Runs the whole test, using `stop` to stop the broker.
 fn a_thousand_transactions(stop: impl Fn(&mut Server)) {
     let began = now();
     let mut server = serve(&["transactions.max_timeout_ms=60000"]);

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use super::child::Server;
 use super::serve;
 
-/// Runs kcat with these words after the broker's address; gives what it printed.
+/// Runs kcat against the broker with these arguments and returns its output.
 fn kcat(server: &Server, words: &[&str], input: &str) -> String {
     let mut command = Command::new("kcat");
     // The test environment may point to a different librdkafka.

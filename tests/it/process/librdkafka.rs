@@ -14,7 +14,7 @@ use super::child::{PATIENCE, now};
 
 pub(crate) type Producer = BaseProducer<Deliveries>;
 
-/// Counts the records that were given up.
+/// Counts failed deliveries.
 #[derive(Default)]
 pub(crate) struct Deliveries {
     failed: AtomicUsize,
@@ -38,15 +38,15 @@ impl ProducerContext for Deliveries {
     }
 }
 
-/// How long one call may take before it is made again.
+/// The timeout of one call, after which it is retried.
 pub(crate) const CALL: Duration = Duration::from_secs(5);
 
-/// What comes of a transactional call in the end.
+/// A non-retriable failure of a transactional call.
 #[derive(Debug, Clone)]
 pub(crate) enum Stop {
     /// The transaction must be aborted.
     Abort(KafkaError),
-    /// The producer is of no more use.
+    /// The producer must be replaced.
     StartOver(KafkaError),
 }
 
@@ -58,7 +58,7 @@ impl Stop {
     }
 }
 
-/// What all clients have in common: a broker that was away is found again at once.
+/// Returns the settings that all clients share. Short backoffs make them reconnect quickly after a restart.
 pub(crate) fn client(bootstrap: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config
@@ -70,14 +70,14 @@ pub(crate) fn client(bootstrap: &str) -> ClientConfig {
     config
 }
 
-/// A producer with this transactional id.
+/// Creates a producer with this transactional id.
 pub(crate) fn producer(bootstrap: &str, id: &str) -> Producer {
     let mut config = client(bootstrap);
     config.set("transactional.id", id).set("transaction.timeout.ms", "60000").set("linger.ms", "0");
     config.create_with_context(Deliveries::default()).unwrap()
 }
 
-/// A consumer that is given its partitions by hand; its group is where offsets are looked up.
+/// Creates a consumer for manual assignment. Its group is used only for offsets.
 pub(crate) fn consumer(bootstrap: &str, group: &str, isolation: &str) -> BaseConsumer {
     let mut config = client(bootstrap);
     config
@@ -90,7 +90,7 @@ pub(crate) fn consumer(bootstrap: &str, group: &str, isolation: &str) -> BaseCon
     config.create().unwrap()
 }
 
-/// Makes a transactional call until it has an outcome, as librdkafka's manual says.
+/// Retries a transactional call while its error is retriable, as librdkafka's manual recommends.
 pub(crate) fn settle(call: impl Fn() -> KafkaResult<()>) -> Result<(), Stop> {
     let began = now();
     loop {
@@ -109,7 +109,7 @@ pub(crate) fn settle(call: impl Fn() -> KafkaResult<()>) -> Result<(), Stop> {
     }
 }
 
-/// Waits until every record has been acknowledged or given up. The client's own `flush` looks ten times a second.
+/// Waits until every record is acknowledged or has failed. The client's own `flush` polls only ten times a second.
 pub(crate) fn flush(producer: &Producer) {
     let began = now();
     while producer.in_flight_count() > 0 {
@@ -118,7 +118,7 @@ pub(crate) fn flush(producer: &Producer) {
     }
 }
 
-/// Aborts, serving the reports of what is thrown away meanwhile: the call waits for them and does not serve them itself.
+/// Aborts while polling for delivery reports. The abort waits for the reports of purged records but does not poll.
 pub(crate) fn abort(producer: &Producer) -> Result<(), Stop> {
     settle(|| {
         producer.poll(Duration::ZERO);
@@ -126,7 +126,7 @@ pub(crate) fn abort(producer: &Producer) -> Result<(), Stop> {
     })
 }
 
-/// Asks until there is an answer: the broker may be away.
+/// Retries until the call succeeds, because the broker may be down.
 pub(crate) fn again<T>(what: &str, ask: impl Fn() -> KafkaResult<T>) -> T {
     let began = now();
     loop {
@@ -137,7 +137,7 @@ pub(crate) fn again<T>(what: &str, ask: impl Fn() -> KafkaResult<T>) -> T {
     }
 }
 
-/// The committed offsets of a group in partitions 0, 1, … of a topic; 0 where there is none.
+/// Returns the group's committed offset in each partition of a topic, or 0 if there is none.
 pub(crate) fn committed(consumer: &BaseConsumer, topic: &str, partitions: i32) -> Vec<i64> {
     let mut asked = TopicPartitionList::new();
     for partition in 0..partitions {
@@ -156,7 +156,7 @@ pub(crate) fn committed(consumer: &BaseConsumer, topic: &str, partitions: i32) -
     (0..partitions).map(offset).collect()
 }
 
-/// Everything these partitions show, by partition, from the start to the end.
+/// Returns all visible values of each partition.
 pub(crate) fn read(bootstrap: &str, topic: &str, partitions: i32, isolation: &str) -> Vec<Vec<String>> {
     let consumer = consumer(bootstrap, "nobody", isolation);
     let mut from_start = TopicPartitionList::new();
@@ -181,7 +181,7 @@ pub(crate) fn read(bootstrap: &str, topic: &str, partitions: i32, isolation: &st
     values
 }
 
-/// Whether it says no more than that the broker is away.
+/// Whether the error only means that the broker is unavailable.
 pub(crate) fn is_passing(error: &KafkaError) -> bool {
     let KafkaError::MessageConsumption(code) = error else { return false };
     matches!(

@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What became of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Committed,
     Aborted,
 }
 
-/// One attempt: its name, which all its records bear, and where they went.
+/// One attempt at a transaction. All its records contain its name.
 #[derive(Debug, Clone)]
 pub(crate) struct Attempt {
     pub(crate) name: String,
@@ -35,8 +34,8 @@ impl Oracle {
         self.attempts.iter().filter(|attempt| attempt.outcome == outcome).count()
     }
 
-    /// Compares with what was read, by partition: `committed` must hold each committed record once, in order, and
-    /// nothing else of this id; `all` those of aborted attempts too. Records of this id begin with `prefix`.
+    /// Checks this id's records, which begin with `prefix`, in each partition. `committed` must hold exactly the
+    /// committed records in order. `all` must also hold those of acknowledged attempts that aborted.
     pub(crate) fn check(&self, prefix: &str, committed: &[Vec<String>], all: &[Vec<String>]) {
         for (part, (committed, all)) in (0_i32..).zip(committed.iter().zip(all)) {
             let own = |values: &[String]| -> Vec<String> {

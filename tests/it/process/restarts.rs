@@ -14,7 +14,7 @@ use crate::raw::groups::reads;
 
 type Series = BTreeMap<String, f64>;
 
-/// What may not fall while its cause goes on.
+/// The gauges that must not decrease while their cause persists.
 const RISING: [&str; 9] = [
     "oncelog_transaction_open_age_seconds_max",
     "oncelog_transactions{state=\"ongoing\"}",
@@ -28,7 +28,7 @@ const RISING: [&str; 9] = [
 ];
 const BEGAN: &str = "oncelog_transaction_oldest_open_start_timestamp_seconds";
 
-/// A broker with every trouble that may outlast a restart.
+/// A broker with every problem that can survive a restart.
 struct Troubled {
     server: Server,
     admin: String,
@@ -46,7 +46,7 @@ impl Troubled {
         for part in 0..2 {
             assert_eq!(client.produce("read", part, None, &Batch::plain(500).values("a", 500)).code, 0);
         }
-        // Its members share the topic, so it is behind in the partitions where it never committed, too.
+        // The group subscribes to the topic, so it also lags in partitions where it never committed.
         let member = client.join("behind", "consumer", &reads("read"));
         assert_eq!(client.sync("behind", &member, &[]), 0);
         assert_eq!(client.offset_commit("behind", &member, "read", 0, 50), 0);
@@ -60,12 +60,12 @@ impl Troubled {
         torn.set_len(torn.metadata().unwrap().len() - 1).unwrap();
         troubled.server.start_again();
         troubled.abort("owing");
-        // Behind the recovery points of the stop: nothing but the coordinator knows when it began.
+        // This transaction starts after the shutdown's recovery points, so only the coordinator knows its start time.
         troubled.leave_open("open", "held");
         troubled
     }
 
-    /// A client begins a transaction and is gone.
+    /// Opens a transaction and disconnects.
     fn leave_open(&self, id: &str, topic: &str) {
         let mut client = self.server.connect().named(Some("dead"));
         let (code, owner) = client.init_producer(Some(id), 900_000);
@@ -85,7 +85,7 @@ impl Troubled {
         child::page(&self.admin, "/metrics").map(|text| child::series(&text))
     }
 
-    /// All gauges, once none is missing and a while has passed that a restart could forget.
+    /// Returns the gauges once all are positive and the ages are large enough for a reset to be noticed.
     fn settled(&self) -> Series {
         eventually("every trouble is seen", || {
             let seen = self.series()?;
@@ -115,7 +115,7 @@ impl Troubled {
         assert!(held["holder"]["time_left_ms"].as_i64() > Some(800_000), "the timeout itself restarts: {held}");
     }
 
-    /// Something is written that no recovery point knows of.
+    /// Writes records after the last recovery point.
     fn write(&self, topic: &str) {
         assert_eq!(self.server.connect().produce(topic, 1, None, &Batch::plain(10).values("d", 10)).code, 0);
     }
@@ -159,7 +159,7 @@ fn only_a_start_that_begins_a_directory_says_so_and_each_names_the_cluster() {
     let id = format!("cluster_id={}", id.split_whitespace().next().unwrap());
     server.kill();
     server.start_again();
-    // Whether the log goes on in the same file or begins again.
+    // This works whether the restart appends to the log file or starts a new one.
     let log = server.log();
     let last = log.lines().rfind(|line| line.contains(opened)).unwrap();
     assert!(last.contains(&id), "{id}: {last}");

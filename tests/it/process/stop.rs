@@ -38,7 +38,7 @@ fn ends_soon(server: &mut Server, what: &str) {
     assert!(server.started_clean(), "{what}: {}", server.log());
 }
 
-/// A terminal, and the program in it, may both pass a signal on.
+/// Both a terminal and a parent program may forward the same signal.
 #[test]
 fn the_same_signal_twice_is_one_stop() {
     for signals in [&[Signal::INT][..], &[Signal::INT, Signal::INT], &[Signal::TERM, Signal::INT, Signal::TERM]] {
@@ -101,7 +101,7 @@ fn shutdown_is_clean_with_clients_connected() {
     assert_eq!(client.read_all("topic", 1, Isolation::ReadCommitted).len(), 1, "P1");
 }
 
-/// The port opens a moment before the start is over, so this looks for it without a pause.
+/// The port opens just before startup completes, so the test polls it without sleeping.
 #[test]
 fn a_stop_right_after_the_port_opens_is_clean() {
     let mut server = serve(&[]);

@@ -18,16 +18,16 @@ use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 
-/// Where the child keeps everything.
+/// The environment variable that names the child's directory.
 const DIR: &str = "TEST_SYNC_FAILURE_DIR";
 const PORT: &str = "TEST_SYNC_FAILURE_PORT";
 const ADMIN: &str = "TEST_SYNC_FAILURE_ADMIN";
 const POLICY: &str = "TEST_SYNC_FAILURE_POLICY";
 const JOURNAL_BYTES: &str = "TEST_SYNC_FAILURE_JOURNAL_BYTES";
-/// A journal that never grows, so that each of its flushes is that of a group.
+/// This journal size prevents growth, so every journal flush belongs to a group.
 const SMALLEST: i64 = 1;
-/// A file of this name holds a part of a path: the next sync of a file with such a path fails. It is removed when the
-/// fault is in place, so that a process that has started itself over finds none.
+/// The name of the file that arms a fault. The next sync of a path that contains its text fails. The child removes the
+/// file once the fault is set, so that the fault does not return after a restart.
 const ARM: &str = "arm";
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
@@ -52,7 +52,7 @@ fn a_broker_on_a_faulty_disk() {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let running = runtime.block_on(start(config, parts)).unwrap();
     std::thread::spawn(|| {
-        // Standard input ends with the process that started this one.
+        // Standard input closes when the parent process exits.
         let ended = std::io::stdin().read(&mut [0]);
         std::process::exit(i32::from(ended.is_err()));
     });
@@ -76,12 +76,12 @@ fn arm_when_told(file: &Path, faults: &Faults, stop: &AtomicBool) {
     }
 }
 
-/// A broker whose disk fails on demand.
+/// Starts a broker whose disk fails on demand.
 fn serve(policy: &str, journal_bytes: i64) -> Server {
     spawn(policy, 0, journal_bytes)
 }
 
-/// The same with its admin port at this one, also after it started itself over.
+/// Like `serve`, with an admin port that stays the same across restarts.
 pub(super) fn serve_with_admin(policy: &str, admin: u16) -> Server {
     spawn(policy, admin, SMALLEST)
 }
@@ -103,7 +103,7 @@ pub(super) fn arm(server: &Server, path: &str) {
     eventually("a fault in place", || (!file.exists()).then_some(()));
 }
 
-/// A transaction with records in two partitions and an offset, up to its end.
+/// Opens a transaction with records in two partitions and an offset.
 fn open(client: &mut Client, n: usize) -> Pid {
     let producer = client.owner("id");
     assert_eq!(client.add_partitions("id", producer, &[("out", 0), ("out", 1)]), [0, 0]);
@@ -117,7 +117,7 @@ fn open(client: &mut Client, n: usize) -> Pid {
     producer
 }
 
-/// Sends it without hope of an answer: the connection ends.
+/// Sends the request and asserts that the connection closes without a response.
 fn send_and_lose<R: kafka_protocol::protocol::Request>(mut client: Client, version: i16, request: &R) {
     client.send(version, request);
     assert!(client.ended().received.is_empty(), "nothing is acknowledged that is not known to be on disk");
@@ -168,7 +168,7 @@ fn restarts(server: &Server) -> usize {
     server.log().matches("starting over error=").count()
 }
 
-/// The end of a transaction, without a journal: the sync of a log or of `meta.db` fails under it.
+/// Without a journal, the sync of a log or of `meta.db` fails while a transaction ends.
 #[test]
 fn the_process_starts_itself_over_and_loses_nothing() {
     check_restarts(0, &["out-0/", "meta.db-wal", "out-1/", "meta.db-wal"]);
@@ -216,7 +216,7 @@ fn check_restarts(journal_bytes: i64, paths: &[&str]) {
     }
 }
 
-/// A Produce whose sync fails is not acknowledged; sent again, it is stored once (P5).
+/// A Produce whose sync fails is not acknowledged. After a retry, its batch is stored exactly once (P5).
 #[test]
 fn a_produce_whose_sync_fails_is_sent_again() {
     check_sent_again(0, "out-0/");

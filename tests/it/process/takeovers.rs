@@ -13,7 +13,7 @@ const FENCED: &str = "both use the same transactional.id";
 const GONE: &str = "from a disconnected client";
 const BACK: &str = "came back and reinitialized its transactional.id";
 
-/// The one line that says so, once it is there.
+/// Waits for a log line that contains `what`, and asserts that there is only one.
 fn told(server: &Server, what: &str) -> String {
     eventually(what, || {
         let log = server.log();
@@ -24,7 +24,7 @@ fn told(server: &Server, what: &str) -> String {
     })
 }
 
-/// A moment after it serves, the broker's log says where its admin port is.
+/// Retries, because the broker logs its admin address shortly after it starts serving.
 fn metrics(server: &Server) -> BTreeMap<String, f64> {
     eventually("its metrics", || server.metrics())
 }
@@ -46,7 +46,7 @@ fn has(line: &str, words: &[&str]) {
     }
 }
 
-/// The client goes, and the broker has noticed it.
+/// Disconnects the client and waits until the broker notices.
 fn leave(server: &Server, client: Client) {
     let open = || metrics(server)["oncelog_connections{listener=\"external\"}"];
     let before = open();
@@ -95,7 +95,7 @@ fn every_takeover_names_both_clients_also_with_nothing_open() {
     assert_eq!(takeovers(&server), [0.0, 1.0, 0.0]);
 }
 
-/// A producer need not speak to the coordinator again to go on with its transaction after a restart.
+/// After a restart, a producer can continue its transaction without contacting the coordinator.
 #[test]
 fn a_client_that_went_on_after_a_restart_is_not_taken_for_gone() {
     for commits in [false, true] {

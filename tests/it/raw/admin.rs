@@ -18,7 +18,7 @@ use kafka_protocol::messages::{
 use super::txn::Member;
 use super::{Client, text};
 
-/// An OffsetFetch of one offset; version 8.
+/// Builds an OffsetFetch v8 request for one partition.
 pub(crate) fn offset_fetch_request(group: &str, topic: &str, part: i32, stable: bool) -> OffsetFetchRequest {
     let topic = OffsetFetchRequestTopics::default().with_name(text(topic).into()).with_partition_indexes(vec![part]);
     let group = OffsetFetchRequestGroup::default().with_group_id(text(group).into()).with_topics(Some(vec![topic]));
@@ -87,7 +87,7 @@ impl Client {
         results.map(|result| (result.name.to_string(), result.error_code, result.error_message.is_some())).collect()
     }
 
-    /// IncrementalAlterConfigs of one resource, by kind and name; operations are 0 SET, 1 DELETE, 2 APPEND, 3 SUBTRACT.
+    /// Sends IncrementalAlterConfigs for one resource. The operations are 0 SET, 1 DELETE, 2 APPEND and 3 SUBTRACT.
     pub(crate) fn alter_keys(&mut self, (kind, name): (i8, &str), keys: &[(&str, i8, Option<&str>)]) -> i16 {
         let key = |(key, operation, value): &(&str, i8, Option<&str>)| {
             let key = incremental_alter_configs_request::AlterableConfig::default().with_name(text(key));
@@ -101,7 +101,7 @@ impl Client {
         answer.responses[0].error_code
     }
 
-    /// Sets keys of a topic.
+    /// Sets configuration overrides of a topic.
     pub(crate) fn set_topic(&mut self, topic: &str, keys: &[(&str, &str)]) -> i16 {
         let keys: Vec<_> = keys.iter().map(|(key, value)| (*key, 0, Some(*value))).collect();
         self.alter_keys((2, topic), &keys)
@@ -123,7 +123,7 @@ impl Client {
         self.call(5, &request).responses[0].error_code
     }
 
-    /// DeleteRecords of one partition: code and first offset, -1 if it is refused.
+    /// Returns the error code and the new log start offset, which is -1 after an error.
     pub(crate) fn delete_records(&mut self, version: i16, topic: &str, part: i32, offset: i64) -> (i16, i64) {
         let partition = DeleteRecordsPartition::default().with_partition_index(part).with_offset(offset);
         let topic = DeleteRecordsTopic::default().with_name(text(topic).into()).with_partitions(vec![partition]);
@@ -153,7 +153,7 @@ impl Client {
         self.call(8, &request).topics[0].partitions[0].error_code
     }
 
-    /// OffsetFetch of one offset: code and offset, -1 if there is none.
+    /// Returns the error code and the committed offset, which is -1 if there is none.
     pub(crate) fn offset_fetch(&mut self, group: &str, topic: &str, part: i32, stable: bool) -> (i16, i64) {
         offset_fetched(&self.call(8, &offset_fetch_request(group, topic, part, stable)))
     }

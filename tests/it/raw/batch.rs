@@ -34,7 +34,7 @@ pub(crate) struct Batch {
     pub(crate) transactional: bool,
     pub(crate) codec: Codec,
     pub(crate) timestamp: i64,
-    /// Keys and values; timestamps rise by one.
+    /// Each record's timestamp is one more than the previous one's.
     pub(crate) records: Vec<Record>,
     /// Headers of each record.
     pub(crate) headers: Vec<(String, String)>,
@@ -42,13 +42,13 @@ pub(crate) struct Batch {
 
 const TRANSACTIONAL: i16 = 0x10;
 const CONTROL: i16 = 0x20;
-/// Where the bytes begin that the checksum is of.
+/// The position of the first byte that the checksum covers.
 const CHECKED_FROM: usize = 21;
-/// Where the records begin.
+/// The position of the first record.
 const RECORDS_FROM: usize = 61;
 
 impl Batch {
-    /// `count` records of no particular producer.
+    /// Builds a batch of `count` records without a producer id.
     pub(crate) fn plain(count: usize) -> Self {
         Self {
             producer: NOBODY,
@@ -62,17 +62,17 @@ impl Batch {
         .values("value", count)
     }
 
-    /// `count` records of an idempotent producer, the first with this sequence.
+    /// Builds a batch of `count` records whose base sequence is `sequence`.
     pub(crate) fn idempotent(producer: Pid, sequence: i32, count: usize) -> Self {
         Self { producer, sequence, ..Self::plain(count) }
     }
 
-    /// The same within a transaction.
+    /// Like `idempotent`, with the transactional flag set.
     pub(crate) fn transactional(producer: Pid, sequence: i32, count: usize) -> Self {
         Self { transactional: true, ..Self::idempotent(producer, sequence, count) }
     }
 
-    /// As many records of values `prefix-0`, `prefix-1`, …
+    /// Replaces the records with `count` values `prefix-0`, `prefix-1` and so on.
     pub(crate) fn values(mut self, prefix: &str, count: usize) -> Self {
         self.records = (0..count).map(|n| (None, Some(format!("{prefix}-{n}").into_bytes()))).collect();
         self
@@ -188,7 +188,7 @@ fn read_one(batch: &[u8]) -> Stored {
     Stored { base_offset, last_offset, leader_epoch, producer, sequence, transactional, marker, records }
 }
 
-/// The type in a control record's key: 0 aborts, 1 commits.
+/// Returns the type in a control record's key, which is 0 for an abort and 1 for a commit.
 fn control_type(mut record: &[u8]) -> i16 {
     take_varint(&mut record);
     record.advance(1);
@@ -293,13 +293,12 @@ fn decompress(codec: i16, bytes: &[u8]) -> Vec<u8> {
     out
 }
 
-/// CRC-32C, bit by bit.
 pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
     let step = |crc: u32, _| if crc & 1 == 1 { (crc >> 1) ^ 0x82f6_3b78 } else { crc >> 1 };
     !bytes.iter().fold(!0, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), step))
 }
 
-/// The check value of the checksum's definition.
+/// Uses the standard check value of CRC-32C.
 #[test]
 fn the_checksum_is_castagnoli() {
     assert_eq!(crc32c(b"123456789"), 0xe306_9283);

@@ -71,7 +71,7 @@ pub(crate) fn fetch_request(topic: &str, part: i32, offset: i64, isolation: Isol
         .with_topics(vec![topic])
 }
 
-/// A ListOffsets of one partition; version 8.
+/// Builds a ListOffsets v8 request for one partition.
 pub(crate) fn list_offsets_request(topic: &str, part: i32, timestamp: i64, isolation: Isolation) -> ListOffsetsRequest {
     let part = ListOffsetsPartition::default().with_partition_index(part).with_timestamp(timestamp);
     let topic = ListOffsetsTopic::default().with_name(text(topic).into()).with_partitions(vec![part]);
@@ -95,7 +95,7 @@ impl Appended {
 }
 
 impl Client {
-    /// Produce with acks=all.
+    /// Produces a batch with acks=all.
     pub(crate) fn produce(&mut self, topic: &str, part: i32, txn: Option<&str>, batch: &Batch) -> Appended {
         self.produce_bytes(topic, part, txn, batch.bytes())
     }
@@ -128,14 +128,14 @@ impl Client {
         }
     }
 
-    /// The values of all records from the partition's beginning on.
+    /// Returns the values of all visible records in the partition.
     pub(crate) fn read_all(&mut self, topic: &str, part: i32, isolation: Isolation) -> Vec<String> {
         let (code, start, _) = self.list_offsets(topic, part, EARLIEST, Isolation::ReadUncommitted);
         assert_eq!(code, 0, "ListOffsets of {topic}-{part}");
         self.read_from((topic, part), start, isolation).into_iter().map(|(_, value)| value).collect()
     }
 
-    /// ListOffsets: code, offset, timestamp.
+    /// Returns the error code, offset and timestamp.
     pub(crate) fn list_offsets(
         &mut self,
         topic: &str,
@@ -166,7 +166,6 @@ impl Fetched {
         }
     }
 
-    /// The batches as they are stored.
     pub(crate) fn batches(&self) -> Vec<Stored> {
         batch::read(self.records.clone())
     }

@@ -56,7 +56,7 @@ impl Client {
         self.call(2, &request).error_code
     }
 
-    /// DescribeGroups, operations included where the version has them.
+    /// Also requests the authorized operations if the version supports them.
     pub(crate) fn describe_groups(&mut self, version: i16, groups: &[&str]) -> DescribeGroupsResponse {
         let request = DescribeGroupsRequest::default()
             .with_groups(groups.iter().map(|id| text(id).into()).collect())
@@ -80,7 +80,7 @@ impl Client {
         shown
     }
 
-    /// DeleteGroups: the codes, by group.
+    /// Returns each group's error code, sorted by group.
     pub(crate) fn delete_groups(&mut self, version: i16, groups: &[&str]) -> Vec<(String, i16)> {
         let names = groups.iter().map(|id| text(id).into()).collect();
         let answer = self.call(version, &DeleteGroupsRequest::default().with_groups_names(names));

@@ -1,4 +1,4 @@
-//! One HTTP request with exactly the headers that a test names.
+//! An HTTP client that sends the headers that a test specifies, and adds only the content length.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -11,7 +11,8 @@ pub(crate) struct Answer {
     pub(crate) body: BufReader<TcpStream>,
 }
 
-/// `line` is the method and the path. HTTP/1.0, so that the body is not chunked and ends with the connection.
+/// `line` is the method and path. The request uses HTTP/1.0, so that the response is not chunked and ends with the
+/// connection.
 pub(crate) fn request(at: SocketAddr, line: &str, headers: &[&str], body: &str) -> Answer {
     let mut socket = TcpStream::connect(at).unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(30))).unwrap();

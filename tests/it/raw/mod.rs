@@ -111,7 +111,7 @@ impl Client {
         answer::<R>(sent, frame)
     }
 
-    /// The next frame, without its length.
+    /// Reads the next frame and returns it without its length prefix.
     pub(crate) fn receive_frame(&mut self) -> Bytes {
         self.try_receive_frame().expect("a whole answer")
     }
@@ -149,7 +149,7 @@ impl Client {
     }
 }
 
-/// A connection that the other end closed with our bytes unread is reset.
+/// A reset counts as a close, because a peer that closes with unread data causes one.
 fn is_end(kind: ErrorKind) -> bool {
     matches!(kind, ErrorKind::ConnectionReset | ErrorKind::BrokenPipe | ErrorKind::ConnectionAborted)
 }
@@ -163,7 +163,7 @@ fn answer<R: Request>(sent: Sent, mut frame: Bytes) -> R::Response {
     response
 }
 
-/// A whole frame: length, header as the version has it, body.
+/// Builds a frame from the length, this version's header and the body.
 fn frame<R: Request>(sent: Sent, client_id: Option<StrBytes>, body: &[u8]) -> Vec<u8> {
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
@@ -176,7 +176,7 @@ fn frame<R: Request>(sent: Sent, client_id: Option<StrBytes>, body: &[u8]) -> Ve
     framed(&rest)
 }
 
-/// These bytes with their length in front.
+/// Adds a length prefix.
 pub(crate) fn framed(bytes: &[u8]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(4 + bytes.len());
     frame.put_i32(i32::try_from(bytes.len()).unwrap());

@@ -43,7 +43,7 @@ impl Write for Stream {
 }
 
 impl Client {
-    /// The connection after a TLS handshake with `localhost`. `identity` is the files of a certificate and its key.
+    /// Performs a TLS handshake with `localhost`. `identity` holds the paths of a client certificate and its key.
     pub(crate) fn tls(self, ca_file: &Path, identity: Option<(&Path, &Path)>) -> Self {
         self.try_tls(ca_file, identity).unwrap()
     }

@@ -41,7 +41,7 @@ pub(crate) fn init_producer_request(id: Option<&str>, timeout_ms: i32, now: Pid)
         .with_producer_epoch(now.epoch)
 }
 
-/// An AddPartitionsToTxn; version 3.
+/// Builds an AddPartitionsToTxn v3 request.
 pub(crate) fn add_partitions_request(id: &str, producer: Pid, parts: &[(&str, i32)]) -> AddPartitionsToTxnRequest {
     let topic = |(name, part): &(&str, i32)| {
         AddPartitionsToTxnTopic::default().with_name(text(name).into()).with_partitions(vec![*part])
@@ -53,7 +53,7 @@ pub(crate) fn add_partitions_request(id: &str, producer: Pid, parts: &[(&str, i3
         .with_v3_and_below_topics(parts.iter().map(topic).collect())
 }
 
-/// An AddOffsetsToTxn; version 3.
+/// Builds an AddOffsetsToTxn v3 request.
 pub(crate) fn add_offsets_request(id: &str, producer: Pid, group: &str) -> AddOffsetsToTxnRequest {
     AddOffsetsToTxnRequest::default()
         .with_transactional_id(text(id).into())
@@ -62,7 +62,7 @@ pub(crate) fn add_offsets_request(id: &str, producer: Pid, group: &str) -> AddOf
         .with_group_id(text(group).into())
 }
 
-/// A TxnOffsetCommit of one offset; version 3.
+/// Builds a TxnOffsetCommit v3 request with one offset.
 pub(crate) fn txn_offset_commit_request(
     id: &str,
     producer: Pid,
@@ -83,7 +83,7 @@ pub(crate) fn txn_offset_commit_request(
         .with_topics(vec![topic])
 }
 
-/// An EndTxn; version 3.
+/// Builds an EndTxn v3 request.
 pub(crate) fn end_txn_request(id: &str, producer: Pid, commit: bool) -> EndTxnRequest {
     EndTxnRequest::default()
         .with_transactional_id(text(id).into())
@@ -115,7 +115,7 @@ impl Client {
         }
     }
 
-    /// AddPartitionsToTxn: the codes of the partitions, in their order.
+    /// Sends AddPartitionsToTxn and returns the error codes in the order of `parts`.
     pub(crate) fn add_partitions(&mut self, id: &str, producer: Pid, parts: &[(&str, i32)]) -> Vec<i16> {
         let answer = self.call(3, &add_partitions_request(id, producer, parts));
         let results = answer.results_by_topic_v3_and_below;
@@ -147,7 +147,7 @@ impl Client {
         self.call(3, &end_txn_request(id, producer, commit)).error_code
     }
 
-    /// WriteTxnMarkers of one producer that has ended nothing yet: the codes of the partitions, in their order.
+    /// Sends WriteTxnMarkers with coordinator epoch 0 and returns the error codes in the order of `parts`.
     pub(crate) fn write_markers(&mut self, producer: Pid, commit: bool, parts: &[(&str, i32)]) -> Vec<i16> {
         self.write_markers_of(producer, commit, 0, parts)
     }

@@ -1,4 +1,4 @@
-//! Our commands against a secured broker, and what its configuration puts in place.
+//! Tests the `oncelog` commands against a secured broker, and the effects of its security settings.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The limits on groups, transactional ids and producer ids refuse what is new and forget nothing.
+//! At the limits on groups, transactional ids and producer ids, the broker refuses new ones and keeps existing ones.
 
 use kafka_protocol::messages::JoinGroupRequest;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;

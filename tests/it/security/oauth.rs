@@ -35,7 +35,7 @@ fn in_seconds(seconds: i64) -> Value {
     UNIX_EPOCH.elapsed().unwrap().as_secs().saturating_add_signed(seconds).into()
 }
 
-/// A valid token, except for these fields of its header or claims. Null removes a field.
+/// Builds a valid token and applies these changes to its header or claims. Null removes a field.
 pub(super) fn token(id: u8, changes: &[(&str, Value)]) -> String {
     let header = json!({"alg": "EdDSA", "kid": id.to_string()});
     let mut parts = [header, json!({"sub": "carol", "iss": "idp", "aud": ["web", "kafka"], "exp": in_seconds(600)})];
@@ -91,7 +91,7 @@ fn only_a_valid_token_is_accepted_and_only_for_its_lifetime() {
     }
     eventually("the end of the token's session", || (!is_served(&mut client)).then_some(()));
 
-    // The notice of an invalid token has no error code, and must not be taken for a success.
+    // The first response to an invalid token has no error code, but the client must not be authenticated.
     let mut client = server.connect();
     client.sasl_handshake(1, BEARER);
     assert_eq!(client.sasl_authenticate(oncelog::auth::oauth::message("x")).error_code, 0);

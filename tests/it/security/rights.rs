@@ -1,4 +1,5 @@
-//! Authorization where Kafka cannot be compared. The codes of every API are in `conformance/replay/scripts/secured-*`.
+//! Authorization cases that cannot be compared with Kafka. `conformance/replay/scripts/secured-*` covers the error
+//! codes of every API.
 
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest};
@@ -14,7 +15,7 @@ const TOPIC_DENIED: i16 = 29;
 const CLUSTER_DENIED: i16 = 31;
 const ID_DENIED: i16 = 53;
 
-/// A broker with the topics `own` and `hidden.topic`, and connections of the super user and of alice.
+/// Starts a broker with the topics `own` and `hidden.topic`, and connects as the super user and as alice.
 fn start(more: &[(&str, &str)]) -> (Server, Client, Client) {
     let variables = [
         ("ONCELOG_LISTENERS__EXTERNAL__PROTOCOL", "SASL_PLAINTEXT"),

@@ -71,7 +71,7 @@ fn a_wrong_password_and_an_unknown_user_get_the_same_late_answer() {
     assert!(["wonderland", "builder", "\nINFO forged"].iter().all(|word| !server.log().contains(word)));
 }
 
-/// A connection that has sent its first SCRAM message with the nonce `abc`, and the challenge.
+/// Sends the first SCRAM message with the nonce `abc`. Returns the connection and the challenge.
 fn challenged(server: &Server, user: &str) -> (Client, String) {
     let mut client = server.connect();
     client.sasl_handshake(1, SCRAM);
@@ -79,7 +79,7 @@ fn challenged(server: &Server, user: &str) -> (Client, String) {
     (client, String::from_utf8(challenge.to_vec()).unwrap())
 }
 
-/// Alice's final message with a proof that is right for it. `NONCE` in `front` stands for the challenge's nonce.
+/// Builds alice's final message with a valid proof. `NONCE` in `front` stands for the challenge's nonce.
 fn proved(challenge: &str, front: &str) -> String {
     let parsed = scram::parse_server_first(challenge.as_bytes()).unwrap();
     let front = front.replace("NONCE", parsed.nonce);

@@ -1,4 +1,4 @@
-//! The requests that manage ACLs and credentials, and what restarts and backups keep of them.
+//! The requests that manage ACLs and credentials, and their persistence across restarts and backups.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -23,7 +23,7 @@ use crate::process::{oncelog, serve};
 use crate::raw::batch::Batch;
 use crate::raw::{Client, text};
 
-/// Everything is allowed until an ACL says otherwise.
+/// Allows all access to resources that have no ACL.
 fn open_until_denied(config: &mut Config) {
     config.acl.enabled = true;
     config.acl.allow_everyone_if_no_acl_found = true;

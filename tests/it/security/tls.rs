@@ -28,7 +28,7 @@ impl Certs {
         self.0.path().join("certs").join(name)
     }
 
-    /// A connection that trusts this CA and shows the client certificate of `own`, if it is served.
+    /// Connects, trusting this CA and presenting the client certificate of `own`. Returns `None` if it is not served.
     fn connect(&self, server: &Server, own: Option<&Self>) -> Option<Client> {
         let files = own.map(|own| (own.file("client.crt"), own.file("client.key")));
         let identity = files.as_ref().map(|(cert, key)| (cert.as_path(), key.as_path()));

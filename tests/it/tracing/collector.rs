@@ -12,22 +12,22 @@ use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue};
 use opentelemetry_proto::tonic::trace::v1::Span as Sent;
 use prost::Message;
 
-/// What it does with a connection.
+/// How the collector handles a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Manners {
-    /// Takes everything.
+    /// Accepts all spans.
     Takes,
-    /// Reads and never answers.
+    /// Reads the request and never responds.
     Hangs,
 }
 
-/// One that listens. Ends with the test.
+/// A listening collector.
 pub(crate) struct Collector {
     address: SocketAddr,
     posted: Receiver<ExportTraceServiceRequest>,
 }
 
-/// A span, with what a test asks of it.
+/// The fields of a span that tests check.
 #[derive(Debug, Clone)]
 pub(crate) struct Span {
     pub(crate) name: String,
@@ -37,9 +37,9 @@ pub(crate) struct Span {
     pub(crate) parent: String,
     pub(crate) times: (u64, u64),
     pub(crate) attributes: BTreeMap<String, String>,
-    /// Names of its events, with the first of their attributes' values.
+    /// The name and attribute values of each event.
     pub(crate) events: Vec<(String, Vec<String>)>,
-    /// Traces and spans that it points to.
+    /// The trace and span id of each link.
     pub(crate) links: Vec<(String, String)>,
     pub(crate) failed: bool,
 }
@@ -55,7 +55,7 @@ impl Collector {
                 let Some(posted) = take(&mut stream) else { continue };
                 match manners {
                     Manners::Takes => {
-                        // The test is over, or reads it later.
+                        // The send fails only after the test has ended.
                         drop(sender.send(posted));
                         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap_or_default();
                     }
@@ -66,7 +66,7 @@ impl Collector {
         Self { address, posted }
     }
 
-    /// Where it is, as it is set.
+    /// Returns the URL for the broker's endpoint setting.
     pub(crate) fn endpoint(&self) -> String {
         format!("http://{}", self.address)
     }
@@ -101,7 +101,7 @@ impl Span {
         }
     }
 
-    /// An attribute's value as text; empty where there is none.
+    /// Returns an attribute's value, or an empty string if it is missing.
     pub(crate) fn says(&self, key: &str) -> &str {
         self.attributes.get(key).map_or("", String::as_str)
     }
@@ -111,7 +111,7 @@ impl Span {
     }
 }
 
-/// One request: that it is well formed is checked by the way.
+/// Reads one request and asserts that it is well formed.
 fn take(stream: &mut TcpStream) -> Option<ExportTraceServiceRequest> {
     let mut reader = BufReader::new(stream);
     let mut lines = Vec::new();

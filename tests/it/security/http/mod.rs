@@ -18,7 +18,7 @@ const LOCAL: [&str; 4] =
 const REMOTE: &str = "X-Forwarded-For: 192.0.2.1";
 const TOKEN: &str = "Authorization: Bearer the-admin-token-of-tests";
 
-/// Two users without rights. The test's own Kafka client is anonymous, and may do everything.
+/// Declares two users without rights. The test's own Kafka client is an anonymous super user.
 fn secure(config: &mut Config) {
     config.acl.enabled = true;
     config.acl.super_users = vec!["User:ANONYMOUS".to_owned()];

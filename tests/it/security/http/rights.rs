@@ -66,8 +66,8 @@ const ADMIN: &[Route] = &[
     ("POST /v1/backup/begin", "", "Alter cluster", 200),
 ];
 
-/// Topics, groups and transactional ids named `mine` and `secret`. Each is involved with all the others, and the transaction
-/// `secret` is the older one.
+/// Starts a broker with topics, groups and transactional ids named `mine` and `secret`, which all refer to each other.
+/// The transaction `secret` is the older one.
 fn entangled() -> TestBroker {
     let broker = TestBroker::with(|config| {
         secure(config);
@@ -103,7 +103,7 @@ fn every_route_needs_exactly_its_rights() {
         for &(line, body, rights, status) in routes {
             assert_eq!(ask(REMOTE, line, body).status, 401, "{line}");
             for right in rights.split_terminator(", ") {
-                // Rights on the cluster stand in for some others.
+                // Rights on the cluster imply some other rights.
                 let cluster = if right.ends_with("cluster") { "All cluster, !ClusterAction" } else { "Describe" };
                 set_rules(&broker, &format!("All topic *, All group *, All txn *, {cluster} cluster, !{right}"));
                 assert_eq!(ask(&credential, line, body).status, 403, "{line} with all but {right}");
