@@ -74,7 +74,7 @@ fn ports_and_directories_that_cannot_be_used() {
     let taken = holder.local_addr().unwrap();
     for setting in ["listeners.external.bind", "listeners.internal.bind", "admin.bind", "console.bind"] {
         let words =
-            [setting, &taken.to_string(), &format!("process {} (", std::process::id()), ") has the port: end it"];
+            [setting, &taken.to_string(), &format!("process {} (", std::process::id()), ") has the port: stop it"];
         fails(&mut start(dir.path(), &[&format!("{setting}={taken}")]), 1, &words);
     }
     fails(
