@@ -1,4 +1,4 @@
-// Asks the broker that served the page. Addresses are relative, so that a proxy may serve the console under any path.
+// Calls the broker that served the page. URLs are relative, so that a proxy may serve the console under any path.
 import { useEffect, useMemo, useState } from './html.js';
 import { sentence } from './words.js';
 
@@ -16,7 +16,7 @@ export class Problem extends Error {
   constructor(status, message) { super(message); this.status = status; }
 }
 
-/** Whether asking the same again may help. @param {T.Problem | null} problem */
+/** Whether a retry may succeed. @param {T.Problem | null} problem */
 export const passing = (problem) => problem !== null && (!problem.status || problem.status >= 500);
 
 let skew_ms = 0;
@@ -33,7 +33,7 @@ function relative(path, query) {
 async function exchange(address, request, silence) {
   if (/^[^?]*\/\.\.?([/?]|$)/.test(address)) throw new Problem(400, 'A browser cannot ask for a name that is only dots. Use the command line for it.');
   const response = await fetch(address, { ...request, cache: 'no-store' }).catch(() => null);
-  // What is not JSON was cut short, or comes from a proxy in the broker's place.
+  // A body that is not JSON was truncated or comes from a proxy.
   const answer = await response?.json().catch(() => null);
   if (!response || (!answer && (response.ok || response.status >= 500))) throw new Problem(0, silence);
   if (!response.ok) throw new Problem(response.status, sentence(answer?.error ?? `the answer has the status ${response.status}`));
@@ -44,7 +44,7 @@ async function exchange(address, request, silence) {
 /** @template {string} Path @param {Path} path @param {T.Query} [query] @returns {Promise<T.Answer<Path>>} */
 export const ask = (path, query = {}) => exchange(relative(path, query), { signal: AbortSignal.timeout(READ_TIMEOUT_MS) }, 'The broker does not answer.');
 
-/** Changes something; what the page shows is then asked for again. @param {'POST' | 'PUT' | 'PATCH' | 'DELETE'} method @param {string} path @param {object} [body] */
+/** Sends a change, and then refreshes the page's queries. @param {'POST' | 'PUT' | 'PATCH' | 'DELETE'} method @param {string} path @param {object} [body] */
 export async function change(method, path, body = {}) {
   const headers = { 'Content-Type': 'application/json', 'X-Oncelog-Operator': 'console' };
   // Under the page's own policy, no-referrer, some browsers send "Origin: null", which the broker refuses.
@@ -59,7 +59,7 @@ export async function change(method, path, body = {}) {
 /** The active queries. Components share one request for each, so that their numbers agree. @type {Map<string, Question>} */
 const open = new Map();
 
-/** Has one request on its way at most, so answers neither overtake each other nor pile up on a slow broker. */
+/** Keeps at most one request in flight, so responses stay in order and do not pile up on a slow broker. */
 class Question {
   /** @type {State} */
   state = { answer: null, problem: null, since_ms: null };
@@ -68,7 +68,7 @@ class Question {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   timer;
   asking = false;
-  /** Something happened after the request on its way was sent. */
+  /** Set if something changed after the request in flight was sent. */
   outdated = false;
 
   /** @param {string} path @param {T.Query} query */
@@ -164,7 +164,7 @@ export function listen(path, query, events, onBroken) {
   return () => { document.removeEventListener('visibilitychange', connect); close(); };
 }
 
-/** For what people do: `attempt(act)` says whether it worked, and `problem` why it did not. While it is `busy`, a second press does nothing. */
+/** Runs a user's action. `attempt(act)` returns whether it worked, and `problem` holds the error. While it is `busy`, a second press does nothing. */
 export function useAttempt() {
   const [problem, set] = useState(/** @type {T.Problem | null} */ (null));
   const [busy, setBusy] = useState(false);
@@ -177,7 +177,7 @@ export function useAttempt() {
   return { problem, busy, attempt };
 }
 
-/** Draws a component again so often, for what counts up or down. */
+/** Re-renders a component at an interval, for ages and countdowns. */
 export function useTick(every_ms = 1000) {
   const [, set] = useState(0);
   useEffect(() => {

@@ -1,4 +1,4 @@
-// Between a record and the fields of the form that sends one. What is not edited in a copy keeps its exact bytes. Pure.
+// Converts between a record and the fields of the produce form. Unedited fields of a copy keep their exact bytes. Pure.
 
 /** @import * as T from './types.js' */
 /** @typedef {Pick<T.Entry, 'key' | 'value' | 'headers'>} Copy */
@@ -27,7 +27,7 @@ function bytesOf(what, text, format) {
   }
 }
 
-/** The form as the API takes it; throws a sentence if a field is not what it says. @param {ReturnType<typeof draftOf>} draft @param {Copy | null} copy */
+/** Converts the form to an API request. Throws a message for the user if a field is invalid. @param {ReturnType<typeof draftOf>} draft @param {Copy | null} copy */
 export function recordOf({ key, keyFormat, value, format, partition, headers, transaction }, copy) {
   const copied = [...copy?.headers ?? []];
   const header = (/** @type {string} */ typed) => {

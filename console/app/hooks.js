@@ -1,10 +1,10 @@
-// What a component remembers from one drawing to the next. Each hook finds its memory by its place, so none may stand behind an `if`.
+// Hooks keep a component's state between renders. They are identified by call order, so none may be called conditionally.
 
 /** @typedef {{ slots: any[], next: number, redraw: () => void }} Memory */
 
 /** @type {Memory} of the component that is being drawn. */
 let memory;
-/** What is to be done once the page shows what was drawn. @type {(() => void)[]} */
+/** The effects to run after the DOM is updated. @type {(() => void)[]} */
 const afterwards = [];
 
 /** @template Result @param {Memory} own @param {() => Result} draw */
@@ -14,7 +14,7 @@ export function remembering(own, draw) {
   return draw();
 }
 
-/** The component's hook at this place; `make` is asked the first time. @template Slot @param {() => Slot} make @returns {Slot} */
+/** Returns the component's next hook. `make` creates it on the first render. @template Slot @param {() => Slot} make @returns {Slot} */
 function slot(make) {
   const at = memory.next++;
   if (at === memory.slots.length) memory.slots.push(make());
@@ -25,7 +25,7 @@ function slot(make) {
 const differ = (before, now) => !before || !now || now.some((each, at) => !Object.is(each, before[at]));
 
 /** @template Value @typedef {[Value, (next: Value | ((old: Value) => Value)) => void]} State */
-/** A value, and the function that changes it and draws the component again. @template Value @param {Value | (() => Value)} first @returns {State<Value>} */
+/** A value, and the function that changes it and re-renders the component. @template Value @param {Value | (() => Value)} first @returns {State<Value>} */
 export function useState(first) {
   const { redraw } = memory;
   return slot(() => {
@@ -40,19 +40,19 @@ export function useState(first) {
   });
 }
 
-/** Keeps what was made until one of `needs` changes. @template Value @param {() => Value} make @param {unknown[]} needs @returns {Value} */
+/** Caches a computed value until one of `needs` changes. @template Value @param {() => Value} make @param {unknown[]} needs @returns {Value} */
 export function useMemo(make, needs) {
   const memo = slot(() => /** @type {{ needs?: unknown[], value?: any }} */ ({}));
   if (differ(memo.needs, needs)) Object.assign(memo, { value: make(), needs });
   return memo.value;
 }
 
-/** A box for an element (`ref=${box}`) or for anything that is not drawn. @template Value @param {Value} first @returns {{ current: Value }} */
+/** A mutable reference to an element (`ref=${box}`) or to a value that is not rendered. @template Value @param {Value} first @returns {{ current: Value }} */
 export const useRef = (first) => slot(() => ({ current: first }));
 
 /**
- * Acts once the page shows what was drawn: the first time, and when one of `needs` has changed (without `needs`, each time).
- * What `act` returns takes it back, before it acts again and when the component goes.
+ * Runs `act` after the first render and whenever one of `needs` changes. Without `needs` it runs after every render.
+ * `act` may return a cleanup function, which runs before the next `act` and on unmount.
  * @param {() => void | (() => void)} act @param {unknown[]} [needs]
  */
 export function useEffect(act, needs) {
@@ -62,7 +62,7 @@ export function useEffect(act, needs) {
   afterwards.push(() => { effect.undo?.(); effect.undo = act(); });
 }
 
-/** The component has gone: takes back what its effects did, when the page no longer shows it. @param {Memory} gone */
+/** Runs the cleanups of an unmounted component after the DOM is updated. @param {Memory} gone */
 export function forget(gone) {
   for (const { undo } of gone.slots) if (undo) afterwards.push(undo);
 }

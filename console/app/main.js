@@ -1,4 +1,4 @@
-// The frame around every page, and which page an address means.
+// The layout around every page, and the routes.
 import { useAsk } from './api.js';
 import { html, render, useEffect, useState } from './html.js';
 import { KEYS, keysOn, setKeysOn, useKeys } from './keys.js';

@@ -2,7 +2,7 @@
 
 /** @import * as T from './types.js' */
 
-/** Every row exists in the document, so those that were read first make room. */
+/** Every row is in the DOM, so beyond this limit the rows that were loaded first are dropped. */
 export const MOST_ROWS = 1000;
 
 /** A transaction whose first record was beyond a page's reach has another `ref` there. @param {T.Txn} a @param {T.Txn} b */

@@ -1,4 +1,4 @@
-// Keeps the stretch of a log that the page shows: reads it, reads on, and follows its end.
+// Loads the range of a log that the page shows, extends it, and follows the log end.
 import { ask, listen, passing, RETRY_MS } from './api.js';
 import { useEffect, useMemo, useState } from './html.js';
 import { joined } from './paging.js';
@@ -9,14 +9,14 @@ import { joined } from './paging.js';
 export const PAGE = 200;
 /** Bytes of a key or value in a list: more than a row has room for. */
 const CUT = 256;
-/** Scrolled further than this, new rows would push away what is being read: they wait. */
+/** Beyond this scroll position new rows are held back, because they would move the visible ones. */
 const READING_PX = 200;
 /** A followed list changes no more often than this. */
 const FOLLOW_MS = 400;
 
 /** @typedef {{ partition: string, from: string, search: string, view: string }} Wanted */
 
-/** Has one request on its way at most, so answers cannot overtake each other. */
+/** Keeps at most one request in flight, so responses stay in order. */
 class Reader {
   /** @type {T.Stretch | null} */
   answer = null;

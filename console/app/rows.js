@@ -2,7 +2,7 @@
 
 /** @import * as T from './types.js' */
 
-/** Where a record stands with a read_committed consumer. @param {{ offset: number }} item @param {{ state: string } | null | undefined} txn @param {T.Bounds} bounds @returns {T.Standing} */
+/** The record's visibility to a read_committed consumer. @param {{ offset: number }} item @param {{ state: string } | null | undefined} txn @param {T.Bounds} bounds @returns {T.Standing} */
 export function standing(item, txn, bounds) {
   if (txn?.state === 'aborted') return 'never';
   if (txn?.state === 'open') return 'open';
@@ -48,7 +48,7 @@ export function arrange({ partitions, items, transactions }, { view = 'all', ope
   return { rows: lined, tracks: view === 'committed' ? 0 : drawTracks(lined, newest) };
 }
 
-/** What the log has in this row. @param {T.Row} row @returns {T.Item[]} */
+/** Returns the log items in this row. @param {T.Row} row @returns {T.Item[]} */
 const itemsOf = (row) => (row.kind === 'fold' ? row.items : row.kind === 'record' || row.kind === 'marker' ? [row.item] : []);
 const lowest = (/** @type {T.Row} */ row) => Math.min(...itemsOf(row).map((item) => item.offset));
 
@@ -70,7 +70,7 @@ function withLines(rows, bounds, { newest, view, atEnd, open }) {
   return newest ? lined : lined.reverse();
 }
 
-/** Over several partitions tracks would cross without end: there is one dot for what is not committed. @param {T.Row[]} rows */
+/** With several partitions the tracks would cross too often, so a dot marks each row that is not committed. @param {T.Row[]} rows */
 function dots(rows) {
   for (const row of rows) {
     if (row.txn && row.kind !== 'marker' && row.txn.state !== 'committed') row.tracks = [{ track: 0, state: row.txn.state, ref: row.txn.ref, mark: row.kind }];

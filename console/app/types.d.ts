@@ -1,4 +1,4 @@
-// Types for the checker and for readers; nothing here runs. First what the API answers, then what parts of the page share.
+// Types for the checker and for readers; nothing here runs. API responses come first, then the types that components share.
 import type { Content } from './template.js';
 
 export type { Content };
@@ -35,7 +35,7 @@ export type Entry = {
   headers_cut?: boolean, size_bytes: number, compression: string, producer: { producer_id: number, producer_epoch: number, sequence: number } | null,
 };
 export type Marker = { kind: 'marker', partition: number, offset: number, timestamp_unix_ms: number, txn: string | null, outcome: 'commit' | 'abort' };
-/** What one transaction did in one partition. */
+/** One transaction's part in one partition. */
 export type Txn = {
   ref: string, transactional_id: string | null, producer_id: number, producer_epoch: number, partition: number, state: 'open' | 'committed' | 'aborted', first_offset: number, marker_offset: number | null,
   records: number, records_exact: boolean, began_unix_ms: number, open_ms: number | null,
@@ -44,7 +44,7 @@ export type Scan = { offsets: number, records: number, aborted_records: number, 
 export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], transactions: Txn[], scan: Scan, next: string | null };
 /** Pages that follow each other, without the `dropped` rows that were read first. */
 export type Stretch = Log & { dropped: number };
-/** What is at one offset. */
+/** The log item at one offset. */
 export type Located = Item & { transaction: Txn | null, bounds: Bounds };
 export type Owner = { hidden?: boolean, transactional_id: string | null, producer_id?: number };
 export type Holder = Owner & { started_unix_ms: number, time_left_ms: number | null };
@@ -87,7 +87,7 @@ export type User = { name: string, mechanisms: string[], rules: number, declared
 export type Rule = { principal: string, allow: boolean, operations: string[], resource: string, pattern: 'literal' | 'prefixed', name: string, host: string };
 export type Access = { users: User[] | null, rules: Rule[] | null, total_users: number, total_rules: number, super_users: string[], allow_everyone_if_no_acl_found: boolean };
 
-/** What a question is answered with, by its path. */
+/** The response type of each API path. */
 export type Answer<Path extends string> =
   Path extends '/v1/broker' ? Broker
   : Path extends '/v1/access' ? Access
@@ -104,19 +104,19 @@ export type Answer<Path extends string> =
   : Path extends '/v1/fencings' ? Page<Fencing> & { since_unix_ms: number }
   : any;
 
-/** An answer as a page has it: the last good one, and why there is no newer one. */
+/** A query's state: the last successful response, and the error since then. */
 export type Asked<Value> = { answer: Value | null, problem: Problem | null, since_ms: number | null, again: () => void };
 export type Problem = Error & { status?: number };
 
 export type Column<Each> = {
   head: string, cell: (item: Each) => Content,
-  /** To sort by. */
+  /** Returns the sort key. */
   by?: (item: Each) => string | number | null,
   number?: boolean, wide?: boolean,
-  /** 2: not on a phone; 3: only where there is room. */
+  /** Rank 2 is hidden on phones, and rank 3 is shown only on wide screens. */
   rank?: 2 | 3,
   hint?: string,
-  /** Buttons: the head is for screen readers. */
+  /** The column holds buttons, and its heading is only for screen readers. */
   act?: boolean,
 };
 

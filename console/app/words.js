@@ -31,13 +31,13 @@ export function lasting(ms) {
   return `${Math.floor(whole / 86_400_000)} days`;
 }
 
-/** How long a topic keeps its records, in milliseconds; -1 for ever, which is also what comes of asking for compaction. @param {import('./types.js').Topic} topic */
+/** How long a topic keeps its records, in milliseconds; -1 means forever, as for a compacted topic. @param {import('./types.js').Topic} topic */
 export function kept(topic) {
   const setting = (/** @type {string} */ name) => topic.settings.find((each) => each.name === name)?.value;
   return setting('cleanup.policy')?.includes('delete') ? Number(setting('retention.ms')) : -1;
 }
 
-/** As people write a period: 7 days, 1 hour. @param {number} ms */
+/** Formats a period, such as "7 days" or "1 hour". @param {number} ms */
 export function period(ms) {
   if (ms < 0) return 'forever';
   /** @type {[number, string][]} */
@@ -72,7 +72,7 @@ export function clock(unix_ms, now) {
 
 export const iso = (/** @type {number} */ unix_ms) => (dated(unix_ms) ? new Date(unix_ms).toISOString() : String(unix_ms));
 
-/** As a field of the type datetime-local has it. @param {number} unix_ms */
+/** Formats a time for a datetime-local input. @param {number} unix_ms */
 export const localTime = (unix_ms) => (dated(unix_ms) ? iso(unix_ms - new Date(unix_ms).getTimezoneOffset() * 60_000).slice(0, 19) : '');
 
 /** The broker's errors are written to follow "error: ". A name at the beginning stays as it is spelt. @param {string} text */
@@ -88,7 +88,7 @@ export const left = (each) => each.left_records ?? each.lag_stable;
 
 export const place = (/** @type {import('./types.js').Place} */ { topic, partition }) => `${topic}-${partition}`;
 
-/** Kafka's names of states are for tools; people get these. @type {Record<string, [word: string, meaning: string]>} */
+/** Plain labels for Kafka's state names. @type {Record<string, [word: string, meaning: string]>} */
 export const STATES = {
   Empty: ['idle', 'No transaction since its producer started.'],
   Ongoing: ['open', 'Open: records may still be added.'],

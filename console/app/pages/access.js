@@ -1,4 +1,4 @@
-// Who may connect, and what they may do.
+// The page of users and ACLs.
 import { ask, change, useAsk } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, useKeys } from '../keys.js';

@@ -16,7 +16,7 @@ import { Reset } from './reset.js';
 /** Offsets that the group may not read yet. One that is beyond the last stable offset reads uncommitted records, and waits for no transaction. @param {T.Committed} each */
 const heldBack = ({ committed_offset: next, last_stable_offset: stable, high_watermark: end }) => (stable === null || end === null || (next ?? 0) > stable ? 0 : end - stable);
 
-/** Why is my consumer stuck? @param {{ group: T.GroupDetail }} props */
+/** Explains why the group lags. @param {{ group: T.GroupDetail }} props */
 function Why({ group }) {
   const waits = group.offsets.flatMap((each) => {
     const waiting = heldBack(each);

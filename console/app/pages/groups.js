@@ -1,4 +1,4 @@
-// Every group, with both lags: what it could read now, and what there is.
+// Lists the groups with their lag to the last stable offset and to the high watermark.
 import { useList } from '../api.js';
 import { html } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';

@@ -15,7 +15,7 @@ import { Record } from './record.js';
 
 const VIEWS = [['all', 'Everything', 'Committed, open and aborted records'], ['committed', 'As read_committed', 'What a consumer with isolation.level=read_committed is given']];
 
-/** What one request may use up before its page is full. */
+/** The limits that can end a scan before its page is full. */
 const LIMITS = new Set(['offsets', 'bytes', 'time']);
 
 const follow = (/** @type {boolean} */ on) => adjust(on ? { follow: 'on', from: undefined } : { follow: undefined });
@@ -35,7 +35,7 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
   const live = newest && query.follow === 'on';
   const { answer, problem, since_ms, again, more } = useLog(topic.name, { partition, from, search, view });
   const { missed, broken } = useFollow(live ? topic.name : null, partition, again);
-  // Without Follow the rows stand still, and the page only says that there is something new.
+  // Without Follow the rows do not change, and the page only announces new records.
   const ends = useAsk(answer && !live ? `/v1/topics/${encodeURIComponent(topic.name)}/records` : null, { limit: 0 }, { every_ms: 2000 }).answer;
   const released = moved(answer, ends, 'last_stable_offset');
   const outdated = released || moved(answer, ends, 'high_watermark') || moved(answer, ends, 'log_start');
@@ -53,7 +53,7 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
   const records = answer?.items.filter((item) => item.kind === 'record') ?? [];
   const at = records.findIndex((item) => `${item.partition}.${item.offset}` === record);
   const beside = (/** @type {number} */ by) => (at < 0 ? undefined : records[at + (newest ? -by : by)]);
-  // A transaction that may have ended does not go on getting older.
+  // The age stops increasing once the transaction may have ended.
   const at_ms = answer && (released || lost) ? answer.now_unix_ms : now();
   return html`
     <${Bar} topic=${topic} query=${query} live=${live} again=${outdated ? again : null} />
@@ -93,7 +93,7 @@ function Bar({ topic, query, live, again }) {
  *   `at_ms`: the time up to which open transactions are known to have lasted
  */
 function Log({ rows, tracks, topic, single, turn, opened, record, search, at_ms }) {
-  // The transaction that is pointed at.
+  // The transaction under the pointer.
   const [lit, light] = useState(/** @type {string | null} */ (null));
   const today = new Date(now()).toDateString();
   const dates = rows.some((row) => row.kind === 'record' && new Date(row.item.timestamp_unix_ms).toDateString() !== today);
@@ -170,7 +170,7 @@ function Line({ row, at_ms }) {
   return html`<span>Last stable offset <b>${count(stable)}</b>. <span class="strong">read_committed consumers stop here;</span> ${counted(watermark - stable, 'offset waits', 'offsets wait')}${row.holder ? html` for <${Raw} text=${whose(row.holder)} cut=${40} />, open for ${lasting(at_ms - row.holder.began_unix_ms)}` : ''}.</span>`;
 }
 
-/** As the broker compares: only ASCII has a case, so no position shifts. */
+/** Folds only ASCII case, as the broker does, so that positions do not shift. */
 const folded = (/** @type {string} */ text) => text.replaceAll(/[A-Z]+/g, (each) => each.toLowerCase());
 
 /** @param {{ bytes: T.Bytes | null, none: string, find: string }} props */
@@ -178,7 +178,7 @@ function Short({ bytes, none, find }) {
   if (bytes === null) return html`<span class="tag">${none}</span>`;
   if (bytes.size === 0) return html`<span class="tag">empty</span>`;
   if (bytes.text === undefined) return html`<span class="tag">${bytes.size} B binary</span>`;
-  // What was searched for is shown, however far into the value it is.
+  // The match is shown even if it is far into the value.
   const at = find ? folded(bytes.text).indexOf(folded(find)) : -1;
   if (at < 0) return html`<${Raw} text=${bytes.text} />${bytes.cut && '…'}`;
   const from = at < 40 ? 0 : at - 20;

@@ -1,4 +1,4 @@
-// What is not there, and what may have been meant.
+// The not-found page, which suggests similar names.
 import { useAsk } from '../api.js';
 import { html } from '../html.js';
 import { Link } from '../router.js';

@@ -1,4 +1,4 @@
-// One record: first whether a consumer gets it, then what it is.
+// Shows whether a consumer receives a record, and then its contents.
 import { change, now, useAsk, useAttempt } from '../api.js';
 import { html, useEffect, useRef, useState } from '../html.js';
 import { useKeys } from '../keys.js';
@@ -57,7 +57,7 @@ function Verdict({ topic, item }) {
   }
 }
 
-/** Did my consumer get it? @param {{ topic: T.Topic, item: T.Entry }} props */
+/** Shows whether each group has consumed the record. @param {{ topic: T.Topic, item: T.Entry }} props */
 function Readers({ topic, item }) {
   const { answer } = useAsk(`/v1/topics/${encodeURIComponent(topic.name)}/readers`, { partition: item.partition }, { every_ms: 2000 });
   if (!answer?.items.length) return null;

@@ -1,4 +1,4 @@
-// Resets a group's offsets: what would happen is shown before it does.
+// Resets a group's offsets after showing a preview.
 import { change, now, useAttempt } from '../api.js';
 import { html, useEffect, useState } from '../html.js';
 import { Choice, Refused } from '../ui/bits.js';
@@ -10,7 +10,7 @@ import { count, counted, localTime, place } from '../words.js';
 
 const TO = [['earliest', 'Oldest'], ['latest', 'End'], ['offset', 'Offset'], ['time', 'Time'], ['shift', 'Shift by']];
 
-/** Where to, as the API takes it; nothing for a partition whose ends are unknown. @param {T.Committed} each @param {string} to @param {string} value */
+/** Returns the reset target for the API, or nothing if the partition's bounds are unknown. @param {T.Committed} each @param {string} to @param {string} value */
 function target({ topic, partition, committed_offset: committed, log_start: start, high_watermark: end }, to, value) {
   if (start === null || end === null) return [];
   if (to === 'time') return { topic, partition, time_unix_ms: new Date(value).getTime() };
@@ -27,7 +27,7 @@ const COLUMNS = [
   { head: 'Change', number: true, cell: (each) => (step(each) === 0 ? html`<span class="dim">0</span>` : `${step(each) > 0 ? '+' : '−'}${count(Math.abs(step(each)))}`) },
 ];
 
-/** What the broker would do. It is asked when `needs` change and not as the log grows, so the figures stand still while they are read. @param {string} path @param {object[]} items @param {unknown[]} needs */
+/** Previews the reset. It is refreshed only when `needs` change, so the figures stay stable while the log grows. @param {string} path @param {object[]} items @param {unknown[]} needs */
 function useDryRun(path, items, needs) {
   const [state, set] = useState(/** @type {{ plan: T.Moved[], refused: T.Problem | null }} */ ({ plan: [], refused: null }));
   useEffect(() => {

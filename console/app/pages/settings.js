@@ -10,7 +10,7 @@ import { counted, period, recordsOf, size } from '../words.js';
 /** @import * as T from '../types.js' */
 
 /** @typedef {[what: string, words: (value: string) => string, examples: string | null]} Word */
-/** What it is, its value in words, and examples of what may be typed, if it can be changed. @type {Record<string, Word>} */
+/** Each setting's label, its value in words, and example inputs if it can be changed. @type {Record<string, Word>} */
 const WORDS = {
   'retention.ms': ['Keeps records for', (value) => period(Number(value)), '7d, 12h, forever'],
   'retention.bytes': ['Keeps per partition', (value) => (Number(value) < 0 ? 'any amount' : `the newest ${size(Number(value))}`), '1GiB, any'],

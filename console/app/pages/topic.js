@@ -18,7 +18,7 @@ import { Settings } from './settings.js';
 
 /** @import * as T from '../types.js' */
 
-/** Partitions that hold readers back and have a sentence of their own. */
+/** How many blocked partitions are described individually. */
 const MOST_HELD = 3;
 /** Busy producers block readers briefly all the time. Reporting each case would make the page jump. */
 const HELD_NOTICE_MS = 1000;
@@ -49,7 +49,7 @@ export function Topic({ name, tab = '', query }) {
     ${dock && topic && html`<${Produce} key=${dock} topic=${topic} copy=${dock.copy} onSent=${sent} onClose=${() => setDock(null)} />`}`;
 }
 
-/** Who holds this topic's readers back, in one sentence a partition. @param {{ name: string }} props */
+/** Names the transaction that blocks consumers in each partition. @param {{ name: string }} props */
 function Held({ name }) {
   const { answer } = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
   useTick(1000);

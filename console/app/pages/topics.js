@@ -1,4 +1,4 @@
-// Every topic: what is in it, how new it is, and whether its readers are held back.
+// Lists the topics with their contents, their latest write and whether consumers are blocked.
 import { change, now, useAsk, useAttempt, useList } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';

@@ -15,7 +15,7 @@ import { Fencings } from './transactions.js';
 
 const CAUSES = { Client: 'its producer', Timeout: 'the timeout', Admin: 'an operator', NewOwner: 'a new producer with this id' };
 const where = (/** @type {T.Place & { first_offset?: number }} */ each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition, from: each.first_offset === undefined ? undefined : `offset:${each.first_offset}` }}>${place(each)}</${Link}>`;
-/** What happened, and more about it. @type {Record<T.Moment['kind'], (each: T.Moment) => [string, T.Content]>} */
+/** The title and details of each timeline event. @type {Record<T.Moment['kind'], (each: T.Moment) => [string, T.Content]>} */
 const MOMENTS = {
   begun: () => ['began', ''], partition: (each) => ['added', where(each)], group: (each) => ['offsets', html`of <${GroupLink} id=${each.group_id} />${each.offsets !== null && `, ${counted(each.offsets, 'partition')}`}`],
   records: (each) => ['records', html`${count(each.records)} in ${where(each)}, ${each.first_offset === each.last_offset ? 'offset' : `offsets ${count(each.first_offset)} to`} ${count(each.last_offset)}`],

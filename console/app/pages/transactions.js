@@ -1,4 +1,4 @@
-// Who holds readers back, every transactional id, and who was fenced.
+// Lists blocking transactions, all transactional ids, and fenced producers.
 import { change, now, useAsk, useList, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
@@ -63,7 +63,7 @@ const FENCED = [
   { head: 'New owner', rank: 3, cell: (each) => each.client && html`<span class="figure">${each.client.address}</span>` },
 ];
 
-/** On the page of one id there is room to say what it means, and no need to say the id. */
+/** The page of one id adds an explanation and omits the id. */
 const FENCED_HERE = FENCED.filter((each) => each.head !== 'Transactional id').map((column) => (column.head !== 'Why' ? column
   : { ...column, cell: (/** @type {T.Fencing} */ each) => html`${column.cell(each)}<br /><small>${FENCINGS[each.reason]?.[1]}</small>` }));
 

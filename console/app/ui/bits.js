@@ -6,7 +6,7 @@ import { count, lasting, STATES } from '../words.js';
 /** @import * as T from '../types.js' */
 
 /**
- * One of several: a radio group that looks like one control.
+ * A radio group that looks like one control.
  * @param {{ label: string, name: string, value: string, options: string[][], onChange: (value: string) => void }} props `options`: value, text, tooltip
  */
 export const Choice = ({ label, name, value, options, onChange }) => html`
@@ -40,13 +40,13 @@ export function Age({ age_ms, timeout_ms }) {
 export const Facts = ({ items }) => html`<dl class="facts">${items.filter((each) => !!each).map(([name, value, hint]) => html`
   <div><dt>${name}</dt><dd>${value}${hint && html`<small>${hint}</small>`}</dd></div>`)}</dl>`;
 
-/** A page's first answer is on its way. Nothing is shown for a moment, so that quick answers do not flicker. */
+/** The loading indicator. It appears after a delay, so that quick responses do not flicker. */
 export const Waiting = () => html`<p class="waiting" role="status">Reading…</p>`;
 
 /** @param {{ title: string, alone?: boolean, children: T.Content }} props `alone`: nothing else heads the page */
 export const Empty = ({ title, alone, children }) => html`<div class="empty">${alone ? html`<h1>${title}</h1>` : html`<h2>${title}</h2>`}${children}</div>`;
 
-/** The answer failed: alone, or above the rows of the last good one. @param {Partial<T.Asked<any>>} props */
+/** Shows a query's error, above the rows of the last successful response if there is one. @param {Partial<T.Asked<any>>} props */
 export function Failed({ problem, since_ms, again }) {
   if (!problem) return null;
   const old = since_ms ? ` What you see is from ${new Date(since_ms).toLocaleTimeString('en-GB')}.` : '';
@@ -54,10 +54,10 @@ export function Failed({ problem, since_ms, again }) {
     ${again && html`<button type="button" onClick=${again}>Ask again</button>`}</div>`;
 }
 
-/** Says that a list is longer than what the broker gave of it. @param {{ page: T.Page<unknown> | null, filtered?: boolean }} props */
+/** Says that the broker truncated a list. @param {{ page: T.Page<unknown> | null, filtered?: boolean }} props */
 export const Shortened = ({ page, filtered }) => page && page.total > page.items.length && html`<p class="scan">Only the first ${count(page.items.length)} of ${count(page.total)} were read.${filtered && ' The filter finds the others by the beginning of their name.'}</p>`;
 
-/** Why something that was asked for did not happen. @param {{ problem: Error | null }} props */
+/** Shows why an action failed. @param {{ problem: Error | null }} props */
 export const Refused = ({ problem }) => problem && html`<p class="bad-text" role="alert">${problem.message}</p>`;
 
 /** @param {{ kind?: '' | 'open' | 'bad' | 'good', children: T.Content }} props */

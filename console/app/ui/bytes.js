@@ -13,7 +13,7 @@ const MOST_HEX_BYTES = 4096;
 const decode = (/** @type {string} */ base64) => Uint8Array.from(atob(base64), (each) => each.charCodeAt(0));
 const bytesOf = (/** @type {T.Bytes} */ value) => (value.text === undefined ? decode(value.base64 ?? '') : new TextEncoder().encode(value.text));
 
-/** Sets JSON apart without parsing its numbers: 12345678901234567890 must stay what it is. @param {string} text */
+/** Formats JSON without parsing its numbers, so that 12345678901234567890 keeps its precision. @param {string} text */
 export function indent(text) {
   JSON.parse(text);
   let depth = 0;

@@ -19,7 +19,7 @@ export function Dialog({ title, onClose, children, className = '' }) {
 }
 
 /**
- * Asks before something that cannot be taken back.
+ * Asks for confirmation before an irreversible action.
  * @param {{ title: string, action: string, type?: string, danger?: boolean, onDo: () => Promise<unknown>, onClose: () => void, children: T.Content }} props
  *   `type`: a word that must be typed, where much is lost
  */

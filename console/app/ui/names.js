@@ -1,4 +1,4 @@
-// Links to what clients have named, and commands with this broker's address in them.
+// Links to topics, groups and transactional ids, and commands that contain this broker's address.
 import { now, useAsk } from '../api.js';
 import { html } from '../html.js';
 import { Link } from '../router.js';

@@ -1,4 +1,4 @@
-// Goes to anything by its name.
+// The command palette, which navigates by name.
 import { ask, MOST_ITEMS } from '../api.js';
 import { html, useEffect, useState } from '../html.js';
 import { go } from '../router.js';

@@ -12,7 +12,7 @@ const nameOf = (/** @type {string} */ mark) => NAMES[mark.charCodeAt(0)] ?? `U+$
 /** For titles and tooltips, where there can be no markup. @param {string} text */
 export const visible = (text) => text.replaceAll(new RegExp(UNSEEN_IN_A_LINE, 'gu'), (mark) => `[${nameOf(mark)}]`);
 
-/** Text as it is, on one line or with its own. @param {{ text: string, cut?: number, lines?: boolean }} props */
+/** Shows text verbatim, on one line unless `lines` is set. @param {{ text: string, cut?: number, lines?: boolean }} props */
 export function Raw({ text, cut = 4000, lines = false }) {
   const shown = text.length > cut ? `${text.slice(0, cut)}…` : text;
   const unseen = lines ? UNSEEN : UNSEEN_IN_A_LINE;
