@@ -74,7 +74,7 @@ pub(super) struct LogsDigest {
 }
 
 impl LogsDigest {
-    /// Whether a copy of these has all their files, and no fewer bytes.
+    /// Whether `copy` has the same files as these logs, and at least as many bytes.
     pub(super) fn are_in(&self, copy: &Self) -> bool {
         (self.names, self.files) == (copy.names, copy.files) && self.bytes <= copy.bytes
     }

@@ -8,7 +8,7 @@ const { setTimeout: sleep } = require('node:timers/promises')
 const RUN = randomBytes(4).toString('hex')
 const WAIT_MS = 30000
 const SCENARIO_MS = 120000
-const LAST = 'the last one' // written behind all that is read, since consumers are not told of markers
+const LAST = 'the last one' // marks the end of the input, because consumers do not see markers
 
 const numbers = (from, to, step = 1) => {
   const values = []

@@ -5,14 +5,14 @@
 //! INVALID_TXN_STATE has these causes:
 //!
 //! - The batch is transactional, but the partition is not in an open transaction of its producer. AddPartitionsToTxn
-//!   was not sent, or the transaction has ended. `check_grant` finds no grant, the broker asks the coordinator, and
-//!   [`Txn::may_write`](crate::engine::txn::Txn::may_write) refuses. This is the usual cause.
+//!   was not sent, or the producer has ended the transaction. `check_grant` finds no grant, the broker asks the
+//!   coordinator, and [`Txn::may_write`](crate::engine::txn::Txn::may_write) refuses. This is the usual cause.
 //! - The batch is not transactional, but its producer has an open transaction here (`check_writer`).
 //! - ACLs are enforced, and a non-transactional batch uses a transactional producer's id (`check_ownership`).
 //!
 //! | Other error | Cause | Check |
 //! |---|---|---|
-//! | INVALID_PRODUCER_EPOCH | The producer was fenced. | `check_epoch`, `check_grant` |
+//! | INVALID_PRODUCER_EPOCH | The producer was fenced, for example by a timeout. | `check_epoch`, `check_grant` |
 //! | INVALID_PRODUCER_ID_MAPPING | The grant is for another transactional id. | `check_grant` |
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequence is not the next one. | `check_sequence`, `retries.rs` |
 //! | POLICY_VIOLATION | The partition has too many producers. | `check_limit` |

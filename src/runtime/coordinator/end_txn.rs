@@ -2,7 +2,8 @@
 //!
 //! **A transaction may commit** when three checks pass: `engine::txn::end::check_end` accepts the request,
 //! [`Ending::ready_decision`] finds its records on disk in every partition and no request that fences its producer, and
-//! it is still open when [`Coordinator::decide`] runs.
+//! it is still open when [`Coordinator::decide`] runs. With `durability = "relaxed"`, "on disk" means only written,
+//! here and below.
 //!
 //! `api/end_txn.rs` decodes an EndTxn and calls `Broker::end_txn`. The `Router` registers a pending reply and puts the
 //! command into the coordinator's `Inbox`, and [`Coordinator::turn`] dispatches it to this file.

@@ -1,4 +1,4 @@
-// What holds on all pages: addresses, the keyboard, refreshing, and a broker that goes and comes back.
+// Tests for all pages: URLs, the keyboard, refreshing, and a broker restart.
 import assert from 'node:assert/strict';
 import { payments } from '../stage/payments.mjs';
 import { Broker, clients, scene } from '../stage/stage.mjs';

@@ -1,4 +1,4 @@
-// What each area of the acceptance tests begins with: a broker under `oncelog demo`, clients, and a browser.
+// The fixture of the acceptance tests: a broker under `oncelog demo`, clients, and a browser.
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

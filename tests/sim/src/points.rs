@@ -245,7 +245,7 @@ impl Stage {
     }
 }
 
-/// What a panic said.
+/// Returns a panic's message.
 fn said(why: &dyn Any) -> String {
     let text = why.downcast_ref::<String>().cloned();
     text.or_else(|| why.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()

@@ -9,7 +9,7 @@ use crate::runtime::messages::PartitionMessage;
 use crate::store::disk::Disk;
 use crate::store::journal::FILES;
 
-/// Entries that nobody waits for are offered to the writer once in so many steps.
+/// The interval, in steps, at which the writer gets the entries that no request waits for.
 const LAZY: u64 = 40;
 /// The settler's timer fires once in so many steps.
 const SETTLE: u64 = 600;

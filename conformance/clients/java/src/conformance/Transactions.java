@@ -18,7 +18,7 @@ import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
-/** What becomes visible, and when. */
+/** Checks which records of a transaction become visible, and when. */
 final class Transactions {
     private Transactions() {}
 

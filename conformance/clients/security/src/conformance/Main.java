@@ -5,7 +5,7 @@ import static conformance.Scenarios.scenario;
 import java.time.Duration;
 import org.apache.kafka.common.utils.AppInfoParser;
 
-/** What only a secured broker can show. secure.sh sets up the listeners, users and files. */
+/** The scenarios that need a secured broker. secure.sh sets up the listeners, users and files. */
 public final class Main {
     private Main() {}
 
