@@ -48,21 +48,25 @@ scene('500 topics appear in less than a second and are filtered at once; a longe
   await tab.lists('a.name', ['zebra']);
 });
 
-/** How often each of its threads has gone to sleep. @param {Broker} one */
+/** The name of each of its threads, and how often that has gone to sleep. @param {Broker} one */
 function threads(one) {
   const tasks = `/proc/${one.process?.pid}/task`;
-  return readdirSync(tasks).map((task) => Number(/^voluntary_ctxt_switches:\s*(\d+)/m.exec(readFileSync(`${tasks}/${task}/status`, 'utf8'))?.[1]));
+  const statuses = readdirSync(tasks).map((task) => readFileSync(`${tasks}/${task}/status`, 'utf8'));
+  return statuses.map((status) => ({ name: /^Name:\s*(.*)/m.exec(status)?.[1], sleeps: Number(/^voluntary_ctxt_switches:\s*(\d+)/m.exec(status)?.[1]) }));
 }
+
+/** The pool for partitions grows when any reader opens a partition, and its idle threads never wake. @param {Broker} one */
+const outsidePool = (one) => threads(one).filter(({ name }) => name !== 'partitions').length;
 
 test('while nobody looks: no more threads and no more wake-ups than with the console off', async (context) => {
   const WINDOW_MS = 3000;
-  const woken = () => [on, off].map((one) => threads(one).reduce((sum, each) => sum + each));
+  const woken = () => [on, off].map((one) => threads(one).reduce((sum, { sleeps }) => sum + sleeps, 0));
   context.diagnostic(await eventually(async () => {
     const before = woken();
     await pause(WINDOW_MS);
     const [withIt, without] = woken().map((total, at) => total - before[at]);
-    const figures = `console on and off: ${threads(on).length} and ${threads(off).length} threads, ${withIt} and ${without} wake-ups in ${WINDOW_MS} ms`;
-    assert.ok(threads(on).length <= threads(off).length && withIt >= 0 && withIt <= without, figures);
+    const figures = `console on and off: ${outsidePool(on)} and ${outsidePool(off)} threads, ${withIt} and ${without} wake-ups in ${WINDOW_MS} ms`;
+    assert.ok(outsidePool(on) <= outsidePool(off) && withIt >= 0 && withIt <= without, figures);
     return figures;
   }, 60_000));
 });
