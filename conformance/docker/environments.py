@@ -118,21 +118,21 @@ class Started:
 
 def attempt(image: str, environment: Environment) -> str:
     with Started(image, environment) as started:
-        told = [f"ready after {started.up()} ms"]
+        report = [f"ready after {started.up()} ms"]
         said = started.inside("doctor", "--timeout-s", "30", "--transaction", "--bootstrap", environment.inside)
         if "read_committed has" not in said:
             raise CheckFailed(f"no transaction inside: {said}")
-        told.append(f"a transaction inside at {environment.inside}")
+        report.append(f"a transaction inside at {environment.inside}")
         if environment.outside:
             client("once", environment.outside)
-            told.append(f"outside at {environment.outside}")
+            report.append(f"outside at {environment.outside}")
         if environment.volumes and environment.outside:
             client("write", environment.outside, "kept", "100")
             started.down()
             started.up()
             client("read", environment.outside, "kept", "100")
-            told.append(f"records kept in {environment.volumes[0]}")
-        return ", ".join(told)
+            report.append(f"records kept in {environment.volumes[0]}")
+        return ", ".join(report)
 
 
 def main(image: str, text: str = "") -> None:

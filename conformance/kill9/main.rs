@@ -110,7 +110,7 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
     let broker = SocketAddr::from(([127, 0, 0, 1], port));
     let proxy =
         Proxy::start(options.seed, child::free_port(), broker).map_err(|error| Failed::new(&error.to_string()))?;
-    let mut process = Broker::new(&options.broker, (&volume, &options.dir), port, proxy.address());
+    let mut process = Broker::new(&options.broker, &volume, &options.dir, port, proxy.address());
     let run = Run {
         seed: options.seed,
         proxy: proxy.address(),

@@ -35,7 +35,7 @@ impl Failed {
 }
 
 impl Broker {
-    pub(crate) fn new(program: &Path, (dir, notes): (&Path, &Path), port: u16, advertised: SocketAddr) -> Self {
+    pub(crate) fn new(program: &Path, dir: &Path, notes: &Path, port: u16, advertised: SocketAddr) -> Self {
         let (program, dir, notes) = (program.to_owned(), dir.to_owned(), notes.to_owned());
         Self { program, dir, notes, port, advertised, starts: 0, child: None }
     }

@@ -97,7 +97,7 @@ impl Network {
             });
             let mut dice = Dice::new(self.seed, number);
             let ended = if raw {
-                self.requests(&client, &broker, first, (&doubled, &mut dice))
+                self.requests(&client, &broker, first, &doubled, &mut dice)
             } else {
                 (&broker).write_all(&first).and_then(|()| self.stream(&client, &broker, &mut dice))
             };
@@ -129,7 +129,8 @@ impl Network {
         mut client: &TcpStream,
         mut broker: &TcpStream,
         first: Vec<u8>,
-        (doubled, dice): (&Doubled, &mut Dice),
+        doubled: &Doubled,
+        dice: &mut Dice,
     ) -> io::Result<()> {
         let mut frame = first;
         loop {
@@ -166,10 +167,10 @@ impl Network {
         std::thread::spawn(move || {
             std::thread::sleep(after);
             if let Ok(mut broker) = TcpStream::connect(network.broker) {
-                let told = broker.set_read_timeout(Some(Duration::from_secs(5)));
-                let told = told.and_then(|()| broker.write_all(&frame)).and_then(|()| read_frame(&mut broker));
+                let response = broker.set_read_timeout(Some(Duration::from_secs(5)));
+                let response = response.and_then(|()| broker.write_all(&frame)).and_then(|()| read_frame(&mut broker));
                 // The sender no longer waits for the response.
-                drop(told);
+                drop(response);
             }
         });
     }

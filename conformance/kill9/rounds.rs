@@ -105,12 +105,12 @@ impl<'a> Rounds<'a> {
             return Ok(());
         }
         let mut rest = self.settle(at_rest)?;
-        for (part, stable, watermark) in &rest.ends {
+        for (part, stable, high_watermark) in &rest.ends {
             let from = self.checked.insert(*part, *stable).unwrap_or(0);
             // A partition that is being opened or reloaded returns a retriable error.
             let read = (0..40).any(|tries| {
                 std::thread::sleep(Duration::from_millis(if tries == 0 { 0 } else { 250 }));
-                self.poller.read(View::Uncommitted, *part, (from, *watermark))
+                self.poller.read(View::Uncommitted, *part, (from, *high_watermark))
                     && self.poller.read(View::Committed, *part, (from, *stable))
             });
             if !read {
@@ -142,11 +142,11 @@ impl<'a> Rounds<'a> {
             for part in parts() {
                 let poller = &mut self.poller;
                 let stable = patiently("a last stable offset", || poller.end(part, View::Committed))?;
-                let watermark = patiently("a watermark", || poller.end(part, View::Uncommitted))?;
-                ends.push((part, stable, watermark));
+                let high_watermark = patiently("a high watermark", || poller.end(part, View::Uncommitted))?;
+                ends.push((part, stable, high_watermark));
             }
             let open = patiently("the transactions", || self.poller.open())?;
-            let settled = open.is_empty() && ends.iter().all(|(_, stable, watermark)| stable == watermark);
+            let settled = open.is_empty() && ends.iter().all(|(_, stable, high_watermark)| stable == high_watermark);
             if settled || began.elapsed() > at_most {
                 return Ok(Rest { ends, open, ..Rest::default() });
             }
@@ -186,7 +186,7 @@ fn patiently<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> Result<T, Fai
 /// Produces a batch while the disk is full. Any error must be retriable.
 fn probe(run: &Run) {
     let mut line = Reconnecting::new(run, run.broker, "probe");
-    let mut told: BTreeMap<i16, u32> = BTreeMap::new();
+    let mut codes: BTreeMap<i16, u32> = BTreeMap::new();
     for number in 0..5 {
         let part = Part { topic: Topic::Out, number };
         let mut history = run.history.lock();
@@ -199,7 +199,7 @@ fn probe(run: &Run) {
         let request = produce_request(part.topic.name(), part.number, None, batch.bytes());
         let Some(answer) = line.ask(9, &request) else { continue };
         let appended = Appended::of(&answer);
-        *told.entry(appended.code).or_default() += 1;
+        *codes.entry(appended.code).or_default() += 1;
         let mut history = run.history.lock();
         if appended.code == 0 {
             history.acknowledged(value, Some(appended.base_offset));
@@ -207,5 +207,5 @@ fn probe(run: &Run) {
             history.wrong(AnomalyKind::Broker, Some(value), format!("without room, code {}", appended.code));
         }
     }
-    eprintln!("           Produce errors on the full disk (code: count): {told:?}");
+    eprintln!("           Produce errors on the full disk (code: count): {codes:?}");
 }

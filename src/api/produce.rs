@@ -348,7 +348,7 @@ fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Rule
         max_message_bytes: u32::try_from(settings.max_message_bytes).unwrap_or(0),
         segment_bytes: u32::try_from(settings.segment_bytes).unwrap_or(0),
         keys: if settings.cleanup.compacts() { Keys::Needed } else { Keys::Optional },
-        times: settings.timestamp_type,
+        timestamp_type: settings.timestamp_type,
         before_max_ms: settings.timestamp_before_max_ms,
         after_max_ms: settings.timestamp_after_max_ms,
         now_wall_ms,

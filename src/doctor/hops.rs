@@ -73,7 +73,7 @@ fn record_nodes(
         let sentence = format!("{at} and {} belong to different clusters: list brokers of a single cluster", other.via);
         report.fail(format!("it belongs to another cluster than {}", other.via), sentence);
     }
-    report.ok(format!("cluster {}; clients are told:", metadata.cluster));
+    report.ok(format!("cluster {}; the broker advertises:", metadata.cluster));
     if metadata.nodes.is_empty() {
         let sentence = format!("{at} answers, but knows of no broker: is it still starting?");
         report.fail("no broker at all", sentence);

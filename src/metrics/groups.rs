@@ -18,7 +18,7 @@ pub struct GroupLag {
     /// The lag to the last stable offset.
     pub to_stable: u64,
     /// The lag to the high watermark.
-    pub to_watermark: u64,
+    pub to_high_watermark: u64,
 }
 
 impl GroupLag {
@@ -27,7 +27,7 @@ impl GroupLag {
     pub fn without(self, part: Self) -> Self {
         Self {
             to_stable: self.to_stable.saturating_sub(part.to_stable),
-            to_watermark: self.to_watermark.saturating_sub(part.to_watermark),
+            to_high_watermark: self.to_high_watermark.saturating_sub(part.to_high_watermark),
         }
     }
 }
@@ -36,7 +36,7 @@ impl Sum for GroupLag {
     fn sum<I: Iterator<Item = Self>>(lags: I) -> Self {
         lags.fold(Self::default(), |sum, lag| Self {
             to_stable: sum.to_stable.saturating_add(lag.to_stable),
-            to_watermark: sum.to_watermark.saturating_add(lag.to_watermark),
+            to_high_watermark: sum.to_high_watermark.saturating_add(lag.to_high_watermark),
         })
     }
 }
@@ -97,7 +97,7 @@ impl Groups {
     /// lag. The remaining groups are summed in one series.
     fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
         let mut labeled = self.labeled.lock();
-        let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_watermark, lag.to_stable));
+        let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_high_watermark, lag.to_stable));
         lags.sort_by(|(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
         let existing: BTreeSet<&GroupId> = lags.iter().map(|(group, _)| group).collect();
         labeled.retain(|group| existing.contains(group));
@@ -129,7 +129,7 @@ impl Groups {
     fn put(&self, group: &str, GroupGauges { lag, is_active }: GroupGauges) -> Result<(), Error> {
         self.active.get_metric_with_label_values(&[group])?.set(f64::from(u8::from(is_active)));
         let Some(lag) = lag else { return Ok(()) };
-        for (to, records) in [(LagTo::LastStableOffset, lag.to_stable), (LagTo::Watermark, lag.to_watermark)] {
+        for (to, records) in [(LagTo::LastStableOffset, lag.to_stable), (LagTo::Watermark, lag.to_high_watermark)] {
             self.lag.get_metric_with_label_values(&[group, to.text()])?.set(records as f64);
         }
         Ok(())

@@ -107,9 +107,26 @@ impl Waiter {
     fn release(self, outbox: &mut Vec<Outgoing>) {
         match self {
             Self::Outgoing(outgoing) => outbox.push(outgoing),
-            Self::View(shared, view) => outbox.append(&mut shared.synced(view)),
+            Self::View(shared, view) => outbox.append(&mut publish_flushed(&shared, view)),
         }
     }
+}
+
+/// Publishes a view that has reached the disk, then returns the messages that waited for it. In this order, a client
+/// that gets its reply can read what it wrote.
+#[must_use]
+pub(super) fn publish_flushed(shared: &SharedPartition, view: Published) -> Vec<Outgoing> {
+    shared.publish(view);
+    shared.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0))
+}
+
+/// A partition has at most one flush in flight. Appends that are written meanwhile go into the next one.
+#[derive(Default)]
+pub(super) struct Flushes {
+    is_in_flight: bool,
+    waiting: Option<PendingFlush>,
+    /// The last entry of the journal that the partition's appends depend on.
+    last_entry: u64,
 }
 
 /// While it exists the writer is not woken, so that all entries of one request or turn get into the same group.

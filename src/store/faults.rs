@@ -29,7 +29,7 @@ pub type Change = (Operation, PathBuf);
 
 /// The way in which an operation fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
+pub enum DiskFault {
     /// `ENOSPC`.
     NoSpace,
     /// `EIO`.
@@ -38,7 +38,7 @@ pub enum Fault {
     Short(usize),
 }
 
-impl Fault {
+impl DiskFault {
     #[must_use]
     pub fn error(self) -> io::Error {
         match self {
@@ -58,32 +58,32 @@ pub struct Rule {
     pub after: u32,
     /// The number of operations that fail, or `None` for no limit.
     pub times: Option<u32>,
-    pub fault: Fault,
+    pub fault: DiskFault,
 }
 
 impl Rule {
     /// Fails every matching operation until the rules are cleared.
     #[must_use]
-    pub fn always(operation: Operation, path: &str, fault: Fault) -> Self {
+    pub fn always(operation: Operation, path: &str, fault: DiskFault) -> Self {
         Self { operation, path: path.to_owned(), after: 0, times: None, fault }
     }
 
     /// Fails only the next matching operation.
     #[must_use]
-    pub fn once(operation: Operation, path: &str, fault: Fault) -> Self {
+    pub fn once(operation: Operation, path: &str, fault: DiskFault) -> Self {
         Self { times: Some(1), ..Self::always(operation, path, fault) }
     }
 }
 
 /// The active rules, shared between clones.
 #[derive(Debug, Clone, Default)]
-pub struct Faults {
+pub struct DiskFaults {
     rules: Arc<Mutex<Vec<Rule>>>,
     /// The attempted changes, or `None` while recording is off.
     recorded: Arc<Mutex<Option<Vec<Change>>>>,
 }
 
-impl Faults {
+impl DiskFaults {
     pub fn add(&self, rule: Rule) {
         self.rules.lock().push(rule);
     }
@@ -105,7 +105,7 @@ impl Faults {
 
     /// Counts the operation against the rules and returns the fault that it triggers.
     #[must_use]
-    pub fn trigger(&self, operation: Operation, path: &Path) -> Option<Fault> {
+    pub fn trigger(&self, operation: Operation, path: &Path) -> Option<DiskFault> {
         if operation != Operation::Read
             && let Some(recorded) = self.recorded.lock().as_mut()
         {
@@ -141,7 +141,7 @@ impl Faults {
         let Some(fault) = self.trigger(Operation::Write, path) else {
             return write(parts);
         };
-        if let Fault::Short(bytes) = fault {
+        if let DiskFault::Short(bytes) = fault {
             let all: Vec<u8> = parts.iter().flat_map(|part| part.iter().copied()).take(bytes).collect();
             write(&[IoSlice::new(&all)])?;
         }
@@ -149,15 +149,15 @@ impl Faults {
     }
 }
 
-/// A disk that checks its [`Faults`] before it passes an operation on.
+/// A disk that checks its [`DiskFaults`] before it passes an operation on.
 pub struct FaultyDisk {
     inner: Arc<dyn Disk>,
-    faults: Faults,
+    faults: DiskFaults,
 }
 
 impl FaultyDisk {
     #[must_use]
-    pub fn new(inner: Arc<dyn Disk>, faults: Faults) -> Self {
+    pub fn new(inner: Arc<dyn Disk>, faults: DiskFaults) -> Self {
         Self { inner, faults }
     }
 
@@ -250,7 +250,7 @@ impl Disk for FaultyDisk {
 struct FaultyFile {
     inner: Arc<dyn File>,
     path: PathBuf,
-    faults: Faults,
+    faults: DiskFaults,
 }
 
 impl File for FaultyFile {

@@ -34,7 +34,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use crate::store::disk::{Disk, File};
-use crate::store::faults::{Faults, Operation};
+use crate::store::faults::{DiskFaults, Operation};
 use power::Choice;
 pub use power::Power;
 use tree::{Node, Tree};
@@ -59,7 +59,7 @@ pub enum PowerCut {
 #[derive(Default, Clone)]
 pub struct MemDisk {
     tree: Arc<Mutex<Tree>>,
-    faults: Faults,
+    faults: DiskFaults,
     power: Power,
     capacity: Capacity,
 }
@@ -69,7 +69,7 @@ impl MemDisk {
     /// measured on Linux. The pages count as clean and read back as written, and a later flush succeeds. They are lost
     /// at the next power cut or cache eviction.
     #[must_use]
-    pub fn faults(&self) -> &Faults {
+    pub fn faults(&self) -> &DiskFaults {
         &self.faults
     }
 
@@ -265,7 +265,7 @@ struct MemFile {
     tree: Arc<Mutex<Tree>>,
     node: usize,
     path: PathBuf,
-    faults: Faults,
+    faults: DiskFaults,
     power: Power,
     capacity: Capacity,
 }

@@ -39,7 +39,7 @@ fn is_accepted(input: &[u8]) -> bool {
         max_message_bytes: 1 << 20,
         segment_bytes: 1 << 20,
         keys: choices.pick(&[Keys::Optional, Keys::Needed]),
-        times: TimestampType::CreateTime,
+        timestamp_type: TimestampType::CreateTime,
         before_max_ms: i64::MAX,
         after_max_ms: choices.pick(&[i64::MAX, 1000]),
         now_wall_ms: 1_700_000_000_000,

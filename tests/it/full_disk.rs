@@ -6,7 +6,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;
@@ -17,7 +17,7 @@ use crate::recovery::{STORAGE_ERROR, admin};
 
 #[test]
 fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
-    let faults = Faults::default();
+    let faults = DiskFaults::default();
     let own = faults.clone();
     let mut broker =
         TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own))));
@@ -31,7 +31,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
         assert_eq!(client.add_partitions("id", producer, &[("t", 0), ("t", 1)]), [0, 0]);
         for part in 0..2_i32 {
             if full && part == 1 {
-                faults.add(Rule::always(Operation::Write, "t-1/", Fault::Short(20)));
+                faults.add(Rule::always(Operation::Write, "t-1/", DiskFault::Short(20)));
             }
             let own = &mut sequences[usize::try_from(part).unwrap()];
             let batch = Batch::transactional(producer, *own, 1).values(&format!("r{round}"), 1);
@@ -48,7 +48,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
         }
         if full {
             // If the markers do not fit either, the decision remains final and is completed once there is space.
-            faults.add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
+            faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
             assert_eq!(client.end_txn("id", producer, true), 51);
             faults.clear();
         }

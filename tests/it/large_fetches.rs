@@ -10,7 +10,7 @@ use kafka_protocol::messages::FetchRequest;
 use oncelog::api::{Ctx, Handlers};
 use oncelog::config::ListenerName;
 use oncelog::net::{NetLimits, Network, NoopObserver, Security};
-use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;
@@ -88,8 +88,8 @@ fn begin(broker: &TestBroker, client: &mut Client) -> Sent {
     sent
 }
 
-fn with_faults() -> (TestBroker, Faults) {
-    let faults = Faults::default();
+fn with_faults() -> (TestBroker, DiskFaults) {
+    let faults = DiskFaults::default();
     let own = faults.clone();
     (TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)))), faults)
 }
@@ -174,7 +174,7 @@ fn an_answer_that_has_begun_arrives_whole() {
             "eviction" => evict(&broker),
             "sendfile fails" => {
                 evict(&broker);
-                faults.add(Rule::once(Operation::Read, ".log", Fault::Io));
+                faults.add(Rule::once(Operation::Read, ".log", DiskFault::Io));
             }
             "topic replaced" => {
                 assert_eq!(admin.delete_topic("t"), 0);
@@ -215,13 +215,13 @@ fn after_a_read_error_in_an_answer_records_are_read_before_they_are_promised() {
     let mut client = broker.connect();
     let bytes = fill(&mut client, MANY) * MANY;
     begin(&broker, &mut client);
-    faults.add(Rule::always(Operation::Read, ".log", Fault::Io));
+    faults.add(Rule::always(Operation::Read, ".log", DiskFault::Io));
     assert!(client.ended().received.len() < bytes);
     faults.clear();
     let mut client = broker.connect();
     client.send(12, &request(0, ALL));
     await_held(&broker, bytes);
-    faults.add(Rule::always(Operation::Read, ".log", Fault::Io));
+    faults.add(Rule::always(Operation::Read, ".log", DiskFault::Io));
     assert_eq!(fetch(&mut broker.connect(), 0, ALL).code, STORAGE_ERROR);
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use oncelog::clock::Clock;
-use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use serde_json::Value;
 
 use crate::broker::TestBroker;
@@ -180,7 +180,7 @@ fn listeners_are_listed_with_advertised_addresses() {
 /// C-124: operators can detect a transaction that hangs because the disk is too full for its abort marker.
 #[test]
 fn a_late_transaction_and_markers_that_fail_are_counted_until_they_are_written() {
-    let (clock, faults) = (Clock::manual(1_700_000_000_000), Faults::default());
+    let (clock, faults) = (Clock::manual(1_700_000_000_000), DiskFaults::default());
     let (own, hand) = (faults.clone(), clock.clone());
     let broker = TestBroker::on(
         |config| config.transactions.max_timeout_ms = 10_000,
@@ -194,7 +194,7 @@ fn a_late_transaction_and_markers_that_fail_are_counted_until_they_are_written()
     let (code, owner) = client.init_producer(Some("id"), 1_000);
     assert_eq!((code, client.add_partitions("id", owner, &[("t", 0)])), (0, vec![0]));
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1).values("held", 1)).code, 0);
-    faults.add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
+    faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     clock.advance(2_000);
     eventually("a marker fails", || {
         (series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}") > 0.0).then_some(())
@@ -220,7 +220,7 @@ fn a_late_transaction_and_markers_that_fail_are_counted_until_they_are_written()
 #[test]
 fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
     const STARTED_MS: i64 = 1_700_000_000_000;
-    let (clock, faults) = (Clock::manual(STARTED_MS), Faults::default());
+    let (clock, faults) = (Clock::manual(STARTED_MS), DiskFaults::default());
     let on = |clock: &Clock| {
         let (hand, own) = (clock.clone(), faults.clone());
         move |parts: &mut oncelog::server::Dependencies| {
@@ -234,7 +234,7 @@ fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
     let (code, owner) = client.init_producer(Some("id"), 1_000);
     assert_eq!((code, client.add_partitions("id", owner, &[("t", 0)])), (0, vec![0]));
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1).values("held", 1)).code, 0);
-    faults.add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
+    faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     clock.advance(2_000);
     eventually("a marker fails", || {
         (series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}") > 0.0).then_some(())
@@ -264,7 +264,7 @@ fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
 /// Fencing always bumps the epoch, even while the producer's own abort is in progress.
 #[test]
 fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
-    let faults = Faults::default();
+    let faults = DiskFaults::default();
     let own = faults.clone();
     let broker =
         TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own))));
@@ -273,7 +273,7 @@ fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
     let owner = client.owner("id");
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
-    faults.add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
+    faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     assert_eq!(client.end_txn("id", owner, false), 51, "its marker finds no room");
     let admin = broker.admin();
     let retries = || series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}");

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use oncelog::clock::Clock;
 use oncelog::config::Config;
 use oncelog::server::Dependencies;
-use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;
@@ -40,7 +40,7 @@ pub(crate) const ONE_SEGMENT: [(&str, &str); 1] = [("segment.ms", "9000000000000
 /// A broker with both topics and disk fault injection.
 pub(crate) struct Scene {
     pub(crate) broker: TestBroker,
-    faults: Faults,
+    faults: DiskFaults,
     ids: AtomicU32,
 }
 
@@ -96,7 +96,7 @@ impl Scene {
     }
 
     pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
-        let faults = Faults::default();
+        let faults = DiskFaults::default();
         let disk = faulty(&faults);
         let broker = TestBroker::on(change, |parts| {
             disk(parts);
@@ -119,7 +119,7 @@ impl Scene {
 
     /// Makes all writes to [`HELD`] fail, including markers.
     pub(crate) fn hold(&self) {
-        self.faults.add(Rule::always(Operation::Write, &format!("{HELD}-"), Fault::NoSpace));
+        self.faults.add(Rule::always(Operation::Write, &format!("{HELD}-"), DiskFault::NoSpace));
     }
 
     pub(crate) fn release(&self) {
@@ -180,7 +180,7 @@ impl Scene {
     }
 }
 
-fn faulty(faults: &Faults) -> impl FnOnce(&mut Dependencies) + use<> {
+fn faulty(faults: &DiskFaults) -> impl FnOnce(&mut Dependencies) + use<> {
     let faults = faults.clone();
     move |parts| parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)))
 }

@@ -24,7 +24,7 @@ enum Plan {
 }
 
 impl<'a> Duellist<'a> {
-    pub(super) fn new(run: &'a Run, (name, id): (&str, &str), dice: Dice) -> Self {
+    pub(super) fn new(run: &'a Run, name: &str, id: &str, dice: Dice) -> Self {
         Self { run, name: name.to_owned(), id: id.to_owned(), dice, producer: None }
     }
 
@@ -36,7 +36,7 @@ impl<'a> Duellist<'a> {
         self.run.history.lock().end(attempt, KnownOutcome::Aborted);
         for _ in 0..2 + self.dice.roll(5) {
             let part = Part { topic: Topic::Out, number: self.dice.partition(OUTPUTS) };
-            producer.send(self.run, (attempt, part, None), &mut self.dice)?;
+            producer.send(self.run, attempt, part, None, &mut self.dice)?;
             if self.dice.permille(150) {
                 std::thread::sleep(self.dice.ms(1, 30));
             }

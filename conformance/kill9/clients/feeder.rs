@@ -36,7 +36,7 @@ impl Client for Feeder<'_> {
         let attempt = self.run.history.lock().begin(&self.name, Kind::Plain);
         for _ in 0..RECORDS {
             let part = Part { topic: Topic::In, number: self.dice.partition(INPUTS) };
-            if producer.send(self.run, (attempt, part, None), &mut self.dice).is_err() {
+            if producer.send(self.run, attempt, part, None, &mut self.dice).is_err() {
                 break;
             }
         }

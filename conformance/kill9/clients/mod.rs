@@ -69,7 +69,7 @@ pub(crate) fn work(run: &Run, name: &str, number: u64) {
     let mut client: Box<dyn Client + '_> = match kind {
         "feeder" => Box::new(feeder::Feeder::new(run, name, dice)),
         "raw" => Box::new(raw::Raw::new(run, name, dice)),
-        "duellist-a" | "duellist-b" => Box::new(duellist::Duellist::new(run, (name, &format!("duel-{pair}")), dice)),
+        "duellist-a" | "duellist-b" => Box::new(duellist::Duellist::new(run, name, &format!("duel-{pair}"), dice)),
         _ => Box::new(processor::Processor::new(run, name, dice)),
     };
     loop {

@@ -81,7 +81,7 @@ impl<'a> Processor<'a> {
         let mut next: BTreeMap<i32, i64> = BTreeMap::new();
         for source in batch {
             let part = Part { topic: Topic::Out, number: self.dice.partition(OUTPUTS) };
-            producer.send(self.run, (attempt, part, Some(*source)), &mut self.dice)?;
+            producer.send(self.run, attempt, part, Some(*source), &mut self.dice)?;
             next.insert(source.0, source.1 + 1);
         }
         let mut offsets = TopicPartitionList::new();

@@ -87,7 +87,9 @@ impl Producer {
     pub(super) fn send(
         &self,
         run: &Run,
-        (attempt, part, source): (usize, Part, Option<(i32, i64)>),
+        attempt: usize,
+        part: Part,
+        source: Option<(i32, i64)>,
         dice: &mut Dice,
     ) -> Result<(), Stop> {
         let value = run.history.lock().write(attempt, part, source);

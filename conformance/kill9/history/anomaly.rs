@@ -50,8 +50,8 @@ impl History {
     pub(super) fn describe(&self, number: usize) -> String {
         let Some(attempt) = self.attempts.get(number) else { return format!("no attempt {number}") };
         let mut text = format!(
-            "attempt {number} of {} in round {}, {:?}, told {:?}",
-            attempt.who, attempt.round, attempt.kind, attempt.told
+            "attempt {number} of {} in round {}, {:?}, reported {:?}",
+            attempt.who, attempt.round, attempt.kind, attempt.reported
         );
         if let Some(mark) = attempt.mark {
             text.push_str(&format!(", staged {mark}"));

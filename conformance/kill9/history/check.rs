@@ -21,12 +21,12 @@ impl History {
     /// Checks all attempts since the last check. [`History::read`] must have covered each partition in both views, and
     /// the consumers must have had time to catch up.
     pub(crate) fn check(&mut self, rest: &Rest) {
-        for (part, stable, watermark) in &rest.ends {
-            if stable != watermark {
+        for (part, stable, high_watermark) in &rest.ends {
+            if stable != high_watermark {
                 self.wrong(
                     AnomalyKind::Stuck,
                     None,
-                    format!("{part}: last stable offset {stable}, watermark {watermark}"),
+                    format!("{part}: last stable offset {stable}, high watermark {high_watermark}"),
                 );
             }
         }
@@ -52,8 +52,8 @@ impl History {
             shown += usize::from(committed);
             match (write.ack, place) {
                 (Ack::At(_), None) => self.wrong(AnomalyKind::LostWrite, Some(value), format!("{value} is nowhere")),
-                (Ack::At(Some(told)), Some((_, at))) if told != at => {
-                    self.wrong(AnomalyKind::Divergent, Some(value), format!("{value} is at {at}, not at {told}"));
+                (Ack::At(Some(reported)), Some((_, at))) if reported != at => {
+                    self.wrong(AnomalyKind::Divergent, Some(value), format!("{value} is at {at}, not at {reported}"));
                 }
                 (Ack::At(_), Some(_)) if attempt.kind == Kind::Plain && !committed => {
                     self.wrong(AnomalyKind::LostWrite, Some(value), format!("{value} is not shown as committed"));
@@ -72,7 +72,7 @@ impl History {
     fn check_whole(&mut self, number: usize, attempt: &Attempt, shown: usize) {
         let all = attempt.writes.len();
         let first = Some(Value { attempt: number, n: 0 });
-        match attempt.told {
+        match attempt.reported {
             KnownOutcome::Committed if shown == 0 && all > 0 => {
                 self.wrong(AnomalyKind::LostWrite, first, format!("{number} is committed and nowhere shown"));
             }

@@ -115,7 +115,7 @@ struct Write {
 struct Attempt {
     who: String,
     kind: Kind,
-    told: KnownOutcome,
+    reported: KnownOutcome,
     writes: Vec<Write>,
     /// An offset of the client's own group, staged with the transaction.
     mark: Option<i64>,
@@ -165,8 +165,8 @@ impl History {
 
     /// Starts an attempt and returns its number.
     pub(crate) fn begin(&mut self, who: &str, kind: Kind) -> usize {
-        let (told, round) = (KnownOutcome::Nothing, self.round);
-        self.attempts.push(Attempt { who: who.to_owned(), kind, told, writes: Vec::new(), mark: None, round });
+        let (reported, round) = (KnownOutcome::Nothing, self.round);
+        self.attempts.push(Attempt { who: who.to_owned(), kind, reported, writes: Vec::new(), mark: None, round });
         self.attempts.len() - 1
     }
 
@@ -190,8 +190,8 @@ impl History {
         self.attempts[attempt].mark = Some(offset);
     }
 
-    pub(crate) fn end(&mut self, attempt: usize, told: KnownOutcome) {
-        self.attempts[attempt].told = told;
+    pub(crate) fn end(&mut self, attempt: usize, reported: KnownOutcome) {
+        self.attempts[attempt].reported = reported;
     }
 
     pub(crate) fn count(&self) -> Count {
@@ -200,8 +200,8 @@ impl History {
         };
         Count {
             transactions: count(&|_| true),
-            committed: count(&|attempt| attempt.told == KnownOutcome::Committed),
-            aborted: count(&|attempt| attempt.told == KnownOutcome::Aborted),
+            committed: count(&|attempt| attempt.reported == KnownOutcome::Committed),
+            aborted: count(&|attempt| attempt.reported == KnownOutcome::Aborted),
             records: self.log.len(),
         }
     }
@@ -303,8 +303,8 @@ impl History {
     /// Handles the first `read_committed` read of a record.
     fn showed(&mut self, value: Value, part: Part, offset: i64) {
         let attempt = &self.attempts[value.attempt];
-        let (kind, told, source) = (attempt.kind, attempt.told, attempt.writes[value.n].source);
-        if kind == Kind::Transaction && (told == KnownOutcome::Aborted || value.attempt < self.checked) {
+        let (kind, reported, source) = (attempt.kind, attempt.reported, attempt.writes[value.n].source);
+        if kind == Kind::Transaction && (reported == KnownOutcome::Aborted || value.attempt < self.checked) {
             self.wrong(
                 AnomalyKind::AbortedRead,
                 Some(value),

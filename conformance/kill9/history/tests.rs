@@ -16,9 +16,9 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn attempt(&mut self, kind: Kind, told: KnownOutcome, parts: &[Part]) -> Vec<Value> {
+    fn attempt(&mut self, kind: Kind, reported: KnownOutcome, parts: &[Part]) -> Vec<Value> {
         let attempt = self.history.begin("client", kind);
-        self.history.end(attempt, told);
+        self.history.end(attempt, reported);
         parts.iter().map(|part| self.history.write(attempt, *part, None)).collect()
     }
 
@@ -213,11 +213,11 @@ fn a_duplicate_is_found() {
 
 #[test]
 fn a_torn_transaction_is_found() {
-    for told in [KnownOutcome::Nothing, KnownOutcome::Committed] {
+    for reported in [KnownOutcome::Nothing, KnownOutcome::Committed] {
         check(
             "one partition without the other",
             |fixture| {
-                let values = fixture.attempt(Kind::Transaction, told, &[A, B]);
+                let values = fixture.attempt(Kind::Transaction, reported, &[A, B]);
                 fixture.both(A, 0, values[0]);
                 fixture.seen(View::Uncommitted, B, 0, values[1]);
             },

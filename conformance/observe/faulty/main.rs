@@ -13,7 +13,7 @@ use std::time::Duration;
 use oncelog::cli;
 use oncelog::config::{Config, Environment};
 use oncelog::server::{self, Dependencies};
-use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use oncelog::telemetry;
 
 /// The polling interval for the switch file.
@@ -27,7 +27,7 @@ fn main() -> Result<(), Failure> {
     let switch = PathBuf::from(words.next().ok_or("usage: faulty SWITCH [the broker's own flags]")?);
     let config = load(words)?;
     let _telemetry = telemetry::init(&config)?;
-    let faults = Faults::default();
+    let faults = DiskFaults::default();
     let own = faults.clone();
     let mut parts = Dependencies::real(&config);
     parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, own)));
@@ -43,7 +43,7 @@ fn load(words: impl Iterator<Item = OsString>) -> Result<Config, Failure> {
 }
 
 /// Applies the switch file to the disk, forever.
-fn follow(switch: &Path, faults: &Faults) {
+fn follow(switch: &Path, faults: &DiskFaults) {
     let mut failing = None;
     loop {
         // An empty file is ignored, because it would match every path.
@@ -52,8 +52,8 @@ fn follow(switch: &Path, faults: &Faults) {
             faults.clear();
             if let Some(text) = &wanted {
                 faults.add(match text.strip_prefix("sync ") {
-                    Some(path) => Rule::once(Operation::Sync, path, Fault::Io),
-                    None => Rule::always(Operation::Write, text, Fault::NoSpace),
+                    Some(path) => Rule::once(Operation::Sync, path, DiskFault::Io),
+                    None => Rule::always(Operation::Write, text, DiskFault::NoSpace),
                 });
             }
             failing = wanted;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use oncelog::config::{Config, HostPort, ListenerName};
 use oncelog::server::{Dependencies, Running, start};
-use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -98,7 +98,7 @@ pub(crate) struct InProcess {
     runtime: Runtime,
     running: Option<Running>,
     pub(crate) address: SocketAddr,
-    faults: Faults,
+    faults: DiskFaults,
     _dir: TempDir,
 }
 
@@ -112,7 +112,7 @@ impl InProcess {
         config.admin.bind = HostPort::new("127.0.0.1", 0);
         config.storage.reserve_bytes = 0;
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-        let faults = Faults::default();
+        let faults = DiskFaults::default();
         let mut parts = Dependencies::real(&config);
         let own = faults.clone();
         parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, own)));
@@ -125,7 +125,7 @@ impl InProcess {
 
 impl Gate for InProcess {
     fn hold(&self) {
-        self.faults.add(Rule::always(Operation::Write, HELD, Fault::NoSpace));
+        self.faults.add(Rule::always(Operation::Write, HELD, DiskFault::NoSpace));
     }
 
     fn release(&self) {

@@ -46,7 +46,7 @@ impl PartitionRecords {
         };
         Some(self.recompressed(header, bytes, whole).transpose()?.map(|(header, bytes)| {
             let id = self.id.clone().filter(|_| header.is_transactional());
-            Batch { header, bytes, id, durable: self.durable, timestamp_type: self.rules.times }
+            Batch { header, bytes, id, durable: self.durable, timestamp_type: self.rules.timestamp_type }
         }))
     }
 

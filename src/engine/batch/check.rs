@@ -34,7 +34,7 @@ pub struct Rules {
     pub segment_bytes: u32,
     /// Whether every record needs a key (T-338).
     pub keys: Keys,
-    pub times: TimestampType,
+    pub timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`, or `i64::MAX` for no limit (T-339).
     pub before_max_ms: i64,
     /// `message.timestamp.after.max.ms` (T-339).
@@ -120,7 +120,7 @@ pub fn check(records: Option<&[u8]>, rules: &Rules, budget: &mut CodecBudget) ->
     if batch.len() > usize::try_from(rules.segment_bytes).unwrap_or(usize::MAX) {
         return Err(Rejection::early(Refusal::RecordListTooLarge, "the batch is larger than a segment"));
     }
-    Ok(Some(match rules.times {
+    Ok(Some(match rules.timestamp_type {
         TimestampType::CreateTime => Header { max_timestamp, ..header },
         TimestampType::LogAppendTime => header,
     }))
@@ -311,7 +311,7 @@ fn check_record(record: &Record, index: i32, rules: &Rules, findings: &mut Findi
         findings.add(index, Refusal::InvalidRecord, || "a compacted topic needs a key".to_owned());
         return;
     }
-    if rules.times == TimestampType::LogAppendTime || record.timestamp == NO_TIMESTAMP {
+    if rules.timestamp_type == TimestampType::LogAppendTime || record.timestamp == NO_TIMESTAMP {
         return;
     }
     let earliest = rules.now_wall_ms.saturating_sub(rules.before_max_ms);

@@ -232,7 +232,7 @@ pub(crate) struct NewRecord {
     #[serde(default)]
     pub(crate) headers: Vec<NewHeader>,
     pub(crate) partition: Option<i32>,
-    pub(crate) transaction: Option<Ending>,
+    pub(crate) transaction: Option<AfterSend>,
 }
 
 #[derive(Deserialize)]
@@ -245,7 +245,7 @@ pub(crate) struct NewHeader {
 /// How to end the transaction in which a record is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Ending {
+pub(crate) enum AfterSend {
     Commit,
     Abort,
     Open,

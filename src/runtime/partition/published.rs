@@ -5,9 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::PendingFlush;
 use crate::engine::{Offset, Producer};
-use crate::runtime::group_commit::FlushQueue;
+use crate::runtime::group_commit::{FlushQueue, Flushes};
 use crate::runtime::messages::Outgoing;
 use crate::store::log::LogReader;
 
@@ -78,15 +77,6 @@ pub struct SharedPartition {
     reader: Mutex<Option<LogReader>>,
     pub(in crate::runtime) flushes: Mutex<Flushes>,
     producers: AtomicUsize,
-}
-
-/// A partition has at most one flush in flight. Appends that are written meanwhile go into the next one.
-#[derive(Default)]
-pub(in crate::runtime) struct Flushes {
-    pub(in crate::runtime) is_in_flight: bool,
-    pub(in crate::runtime) waiting: Option<PendingFlush>,
-    /// The last entry of the journal that the partition's appends depend on.
-    pub(in crate::runtime) last_entry: u64,
 }
 
 impl SharedPartition {
@@ -176,13 +166,6 @@ impl SharedPartition {
             }
             moves
         });
-    }
-
-    /// Publishes a view that has reached the disk, then returns the messages that waited for it.
-    #[must_use]
-    pub fn synced(&self, view: Published) -> Vec<Outgoing> {
-        self.publish(view);
-        self.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0))
     }
 
     /// Returns the offset below which the log is as safe as `durability` requires.

@@ -22,6 +22,7 @@ use crate::engine::partition::{
 use crate::engine::{Now, Offset, Refusal, ReplyTo};
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::events::Event;
+use crate::runtime::group_commit::publish_flushed;
 use crate::runtime::messages::{
     Append, CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealState, Sealed,
 };
@@ -135,7 +136,7 @@ impl PartitionOwner {
         // The journal does not know a log that has not been served yet, so recovery will not truncate these markers.
         if let Some(flush) = turn.sync.take() {
             flush.job.run()?;
-            turn.at_once.extend(self.shared.synced(flush.view));
+            turn.at_once.extend(publish_flushed(&self.shared, flush.view));
         }
         Ok(turn)
     }
@@ -374,7 +375,7 @@ impl PartitionOwner {
         self.marker_end = buffer.marker_end.unwrap_or(self.marker_end);
         let view = self.view();
         if !self.settings.is_strict() {
-            turn.at_once.extend(self.shared.synced(view));
+            turn.at_once.extend(publish_flushed(&self.shared, view));
         } else if let Some(job) = self.log.take_unsynced() {
             let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
             let batches = is_small.then(|| buffer.batches.iter().flat_map(Pieces::pieces).collect::<Vec<_>>().concat());

@@ -186,7 +186,7 @@ fn lags(
 pub(super) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
     let from = offset.max(ends.log_start);
     let to = |end: Offset| u64::try_from(end.saturating_sub(from)).unwrap_or(0);
-    GroupLag { to_stable: to(ends.last_stable), to_watermark: to(ends.high_watermark) }
+    GroupLag { to_stable: to(ends.last_stable), to_high_watermark: to(ends.high_watermark) }
 }
 
 #[cfg(test)]
@@ -233,7 +233,7 @@ mod tests {
         ] {
             let groups = BTreeMap::from([(GroupId::from("g"), group(topics, offsets))]);
             let lag = lags(&catalog(), &known, &groups)[0].1.lag;
-            assert_eq!(lag.map(|lag| (lag.to_stable, lag.to_watermark)), expected, "{what}");
+            assert_eq!(lag.map(|lag| (lag.to_stable, lag.to_high_watermark)), expected, "{what}");
         }
     }
 }

@@ -43,7 +43,7 @@ fn probe(disk: &dyn Disk) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::faults::{Fault, Operation, Rule};
+    use crate::store::faults::{DiskFault, Operation, Rule};
     use crate::store::mem_disk::MemDisk;
 
     #[test]
@@ -56,11 +56,11 @@ mod tests {
         };
         for (code, fault, want) in [
             (ffi::SQLITE_FULL, None, "full"),
-            (ffi::SQLITE_IOERR_WRITE, Some(Fault::NoSpace), "full"),
-            (ffi::SQLITE_IOERR_WRITE, Some(Fault::Io), "broken"),
+            (ffi::SQLITE_IOERR_WRITE, Some(DiskFault::NoSpace), "full"),
+            (ffi::SQLITE_IOERR_WRITE, Some(DiskFault::Io), "broken"),
             (ffi::SQLITE_IOERR_WRITE, None, "broken"),
-            (ffi::SQLITE_IOERR_FSYNC, Some(Fault::NoSpace), "broken"),
-            (ffi::SQLITE_CORRUPT, Some(Fault::NoSpace), "damaged"),
+            (ffi::SQLITE_IOERR_FSYNC, Some(DiskFault::NoSpace), "broken"),
+            (ffi::SQLITE_CORRUPT, Some(DiskFault::NoSpace), "damaged"),
         ] {
             let disk = MemDisk::default();
             if let Some(fault) = fault {

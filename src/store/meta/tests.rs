@@ -671,15 +671,15 @@ fn the_version_is_2_exactly_while_a_journal_is_in_use() {
 
 #[test]
 fn an_interrupted_wal_truncation_undoes_no_commit() {
-    use crate::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
-    let (root, faults) = (tempfile::tempdir().unwrap(), Faults::default());
+    use crate::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+    let (root, faults) = (tempfile::tempdir().unwrap(), DiskFaults::default());
     let disk: Arc<dyn Disk> = Arc::new(FaultyDisk::new(Arc::new(OsDisk::new(root.path()).unwrap()), faults.clone()));
     let open = || Meta::open(&disk, root.path(), "cluster", 1_700_000_000_000).unwrap().0;
     let mut meta = open();
     meta.commit(&decision(Outcome::Abort)).unwrap();
     let front = meta.wal_bytes().unwrap();
     meta.commit(&decision(Outcome::Commit)).unwrap();
-    faults.add(Rule::once(Operation::Sync, "meta.db-wal", Fault::Io));
+    faults.add(Rule::once(Operation::Sync, "meta.db-wal", DiskFault::Io));
     assert!(Box::new(meta).close().is_err(), "the stop ends just before the truncation");
     disk.open(Path::new("meta.db-wal")).unwrap().truncate(front).unwrap();
     assert_eq!(open().load().unwrap().pending_markers[0].1.outcome, Outcome::Commit);

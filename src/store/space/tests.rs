@@ -125,19 +125,19 @@ fn renewed(space: &Space) -> bool {
 
 #[test]
 fn a_partial_reserve_is_removed() {
-    use crate::store::faults::{Fault, Operation, Rule};
+    use crate::store::faults::{DiskFault, Operation, Rule};
     for (operation, after) in [(Operation::Write, 1), (Operation::Sync, 0), (Operation::Rename, 0)] {
         let disk = MemDisk::default();
         let limits = SpaceLimits { reserve_bytes: 4 * MIB, ..SpaceLimits::OFF };
         let space = Space::new(Arc::new(disk.clone()), limits);
         space.measure().unwrap();
-        disk.faults().add(Rule { after, ..Rule::once(operation, "", Fault::NoSpace) });
+        disk.faults().add(Rule { after, ..Rule::once(operation, "", DiskFault::NoSpace) });
         assert!(matches!(space.renew_reserve(), Ok(ReserveRenewal::Failed(_))));
         assert_eq!(disk.used_bytes(), 0, "{operation:?}");
         assert!(renewed(&space));
         // A failed directory flush affects all files, so it is fatal.
         assert!(space.spend_reserve().unwrap());
-        disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Sync, "", Fault::Io) });
+        disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
         assert!(matches!(space.renew_reserve(), Err(StoreError::Broken(_))));
     }
 }

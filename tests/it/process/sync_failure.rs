@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use oncelog::config::{Config, HostPort, ListenerName, OnSyncFailure};
 use oncelog::server::{Dependencies, start};
-use oncelog::store::faults::{Fault, Faults, FaultyDisk, Operation, Rule};
+use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use oncelog::telemetry;
 use tempfile::TempDir;
 
@@ -46,7 +46,7 @@ fn a_broker_on_a_faulty_disk() {
         config.on_sync_failure = OnSyncFailure::Exit;
     }
     let _telemetry = telemetry::init(&config).unwrap();
-    let (faults, mut parts) = (Faults::default(), Dependencies::real(&config));
+    let (faults, mut parts) = (DiskFaults::default(), Dependencies::real(&config));
     let own = faults.clone();
     parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
@@ -63,12 +63,12 @@ fn a_broker_on_a_faulty_disk() {
     std::process::exit(0);
 }
 
-fn arm_when_told(file: &Path, faults: &Faults, stop: &AtomicBool) {
+fn arm_when_told(file: &Path, faults: &DiskFaults, stop: &AtomicBool) {
     while !stop.load(Ordering::Acquire) {
         if let Ok(path) = std::fs::read_to_string(file)
             && !path.is_empty()
         {
-            faults.add(Rule::once(Operation::Sync, &path, Fault::Io));
+            faults.add(Rule::once(Operation::Sync, &path, DiskFault::Io));
             #[expect(clippy::disallowed_methods, reason = "a test's own file")]
             std::fs::remove_file(file).unwrap();
         }

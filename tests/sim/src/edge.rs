@@ -179,10 +179,12 @@ impl Edge {
     /// Sends a request and returns the exchange's number. The network may drop or duplicate it.
     pub fn send(
         &mut self,
-        (who, attempt): (ClientId, Option<usize>),
+        who: ClientId,
+        attempt: Option<usize>,
         request: Request,
         now_ms: i64,
-        (swarm, dice): (&Swarm, &mut Dice),
+        swarm: &Swarm,
+        dice: &mut Dice,
     ) -> u64 {
         self.sent += 1;
         let number = self.sent;

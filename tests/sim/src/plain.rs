@@ -95,8 +95,7 @@ impl Plain {
             self.pending = None;
         }
         let Some(request) = self.again.take().or_else(|| self.next(parts, context)) else { return };
-        let number =
-            context.edge.send((self.who, None), request.clone(), context.now_ms, (context.swarm, context.dice));
+        let number = context.edge.send(self.who, None, request.clone(), context.now_ms, context.swarm, context.dice);
         self.pending = Some((number, context.now_ms, request));
     }
 

@@ -161,8 +161,7 @@ impl Process {
         if let (Request::End { outcome, .. }, Some(attempt)) = (&request, attempt) {
             context.history.attempts[attempt].asked = Some(*outcome);
         }
-        let number =
-            context.edge.send((self.who, attempt), request.clone(), context.now_ms, (context.swarm, context.dice));
+        let number = context.edge.send(self.who, attempt, request.clone(), context.now_ms, context.swarm, context.dice);
         self.pending.insert(number, (context.now_ms, request));
     }
 

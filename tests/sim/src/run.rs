@@ -423,7 +423,7 @@ impl Run {
         p1_durable::check(&self.harness, &self.history, &found);
         p3_isolated::check(&self.harness, &self.readers);
         for (group, input) in GROUPS.iter().zip(self.inputs.clone()) {
-            end_to_end::check(&mut self.harness, &self.history, &found, (group, input));
+            end_to_end::check(&mut self.harness, &self.history, &found, group, input);
         }
         for ((group, part), at) in self.history.positions.clone() {
             let now = match self.harness.offset(&group, part, true) {

@@ -9,7 +9,7 @@ const RULES: Rules = Rules {
     max_message_bytes: 1_048_588,
     segment_bytes: 1 << 30,
     keys: Keys::Optional,
-    times: TimestampType::CreateTime,
+    timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: 3_600_000,
     now_wall_ms: NOW_MS,
@@ -130,7 +130,7 @@ fn fields() {
     for (name, change, wanted) in FIELDS {
         assert_eq!(verdict(Some(&batch(change)), &RULES), *wanted, "{name}");
     }
-    let stamped = Rules { times: TimestampType::LogAppendTime, ..RULES };
+    let stamped = Rules { timestamp_type: TimestampType::LogAppendTime, ..RULES };
     let flagged = batch(|header| header.attributes = 8);
     assert_eq!(verdict(Some(&flagged), &stamped), Some((Refusal::InvalidTimestamp, true)), "T-340");
     let small = Rules { max_message_bytes: 61, ..RULES };
@@ -185,7 +185,7 @@ fn keys_and_times() {
     assert_eq!(bad(keyless), (Refusal::InvalidRecord, vec![0, 2]), "T-338");
     let mixed = validate(&rules, [at(0, false), at(1001, true), at(0, false)]);
     assert_eq!(bad(mixed), (Refusal::InvalidTimestamp, vec![0, 1, 2]), "T-340a");
-    let stamped = Rules { times: TimestampType::LogAppendTime, ..rules };
+    let stamped = Rules { timestamp_type: TimestampType::LogAppendTime, ..rules };
     assert!(validate(&stamped, [at(0, true), at(-9999, true), at(9999, true)]).is_ok(), "T-345");
 
     let many = vec![Entry::default(); 5000];

@@ -17,7 +17,7 @@ const RULES: Rules = Rules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
     keys: Keys::Optional,
-    times: TimestampType::CreateTime,
+    timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: i64::MAX,
     now_wall_ms: 1_700_000_000_000,

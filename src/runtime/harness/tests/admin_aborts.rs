@@ -12,7 +12,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::invariants::{all_idle, nothing_hangs};
 use crate::runtime::harness::store::DbMode;
 use crate::runtime::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage};
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
 impl Harness {
@@ -253,7 +253,7 @@ fn a_tool_waits_longer_than_a_client_for_pending_abort_markers() {
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
     let dir = harness.log_dir(p).display().to_string();
-    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), Fault::NoSpace));
+    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
     let ended = harness.send_end("a", a, Outcome::Abort);
     harness.run_until_idle();
     let requested = harness.send_tool_abort(a, &[p])[0];
@@ -271,7 +271,7 @@ fn a_tool_gets_an_error_if_the_marker_cannot_be_written() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     let first = harness.hang(a, 0, p);
     let dir = harness.log_dir(p).display().to_string();
-    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), Fault::NoSpace));
+    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
     assert_eq!(harness.tool(a, &[p]), [Err(Refusal::KafkaStorageError)]);
     assert_eq!((harness.last_stable(p), harness.markers(p).len()), (first, 0), "it hangs as before");
     harness.disk.faults().clear();

@@ -126,12 +126,12 @@ fn a_damage_at_the_first_byte_leaves_nothing_to_read() {
 
 #[test]
 fn damage_found_while_serving_hides_only_later_records() {
-    use crate::store::faults::{Fault, Operation, Rule};
+    use crate::store::faults::{DiskFault, Operation, Rule};
     let (mut harness, p, _) = filled();
     assert_eq!(harness.high_watermark(p), 9);
     harness.flip(p, 7);
     let dir = format!("{}/", harness.log_dir(p).display());
-    harness.disk.faults().add(Rule::once(Operation::Write, &dir, Fault::NoSpace));
+    harness.disk.faults().add(Rule::once(Operation::Write, &dir, DiskFault::NoSpace));
     assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError));
     check(&harness, p, 7, 5, 2);
 }
@@ -165,16 +165,16 @@ pub(super) fn aborting() -> (Harness, PartitionId) {
 
 #[test]
 fn a_reload_on_a_full_disk_exposes_no_aborted_records_t_513() {
-    use crate::store::faults::{Fault, Operation, Rule};
+    use crate::store::faults::{DiskFault, Operation, Rule};
     let (mut harness, p) = aborting();
-    harness.disk.faults().add(Rule::always(Operation::Create, ".snapshot", Fault::NoSpace));
+    harness.disk.faults().add(Rule::always(Operation::Create, ".snapshot", DiskFault::NoSpace));
     harness.close(p);
     harness.disk.faults().clear();
-    harness.disk.faults().add(Rule::always(Operation::Write, ".log", Fault::NoSpace));
+    harness.disk.faults().add(Rule::always(Operation::Write, ".log", DiskFault::NoSpace));
     assert!(harness.plain("x", p).is_err());
     let then = Readable::of(p, Arc::clone(&harness.parts[&p].shared));
     for after in 0..4 {
-        harness.disk.faults().add(Rule { after, ..Rule::always(Operation::Create, ".txnindex", Fault::NoSpace) });
+        harness.disk.faults().add(Rule { after, ..Rule::always(Operation::Create, ".txnindex", DiskFault::NoSpace) });
         assert!(harness.plain("x", p).is_err());
         assert_eq!(harness.read_committed(p).len(), 1);
         for from in [0, 2, 4] {
@@ -190,7 +190,7 @@ fn a_reload_on_a_full_disk_exposes_no_aborted_records_t_513() {
 
 #[test]
 fn a_read_during_a_quarantine_gets_a_retriable_error_t_513() {
-    use crate::store::faults::{Fault, Operation, Rule};
+    use crate::store::faults::{DiskFault, Operation, Rule};
     let (mut harness, p, _) = filled();
     let shared = Arc::clone(&harness.parts[&p].shared);
     let then = Readable::of(p, Arc::clone(&shared));
@@ -198,7 +198,7 @@ fn a_read_during_a_quarantine_gets_a_retriable_error_t_513() {
     // The marker of what b wrote at offset 2 is where the damage is.
     harness.flip(p, 3);
     let dir = format!("{}/", harness.log_dir(p).display());
-    harness.disk.faults().add(Rule::once(Operation::Write, &dir, Fault::NoSpace));
+    harness.disk.faults().add(Rule::once(Operation::Write, &dir, DiskFault::NoSpace));
     assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError));
     assert_eq!(harness.published(p).last_stable, 2);
     let aborted = |reader: &LogReader| reader.aborted(2, 3, ReadMode::Block).unwrap().unwrap().len();

@@ -10,17 +10,17 @@ use crate::runtime::harness::requests::id;
 use crate::runtime::harness::store::DbMode;
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
-fn strike(harness: &Harness, operation: Operation, part: PartitionId, fault: Fault) {
+fn strike(harness: &Harness, operation: Operation, part: PartitionId, fault: DiskFault) {
     let dir = harness.log_dir(part).display().to_string();
     harness.disk.faults().add(Rule::always(operation, &format!("{dir}/"), fault));
 }
 
 #[test]
 fn an_append_on_a_full_disk_is_refused_and_the_partition_keeps_its_grants() {
-    for fault in [Fault::NoSpace, Fault::Short(40)] {
+    for fault in [DiskFault::NoSpace, DiskFault::Short(40)] {
         let (mut harness, p, q, a) = ready(HarnessOptions::default());
         let b = harness.init("b");
         harness.add("a", a, &[p]);
@@ -66,7 +66,7 @@ fn a_seal_in_a_failed_turn_reports_the_true_log_end() {
     let lost = harness.send_produce("a", (a, 1), p);
     let ended = harness.send_end("a", a, Outcome::Commit);
     harness.turn_coordinator();
-    strike(&harness, Operation::Write, p, Fault::NoSpace);
+    strike(&harness, Operation::Write, p, DiskFault::NoSpace);
     harness.turn_part(p);
     harness.disk.faults().clear();
     harness.run_until_idle();
@@ -82,7 +82,7 @@ fn a_failed_sync_stops_the_process_without_a_reply() {
         let (mut harness, p, _, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p]);
         let produced = harness.send_produce("a", (a, 0), p);
-        harness.disk.faults().add(Rule::always(Operation::Sync, "", Fault::Io));
+        harness.disk.faults().add(Rule::always(Operation::Sync, "", DiskFault::Io));
         harness.run_until_idle();
         assert!(harness.broken.is_some());
         assert!(!harness.has_reply(produced));
@@ -104,7 +104,7 @@ fn a_failed_sync_of_a_marker_ends_the_process_and_the_next_one_writes_it() {
         while !harness.happened("mark at") {
             harness.step_anything();
         }
-        harness.disk.faults().add(Rule::always(Operation::Sync, "", Fault::Io));
+        harness.disk.faults().add(Rule::always(Operation::Sync, "", DiskFault::Io));
         harness.run_until_idle();
         assert!(harness.broken.is_some() && !harness.has_reply(ended));
         harness.cut_and_restart(PowerCut::LoseAll, 0);
@@ -135,7 +135,7 @@ fn a_marker_for_a_damaged_partition_is_parked_and_the_id_is_free_after_five_seco
     }
     // The partition is read again after a write that failed, and that shows the damage.
     damage(&harness, p);
-    strike(&harness, Operation::Write, p, Fault::NoSpace);
+    strike(&harness, Operation::Write, p, DiskFault::NoSpace);
     let refused = harness.send_plain("x", p);
     harness.run_until_idle();
     assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError));
@@ -181,7 +181,7 @@ fn damage_found_during_a_seal_or_marker_leaves_no_request_waiting() {
             }
         }
         damage(&harness, p);
-        strike(&harness, Operation::Write, p, Fault::NoSpace);
+        strike(&harness, Operation::Write, p, DiskFault::NoSpace);
         let refused = harness.send_plain("x", p);
         harness.run_until_idle();
         assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError), "at the marker: {at_marker}");
@@ -198,10 +198,10 @@ fn a_parked_marker_and_one_that_is_tried_again_do_not_make_the_coordinator_spin(
     harness.produce("a", (a, 0), p);
     harness.produce("a", (a, 0), q);
     damage(&harness, p);
-    strike(&harness, Operation::Write, p, Fault::NoSpace);
+    strike(&harness, Operation::Write, p, DiskFault::NoSpace);
     harness.send_plain("x", p);
     harness.run_until_idle();
-    strike(&harness, Operation::Write, q, Fault::NoSpace);
+    strike(&harness, Operation::Write, q, DiskFault::NoSpace);
     harness.send_end("a", a, Outcome::Commit);
     let turns = harness.coordinator_turns;
     harness.run_for(20_000);
@@ -255,7 +255,7 @@ fn a_partition_whose_creation_hit_a_full_disk_is_durable_when_it_is_opened_later
         let mut harness = Harness::new(HarnessOptions::default());
         let p = harness.topic("t", 1)[0];
         for operation in [Operation::Create, Operation::Write, Operation::Rename] {
-            harness.disk.faults().add(Rule { after, ..Rule::once(operation, "t-0", Fault::NoSpace) });
+            harness.disk.faults().add(Rule { after, ..Rule::once(operation, "t-0", DiskFault::NoSpace) });
         }
         let mut answered = Vec::new();
         for n in 0..8 {

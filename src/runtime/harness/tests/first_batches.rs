@@ -9,7 +9,7 @@ use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::store::disk::Disk;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 
 const DISK_FULL: Refusal = Refusal::KafkaStorageError;
 
@@ -67,7 +67,7 @@ fn when_there_is_no_disk_space_to_reload_the_partition() {
         harness.close(p);
         harness.plain("2", p).unwrap();
         let dir = harness.log_dir(p);
-        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), Fault::NoSpace));
+        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
         harness.disk.remove(&dir.join("partition.metadata")).unwrap();
         assert_eq!(harness.plain("x", p), Err(DISK_FULL));
         assert!(harness.parts[&p].lifecycle.waits_for_space());
@@ -84,7 +84,7 @@ fn when_there_is_no_disk_space_to_open_the_partition() {
         harness.add("a", a, &[q]);
         let dir = harness.log_dir(q);
         let disk = harness.disk.killed();
-        disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), Fault::NoSpace));
+        disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
         harness.restart(disk, usize::MAX);
         assert_eq!(send(&mut harness, kind, (a, 0), q), Err(DISK_FULL), "{kind:?}");
         harness.disk.faults().clear();

@@ -10,7 +10,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::store::DbMode;
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 use crate::store::space::{ReserveRenewal, SpaceLimits};
 
@@ -175,7 +175,7 @@ fn a_reload_on_a_full_disk_is_not_fatal_and_keeps_grants_c_66() {
         harness.plain("2", p).unwrap();
         let dir = harness.log_dir(p).display().to_string();
         // The write fails, and so do the writes of the reload.
-        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), Fault::NoSpace));
+        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
         harness.disk.remove(&harness.log_dir(p).join("partition.metadata")).unwrap();
         assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError));
         assert!(harness.broken.is_none() && harness.parts[&p].lifecycle.waits_for_space());
@@ -232,7 +232,7 @@ fn an_orphan_in_a_partition_that_opens_late_is_aborted_then() {
     let disk = harness.disk.killed();
     // The writes that opening the partition needs fail.
     disk.remove(&dir.join("partition.metadata")).unwrap();
-    disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), Fault::NoSpace));
+    disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
     harness.restart(disk, usize::MAX);
     assert_eq!(harness.published(p).availability, Availability::Unloaded, "the disk is full");
     harness.disk.faults().clear();

@@ -10,7 +10,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::messages::PartitionMessage;
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::journal::{FILES, SMALL_BYTES, is_kept_file};
 use crate::store::mem_disk::PowerCut;
 
@@ -232,7 +232,7 @@ fn startup_without_a_journal_replays_the_last_one_and_removes_it() {
 
 #[test]
 fn a_group_that_fails_is_neither_answered_nor_shown() {
-    for (operation, fault) in [(Operation::Write, Fault::NoSpace), (Operation::Sync, Fault::Io)] {
+    for (operation, fault) in [(Operation::Write, DiskFault::NoSpace), (Operation::Sync, DiskFault::Io)] {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.plain("kept", p).unwrap();
         harness.disk.faults().add(Rule::once(operation, "journal-", fault));

@@ -14,7 +14,7 @@ use crate::runtime::messages::{Outgoing, PartitionMessage};
 use crate::runtime::partition::published::Availability;
 use crate::runtime::partitions::Partitions;
 use crate::store::disk::Disk;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::journal::FILES;
 use crate::store::mem_disk::PowerCut;
 
@@ -41,7 +41,7 @@ impl Harness {
 
     /// The topic is deleted, and its directories stay.
     fn delete_without_files(&mut self, name: &str) {
-        self.disk.faults().add(Rule::always(Operation::Rename, &format!("{name}-"), Fault::Io));
+        self.disk.faults().add(Rule::always(Operation::Rename, &format!("{name}-"), DiskFault::Io));
         self.delete(name);
         self.disk.faults().clear();
     }
@@ -226,7 +226,7 @@ fn a_reload_begins_at_the_latest_recovery_point() {
     harness.close(p);
     // Batches below the recovery point are not verified again, so a wrong checksum there goes unnoticed.
     harness.disk.damage(Path::new("t-0/00000000000000000000.log"), |bytes| bytes[20] ^= 0xff).unwrap();
-    harness.disk.faults().add(Rule::always(Operation::Write, "t-0/", Fault::NoSpace));
+    harness.disk.faults().add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     assert_eq!(harness.plain("b", p), Err(Refusal::KafkaStorageError));
     harness.disk.faults().clear();
     assert_eq!(harness.plain("b", p), Ok(1));

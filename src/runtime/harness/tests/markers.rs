@@ -7,11 +7,11 @@ use crate::engine::{Outcome, PartitionId, Refusal};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::at;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 
 fn fail_writes(harness: &Harness, part: PartitionId) {
     let dir = harness.log_dir(part).display().to_string();
-    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), Fault::NoSpace));
+    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
 }
 
 #[test]

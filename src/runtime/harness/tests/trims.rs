@@ -13,7 +13,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::store::DbMode;
 use crate::runtime::partition::published::Availability;
 use crate::store::disk::Disk;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
 /// Checks that the log has the old start or the new one, all records from there on, and the producer's sequence.
@@ -63,7 +63,9 @@ fn a_crash_between_any_two_steps_loses_nothing_and_damages_nothing() {
 fn a_fault_at_any_write_of_it_loses_nothing_and_damages_nothing() {
     let operations = [Operation::Write, Operation::Sync, Operation::Create, Operation::Rename, Operation::Remove];
     let mut broke = 0;
-    for (operation, fault) in operations.iter().flat_map(|o| [Fault::NoSpace, Fault::Io].map(|fault| (*o, fault))) {
+    for (operation, fault) in
+        operations.iter().flat_map(|o| [DiskFault::NoSpace, DiskFault::Io].map(|fault| (*o, fault)))
+    {
         for after in 0..12 {
             let (mut harness, p, ..) = ready(small());
             harness.fill(p, 10);
@@ -74,7 +76,7 @@ fn a_fault_at_any_write_of_it_loses_nothing_and_damages_nothing() {
             let what = format!("{fault:?} at {operation:?} {after}");
             if harness.broken.is_some() {
                 broke += 1;
-                assert!(fault == Fault::Io || operation == Operation::Sync, "{what}");
+                assert!(fault == DiskFault::Io || operation == Operation::Sync, "{what}");
             } else {
                 harness.disk.faults().clear();
                 assert_eq!(harness.idempotent(7, p), Ok(7), "C-64 {what}");
@@ -140,7 +142,7 @@ fn a_turn_that_hits_a_full_disk_moves_nothing() {
     let requested = harness.send_delete_records(p, 8);
     let refused = harness.send_idempotent(10, p);
     let dir = harness.log_dir(p).display().to_string();
-    harness.disk.faults().add(Rule::once(Operation::Write, &dir, Fault::NoSpace));
+    harness.disk.faults().add(Rule::once(Operation::Write, &dir, DiskFault::NoSpace));
     harness.run_until_idle();
     assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError));
     assert_eq!(harness.log_started(requested), Err(Refusal::KafkaStorageError), "its snapshot included the batch");

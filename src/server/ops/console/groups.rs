@@ -214,7 +214,7 @@ impl Console {
             let offsets = behind(ends, from);
             let lag = Lag {
                 lag_stable: Some(offsets.to_stable),
-                lag_high_watermark: Some(offsets.to_watermark),
+                lag_high_watermark: Some(offsets.to_high_watermark),
                 ..Lag::default()
             };
             let counted = match offsets.to_stable {

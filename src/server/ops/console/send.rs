@@ -15,7 +15,7 @@ use crate::engine::access::{Operation, ResourceType};
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 use crate::engine::{Outcome, TransactionalId};
 use crate::http::Caller;
-use crate::http::console::requests::{Ending, NewRecord, Payload, SeenEpoch};
+use crate::http::console::requests::{AfterSend, NewRecord, Payload, SeenEpoch};
 use crate::http::v1::Transaction;
 
 const CLIENT_ID: &str = "oncelog-console";
@@ -50,15 +50,15 @@ impl Console {
         let mut producer = Producer::transactional(cluster, id.as_str(), timeout_ms).await?;
         let sent = producer.send(&part, vec![record]).await;
         let state = match ending {
-            Ending::Open if sent.is_ok() => Ok("open"),
-            Ending::Commit if sent.is_ok() => producer.end(true).await.map(|()| "committed"),
-            Ending::Abort | Ending::Open | Ending::Commit => producer.end(false).await.map(|()| "aborted"),
+            AfterSend::Open if sent.is_ok() => Ok("open"),
+            AfterSend::Commit if sent.is_ok() => producer.end(true).await.map(|()| "committed"),
+            AfterSend::Abort | AfterSend::Open | AfterSend::Commit => producer.end(false).await.map(|()| "aborted"),
         };
         let (offset, state) = (sent?, state?);
         self.reply(json!({
             "topic": topic, "partition": index, "offset": offset, "state": state,
             "transactional_id": id.as_str(), "producer_epoch": producer.epoch(),
-            "time_left_ms": (ending == Ending::Open).then_some(timeout_ms),
+            "time_left_ms": (ending == AfterSend::Open).then_some(timeout_ms),
         }))
     }
 

@@ -1,7 +1,7 @@
 use std::path::PathBuf;
 
 use super::*;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 
 fn files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
     use crate::store::disk::Disk;
@@ -13,15 +13,15 @@ fn files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
 fn a_failed_append_changes_nothing() {
     // The second append spans three segments. A failure at any step must leave no trace.
     for (operation, after, fault, full) in [
-        (Operation::Write, 0, Fault::NoSpace, true),
-        (Operation::Write, 0, Fault::Short(100), true),
-        (Operation::Write, 1, Fault::NoSpace, true),
-        (Operation::Write, 2, Fault::Short(7), true),
-        (Operation::Create, 0, Fault::NoSpace, true),
-        (Operation::Create, 1, Fault::NoSpace, true),
-        (Operation::Write, 1, Fault::Io, false),
-        (Operation::Sync, 0, Fault::Io, false),
-        (Operation::Sync, 0, Fault::NoSpace, false),
+        (Operation::Write, 0, DiskFault::NoSpace, true),
+        (Operation::Write, 0, DiskFault::Short(100), true),
+        (Operation::Write, 1, DiskFault::NoSpace, true),
+        (Operation::Write, 2, DiskFault::Short(7), true),
+        (Operation::Create, 0, DiskFault::NoSpace, true),
+        (Operation::Create, 1, DiskFault::NoSpace, true),
+        (Operation::Write, 1, DiskFault::Io, false),
+        (Operation::Sync, 0, DiskFault::Io, false),
+        (Operation::Sync, 0, DiskFault::NoSpace, false),
     ] {
         let mut rig = Rig::new();
         rig.append_data(3, 100, None);
@@ -54,8 +54,8 @@ fn a_failed_append_changes_nothing() {
 fn a_failed_rollback_is_broken() {
     let mut rig = Rig::new();
     let bytes = rig.data(1, 10, 0, None);
-    rig.disk.faults().add(Rule::once(Operation::Write, ".log", Fault::NoSpace));
-    rig.disk.faults().add(Rule::once(Operation::Truncate, ".log", Fault::Io));
+    rig.disk.faults().add(Rule::once(Operation::Write, ".log", DiskFault::NoSpace));
+    rig.disk.faults().add(Rule::once(Operation::Truncate, ".log", DiskFault::Io));
     assert!(matches!(rig.log.append(&[bytes], 0), Err(StoreError::Broken(_))));
 }
 
@@ -81,7 +81,7 @@ fn a_failed_sync_is_never_retried() {
     let mut rig = Rig::new();
     rig.append_data(1, 10, None);
     let job = rig.log.take_unsynced().unwrap();
-    rig.disk.faults().add(Rule::once(Operation::Sync, ".log", Fault::NoSpace));
+    rig.disk.faults().add(Rule::once(Operation::Sync, ".log", DiskFault::NoSpace));
     assert!(matches!(job.run(), Err(StoreError::Broken(_))));
     assert!(matches!(job.run(), Err(StoreError::Broken(_))), "a retry would report success");
     rig.append_data(1, 10, None);

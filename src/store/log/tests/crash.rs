@@ -1,5 +1,5 @@
 use super::*;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
 /// The new recovery point is never stored, so the previous one must still work.
@@ -13,7 +13,7 @@ fn checkpoint_without_point(rig: &mut Rig) {
 fn fail_checkpoint(rig: &mut Rig, seed: u64) {
     rig.sync();
     let after = u32::try_from(seed / 3 % 9).unwrap();
-    rig.disk.faults().add(Rule { after, ..Rule::once(Operation::Sync, "", Fault::Io) });
+    rig.disk.faults().add(Rule { after, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
     let snapshot = rig.state.0.snapshot();
     if let Ok(point) = rig.log.checkpoint(&snapshot, rig.log.next_offset()) {
         rig.point = point;

@@ -1,6 +1,6 @@
 use super::*;
 use crate::store::disk::Disk;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
 fn names(disk: &MemDisk, dir: &str) -> Vec<String> {
@@ -23,7 +23,7 @@ fn a_new_log_is_durable_and_looks_like_kafkas() {
 fn an_interrupted_creation_is_completed() {
     for seed in 0..50 {
         let disk = MemDisk::default();
-        disk.faults().add(Rule { after: (seed % 4) as u32, ..Rule::once(Operation::Sync, "", Fault::Io) });
+        disk.faults().add(Rule { after: (seed % 4) as u32, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
         assert!(Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 1, SETTINGS).is_err());
         let disk = disk.crash(PowerCut::Seed(seed));
         Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 2, SETTINGS).unwrap();
@@ -153,7 +153,7 @@ fn a_deleted_directory_never_comes_back_under_its_name() {
         rig.append_data(1, 10, None);
         rig.sync();
         let reader = rig.log.reader();
-        rig.disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Remove, "-delete", Fault::Io) });
+        rig.disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Remove, "-delete", DiskFault::Io) });
         assert!(delete_dir(&rig.disk, Path::new(DIR), 255).is_err());
         assert_eq!(read_all(&reader, 1), rig.batches.concat());
         let disk = rig.disk.crash(PowerCut::Seed(seed));

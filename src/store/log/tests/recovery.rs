@@ -145,13 +145,13 @@ fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
 
 #[test]
 fn recovery_does_not_trust_the_page_cache() {
-    use crate::store::faults::{Fault, Operation, Rule};
+    use crate::store::faults::{DiskFault, Operation, Rule};
     let mut rig = Rig::new();
     rig.append_data(1, 1000, None);
     rig.sync();
     rig.append_data(1, 1000, None);
     let job = rig.log.take_unsynced().unwrap();
-    rig.disk.faults().add(Rule::once(Operation::Sync, ".log", Fault::Io));
+    rig.disk.faults().add(Rule::once(Operation::Sync, ".log", DiskFault::Io));
     assert!(job.run().is_err());
     // Only the process restarts, so the page cache still returns what was written.
     let (log, opened, _) = rig.reopened(&rig.disk, 1).unwrap();

@@ -1,7 +1,7 @@
 use super::*;
 use crate::engine::log::{Retention, SegmentSpan};
 use crate::store::disk::Disk;
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::PowerCut;
 
 fn by_age(age_ms: i64) -> Retention {
@@ -71,12 +71,12 @@ fn a_clean_start_trusts_an_empty_active_segment() {
 fn a_roll_on_a_full_disk_creates_no_segment() {
     let mut rig = filled();
     let before = rig.log.extents();
-    rig.disk.faults().add(Rule::once(Operation::Create, ".log", Fault::NoSpace));
+    rig.disk.faults().add(Rule::once(Operation::Create, ".log", DiskFault::NoSpace));
     assert!(matches!(rig.log.roll(0), Err(StoreError::Full(_))));
     assert_eq!(rig.log.extents(), before);
     rig.append_data(1, 10, None);
     rig.log.roll(0).unwrap();
-    rig.disk.faults().add(Rule::once(Operation::Sync, "", Fault::Io));
+    rig.disk.faults().add(Rule::once(Operation::Sync, "", DiskFault::Io));
     rig.append_data(1, 10, None);
     assert!(matches!(rig.log.roll(0), Err(StoreError::Broken(_))), "P1");
 }
@@ -139,7 +139,7 @@ fn a_date_in_the_future_does_not_keep_a_segment_for_ever() {
 fn a_file_that_cannot_be_removed_is_left_to_the_next_opening() {
     let mut rig = filled();
     let log_start = rig.log.extents()[3].base;
-    rig.disk.faults().add(Rule::once(Operation::Remove, ".log", Fault::Io));
+    rig.disk.faults().add(Rule::once(Operation::Remove, ".log", DiskFault::Io));
     assert_eq!(rig.log.drop_below(log_start).segments, 3);
     assert!(rig.log.unlink(2).is_err());
     assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::More, "the others are deleted");

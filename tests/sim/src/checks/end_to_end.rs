@@ -10,7 +10,7 @@ use crate::engine::{Offset, Outcome, PartitionId};
 use crate::history::{Attempt, Batch, History};
 use crate::runtime::harness::Harness;
 
-pub fn check(harness: &mut Harness, history: &History, found: &FinalState, (group, input): (&str, PartitionId)) {
+pub fn check(harness: &mut Harness, history: &History, found: &FinalState, group: &str, input: PartitionId) {
     let committed = match harness.offset(group, input, true) {
         OffsetLookup::Absent => 0,
         OffsetLookup::At(position) => position.offset,

@@ -11,7 +11,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::invariants::ReaderHistory;
 use crate::runtime::harness::{Db, Harness};
 use crate::runtime::messages::Reply;
-use crate::store::faults::{Change, Fault, Operation, Rule};
+use crate::store::faults::{Change, DiskFault, Operation, Rule};
 use crate::store::mem_disk::MemDisk;
 use crate::vfs;
 
@@ -203,7 +203,7 @@ impl Play {
                 self.strike = Some(second);
             } else if self.full && self.restarts <= STARTS_BEFORE_SPACE {
                 for kind in [Operation::Write, Operation::Create] {
-                    disk.faults().add(Rule::always(kind, "", Fault::NoSpace));
+                    disk.faults().add(Rule::always(kind, "", DiskFault::NoSpace));
                 }
             }
             disk.faults().start_recording();

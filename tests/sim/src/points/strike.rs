@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::store::faults::{Change, Fault, Operation, Rule};
+use crate::store::faults::{Change, DiskFault, Operation, Rule};
 use crate::store::mem_disk::{MemDisk, PowerCut};
 
 /// The kind of crash.
@@ -16,7 +16,7 @@ pub(super) enum CrashKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FaultKind {
     /// The change fails once with this fault.
-    Once(Fault),
+    Once(DiskFault),
     /// The disk stays full until space is freed.
     FullFromHere,
     /// The process or the machine crashes.
@@ -42,16 +42,16 @@ impl Strike {
         let Some(change) = noted.get(at - 1) else { return Vec::new() };
         let faults: &[FaultKind] = match change.0 {
             Operation::Write => &[
-                FaultKind::Once(Fault::NoSpace),
-                FaultKind::Once(Fault::Short(40)),
-                FaultKind::Once(Fault::Io),
+                FaultKind::Once(DiskFault::NoSpace),
+                FaultKind::Once(DiskFault::Short(40)),
+                FaultKind::Once(DiskFault::Io),
                 FaultKind::FullFromHere,
             ],
             Operation::Create => {
-                &[FaultKind::Once(Fault::NoSpace), FaultKind::Once(Fault::Io), FaultKind::FullFromHere]
+                &[FaultKind::Once(DiskFault::NoSpace), FaultKind::Once(DiskFault::Io), FaultKind::FullFromHere]
             }
-            Operation::Rename => &[FaultKind::Once(Fault::NoSpace), FaultKind::Once(Fault::Io)],
-            Operation::Sync | Operation::Truncate | Operation::Remove => &[FaultKind::Once(Fault::Io)],
+            Operation::Rename => &[FaultKind::Once(DiskFault::NoSpace), FaultKind::Once(DiskFault::Io)],
+            Operation::Sync | Operation::Truncate | Operation::Remove => &[FaultKind::Once(DiskFault::Io)],
             Operation::Read => &[],
         };
         let ends = CUTS.map(|cut| FaultKind::Gone(CrashKind::Cut(cut)));
@@ -62,14 +62,14 @@ impl Strike {
     pub(super) fn new(at: usize, what: FaultKind, noted: &[Change]) -> Self {
         let before = &noted[..at - 1];
         let change = noted[at - 1].clone();
-        let rule = |operation: Operation, times: Option<u32>, fault: Fault| {
+        let rule = |operation: Operation, times: Option<u32>, fault: DiskFault| {
             let after = before.iter().filter(|(before, _)| *before == operation).count();
             Rule { after: u32::try_from(after).unwrap(), times, ..Rule::always(operation, "", fault) }
         };
         let rules = match what {
             FaultKind::Once(fault) => vec![rule(change.0, Some(1), fault)],
             FaultKind::FullFromHere => {
-                [Operation::Write, Operation::Create].map(|kind| rule(kind, None, Fault::NoSpace)).into()
+                [Operation::Write, Operation::Create].map(|kind| rule(kind, None, DiskFault::NoSpace)).into()
             }
             FaultKind::Gone(_) => Vec::new(),
         };
@@ -86,7 +86,7 @@ impl Strike {
 
     /// Whether the fault is a full disk, which the broker must survive.
     pub(super) fn is_no_space(&self) -> bool {
-        matches!(self.what, FaultKind::FullFromHere | FaultKind::Once(Fault::NoSpace | Fault::Short(_)))
+        matches!(self.what, FaultKind::FullFromHere | FaultKind::Once(DiskFault::NoSpace | DiskFault::Short(_)))
     }
 
     /// Whether the fault can lose unsynced writes.

@@ -6,7 +6,7 @@ use crate::engine::PartitionId;
 use crate::runtime::harness::flushes::is_journal_full;
 use crate::runtime::harness::invariants;
 use crate::runtime::messages::{Outgoing, PartitionMessage};
-use crate::store::faults::{Fault, Operation, Rule};
+use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::swarm::JOURNAL_BYTES;
 
@@ -17,18 +17,18 @@ impl Run {
         }
         let swarm = self.swarm.clone();
         if self.dice.once_in(swarm.no_space) {
-            let fault = self.dice.pick(&[Fault::NoSpace, Fault::NoSpace, Fault::Short(30)]);
+            let fault = self.dice.pick(&[DiskFault::NoSpace, DiskFault::NoSpace, DiskFault::Short(30)]);
             let operation = self.dice.pick(&[Operation::Write, Operation::Write, Operation::Create]);
             let times = Some(1 + u32::try_from(self.dice.roll(4)).unwrap());
             self.arm(Rule { times, ..Rule::once(operation, "", fault) });
         }
         if self.dice.once_in(swarm.write_error) {
             self.fatal = true;
-            self.arm(Rule::once(Operation::Write, "", Fault::Io));
+            self.arm(Rule::once(Operation::Write, "", DiskFault::Io));
         }
         if self.dice.once_in(swarm.sync_error) {
             self.fatal = true;
-            self.arm(Rule::once(Operation::Sync, "", Fault::Io));
+            self.arm(Rule::once(Operation::Sync, "", DiskFault::Io));
         }
         if std::mem::take(&mut self.is_at_risk) && self.dice.once_in(swarm.aimed) {
             self.end();
