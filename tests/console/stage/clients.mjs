@@ -1,12 +1,15 @@
 // Real Kafka clients, which run in clients.py.
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { given, start } from './processes.mjs';
+import { given, limited, start } from './processes.mjs';
 
 /** @typedef {string | Buffer | null} Data */
 /** @typedef {string | { key?: Data, value: Data, headers?: [string, Data][], partition?: number, timestamp?: number }} Outgoing a string is the value */
 /** @typedef {{ partition: number, offset: number, key: string | null, value: string | null, headers: [string, string | null][], received_unix_ms: number }} Received bytes as base64 */
 /** @typedef {'read_committed' | 'read_uncommitted'} Isolation */
+
+/** Longer than the timeouts in clients.py, so it ends only a call that has none, or whose process has died. */
+const CALL_MS = 90_000;
 
 const encoded = (/** @type {Data} */ data = null) => (data === null ? null : Buffer.from(data).toString('base64'));
 export const textOf = (/** @type {string | null} */ base64) => Buffer.from(base64 ?? '', 'base64').toString();
@@ -33,10 +36,10 @@ export class Clients {
 
   /** @param {string} method @param {unknown[]} values @returns {Promise<any>} */
   call(method, ...values) {
-    return new Promise((resolve, reject) => {
+    return limited(`the client's ${method}`, CALL_MS, new Promise((resolve, reject) => {
       this.python.stdin.write(`${JSON.stringify([this.calls.length, method, values])}\n`);
       this.calls.push(({ result, error }) => (error ? reject(new Error(error)) : resolve(result)));
-    });
+    }));
   }
 
   /** @param {string | string[]} names */

@@ -36,6 +36,15 @@ export async function stop(child, signal = 'SIGKILL') {
 
 export const stopAll = () => Promise.all([...running].map((child) => stop(child)));
 
+/** Fails, and names what it waited for, if that never ends. @template Result @param {string} what @param {number} limit_ms @param {Promise<Result>} work @returns {Promise<Result>} */
+export function limited(what, limit_ms, work) {
+  return new Promise((resolve, reject) => {
+    const late = new Error(`${what} did not end within ${limit_ms} ms`);
+    const timer = setTimeout(() => reject(late), limit_ms);
+    work.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
 /** Tries until nothing is thrown. @template Result @param {() => Result | Promise<Result>} check @returns {Promise<Result>} */
 export async function eventually(check, patience_ms = PATIENCE_MS) {
   const deadline = performance.now() + patience_ms;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { Broker } from './broker.mjs';
-import { eventually, given, PATIENCE_MS, stopAll } from './processes.mjs';
+import { eventually, given, limited, PATIENCE_MS, stopAll } from './processes.mjs';
 
 /** @import { Locator, Page } from 'playwright-core' */
 
@@ -19,7 +19,10 @@ const [browser] = await Promise.all([chromium.launch({ executablePath: given('CH
 // A tab costs far less than a window, so an empty one keeps the window open between tests.
 export const profile = await browser.newContext({ viewport: { width: 1440, height: 900 }, timezoneId: 'Europe/Berlin' });
 await profile.newPage();
-after(async () => { await browser.close(); await stopAll(); });
+after(async () => { await limited('closing the browser', 60_000, browser.close()); await stopAll(); });
+
+/** Scripts in a page have no timeout. Without this limit, one that hangs would fail its whole file and leave no screenshot. */
+const SCENE_MS = 150_000;
 
 export const WITHOUT_OWN_NETWORK = !process.env.CONSOLE_OWN_NETWORK && 'this machine does not allow a network namespace';
 
@@ -94,7 +97,7 @@ export function scene(name, body, options = {}) {
   test(name, options, async (context) => {
     const tab = new Tab(await profile.newPage());
     try {
-      await body(tab, (figure) => context.diagnostic(figure));
+      await limited(name, SCENE_MS, body(tab, (figure) => context.diagnostic(figure)));
       assert.deepEqual(tab.wrong, []);
     } catch (failure) {
       const path = join(given('CONSOLE_FAILED'), name.replaceAll(/\W+/g, '-').slice(0, 60));
