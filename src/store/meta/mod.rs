@@ -38,7 +38,7 @@ const CHECKPOINT_IDLE_COMMITS: u64 = if cfg!(simulator) { 8 } else { 64 };
 /// A write-ahead log of this length is checkpointed even under load. All requests wait a few milliseconds for a
 /// checkpoint, but a longer log takes more space and slows startup after a crash.
 const CHECKPOINT_FORCED_BYTES: u64 = 12 << 20;
-/// Asking SQLite for that length costs about as much as a commit, so it is done once in this many commits.
+/// Asking SQLite for that length costs about as much as a commit, so under load it is done once in this many commits.
 const MEASURE_COMMITS: u64 = 32;
 
 /// The sizes of the file header and of each frame header in SQLite's write-ahead log.
@@ -159,7 +159,7 @@ impl CoordinatorStore for Meta {
 
     fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError> {
         let mut is_due = idle && self.written.saturating_sub(self.checkpointed) >= CHECKPOINT_IDLE_COMMITS;
-        if self.written.saturating_sub(self.measured) >= MEASURE_COMMITS {
+        if self.written.saturating_sub(self.measured) >= if idle { 1 } else { MEASURE_COMMITS } {
             self.measured = self.written;
             is_due |= self.wal_bytes()? >= CHECKPOINT_FORCED_BYTES;
         }

@@ -305,6 +305,19 @@ fn commits_survive_a_kill_and_a_checkpoint() {
     assert_eq!(meta.load().unwrap().offsets.len(), 50);
 }
 
+#[test]
+fn an_idle_store_checkpoints_a_long_log_of_few_commits() {
+    let root = tempfile::tempdir().unwrap();
+    let (mut meta, _, _) = open(root.path()).unwrap();
+    for n in 0..13 {
+        let group = RowValue::Group(vec![n; 1 << 20]);
+        meta.commit(&put([(RowKey::Group(format!("g{n}").into()), group)])).unwrap();
+    }
+    assert!(meta.wal_bytes().unwrap() > super::CHECKPOINT_FORCED_BYTES);
+    meta.checkpoint_if_due(true).unwrap();
+    assert_eq!(meta.wal_bytes().unwrap(), 0);
+}
+
 /// A copy of the database and the front of its log, made while commits go on.
 #[test]
 fn the_front_of_the_log_holds_what_was_committed_by_then() {
