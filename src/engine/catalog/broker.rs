@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use crate::engine::catalog::describe::{ConfigSource, ConfigType};
-use crate::engine::catalog::keys::{Fallback, KEYS, Parsed, TopicKey};
+use crate::engine::catalog::keys::{ConfigKey, Fallback, KEYS, Parsed};
 
 /// The broker's defaults for topics.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,13 +63,13 @@ impl BrokerLevels {
 }
 
 /// Returns every broker config that supplies a topic default, paired with the topic config.
-pub(super) fn all_fallbacks() -> impl Iterator<Item = (&'static TopicKey, &'static Fallback)> {
+pub(super) fn all_fallbacks() -> impl Iterator<Item = (&'static ConfigKey, &'static Fallback)> {
     KEYS.iter().flat_map(|key| key.fallback.iter().map(move |fallback| (key, fallback)))
 }
 
 impl Fallback {
     /// Parses the broker's value as a value of the topic config, converting hours and minutes to milliseconds.
-    pub(super) fn parse(&self, key: &TopicKey, text: &str) -> Result<Parsed, String> {
+    pub(super) fn parse(&self, key: &ConfigKey, text: &str) -> Result<Parsed, String> {
         if self.unit == 1 {
             return key.check.parse(text);
         }
@@ -79,7 +79,7 @@ impl Fallback {
     }
 
     /// Returns the topic config's default in this config's unit.
-    pub(super) fn default_text(&self, key: &TopicKey) -> Option<Cow<'static, str>> {
+    pub(super) fn default_text(&self, key: &ConfigKey) -> Option<Cow<'static, str>> {
         let text = key.default?;
         if self.unit == 1 {
             return Some(Cow::Borrowed(text));

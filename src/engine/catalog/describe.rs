@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::engine::Refusal;
 use crate::engine::catalog::broker::{BROKER_KEYS, BrokerKey, all_fallbacks};
 use crate::engine::catalog::create::no_such_topic;
-use crate::engine::catalog::keys::{Fallback, TopicKey};
+use crate::engine::catalog::keys::{ConfigKey, Fallback};
 use crate::engine::catalog::settings::excerpt;
 use crate::engine::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
 
@@ -205,7 +205,7 @@ impl TopicSettings {
         entries
     }
 
-    fn describe_key(&self, key: &'static TopicKey, defaults: &Defaults) -> ConfigEntry {
+    fn describe_key(&self, key: &'static ConfigKey, defaults: &Defaults) -> ConfigEntry {
         let levels = self.levels(key, &defaults.levels);
         let synonyms: Vec<_> = levels
             .into_iter()
@@ -278,7 +278,7 @@ fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<Confi
     entries
 }
 
-fn describe_fallback(key: &'static TopicKey, fallback: &'static Fallback, defaults: &Defaults) -> ConfigEntry {
+fn describe_fallback(key: &'static ConfigKey, fallback: &'static Fallback, defaults: &Defaults) -> ConfigEntry {
     let mut synonyms = broker_synonyms(fallback.name, defaults);
     if synonyms.is_empty() {
         synonyms.extend(in_its_unit(key, fallback, defaults));
@@ -301,7 +301,7 @@ fn describe_fallback(key: &'static TopicKey, fallback: &'static Fallback, defaul
 }
 
 /// Converts the value of a higher-priority synonym into this config's unit, if the result is a whole number.
-fn in_its_unit(key: &TopicKey, fallback: &Fallback, defaults: &Defaults) -> Option<Synonym> {
+fn in_its_unit(key: &ConfigKey, fallback: &Fallback, defaults: &Defaults) -> Option<Synonym> {
     let stronger = key.fallback.iter().take_while(|other| other.name != fallback.name);
     let mut given =
         stronger.flat_map(|other| broker_synonyms(other.name, defaults).into_iter().map(move |one| (other, one)));

@@ -172,7 +172,7 @@ pub(super) struct Fallback {
 
 /// One setting of a topic.
 #[derive(Debug)]
-pub(super) struct TopicKey {
+pub(super) struct ConfigKey {
     pub(super) name: &'static str,
     pub(super) check: Check,
     /// `None` for a config that is reported only when it is set.
@@ -192,14 +192,14 @@ const MAX: i64 = i64::MAX;
 const MAX_TEXT: &str = "9223372036854775807";
 const CODECS: &[&str] = &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
 
-pub(super) fn topic_key(name: &str) -> Option<&'static TopicKey> {
+pub(super) fn topic_key(name: &str) -> Option<&'static ConfigKey> {
     let at = KEYS.binary_search_by(|key| key.name.cmp(name)).ok()?;
     KEYS.get(at)
 }
 
 macro_rules! keys {
     ($($name:literal $check:expr, $default:expr, [$($fallback:literal $(* $unit:expr)?),*] $doc:literal;)+) => {
-        &[$(TopicKey {
+        &[$(ConfigKey {
             name: $name,
             check: $check,
             default: $default,
@@ -213,7 +213,7 @@ macro_rules! keys {
 
 /// All topic configs, sorted by name for binary search. Those that Kafka 4.0 removed are rejected as unknown
 ///
-pub(super) static KEYS: &[TopicKey] = keys! {
+pub(super) static KEYS: &[ConfigKey] = keys! {
     "cleanup.policy" Check::ListOf(&["compact", "delete"]), Some("delete"), ["log.cleanup.policy"]
         "With 'delete', segments are deleted by age and size. 'compact' requires keys, but logs are not compacted yet.";
     "compression.gzip.level" Check::Level(1, 9), Some("-1"), ["compression.gzip.level"]

@@ -8,7 +8,7 @@ use crate::engine::batch::check::TimestampType;
 use crate::engine::Refusal;
 use crate::engine::batch::recompress::CompressionType;
 use crate::engine::catalog::describe::ConfigSource;
-use crate::engine::catalog::keys::{KEYS, Parsed, TopicKey, list_items, topic_key};
+use crate::engine::catalog::keys::{ConfigKey, KEYS, Parsed, list_items, topic_key};
 use crate::engine::catalog::{BrokerLevels, CatalogError};
 
 #[cfg(test)]
@@ -188,7 +188,7 @@ impl TopicSettings {
     }
 
     /// Every level at which the key has a valid value, the one in effect first.
-    pub(super) fn levels<'a>(&'a self, key: &'static TopicKey, levels: &'a BrokerLevels) -> Vec<Level<'a>> {
+    pub(super) fn levels<'a>(&'a self, key: &'static ConfigKey, levels: &'a BrokerLevels) -> Vec<Level<'a>> {
         let mut found = Vec::new();
         if let Some(text) = self.given.get(key.name)
             && let Ok(parsed) = key.check.parse(text)
@@ -261,13 +261,13 @@ impl TopicSettings {
     }
 
     /// Returns the known keys that have a value.
-    pub(super) fn visible_keys(&self) -> impl Iterator<Item = &'static TopicKey> {
+    pub(super) fn visible_keys(&self) -> impl Iterator<Item = &'static ConfigKey> {
         KEYS.iter().filter(|key| key.default.is_some() || self.given.contains_key(key.name))
     }
 }
 
 /// Looks up a key. An unknown one is INVALID_CONFIG.
-pub(super) fn known(name: &str) -> Result<&'static TopicKey, CatalogError> {
+pub(super) fn known(name: &str) -> Result<&'static ConfigKey, CatalogError> {
     topic_key(name).ok_or_else(|| invalid(format!("Unknown topic config name: {}", excerpt(name))))
 }
 
