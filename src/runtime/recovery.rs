@@ -230,17 +230,17 @@ impl PartitionRecovery<'_> {
 
     /// Restores the grants of all open transactions, so that they can continue to write.
     fn grant(&mut self, opened: &mut BTreeMap<PartitionId, OpenedPartition>) -> Result<(), StoreError> {
-        let open = self.coordinator.open_transactions();
-        let grants: Vec<(PartitionId, Grant)> = open
-            .flat_map(|(id, txn, ongoing)| {
-                let (txn_no, started_wall_ms) = (ongoing.number, ongoing.started_wall_ms);
-                let grant = Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms };
-                ongoing.parts.iter().map(move |part| (*part, grant.clone()))
-            })
-            .collect();
-        for (part, grant) in grants {
+        let mut grants: BTreeMap<PartitionId, Vec<PartitionMessage>> = BTreeMap::new();
+        for (id, txn, ongoing) in self.coordinator.open_transactions() {
+            let (txn_no, started_wall_ms) = (ongoing.number, ongoing.started_wall_ms);
+            let grant = Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms };
+            for part in ongoing.parts.iter() {
+                grants.entry(*part).or_default().push(PartitionMessage::Grant(grant.clone()));
+            }
+        }
+        for (part, grants) in grants {
             if let Some(opened) = opened.get_mut(&part) {
-                opened.owner.turn_to_disk(vec![PartitionMessage::Grant(grant)], self.now)?;
+                opened.owner.turn_to_disk(grants, self.now)?;
                 // Publish again, because the grant carries the transaction's start time.
                 opened.owner.publish();
             }

@@ -39,6 +39,12 @@ pub(super) fn drop_cache(file: &Arc<dyn File>) -> io::Result<Eviction> {
     })
 }
 
+/// Reads a whole file in order, so that the scattered reads that follow find it in the page cache.
+pub(super) fn fill_cache(file: &dyn File) -> io::Result<()> {
+    let mut chunk = vec![0; CHUNK_BYTES];
+    (0..file.size()?).step_by(CHUNK_BYTES).try_for_each(|pos| file.read_at(&mut chunk, pos).map(drop))
+}
+
 pub(super) fn reads_same(one: &dyn File, other: &dyn File) -> io::Result<bool> {
     let size = one.size()?;
     let (mut left, mut right) = (vec![0; CHUNK_BYTES], vec![0; CHUNK_BYTES]);

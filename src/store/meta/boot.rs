@@ -11,7 +11,7 @@ use super::{Meta, WalFile, copied, schema, sql_error, truncate_wal};
 use crate::engine::log::Incarnations;
 use crate::engine::log::incarnations::Range;
 use crate::store::StoreError;
-use crate::store::cache::{Eviction, drop_cache, reads_same};
+use crate::store::cache::{Eviction, drop_cache, fill_cache, reads_same};
 use crate::store::disk::Disk;
 use crate::store::log::dirs_with_records;
 
@@ -131,7 +131,8 @@ fn verify_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, StoreEr
     let file = disk.open(path).map_err(failed)?;
     file.sync_data().map_err(|e| StoreError::from_sync(&name.to_string(), &e))?;
     match drop_cache(&file).map_err(failed)? {
-        Eviction::Dropped => Ok(CacheTrust::Verified),
+        // SQLite reads every page next, in the order of its trees. Each would be a separate read from the device.
+        Eviction::Dropped => fill_cache(&*file).map(|()| CacheTrust::Verified).map_err(failed),
         Eviction::Cached => Ok(CacheTrust::Assumed),
         Eviction::Bypassed(past) if reads_same(&*file, &*past).map_err(failed)? => Ok(CacheTrust::Verified),
         Eviction::Bypassed(_) => Err(StoreError::Damaged(format!(
