@@ -5,9 +5,10 @@ use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Codes, Ctx};
-use super::features::{FEATURES, Feature};
+use super::features::{Feature, features};
 use super::service::Reply;
 use crate::engine::Refusal;
+use crate::engine::partition::TxnProtocol;
 use crate::wire::Api;
 
 #[cfg(test)]
@@ -31,18 +32,21 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         let code = codes.of(Some(Refusal::InvalidRequest));
         return call.encode(&ApiVersionsResponse::default().with_error_code(code));
     }
-    let response = ApiVersionsResponse::default().with_api_keys(offered());
+    let response = ApiVersionsResponse::default().with_api_keys(offered(ctx.config.transactions.protocol()));
     if call.version < NAMES_SOFTWARE_SINCE {
         return call.encode(&response);
     }
-    // Feature levels change only with the binary, and so only across a restart.
+    // Feature levels change only across a restart.
     let epoch = i64::from(ctx.broker.identity().incarnation);
-    let response = response.with_supported_features(supported(call.version)).with_finalized_features(finalized());
+    let features = features(&ctx.config);
+    let response = response
+        .with_supported_features(supported(&features, call.version))
+        .with_finalized_features(finalized(&features));
     call.encode(&response.with_finalized_features_epoch(epoch))
 }
 
-fn supported(version: i16) -> Vec<SupportedFeatureKey> {
-    let listed = FEATURES.iter().filter(|feature| version >= FEATURES_FROM_0_SINCE || feature.lowest > 0);
+fn supported(features: &[Feature], version: i16) -> Vec<SupportedFeatureKey> {
+    let listed = features.iter().filter(|feature| version >= FEATURES_FROM_0_SINCE || feature.lowest > 0);
     let key = |feature: &Feature| {
         let key = SupportedFeatureKey::default().with_name(StrBytes::from_static_str(feature.name));
         key.with_min_version(feature.lowest).with_max_version(feature.highest)
@@ -50,19 +54,18 @@ fn supported(version: i16) -> Vec<SupportedFeatureKey> {
     listed.map(key).collect()
 }
 
-fn finalized() -> Vec<FinalizedFeatureKey> {
+fn finalized(features: &[Feature]) -> Vec<FinalizedFeatureKey> {
     let key = |feature: &Feature| {
         let key = FinalizedFeatureKey::default().with_name(StrBytes::from_static_str(feature.name));
         key.with_min_version_level(feature.level).with_max_version_level(feature.level)
     };
-    FEATURES.iter().map(key).collect()
+    features.iter().map(key).collect()
 }
 
-fn offered() -> Vec<ApiVersion> {
+fn offered(protocol: TxnProtocol) -> Vec<ApiVersion> {
     let row = |api: &Api| {
-        let versions = api.versions();
         let row = ApiVersion::default().with_api_key(api.key());
-        row.with_min_version(versions.listed).with_max_version(versions.highest)
+        row.with_min_version(api.versions().listed).with_max_version(api.highest_listed(protocol))
     };
     Api::ALL.iter().map(row).collect()
 }

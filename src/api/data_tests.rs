@@ -275,7 +275,13 @@ async fn committed_readers_wait_for_the_end_of_a_transaction() {
     assert_eq!(bench.list(8, 0, -1).await, (3, -1, 0), "T-520");
     // The marker wakes the reader before its timeout.
     let waiting = committed(1, 600_000);
-    let end = bench.running.broker.end_txn(id, producer, Outcome::Abort, None);
+    let end = bench.running.broker.end_txn(
+        id,
+        producer,
+        Outcome::Abort,
+        crate::engine::partition::TxnProtocol::Classic,
+        None,
+    );
     let (response, ended) = tokio::join!(bench.fetch(12, &waiting), end);
     ended.unwrap();
     assert_eq!(offsets(&response[0]), [1, 2, 3], "T-516, T-504");

@@ -1,4 +1,4 @@
-//! EndTxn commits or aborts a transaction of the classic protocol (T-251 to T-254).
+//! EndTxn commits or aborts a transaction (T-251 to T-260).
 //!
 //! `Broker::end_txn` passes the request to the coordinator, which seals the partitions, stores the decision and has the
 //! markers written. `runtime/coordinator/end_txn.rs` describes those steps.
@@ -21,7 +21,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let outcome = if request.committed { Outcome::Commit } else { Outcome::Abort };
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(producer));
-    let verdict = ctx.broker.end_txn(id, producer, outcome, call.client()).await;
-    let code = Codes::new(ctx, call).of(verdict.err());
-    call.encode(&EndTxnResponse::default().with_error_code(code))
+    let verdict = ctx.broker.end_txn(id, producer, outcome, call.api.txn_protocol(call.version), call.client()).await;
+    let response = EndTxnResponse::default();
+    call.encode(&match verdict {
+        Ok(next) => response.with_producer_id(next.id.into()).with_producer_epoch(next.epoch),
+        Err(refusal) => response.with_error_code(Codes::new(ctx, call).of(Some(refusal))),
+    })
 }

@@ -1,5 +1,7 @@
 //! The cluster's feature levels, for ApiVersions and UpdateFeatures.
 
+use crate::config::Config;
+
 /// A feature with its supported range and its finalized level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Feature {
@@ -11,9 +13,12 @@ pub(super) struct Feature {
 
 /// The features that apply to this broker. Unsupported protocols (`group.version`, `share.version`, `streams.version`)
 /// and multi-node features (`kraft.version`, `eligible.leader.replicas.version`) are omitted.
-pub(super) const FEATURES: [Feature; 2] = [
-    // Tools infer the Kafka release from this level, and hide functions that it lacks. Level 30 is Kafka 4.3.
-    Feature { name: "metadata.version", lowest: 7, highest: 30, level: 30 },
-    // At level 2, clients would use the newer transaction protocol.
-    Feature { name: "transaction.version", lowest: 0, highest: 1, level: 1 },
-];
+pub(super) fn features(config: &Config) -> [Feature; 2] {
+    let level = config.transactions.version;
+    [
+        // Tools infer the Kafka release from this level, and hide functions that it lacks. Level 30 is Kafka 4.3.
+        Feature { name: "metadata.version", lowest: 7, highest: 30, level: 30 },
+        // At level 2, clients that know KIP-890 use it.
+        Feature { name: "transaction.version", lowest: 0, highest: level, level },
+    ]
+}

@@ -1,4 +1,4 @@
-//! Produce (key 0, versions 3 to 9).
+//! Produce (key 0, versions 3 to 12).
 //!
 //! [`handle`] authorizes the request, validates each batch ([`Validator`], `engine::batch::check`) and passes it to
 //! [`Broker::produce`]. The partition's owner then checks the producer's epoch, grant and sequence in
@@ -9,6 +9,7 @@
 //! [`Broker::produce`]: crate::runtime::broker::Broker::produce
 //! [`Partition::admit`]: crate::engine::partition::Partition::admit
 
+mod implicit_add;
 mod retry;
 mod validate;
 
@@ -45,8 +46,8 @@ use validate::PartitionRecords;
 const ADMIN_CLIENT: &str = "__admin_client";
 
 /// Handles one request. Its batches reach the partitions' mailboxes before those of the connection's next request.
-/// Normally that happens on the first poll. While a batch is validated on another thread, later requests queue behind
-/// it.
+/// Normally that happens on the first poll. While a batch is validated on another thread, or its partition is added to
+/// a transaction, later requests queue behind it.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ProduceRequest = match call.decode() {
         Ok(request) => request,
@@ -54,7 +55,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     };
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
     let takes_long = validated.iter().any(|validated| matches!(validated, Validated::Unfinished(_)));
-    let position = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long);
+    let adds = implicit_add::applies(call, &request);
+    let position = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long || adds);
     let mut turn = match &position {
         Some(position) => Some(position.turn().await),
         None => None,
@@ -62,10 +64,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     if takes_long {
         validated = validate_slow(ctx, call, validated).await;
     }
-    let validated = require_one_producer(validated);
+    let mut validated = require_one_producer(validated);
     record_reconnect(ctx, call, &validated);
+    if adds {
+        implicit_add::add(ctx, call, &mut validated).await;
+    }
     let stored = validated.into_iter().map(async |validated| match validated {
-        Validated::Accepted(part, batch) => ctx.broker.produce(part, batch).await.map_err(ProduceError::from),
+        Validated::Accepted(part, batch) => {
+            ctx.broker.produce(part, batch).await.map_err(|refused| for_version(refused, call.version).into())
+        }
         Validated::Refused(refused) => Err(refused),
         Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
     });
@@ -82,6 +89,17 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         return reply_without_acks(ctx, call, &stored);
     }
     call.encode(&response(ctx, call, request, stored))
+}
+
+/// From version 11 on, a batch for a partition that was not added gets TRANSACTION_ABORTABLE (T-373). That refusal comes
+/// from the coordinator, so it has no log start.
+fn for_version(refused: AppendRefusal, version: i16) -> AppendRefusal {
+    let was_not_added = refused == AppendRefusal { refusal: Refusal::InvalidTxnState, log_start: None };
+    if was_not_added && version >= 11 {
+        AppendRefusal { refusal: Refusal::TransactionAbortable, ..refused }
+    } else {
+        refused
+    }
 }
 
 /// Refuses a request longer than `net.max_request_bytes`, whose records were discarded. A batch that would fit in a
@@ -256,6 +274,7 @@ impl<'a> Validator<'a> {
             compression: settings.compression,
             id: self.id.clone(),
             durable: self.acks == -1,
+            protocol: self.call.api.txn_protocol(self.call.version),
         })
     }
 }

@@ -67,6 +67,7 @@ fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOf
         group: GroupId::from(request.group_id.as_str()),
         claim: convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),
         offsets,
+        protocol: call.api.txn_protocol(call.version),
         client: call.client(),
     }
 }

@@ -1,4 +1,4 @@
-//! UpdateFeatures (57). Feature levels are fixed in the binary and cannot be changed (M-245, A-392).
+//! UpdateFeatures (57). Feature levels cannot be changed while the broker runs (M-245, A-392).
 
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
@@ -6,7 +6,7 @@ use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::ctx::{Call, Codes, Ctx};
-use super::features::FEATURES;
+use super::features::{Feature, features};
 use super::service::Reply;
 use crate::engine::Refusal;
 
@@ -20,7 +20,7 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     };
     let updates = request.feature_updates;
     let mut response = UpdateFeaturesResponse::default();
-    if let Some(message) = updates.iter().find_map(|update| check(update).err()) {
+    if let Some(message) = updates.iter().find_map(|update| check(&features(&ctx.config), update).err()) {
         response.error_code = Codes::new(ctx, call).of(Some(Refusal::InvalidUpdateVersion));
         response.error_message = Some(StrBytes::from_string(message));
     } else if call.version < SINGLE_RESULT_SINCE {
@@ -30,13 +30,16 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
-fn check(update: &FeatureUpdateKey) -> Result<(), String> {
+fn check(features: &[Feature], update: &FeatureUpdateKey) -> Result<(), String> {
     let (name, requested) = (&update.feature, update.max_version_level);
-    match FEATURES.iter().find(|feature| feature.name == update.feature.as_str()) {
+    match features.iter().find(|feature| feature.name == update.feature.as_str()) {
         None => Err(format!(
             "Invalid update version {requested} for feature {name}. This broker does not support this feature."
         )),
         Some(feature) if feature.level == requested => Ok(()),
+        Some(feature) if feature.name == "transaction.version" => {
+            Err(format!("{name} stays at {}; set transactions.version and restart the broker.", feature.level))
+        }
         Some(feature) => Err(format!("{name} stays at {}; it changes with the version of oncelog.", feature.level)),
     }
 }

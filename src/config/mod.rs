@@ -46,6 +46,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::engine::partition::TxnProtocol;
+
 pub use acls::DeclaredAcl;
 pub use address::{Advertised, HostPort};
 pub use console::{Console, ConsoleBind};
@@ -188,10 +190,19 @@ pub struct Topics {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Transactions {
+    pub version: i16,
     pub max_ids: usize,
     pub max_timeout_ms: i64,
     /// An unused transactional id expires after this time (T-612).
     pub id_expiration_ms: i64,
+}
+
+impl Transactions {
+    /// The newest protocol that clients are offered.
+    #[must_use]
+    pub fn protocol(&self) -> TxnProtocol {
+        if self.version >= 2 { TxnProtocol::EpochPerTransaction } else { TxnProtocol::Classic }
+    }
 }
 
 /// Limits of consumer groups (G-402).

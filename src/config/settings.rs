@@ -172,6 +172,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("topics.retention_bytes", bytes(-1, i64::MAX), "bytes retained per partition; -1 for no limit"),
     row("topics.retention_check_interval_ms", ms(1, YEARS), "interval between retention checks"),
     row("create_topics", Accepts::Topics, "topics that are created or updated at every startup"),
+    row("transactions.version", count("versions", 1, 2), "2 also offers the transaction protocol of KIP-890"),
     row("transactions.max_timeout_ms", ms(1, INT), "maximum transaction.timeout.ms that a producer may request"),
     row("transactions.id_expiration_ms", ms(1, YEARS), "idle time after which a transactional id expires"),
     row("transactions.max_ids", count("ids", 1, INT), "maximum number of transactional ids"),
@@ -348,7 +349,12 @@ impl Default for RawConfig {
             },
             topics: builtin_topics(),
             create_topics: DeclaredTopics::default(),
-            transactions: Transactions { max_ids: 1_000_000, max_timeout_ms: 900_000, id_expiration_ms: 604_800_000 },
+            transactions: Transactions {
+                version: 1,
+                max_ids: 1_000_000,
+                max_timeout_ms: 900_000,
+                id_expiration_ms: 604_800_000,
+            },
             groups: Groups {
                 max_groups: 1_000_000,
                 min_session_timeout_ms: 6_000,

@@ -82,6 +82,7 @@ pub enum Refusal {
     TransactionalIdNotFound,
     MismatchedEndpointType,
     UnsupportedEndpointType,
+    TransactionAbortable,
 }
 
 impl fmt::Display for Refusal {

@@ -16,6 +16,7 @@ use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
+use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::Addition;
 use crate::engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId,
@@ -84,6 +85,7 @@ pub struct Batch {
     /// Whether the reply waits for the disk (acks=all).
     pub durable: bool,
     pub timestamp_type: TimestampType,
+    pub protocol: TxnProtocol,
 }
 
 /// The reason why a batch was not stored.
@@ -312,6 +314,7 @@ fn append_message(to: Option<ReplyTo>, batch: &Batch) -> PartitionMessage {
         id: batch.id.clone(),
         durable: batch.durable,
         timestamp_type: batch.timestamp_type,
+        protocol: batch.protocol,
     }))
 }
 
@@ -366,16 +369,19 @@ impl Broker {
         self.request(Command::StageOffsets(stage)).await.map(drop)
     }
 
-    /// EndTxn (T-253). `coordinator/end_txn.rs` describes what happens until the reply.
+    /// EndTxn (T-253). Returns the producer id and epoch for the next transaction.
+    /// `coordinator/end_txn.rs` describes what happens until the reply.
     pub async fn end_txn(
         &self,
         id: TransactionalId,
         producer: Producer,
         outcome: Outcome,
+        protocol: TxnProtocol,
         client: Option<Arc<TxnClient>>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Producer, Refusal> {
         self.record_reconnect(&id, producer, || client.clone());
-        self.request(Command::EndTxn { id, producer, outcome, client }).await.map(drop)
+        let reply = self.request(Command::EndTxn { id, producer, outcome, protocol, client }).await?;
+        Ok(if let Reply::Producer(next) = reply { next } else { producer })
     }
 }
 

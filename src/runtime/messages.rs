@@ -14,7 +14,7 @@ use crate::engine::coordinator::groups::GroupTopics;
 use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
-use crate::engine::partition::{AdminMarker, ProducerState};
+use crate::engine::partition::{AdminMarker, ProducerState, TxnProtocol};
 use crate::engine::txn::{Addition, ConsumerOffset};
 use crate::engine::{
     GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
@@ -154,6 +154,7 @@ pub enum Command {
         id: TransactionalId,
         producer: Producer,
         outcome: Outcome,
+        protocol: TxnProtocol,
         client: Option<Arc<TxnClient>>,
     },
     /// WriteTxnMarkers. All partitions are validated against the same state, and each gets its own reply.
@@ -245,6 +246,8 @@ pub struct StageOffsets {
     pub group: GroupId,
     pub claim: MemberClaim,
     pub offsets: Vec<(PartitionId, ConsumerOffset)>,
+    /// With `EpochPerTransaction`, the request also adds the group (T-242).
+    pub protocol: TxnProtocol,
     pub client: Option<Arc<TxnClient>>,
 }
 
@@ -265,7 +268,7 @@ pub enum Reply {
     /// A refused Produce whose response includes the log start (T-318).
     RefusedAt(Refusal, Offset),
     Done,
-    /// InitProducerId.
+    /// InitProducerId, and EndTxn version 5.
     Producer(Producer),
     /// DescribeTransactions, ListTransactions.
     Txns(Vec<Result<TxnDescription, (TransactionalId, Refusal)>>),

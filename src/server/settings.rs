@@ -63,6 +63,7 @@ pub(super) fn coordinator_settings(config: &Config, incarnation: i32, defaults: 
     CoordinatorSettings {
         incarnation,
         max_timeout_ms: ms(config.transactions.max_timeout_ms),
+        protocol: config.transactions.protocol(),
         id_expiration_ms: config.transactions.id_expiration_ms,
         offsets_retention_ms: i64::from(config.groups.offsets_retention_minutes).saturating_mul(60_000),
         upkeep_ms: config.groups.offsets_retention_check_interval_ms,

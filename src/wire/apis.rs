@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::engine::partition::TxnProtocol;
+
 /// Whether a request can be pipelined with others on its connection (V-131, V-133).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
@@ -19,7 +21,7 @@ pub struct Versions {
     /// The lowest version that is served. A lower one closes the connection (V-104). Only Produce lists more versions
     /// than it serves (T-001, V-124).
     pub lowest: i16,
-    /// The highest version, listed and served.
+    /// The highest version that is served. See [`Api::highest_listed`].
     pub highest: i16,
     /// The first version with compact lengths and tagged fields (KIP-482). It exceeds `highest` if none has them.
     pub flexible: i16,
@@ -79,11 +81,10 @@ macro_rules! apis {
     };
 }
 
-// Produce ends at 9 and Fetch at 12, before topic ids replace names. Produce and the transaction APIs end before
-// `transaction.version` 2, so clients use the classic transaction protocol. The other APIs reach at least the versions
+// Produce and Fetch end at 12, before topic ids replace names. The other APIs reach at least the versions
 // used by clients that are configured with a Kafka version instead of negotiating one.
 apis! {
-    Produce = 0: listed 0, served 3..=9, flexible 9, Pipelined;
+    Produce = 0: listed 0, served 3..=12, flexible 9, Pipelined;
     Fetch = 1: listed 4, served 4..=12, flexible 12, Exclusive;
     ListOffsets = 2: listed 1, served 1..=8, flexible 6, Exclusive;
     Metadata = 3: listed 0, served 0..=13, flexible 9, Exclusive;
@@ -101,13 +102,13 @@ apis! {
     CreateTopics = 19: listed 2, served 2..=7, flexible 5, Exclusive;
     DeleteTopics = 20: listed 1, served 1..=6, flexible 4, Exclusive;
     DeleteRecords = 21: listed 0, served 0..=2, flexible 2, Exclusive;
-    InitProducerId = 22: listed 0, served 0..=4, flexible 2, Exclusive;
+    InitProducerId = 22: listed 0, served 0..=5, flexible 2, Exclusive;
     OffsetForLeaderEpoch = 23: listed 2, served 2..=4, flexible 4, Exclusive;
     AddPartitionsToTxn = 24: listed 0, served 0..=3, flexible 3, Exclusive;
-    AddOffsetsToTxn = 25: listed 0, served 0..=3, flexible 3, Exclusive;
-    EndTxn = 26: listed 0, served 0..=3, flexible 3, Exclusive;
+    AddOffsetsToTxn = 25: listed 0, served 0..=4, flexible 3, Exclusive;
+    EndTxn = 26: listed 0, served 0..=5, flexible 3, Exclusive;
     WriteTxnMarkers = 27: listed 1, served 1..=1, flexible 1, Exclusive;
-    TxnOffsetCommit = 28: listed 0, served 0..=3, flexible 3, Exclusive;
+    TxnOffsetCommit = 28: listed 0, served 0..=5, flexible 3, Exclusive;
     DescribeAcls = 29: listed 1, served 1..=3, flexible 2, Exclusive;
     CreateAcls = 30: listed 1, served 1..=3, flexible 2, Exclusive;
     DeleteAcls = 31: listed 1, served 1..=3, flexible 2, Exclusive;
@@ -149,6 +150,31 @@ impl Api {
     pub const fn serves(self, version: i16) -> bool {
         let versions = self.versions();
         versions.lowest <= version && version <= versions.highest
+    }
+
+    /// Returns the highest version that ApiVersions lists. The versions of KIP-890 are left out unless its protocol is
+    /// offered, although they are always served, as in Kafka.
+    #[must_use]
+    pub fn highest_listed(self, offered: TxnProtocol) -> i16 {
+        const CLASSIC: [(Api, i16); 5] = [
+            (Api::Produce, 9),
+            (Api::InitProducerId, 4),
+            (Api::AddOffsetsToTxn, 3),
+            (Api::EndTxn, 3),
+            (Api::TxnOffsetCommit, 3),
+        ];
+        let classic = CLASSIC.iter().find(|(api, _)| *api == self && offered == TxnProtocol::Classic);
+        classic.map_or(self.versions().highest, |(_, highest)| *highest)
+    }
+
+    /// Returns the transaction protocol that a request of this version follows (T-242, T-252, T-371).
+    #[must_use]
+    pub const fn txn_protocol(self, version: i16) -> TxnProtocol {
+        if matches!((self, version), (Self::Produce, 12..) | (Self::EndTxn | Self::TxnOffsetCommit, 5..)) {
+            TxnProtocol::EpochPerTransaction
+        } else {
+            TxnProtocol::Classic
+        }
     }
 
     /// Whether this version has compact lengths and tagged fields, and so uses request header version 2 (V-102).

@@ -104,6 +104,7 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::TransactionalIdNotFound => 105,
         Refusal::MismatchedEndpointType => 114,
         Refusal::UnsupportedEndpointType => 115,
+        Refusal::TransactionAbortable => 120,
     }
 }
 
@@ -161,6 +162,8 @@ pub const fn fenced(version_knows_90: bool) -> i16 {
 pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
     let translated = match (api, refusal) {
         (_, Refusal::ProducerFenced) => return fenced(api.knows_producer_fenced(version)),
+        (Api::Produce, Refusal::ConcurrentTransactions) if version >= 12 => refusal,
+        (Api::TxnOffsetCommit, Refusal::InvalidTxnState) if version >= 4 => Refusal::TransactionAbortable,
         (
             Api::Produce,
             Refusal::ConcurrentTransactions

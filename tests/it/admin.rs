@@ -35,8 +35,11 @@ fn api_versions_lists_what_is_served() {
         assert_eq!(answer.finalized_features_epoch >= 0, version >= 3, "version {version}");
         let listed: Vec<_> =
             answer.api_keys.iter().map(|row| (row.api_key, row.min_version, row.max_version)).collect();
-        let expected: Vec<_> =
-            (Api::ALL.iter()).map(|api| (api.key(), api.versions().listed, api.versions().highest)).collect();
+        let expected: Vec<_> = (Api::ALL.iter())
+            .map(|api| {
+                (api.key(), api.versions().listed, api.highest_listed(oncelog::engine::partition::TxnProtocol::Classic))
+            })
+            .collect();
         assert_eq!(listed, expected, "version {version}");
     }
 }

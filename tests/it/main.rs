@@ -20,6 +20,7 @@ mod declared;
 mod demo;
 mod demo_verify;
 mod doctor;
+mod epoch_per_txn;
 mod faults;
 mod full_disk;
 mod groups;

@@ -37,7 +37,11 @@ func transactions(a *app) string {
 		a.ok(err)
 		return described[id].State
 	}, "CompleteCommit")
-	a.equal("producer", a.producer(topic, 1, pid), [3]int64{int64(epoch), 1, -1})
+	ended := [3]int64{int64(epoch), 1, -1}
+	if epochPerTransaction {
+		ended = [3]int64{int64(epoch) + 1, -1, -1}
+	}
+	a.equal("producer", a.producer(topic, 1, pid), ended)
 	missing, err := a.adm.DescribeTransactions(a, id+"-missing")
 	a.ok(err)
 	a.refused("missing id", missing[id+"-missing"].Err, kerr.TransactionalIDNotFound)

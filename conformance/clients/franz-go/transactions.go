@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -120,6 +121,9 @@ func fencing(a *app) string {
 	return strings.SplitN(refusal.Error(), ":", 2)[0]
 }
 
+// epochPerTransaction is true if the broker offers transaction version 2, which this client then uses.
+var epochPerTransaction = os.Getenv("ONCELOG_TRANSACTIONS__VERSION") == "2"
+
 // timeout: the broker aborts a timed-out transaction and fences its producer. Cases C-12, C-18.
 func timeout(a *app) string {
 	topic := a.topic("", 1, nil)
@@ -131,7 +135,11 @@ func timeout(a *app) string {
 	took := time.Since(began)
 	a.equal("not aborted early", took > 1900*time.Millisecond, true)
 	refusal := producer.EndTransaction(a, kgo.TryCommit)
-	a.refused("commit", refusal, kerr.ProducerFenced, kerr.InvalidProducerEpoch)
+	if epochPerTransaction {
+		a.refused("commit", refusal, kerr.InvalidTxnState)
+	} else {
+		a.refused("commit", refusal, kerr.ProducerFenced, kerr.InvalidProducerEpoch)
+	}
 	a.equal("committed records", a.committed(topic), []string(nil))
 	return fmt.Sprintf("aborted after %.1f s of 2; %s", took.Seconds(), strings.SplitN(refusal.Error(), ":", 2)[0])
 }

@@ -58,7 +58,10 @@ impl Process {
         for (name, value) in settings {
             command.env(format!("ONCELOG_{name}"), value);
         }
-        if setup != Setup::Plain {
+        if setup == Setup::Version2 {
+            command.env("ONCELOG_TRANSACTIONS__VERSION", "2");
+        }
+        if setup.is_secured() {
             command.envs(SECURED);
         }
         if setup == Setup::Permissive {

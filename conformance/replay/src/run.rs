@@ -80,7 +80,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, String> {
         return leaks::check(options.broker.as_ref().ok_or("--broker is wanted")?, &macros()?);
     }
     let mut played = Played::new();
-    for setup in [Setup::Plain, Setup::Secured, Setup::Permissive] {
+    for setup in [Setup::Plain, Setup::Secured, Setup::Permissive, Setup::Version2] {
         let own: Vec<&Script> = scripts.iter().filter(|script| script.setup() == setup).collect();
         if !own.is_empty() && (options.bootstrap.is_none() || options.setup == setup) {
             played.extend(play(options, setup, &own)?);
@@ -143,7 +143,7 @@ fn play(options: &Options, setup: Setup, scripts: &[&Script]) -> Result<Played, 
     let address = options.bootstrap.or(process.as_ref().map(|process| process.address));
     let address = address.ok_or("--bootstrap or --broker is wanted")?;
     // Scripts with ACLs share their users, so they run one at a time.
-    let (login, jobs) = if setup == Setup::Plain { ("", options.jobs) } else { ("login(a, admin)", 1) };
+    let (login, jobs) = if setup.is_secured() { ("login(a, admin)", 1) } else { ("", options.jobs) };
     let warm_up =
         Script::parse("warm-up", &macros()?, &format!("{login}\n{WARM_UP}")).map_err(|wrong| wrong.to_string())?;
     player(&schema, address, None, "warm-up").play(&warm_up)?;

@@ -20,6 +20,14 @@ pub(crate) enum Setup {
     Secured,
     /// Like `Secured`, with `allow.everyone.if.no.acl.found` and re-authentication.
     Permissive,
+    /// No security, and `transaction.version` 2.
+    Version2,
+}
+
+impl Setup {
+    pub(crate) fn is_secured(self) -> bool {
+        matches!(self, Self::Secured | Self::Permissive)
+    }
 }
 
 impl std::str::FromStr for Setup {
@@ -30,7 +38,8 @@ impl std::str::FromStr for Setup {
             "plain" => Ok(Self::Plain),
             "secured" => Ok(Self::Secured),
             "permissive" => Ok(Self::Permissive),
-            _ => Err("plain, secured or permissive is wanted"),
+            "v2" => Ok(Self::Version2),
+            _ => Err("plain, secured, permissive or v2 is wanted"),
         }
     }
 }

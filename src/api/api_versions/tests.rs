@@ -17,7 +17,7 @@ fn software_names() {
 /// V-124, T-001: librdkafka disables compression if the broker does not list Produce version 0 (C-110).
 #[test]
 fn produce_is_listed_from_0() {
-    let rows = offered();
+    let rows = offered(super::TxnProtocol::Classic);
     let produce = rows.iter().find(|row| row.api_key == 0).unwrap();
     assert_eq!((produce.min_version, produce.max_version), (0, 9));
     assert!(rows.is_sorted_by_key(|row| row.api_key));

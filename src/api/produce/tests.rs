@@ -28,8 +28,14 @@ fn transactional(id: i64, epoch: i16) -> Header {
 }
 
 fn accepted(part: i64, header: Header) -> Validated {
-    let batch =
-        Batch { header, bytes: Bytes::new(), id: None, durable: true, timestamp_type: TimestampType::CreateTime };
+    let batch = Batch {
+        header,
+        bytes: Bytes::new(),
+        id: None,
+        durable: true,
+        timestamp_type: TimestampType::CreateTime,
+        protocol: crate::engine::partition::TxnProtocol::Classic,
+    };
     Validated::Accepted(PartitionId(part), batch)
 }
 

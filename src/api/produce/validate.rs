@@ -5,6 +5,7 @@ use bytes::{Bytes, BytesMut};
 use crate::engine::batch::check::{self, Rejection, Rules, check};
 use crate::engine::batch::recompress::{CompressionType, Recompressed, recompress};
 use crate::engine::batch::{CodecBudget, Header, RecordsError};
+use crate::engine::partition::TxnProtocol;
 use crate::engine::{PartitionId, TransactionalId};
 use crate::runtime::broker::Batch;
 
@@ -20,6 +21,7 @@ pub(super) struct PartitionRecords {
     pub(super) id: Option<TransactionalId>,
     /// Whether the response waits for the flush (acks=all).
     pub(super) durable: bool,
+    pub(super) protocol: TxnProtocol,
 }
 
 impl PartitionRecords {
@@ -46,7 +48,14 @@ impl PartitionRecords {
         };
         Some(self.recompressed(header, bytes, whole).transpose()?.map(|(header, bytes)| {
             let id = self.id.clone().filter(|_| header.is_transactional());
-            Batch { header, bytes, id, durable: self.durable, timestamp_type: self.rules.timestamp_type }
+            Batch {
+                header,
+                bytes,
+                id,
+                durable: self.durable,
+                timestamp_type: self.rules.timestamp_type,
+                protocol: self.protocol,
+            }
         }))
     }
 

@@ -21,6 +21,7 @@ use crate::engine::catalog::{BrokerLevels, CreateTopic, Defaults, Replication};
 use crate::engine::group::GroupConfig;
 use crate::engine::txn::end::EndCause;
 use crate::engine::txn::end::MarkerState;
+use crate::engine::txn::end::Resolution;
 use crate::engine::txn::init::InitRequest;
 use crate::engine::txn::{Addition, ConsumerOffset, TxnClaim};
 use crate::engine::{MemberClaim, Now, Offset, Outcome, Producer, TopicId};
@@ -134,7 +135,10 @@ impl Bench {
         cause: EndCause,
         sealed: &BTreeMap<PartitionId, Option<Offset>>,
     ) -> Option<u64> {
-        let decision_id = self.coordinator.decide(&id.into(), number, outcome, cause, sealed, now(self.ms)).unwrap();
+        let decision_id = self
+            .coordinator
+            .decide(&id.into(), number, Resolution::classic(outcome, cause), sealed, now(self.ms))
+            .unwrap();
         self.coordinator.commit();
         decision_id
     }

@@ -14,7 +14,10 @@ use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK, Timer};
 use crate::engine::group::commit_to_unknown;
-use crate::engine::txn::end::{EndCause, EndCheck, MarkerState, PendingMarker, PendingMarkers, check_end, end};
+use crate::engine::partition::TxnProtocol;
+use crate::engine::txn::end::{
+    EndCheck, MarkerState, PendingMarker, PendingMarkers, Resolution, check_end, check_end_by_epoch, end,
+};
 use crate::engine::txn::init::{InitRequest, InitStep, init};
 use crate::engine::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, StagedOffset, Txn, TxnClaim, TxnState};
 use crate::engine::{GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
@@ -258,10 +261,18 @@ impl CoordinatorState {
 /// Ending a transaction, in call order.
 impl CoordinatorState {
     /// Checks an EndTxn with [`check_end`] (T-253). Also returns the open transaction's number, or 0 if none is open.
-    pub fn check_end(&self, claimed: TxnClaim<'_>, outcome: Outcome) -> Result<(EndCheck, u64), Refusal> {
+    pub fn check_end(
+        &self,
+        claimed: TxnClaim<'_>,
+        outcome: Outcome,
+        protocol: TxnProtocol,
+    ) -> Result<(EndCheck, u64), Refusal> {
         let TxnClaim { id, producer } = claimed;
         let txn = self.txn(id)?;
-        let check = check_end(txn, producer, outcome, self.is_completing(id))?;
+        let check = match protocol {
+            TxnProtocol::Classic => check_end(txn, producer, outcome, self.is_completing(id))?,
+            TxnProtocol::EpochPerTransaction => check_end_by_epoch(txn, producer, outcome, self.is_completing(id))?,
+        };
         Ok((check, txn.ongoing().map_or(0, |ongoing| ongoing.number)))
     }
 
@@ -288,13 +299,15 @@ impl CoordinatorState {
         &mut self,
         id: &TransactionalId,
         number: u64,
-        outcome: Outcome,
-        cause: EndCause,
+        resolution: Resolution,
         sealed: &BTreeMap<PartitionId, Option<Offset>>,
         now: Now,
     ) -> Result<Option<u64>, Refusal> {
-        let txn = self.txn(id)?;
-        let ended = end(txn, number, outcome, cause, now)?;
+        let outcome = resolution.outcome;
+        let ended = end(self.txn(id)?, number, resolution, self.id_counters().next_producer_id, now)?;
+        if ended.next.producer.id != ended.marker.id {
+            self.allocate_producer_id();
+        }
         let mut offsets = Vec::new();
         for (key, staged) in ended.was.staged.iter() {
             match outcome {

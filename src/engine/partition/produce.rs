@@ -1,6 +1,7 @@
 //! Decides whether a partition accepts a Produce batch, and which error the client gets otherwise.
 //!
 //! A transactional batch needs a *grant*, which the coordinator sends to the partition for AddPartitionsToTxn.
+//! From version 12 on, Produce adds its partitions itself.
 //!
 //! INVALID_TXN_STATE has these causes:
 //!
@@ -67,9 +68,10 @@ impl Partition {
         &mut self,
         header: &Header,
         txn: Option<&TransactionalId>,
+        protocol: TxnProtocol,
         now: Now,
     ) -> Result<Admission, NotAdmitted> {
-        match self.check_batch(header, txn, now) {
+        match self.check_batch(header, txn, protocol, now) {
             Ok(Some(batch)) => Ok(Admission::Duplicate {
                 base_offset: batch.base_offset(),
                 last_offset: batch.last_offset,
@@ -95,6 +97,7 @@ impl Partition {
         &mut self,
         header: &Header,
         txn: Option<&TransactionalId>,
+        protocol: TxnProtocol,
         now: Now,
     ) -> Result<Option<RetainedBatch>, NotAdmitted> {
         let Some(producer) = header.producer() else { return Ok(None) };
@@ -104,7 +107,7 @@ impl Partition {
         if let Some(batch) = entry.and_then(|entry| entry.duplicate_of(header)) {
             return Ok(Some(*batch));
         }
-        check_writer(entry, header, grant_state)?;
+        check_writer(entry, header, grant_state, protocol)?;
         if entry.is_none() && self.pending_retries.holds_back(header, now) {
             return Err(Refusal::OutOfOrderSequence.into());
         }
@@ -213,6 +216,7 @@ fn check_writer(
     entry: Option<&ProducerEntry>,
     header: &Header,
     grant_state: Option<GrantState>,
+    protocol: TxnProtocol,
 ) -> Result<(), NotAdmitted> {
     let open = entry.and_then(|entry| entry.open.map(|_| entry.epoch));
     match grant_state {
@@ -224,7 +228,7 @@ fn check_writer(
         }
         Some(GrantState::Open) | None => {}
     }
-    let opens = grant_state.filter(|_| open.is_none()).map(|_| TxnProtocol::Classic);
+    let opens = grant_state.filter(|_| open.is_none()).map(|_| protocol);
     check_sequence(entry, header, opens)?;
     if grant_state.is_none() && open.is_some() {
         return Err(Refusal::InvalidTxnState.into());

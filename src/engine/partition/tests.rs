@@ -111,7 +111,7 @@ fn check(story: &str, steps: &[Step]) {
             Send(sent, want) => {
                 let before = trace(&partition);
                 let id = sent.txn.map(TransactionalId::from);
-                let got = answer(partition.admit(&header(&sent), id.as_ref(), now(ms)));
+                let got = answer(partition.admit(&header(&sent), id.as_ref(), TxnProtocol::Classic, now(ms)));
                 assert_eq!(got, want, "{place}");
                 let same = before == trace(&partition);
                 assert_eq!(same, !matches!(got, At(_)), "{place}: T-359, X-95");
@@ -273,9 +273,13 @@ fn pending_retries_are_bounded() {
     for id in 0..5000 {
         partition.pending_retries().record(&sent(id, 0), now(id));
     }
-    assert_eq!(answer(partition.admit(&sent(4999, 1), None, now(5000))), GAP);
-    assert_eq!(answer(partition.admit(&sent(4000, 1), None, now(5000))), GAP);
-    assert_eq!(answer(partition.admit(&sent(3999, 1), None, now(5000))), At(0), "the oldest are forgotten");
+    assert_eq!(answer(partition.admit(&sent(4999, 1), None, TxnProtocol::Classic, now(5000))), GAP);
+    assert_eq!(answer(partition.admit(&sent(4000, 1), None, TxnProtocol::Classic, now(5000))), GAP);
+    assert_eq!(
+        answer(partition.admit(&sent(3999, 1), None, TxnProtocol::Classic, now(5000))),
+        At(0),
+        "the oldest are forgotten"
+    );
 }
 
 #[test]
@@ -371,9 +375,9 @@ fn two_open() -> Partition {
     partition.grant(give(3, 1));
     partition.grant(Grant { txn: "b".into(), producer: OTHER, txn_no: 1, started_wall_ms: i64::MAX });
     let sent = Sent { id: Q, epoch: 0, sequence: 0, count: 2, txn: Some("b") };
-    partition.admit(&header(&sent), Some(&"b".into()), now(5)).unwrap();
-    partition.admit(&header(&txn(3, 0, 4)), Some(&TXN.into()), now(6)).unwrap();
-    partition.admit(&header(&txn(3, 4, 4)), Some(&TXN.into()), now(7)).unwrap();
+    partition.admit(&header(&sent), Some(&"b".into()), TxnProtocol::Classic, now(5)).unwrap();
+    partition.admit(&header(&txn(3, 0, 4)), Some(&TXN.into()), TxnProtocol::Classic, now(6)).unwrap();
+    partition.admit(&header(&txn(3, 4, 4)), Some(&TXN.into()), TxnProtocol::Classic, now(7)).unwrap();
     partition
 }
 
@@ -436,7 +440,7 @@ fn describe_producers() {
 #[test]
 fn a_duplicate_reports_the_original_arrival_time() {
     let mut partition = Partition::new(0, 0);
-    partition.admit(&header(&plain(0, 0, 3)), None, now(5)).unwrap();
-    let again = partition.admit(&header(&plain(0, 0, 3)), None, now(50));
+    partition.admit(&header(&plain(0, 0, 3)), None, TxnProtocol::Classic, now(5)).unwrap();
+    let again = partition.admit(&header(&plain(0, 0, 3)), None, TxnProtocol::Classic, now(50));
     assert_eq!(again, Ok(Admission::Duplicate { base_offset: 0, last_offset: 2, arrived_wall_ms: now(5).wall_ms }));
 }

@@ -2,7 +2,8 @@
 //!
 //! A transaction commits if three conditions hold, in this order:
 //!
-//! 1. [`check_end`]: the EndTxn has the current producer id and epoch, and a transaction is open.
+//! 1. [`check_end`]: the EndTxn has the current producer id and epoch, and a transaction is open. Version 5
+//!    uses [`check_end_by_epoch`].
 //! 2. Every partition is sealed, the records are durable, and no timeout, new producer or operator has requested an
 //!    abort meanwhile. This involves waiting, so it is `ready_decision` in `runtime/coordinator/end_txn.rs`.
 //! 3. [`end`]: the same transaction is still open. Every commit and abort passes through this function.
@@ -12,15 +13,15 @@
 
 use std::collections::BTreeMap;
 
-use super::{Ongoing, Txn, TxnState};
+use super::{LAST_EPOCH, Ongoing, Txn, TxnState};
 use crate::engine::coordinator::offsets::{OffsetKey, StoredOffset};
-use crate::engine::partition::MarkerRequest;
+use crate::engine::partition::{MarkerRequest, TxnProtocol};
 use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
 /// Why a transaction ends. The variant names appear in log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EndCause {
-    /// The producer sent EndTxn. The epoch does not change (T-404).
+    /// The producer sent EndTxn. In the classic protocol, the epoch does not change (T-404).
     Client,
     /// A new producer initialized the id. The markers carry a bumped epoch, which fences the old one (T-141).
     NewOwner,
@@ -30,11 +31,30 @@ pub enum EndCause {
     Admin,
 }
 
+/// How a transaction is to end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Resolution {
+    pub outcome: Outcome,
+    pub cause: EndCause,
+    /// With `EpochPerTransaction`, the epoch rises and the producer may continue with the new one, whatever the cause.
+    pub protocol: TxnProtocol,
+}
+
+impl Resolution {
+    /// An end after which only a producer that requested it with EndTxn may continue.
+    #[must_use]
+    pub fn classic(outcome: Outcome, cause: EndCause) -> Self {
+        Self { outcome, cause, protocol: TxnProtocol::Classic }
+    }
+}
+
 /// How to proceed with a valid EndTxn (T-253).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EndCheck {
     /// The transaction is open. The caller seals its partitions and then decides.
     Decide,
+    /// No transaction is open, but the producer aborts to get a new epoch (T-258). The caller begins an empty one.
+    AbortEmpty,
     /// The transaction has already completed with this outcome, so the retry succeeds.
     Repeated,
     /// Markers of a decision are pending. A request for the `same` outcome waits for them for a limited time. Otherwise
@@ -58,29 +78,58 @@ pub fn check_end(txn: &Txn, claimed: Producer, requested: Outcome, completing: b
     }
 }
 
+/// The check for EndTxn version 5, whose epoch identifies one transaction (T-255, T-256). A copy that arrives after the
+/// next transaction has begun gets `ProducerFenced` and ends nothing.
+pub fn check_end_by_epoch(
+    txn: &Txn,
+    claimed: Producer,
+    requested: Outcome,
+    completing: bool,
+) -> Result<EndCheck, Refusal> {
+    match txn.state {
+        TxnState::Ended { .. } if is_previous(txn, claimed) => check_end(txn, txn.producer, requested, completing),
+        TxnState::Ongoing(_) => check_end(txn, claimed, requested, completing),
+        TxnState::Empty | TxnState::Ended { .. } => txn.check_producer(claimed).and(match requested {
+            _ if completing => Ok(EndCheck::InProgress { same: false }),
+            Outcome::Abort => Ok(EndCheck::AbortEmpty),
+            Outcome::Commit => Err(Refusal::InvalidTxnState),
+        }),
+    }
+}
+
+/// Whether the current producer is the successor of `claimed`. A fenced producer has no successor (T-609 R).
+fn is_previous(txn: &Txn, claimed: Producer) -> bool {
+    let id = if claimed.epoch == LAST_EPOCH { txn.previous_producer_id } else { txn.producer.id };
+    claimed.epoch >= 0 && claimed == Producer { id, epoch: txn.last_epoch }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndStep {
     /// The state to store.
     pub next: Txn,
-    /// The producer id and epoch for the markers. The epoch is bumped if the producer is fenced (T-404).
+    /// The producer id and epoch for the markers. Only a classic EndTxn keeps the epoch (T-404).
     pub marker: Producer,
     /// The transaction that ended.
     pub was: Ongoing,
 }
 
-/// Ends transaction `number` with `outcome`.
+/// Ends transaction `number`. If the producer is to continue but has no epoch left, it gets the `fresh` producer id
+/// (T-257).
 ///
 /// # Errors
 /// `InvalidTxnState` if that transaction is no longer open. A stale seal round must not end a later transaction.
-pub fn end(txn: &Txn, number: u64, outcome: Outcome, cause: EndCause, now: Now) -> Result<EndStep, Refusal> {
+pub fn end(txn: &Txn, number: u64, resolution: Resolution, fresh: i64, now: Now) -> Result<EndStep, Refusal> {
+    let Resolution { outcome, cause, protocol } = resolution;
     let was = txn.ongoing().filter(|ongoing| ongoing.number == number).ok_or(Refusal::InvalidTxnState)?.clone();
+    let continues = protocol == TxnProtocol::EpochPerTransaction;
     let (epoch, last_epoch) = match cause {
+        _ if continues => (txn.producer.epoch.saturating_add(1), txn.producer.epoch),
         EndCause::Client => (txn.producer.epoch, txn.last_epoch),
         EndCause::NewOwner | EndCause::Timeout | EndCause::Admin => (txn.producer.epoch.saturating_add(1), -1),
     };
     let marker = Producer { id: txn.producer.id, epoch };
     let next = Txn {
-        producer: marker,
+        producer: if continues && epoch > LAST_EPOCH { Producer { id: fresh, epoch: 0 } } else { marker },
         last_epoch,
         state: TxnState::Ended { outcome, started_wall_ms: was.started_wall_ms },
         ..txn.with(TxnState::Empty, now)

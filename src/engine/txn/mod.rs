@@ -26,8 +26,8 @@ pub const LAST_EPOCH: Epoch = 32766;
 pub struct Txn {
     /// The producer that currently owns the id.
     pub producer: Producer,
-    /// The epoch before the last bump that the producer itself requested, or -1. It identifies a retry of that bump
-    /// (T-125). Unlike in Kafka it is stored, so this works across a restart (T-118 R).
+    /// The epoch before the last bump, or -1 if that bump fenced the producer. It identifies a retry (T-125, T-256).
+    /// Unlike in Kafka it is stored, so this works across a restart (T-118 R).
     pub last_epoch: Epoch,
     /// The producer id before the last rotation, or -1 (T-014).
     pub previous_producer_id: i64,
@@ -53,7 +53,7 @@ pub enum TxnState {
 /// An open transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ongoing {
-    /// Identifies the transaction among those of all ids. The epoch cannot, because successive transactions share it.
+    /// Identifies the transaction among those of all ids. The epoch cannot, because classic transactions share it.
     pub number: u64,
     /// The added partitions. Each gets a marker, even if it has no records (T-405).
     pub parts: Arc<BTreeSet<PartitionId>>,

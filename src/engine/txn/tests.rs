@@ -9,6 +9,7 @@ use super::end::{
 };
 use super::init::{InitRequest, InitStep, check_timeout, expected_producer, init};
 use super::*;
+use crate::engine::txn::end::Resolution;
 
 const P: i64 = 7;
 const FRESH: i64 = 900;
@@ -137,15 +138,27 @@ fn epochs_that_an_application_sees() {
                     let addition = Addition::Parts(BTreeSet::from([PartitionId(1)]));
                     id = id.unwrap().add(holder.unwrap(), &addition, 9, now(0)).unwrap();
                 }
-                Commit => id = Some(end(&id.unwrap(), 9, Outcome::Commit, EndCause::Client, now(0)).unwrap().next),
-                TakeOver => id = Some(end(&id.unwrap(), 9, Outcome::Abort, EndCause::NewOwner, now(0)).unwrap().next),
+                Commit => {
+                    id = Some(
+                        end(&id.unwrap(), 9, Resolution::classic(Outcome::Commit, EndCause::Client), -1, now(0))
+                            .unwrap()
+                            .next,
+                    )
+                }
+                TakeOver => {
+                    id = Some(
+                        end(&id.unwrap(), 9, Resolution::classic(Outcome::Abort, EndCause::NewOwner), -1, now(0))
+                            .unwrap()
+                            .next,
+                    )
+                }
             }
         }
         assert_eq!(given, *wanted);
     }
     // The last epoch is fenced with 32767, which no client is given. A new producer id follows.
     let open = txn(32_766, -1, TxnState::Ongoing(ongoing(&[1], &[])));
-    let fence = end(&open, 5, Outcome::Abort, EndCause::NewOwner, now(0)).unwrap();
+    let fence = end(&open, 5, Resolution::classic(Outcome::Abort, EndCause::NewOwner), -1, now(0)).unwrap();
     assert_eq!(fence.marker.epoch, 32_767);
     assert_eq!(run(Some(&fence.next), None), Line::Owns(FRESH, 0, -1, P, true));
     assert_eq!(fence.next.check_producer(producer(32_767)), Err(Refusal::ProducerFenced), "no client has this epoch");
@@ -261,15 +274,18 @@ fn end_by_cause() {
     let table: &[(&str, EndCause, Epoch, Epoch)] =
         &[("T-404", EndCause::Client, 3, 2), ("T-141", EndCause::NewOwner, 4, -1), ("T-603", EndCause::Timeout, 4, -1)];
     for (rule, cause, epoch, last_epoch) in table {
-        let ended = end(&open, 5, Outcome::Abort, *cause, now(50)).unwrap();
+        let ended = end(&open, 5, Resolution::classic(Outcome::Abort, *cause), -1, now(50)).unwrap();
         assert_eq!((ended.marker, ended.next.producer), (producer(*epoch), producer(*epoch)), "{rule}");
         assert_eq!(ended.next.last_epoch, *last_epoch, "{rule}");
         let kept = TxnState::Ended { outcome: Outcome::Abort, started_wall_ms: 1_000_010 };
         assert_eq!(ended.next.state, kept, "T-019, T-803 {rule}");
     }
-    assert!(end(&open, 4, Outcome::Commit, EndCause::Client, now(50)).is_err(), "another transaction's seal is void");
+    assert!(
+        end(&open, 4, Resolution::classic(Outcome::Commit, EndCause::Client), -1, now(50)).is_err(),
+        "another transaction's seal is void"
+    );
     let over = txn(3, 2, ended(Outcome::Abort));
-    assert!(end(&over, 5, Outcome::Commit, EndCause::Client, now(50)).is_err());
+    assert!(end(&over, 5, Resolution::classic(Outcome::Commit, EndCause::Client), -1, now(50)).is_err());
 }
 
 #[test]

@@ -28,16 +28,17 @@
 //! the order is `EndRequested`, `Sealed`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
 //! `Completed`, `Finished`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step};
 use crate::engine::coordinator::Timer;
 use crate::engine::coordinator::clients::TxnClient;
+use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::end::{
-    EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, after_failure,
+    EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
-use crate::engine::txn::{Txn, TxnClaim};
+use crate::engine::txn::{Addition, Txn, TxnClaim};
 use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
 use crate::known_bugs::{Bug, is_in};
 use crate::metrics::FencingReason;
@@ -54,8 +55,7 @@ use crate::runtime::messages::{
 pub(super) struct EndRequest {
     /// The waiting caller and its command. A timeout has no caller, and a new producer is told to retry instead.
     pub(super) caller: Option<(ReplyTo, Command)>,
-    pub(super) outcome: Outcome,
-    pub(super) cause: EndCause,
+    pub(super) resolution: Resolution,
     /// The client that is taking over the transactional id, if any.
     pub(super) client: Option<Arc<TxnClient>>,
 }
@@ -67,18 +67,21 @@ impl Coordinator {
         to: ReplyTo,
         command: &Command,
         claimed: TxnClaim<'_>,
-        outcome: Outcome,
+        resolution: Resolution,
         now: Now,
         effects: &mut Effects,
     ) {
-        let id = claimed.id;
-        match self.state.check_end(claimed, outcome) {
-            Ok((EndCheck::Decide, number)) => {
-                let caller = Some((to, command.clone()));
-                let request = EndRequest { caller, outcome, cause: EndCause::Client, client: None };
-                self.request_end(id, number, request, effects);
+        let (id, outcome) = (claimed.id, resolution.outcome);
+        let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None };
+        match self.state.check_end(claimed, outcome, resolution.protocol) {
+            Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
+            Ok((EndCheck::AbortEmpty, _)) => {
+                match self.add(command, claimed, &Addition::Parts(BTreeSet::new()), now, effects) {
+                    Ok(begun) => self.request_end(id, begun.number, request(), effects),
+                    Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
+                }
             }
-            Ok((EndCheck::Repeated, _)) => effects.reply(to, Reply::Done),
+            Ok((EndCheck::Repeated, _)) => effects.reply(to, success(command, self.producer_of(id))),
             Ok((EndCheck::InProgress { same: true }, _)) => {
                 let until_mono_ms = now.mono_ms.saturating_add(WAIT_MS);
                 let on_completion = OnCompletion::Succeed { outcome, command: command.clone() };
@@ -98,9 +101,15 @@ impl Coordinator {
     /// Aborts a transaction that has outlived its timeout.
     pub(super) fn time_out(&mut self, id: &TransactionalId, effects: &mut Effects) {
         if let Some(number) = self.state.txns.get(id).and_then(Txn::ongoing).map(|ongoing| ongoing.number) {
-            let request = EndRequest { caller: None, outcome: Outcome::Abort, cause: EndCause::Timeout, client: None };
+            let request = EndRequest { caller: None, resolution: self.abort_for(EndCause::Timeout), client: None };
             self.request_end(id, number, request, effects);
         }
+    }
+
+    /// Returns an abort that the producer did not request. Only after a timeout can it continue (T-607e).
+    pub(super) fn abort_for(&self, cause: EndCause) -> Resolution {
+        let protocol = if cause == EndCause::Timeout { self.settings.protocol } else { TxnProtocol::Classic };
+        Resolution { outcome: Outcome::Abort, cause, protocol }
     }
 
     /// Starts every end of a transaction. Later steps of this turn must already see the id as ending, or they could
@@ -158,13 +167,18 @@ impl Coordinator {
         now: Now,
         turn: &mut CoordinatorTurn,
     ) {
-        let fences = request.cause != EndCause::Client;
+        let fences = request.resolution.cause != EndCause::Client;
         if let Some(ending) = self.endings.get_mut(id).filter(|ending| ending.number == number) {
-            let differs =
-                |earlier: &EndRequest| earlier.cause == EndCause::Client && earlier.outcome != request.outcome;
+            let differs = |earlier: &EndRequest| {
+                earlier.resolution.cause == EndCause::Client && earlier.resolution.outcome != request.resolution.outcome
+            };
             if fences {
                 self.state.pause_timeout(id);
-                self.events.emit(&Event::EndRequested { number, outcome: request.outcome, cause: request.cause });
+                self.events.emit(&Event::EndRequested {
+                    number,
+                    outcome: request.resolution.outcome,
+                    cause: request.resolution.cause,
+                });
             }
             if !fences && ending.requests.iter().any(differs) {
                 refuse(turn, &request, Refusal::ConcurrentTransactions);
@@ -185,7 +199,11 @@ impl Coordinator {
         if fences {
             self.state.pause_timeout(id);
         }
-        self.events.emit(&Event::EndRequested { number, outcome: request.outcome, cause: request.cause });
+        self.events.emit(&Event::EndRequested {
+            number,
+            outcome: request.resolution.outcome,
+            cause: request.resolution.cause,
+        });
         self.rounds = self.rounds.saturating_add(1);
         let round = self.rounds;
         let skips_seals = is_in(Bug::DecisionAtReceipt);
@@ -247,19 +265,21 @@ fn refuse(turn: &mut CoordinatorTurn, request: &EndRequest, refusal: Refusal) {
 impl Ending {
     /// Returns the decision if the seals allow it now. A commit needs all of the transaction's records on disk. An
     /// abort only needs every grant closed.
-    fn ready_decision(&self) -> Option<(Outcome, EndCause)> {
+    fn ready_decision(&self) -> Option<Resolution> {
         let request = self.fencing().or_else(|| self.requests.first())?;
         let ready = |state: &SealState| match state {
             SealState::Requested => false,
-            SealState::Closed(_) => request.outcome == Outcome::Abort,
+            SealState::Closed(_) => request.resolution.outcome == Outcome::Abort,
             SealState::Durable(_) | SealState::Gone => true,
         };
-        self.seals.values().all(ready).then_some((request.outcome, request.cause))
+        self.seals.values().all(ready).then_some(request.resolution)
     }
 
-    /// Returns the first request that fences the producer.
+    /// Returns the first abort that the producer did not request. One that fences it for good takes precedence over one
+    /// after which it may continue.
     fn fencing(&self) -> Option<&EndRequest> {
-        self.requests.iter().find(|request| request.cause != EndCause::Client)
+        let aborts = self.requests.iter().filter(|request| request.resolution.cause != EndCause::Client);
+        aborts.min_by_key(|request| request.resolution.protocol == TxnProtocol::EpochPerTransaction)
     }
 
     /// Returns each partition's log end at its seal, or `None` for a deleted partition.
@@ -277,20 +297,25 @@ impl Coordinator {
     /// ended in another way since the request.
     pub(super) fn decide(&mut self, id: &TransactionalId, now: Now, effects: &mut Effects) {
         let Some(ending) = self.endings.get(id) else { return };
-        let Some((outcome, cause)) = ending.ready_decision() else { return };
+        let Some(resolution @ Resolution { outcome, cause, .. }) = ending.ready_decision() else { return };
         let (number, sealed) = (ending.number, ending.log_ends());
         let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
         let open = self.state.txns.get(id).and_then(Txn::ongoing);
         let open_ms = open.map_or(0, |open| open.age_ms(now));
         let before = self.state.txns.get(id).map(|txn| txn.producer);
-        let Ok(decision_id) = self.state.decide(id, number, outcome, cause, &sealed, now) else {
+        let Ok(decision_id) = self.state.decide(id, number, resolution, &sealed, now) else {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;
         };
         before.into_iter().for_each(|old| self.record_fencing_abort(id, old, cause, now, effects));
         let partitions = sealed.len();
         let decision = Decision { number, decision_id, outcome, cause, partitions, open_ms, sealing_ms, now };
-        effects.after_commit.push(AfterCommit::Decided(id.clone(), decision));
+        effects.after_commit.push(AfterCommit::Decided {
+            id: id.clone(),
+            decision,
+            resolution,
+            next: self.producer_of(id),
+        });
     }
 
     /// Records that the producer was fenced, unless it ended the transaction itself.
@@ -323,8 +348,15 @@ impl Coordinator {
 
     /// Finishes the seal round after its decision is stored. Requests for this outcome now wait for the markers, and
     /// the others are validated again.
-    pub(super) fn on_decided(&mut self, id: &TransactionalId, decision: Decision, turn: &mut CoordinatorTurn) {
-        let Decision { number, decision_id, outcome, cause, now, .. } = decision;
+    pub(super) fn on_decided(
+        &mut self,
+        id: &TransactionalId,
+        decision: Decision,
+        resolution: Resolution,
+        next: Producer,
+        turn: &mut CoordinatorTurn,
+    ) {
+        let Decision { number, decision_id, outcome, now, .. } = decision;
         let ending = self.endings.remove(id);
         let traced = ending.as_ref().filter(|_| self.events.is_traced(number));
         let named = traced.map(|ending| self.named_partitions(ending)).unwrap_or_default();
@@ -332,9 +364,10 @@ impl Coordinator {
         for request in ending.map(|ending| ending.requests).unwrap_or_default() {
             let Some((to, command)) = request.caller else { continue };
             // Any abort satisfies an operator. A client succeeds only if the decision was its own.
-            let same = request.outcome == outcome && (cause == EndCause::Client || request.cause != EndCause::Client);
+            let requested = request.resolution;
+            let same = requested.outcome == outcome && (requested.cause != EndCause::Client || requested == resolution);
             match (same, decision_id) {
-                (true, None) => turn.held.push(Outgoing::Reply(to, Reply::Done)),
+                (true, None) => turn.held.push(Outgoing::Reply(to, success(&command, next))),
                 (true, Some(_)) => {
                     let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(&command));
                     let waiting =
@@ -379,7 +412,7 @@ impl Coordinator {
                 .caller
                 .as_ref()
                 .is_some_and(|(_, command)| matches!(command, Command::AbortTxn { .. } | Command::Fault(_)));
-            request.cause != EndCause::Client && !is_operator
+            request.resolution.cause != EndCause::Client && !is_operator
         };
         let (mut kept, dropped): (Vec<EndRequest>, Vec<EndRequest>) =
             std::mem::take(&mut ending.requests).into_iter().partition(is_kept);
@@ -489,6 +522,12 @@ pub(super) fn max_wait_ms(command: &Command) -> i64 {
     }
 }
 
+/// EndTxn version 5 returns the producer for the next transaction (T-257).
+fn success(command: &Command, next: Producer) -> Reply {
+    let bumps = matches!(command, Command::EndTxn { protocol: TxnProtocol::EpochPerTransaction, .. });
+    if bumps { Reply::Producer(next) } else { Reply::Done }
+}
+
 /// A request that waits until its transactional id's decision is complete.
 #[derive(Debug)]
 pub(super) struct WaitingRequest {
@@ -532,6 +571,10 @@ impl Coordinator {
         }
     }
 
+    fn producer_of(&self, id: &TransactionalId) -> Producer {
+        self.state.txns.get(id).map_or(Producer { id: -1, epoch: -1 }, |txn| txn.producer)
+    }
+
     fn is_deferred(&self, decision_id: u64) -> bool {
         let pending = self.state.pending_markers.get(&decision_id);
         pending.is_some_and(|pending| pending.parts.values().any(|part| part.state == MarkerState::Deferred))
@@ -551,7 +594,8 @@ impl Coordinator {
                     let reply = if self.has_deferred_marker(&command) {
                         Reply::Refused(Refusal::KafkaStorageError)
                     } else {
-                        Reply::Done
+                        // The id's producer cannot change while its markers are pending.
+                        success(&command, self.producer_of(id))
                     };
                     turn.at_once.push(Outgoing::Reply(waiting.to, reply));
                 }

@@ -30,9 +30,9 @@ use crate::engine::catalog::Defaults;
 use crate::engine::coordinator::reset::ResetSummary;
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::coordinator::{CoordinatorState, Timer};
-use crate::engine::partition::MarkerRequest;
+use crate::engine::partition::{MarkerRequest, TxnProtocol};
 use crate::engine::txn::TxnClaim;
-use crate::engine::txn::end::EndCause;
+use crate::engine::txn::end::{EndCause, Resolution};
 use crate::engine::txn::init::InitRequest;
 use crate::engine::{GroupId, Now, Offset, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId, group};
 use crate::known_bugs::{Bug, is_in};
@@ -58,6 +58,8 @@ pub struct CoordinatorSettings {
     pub incarnation: i32,
     /// The longest transaction timeout that a producer may request.
     pub max_timeout_ms: i32,
+    /// The newest protocol that is offered. With `EpochPerTransaction`, a producer can continue after a timeout.
+    pub protocol: TxnProtocol,
     /// How long an idle transactional id is kept.
     pub id_expiration_ms: i64,
     /// How long the committed offsets of an idle group are kept.
@@ -204,7 +206,13 @@ enum AfterCommit {
         number: u64,
         request: EndRequest,
     },
-    Decided(TransactionalId, Decision),
+    Decided {
+        id: TransactionalId,
+        decision: Decision,
+        resolution: Resolution,
+        /// The id's producer right after the decision. A later step of the turn may replace it.
+        next: Producer,
+    },
     /// Makes a request wait until the id's decision is complete.
     Wait {
         id: TransactionalId,
@@ -492,8 +500,9 @@ impl Coordinator {
                 self.record_reconnect(TxnClaim { id, producer: *producer }, client, now);
             }
             Command::StageOffsets(stage) => self.stage_offsets(to, command, stage, now, effects),
-            Command::EndTxn { id, producer, outcome, .. } => {
-                self.end_txn(to, command, TxnClaim { id, producer: *producer }, *outcome, now, effects)
+            Command::EndTxn { id, producer, outcome, protocol, .. } => {
+                let requested = Resolution { outcome: *outcome, cause: EndCause::Client, protocol: *protocol };
+                self.end_txn(to, command, TxnClaim { id, producer: *producer }, requested, now, effects)
             }
             Command::WriteMarkers { mark, parts } => {
                 parts.iter().for_each(|(part, to)| self.write_admin_marker(*part, *to, mark, now, effects));
@@ -553,7 +562,9 @@ impl Coordinator {
                 AfterCommit::StartEnding { id, number, request } => {
                     self.start_seal_round(&id, number, request, now, turn)
                 }
-                AfterCommit::Decided(id, decision) => self.on_decided(&id, decision, turn),
+                AfterCommit::Decided { id, decision, resolution, next } => {
+                    self.on_decided(&id, decision, resolution, next, turn)
+                }
                 AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
                 AfterCommit::Void(id) => self.void_seal_round(&id, turn),
                 AfterCommit::Catalog(_) => {

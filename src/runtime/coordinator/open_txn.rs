@@ -8,12 +8,12 @@ use std::sync::Arc;
 use super::end_txn::EndRequest;
 use super::{Coordinator, Effects};
 use crate::engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
-use crate::engine::coordinator::transactions::InitOutcome;
-use crate::engine::partition::Grant;
+use crate::engine::coordinator::transactions::{AddedPartitions, InitOutcome};
+use crate::engine::partition::{Grant, TxnProtocol};
 use crate::engine::txn::end::EndCause;
 use crate::engine::txn::init::{InitRequest, check_timeout};
 use crate::engine::txn::{Addition, Txn, TxnClaim};
-use crate::engine::{Now, Outcome, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
+use crate::engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
 use crate::metrics::FencingReason;
 use crate::runtime::events::Event;
 use crate::runtime::fencing::Fencing;
@@ -43,8 +43,12 @@ impl Coordinator {
             }
             Ok(InitOutcome::AbortFirst { number }) => {
                 let client = client_of(command).cloned();
-                let request = EndRequest { caller: None, outcome: Outcome::Abort, cause: EndCause::NewOwner, client };
-                self.request_end(id, number, request, effects);
+                let mut resolution = self.abort_for(EndCause::NewOwner);
+                if init.expected.is_some() {
+                    // The producer is aborting its own transaction, and will retry with the same epoch (T-144).
+                    resolution.protocol = self.settings.protocol;
+                }
+                self.request_end(id, number, EndRequest { caller: None, resolution, client }, effects);
                 effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
             }
             Err(Refusal::ConcurrentTransactions) => self.wait(to, command, id, now, effects),
@@ -62,21 +66,13 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
-        let TxnClaim { id, producer } = claimed;
+        let id = claimed.id;
         if self.is_ending(id) {
             self.wait(to, command, id, now, effects);
             return;
         }
-        let begins = self.events.is_recorded() && self.state.txns.get(id).is_some_and(|txn| txn.ongoing().is_none());
-        match self.state.add_to_txn(claimed, addition, now) {
+        match self.add(command, claimed, addition, now, effects) {
             Ok(granted) => {
-                client_of(command).into_iter().for_each(|client| self.state.record_client(id, client, now));
-                if begins {
-                    effects.emit(Event::Begun { id: id.clone(), number: granted.number, producer, now });
-                }
-                if self.events.has_history() {
-                    effects.emit(Event::Added { producer, addition: addition.clone(), offsets: 0 });
-                }
                 self.first_unflushed.extend(granted.first_ever.iter().copied());
                 // Startup looks for open transactions only in partitions that are flagged as transactional. The flag
                 // must therefore be on disk before any grant is sent, even if another request set it. Holding the reply
@@ -95,6 +91,28 @@ impl Coordinator {
                 effects.reply(to, Reply::Refused(refusal));
             }
         }
+    }
+
+    /// Adds partitions or a group to the state, and reports that. The caller sends the grants and the reply.
+    pub(super) fn add(
+        &mut self,
+        command: &Command,
+        claimed: TxnClaim<'_>,
+        addition: &Addition,
+        now: Now,
+        effects: &mut Effects,
+    ) -> Result<AddedPartitions, Refusal> {
+        let TxnClaim { id, producer } = claimed;
+        let begins = self.events.is_recorded() && self.state.txns.get(id).is_some_and(|txn| txn.ongoing().is_none());
+        let added = self.state.add_to_txn(claimed, addition, now)?;
+        client_of(command).into_iter().for_each(|client| self.state.record_client(id, client, now));
+        if begins {
+            effects.emit(Event::Begun { id: id.clone(), number: added.number, producer, now });
+        }
+        if self.events.has_history() {
+            effects.emit(Event::Added { producer, addition: addition.clone(), offsets: 0 });
+        }
+        Ok(added)
     }
 
     /// Handles a transactional Produce for which the partition has no grant. If the partition is in the producer's open
@@ -144,7 +162,13 @@ impl Coordinator {
             return;
         }
         let claimed = TxnClaim { id, producer: *producer };
-        let staged = owned.and_then(|()| self.state.stage_for_group(claimed, group, claim, offsets.clone(), now));
+        let added = owned.and_then(|()| match stage.protocol {
+            TxnProtocol::Classic => Ok(()),
+            TxnProtocol::EpochPerTransaction => {
+                self.add(command, claimed, &Addition::Group(group.clone()), now, effects).map(drop)
+            }
+        });
+        let staged = added.and_then(|()| self.state.stage_for_group(claimed, group, claim, offsets.clone(), now));
         match staged {
             Err(refusal) => self.report_stale_producer(command, claimed, refusal, now, effects),
             Ok(()) if self.state.is_unguarded(group, claim) => {

@@ -33,7 +33,7 @@ impl Coordinator {
         match (txn.ongoing().map(|ongoing| ongoing.number), self.state.is_completing(id), &txn.state) {
             (Some(number), _, _) => {
                 let caller = Some((to, command.clone()));
-                let request = EndRequest { caller, outcome: Outcome::Abort, cause, client: None };
+                let request = EndRequest { caller, resolution: self.abort_for(cause), client: None };
                 self.request_end(id, number, request, effects);
             }
             (None, true, TxnState::Ended { outcome: Outcome::Abort, .. }) => {
@@ -65,7 +65,7 @@ impl Coordinator {
             }
             Ok(AdminMarkerAction::AbortTransaction { id, number }) => {
                 let caller = Some((to, command));
-                let request = EndRequest { caller, outcome: mark.outcome, cause: EndCause::Admin, client: None };
+                let request = EndRequest { caller, resolution: self.abort_for(EndCause::Admin), client: None };
                 self.request_end(&id, number, request, effects);
             }
             Ok(AdminMarkerAction::InProgress { id }) => {

@@ -14,6 +14,7 @@ use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, Replication, Topic
 use crate::engine::coordinator::CoordinatorState;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
+use crate::engine::partition::TxnProtocol;
 use crate::engine::{Now, PartitionId, TopicId, group};
 use crate::metrics::Metrics;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
@@ -40,6 +41,7 @@ pub(crate) struct HarnessOptions {
     /// With 0 the journal has no files.
     pub(crate) journal_bytes: u64,
     pub(crate) id_expiration_ms: i64,
+    pub(crate) protocol: TxnProtocol,
     pub(crate) segment_bytes: u32,
     pub(crate) checkpoint_bytes: u64,
     pub(crate) limits: SpaceLimits,
@@ -51,6 +53,7 @@ impl Default for HarnessOptions {
             durability: Durability::Strict,
             journal_bytes: 1 << 20,
             id_expiration_ms: 604_800_000,
+            protocol: TxnProtocol::Classic,
             segment_bytes: 1 << 20,
             checkpoint_bytes: CHECKPOINT_BYTES,
             limits: SpaceLimits::OFF,
@@ -340,6 +343,7 @@ pub(crate) fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -
     CoordinatorSettings {
         incarnation,
         max_timeout_ms: 900_000,
+        protocol: options.protocol,
         id_expiration_ms: options.id_expiration_ms,
         offsets_retention_ms: 604_800_000,
         upkeep_ms: 60_000,

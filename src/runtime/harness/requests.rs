@@ -15,6 +15,7 @@ use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
 use crate::engine::log::Retention;
+use crate::engine::partition::TxnProtocol;
 use crate::engine::txn::{Addition, ConsumerOffset};
 use crate::engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
@@ -102,7 +103,15 @@ impl Harness {
     ) -> ReplyTo {
         let offsets = vec![(offset.0, at(offset.1))];
         let (id, group, claim) = (id(name), group(of), no_member());
-        self.send(Command::StageOffsets(StageOffsets { id, producer, group, claim, offsets, client: None }))
+        self.send(Command::StageOffsets(StageOffsets {
+            id,
+            producer,
+            group,
+            claim,
+            offsets,
+            protocol: TxnProtocol::Classic,
+            client: None,
+        }))
     }
 
     pub(crate) fn send_commit(&mut self, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
@@ -111,7 +120,7 @@ impl Harness {
     }
 
     pub(crate) fn send_end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> ReplyTo {
-        self.send(Command::EndTxn { id: id(name), producer, outcome, client: None })
+        self.send(Command::EndTxn { id: id(name), producer, outcome, protocol: TxnProtocol::Classic, client: None })
     }
 
     pub(crate) fn send_verify(&mut self, name: &str, producer: Producer, part: PartitionId) -> ReplyTo {
@@ -156,6 +165,7 @@ impl Harness {
             id: name.map(id),
             durable: true,
             timestamp_type: TimestampType::CreateTime,
+            protocol: TxnProtocol::Classic,
         };
         self.deliver(Outgoing::Partition(part, PartitionMessage::Append(Box::new(append))));
         to

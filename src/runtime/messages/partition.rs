@@ -5,6 +5,7 @@ use bytes::Bytes;
 use crate::engine::batch::check::TimestampType;
 use crate::engine::batch::{Header, marker};
 use crate::engine::log::{Retention, SegmentSettings};
+use crate::engine::partition::TxnProtocol;
 use crate::engine::partition::{AdminMarker, Grant, MarkerRequest};
 use crate::engine::{Offset, ReplyTo, TransactionalId};
 
@@ -123,4 +124,5 @@ pub struct Append {
     /// Whether the reply waits for the disk (acks=all). The reply to a transactional batch always does.
     pub durable: bool,
     pub timestamp_type: TimestampType,
+    pub protocol: TxnProtocol,
 }

@@ -226,7 +226,7 @@ impl PartitionOwner {
             if self.settings.checks_ownership {
                 self.engine.check_ownership(&append.header, append.id.as_ref())?;
             }
-            self.engine.admit(&append.header, append.id.as_ref(), now)
+            self.engine.admit(&append.header, append.id.as_ref(), append.protocol, now)
         });
         let (reply, until) = match admitted {
             Ok(Admission::Append { base_offset, .. }) => {

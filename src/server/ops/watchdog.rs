@@ -138,6 +138,7 @@ mod tests {
         let bytes = assemble(&written, &encode(&[Entry::default()]));
         let header = Header::read(&bytes).unwrap();
         Batch {
+            protocol: crate::engine::partition::TxnProtocol::Classic,
             header,
             bytes: bytes.into(),
             id: Some(id.clone()),

@@ -122,5 +122,6 @@ const ALL: &[Refusal] = &{
         TransactionalIdNotFound,
         MismatchedEndpointType,
         UnsupportedEndpointType,
+        TransactionAbortable,
     ]
 };

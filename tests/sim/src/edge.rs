@@ -118,7 +118,7 @@ pub enum Request {
 #[derive(Debug, Clone)]
 pub enum ClientReply {
     Done,
-    /// InitProducerId.
+    /// InitProducerId, or an EndTxn that raises the epoch.
     Producer(Producer),
     /// Produce.
     Produced(Offset),
@@ -140,6 +140,7 @@ pub struct Exchange {
     pub number: u64,
     pub who: ClientId,
     pub request: Request,
+    pub protocol: TxnProtocol,
     /// The transaction attempt that the request belongs to.
     pub attempt: Option<usize>,
     /// For a Produce, the log end offset when the request arrived.
@@ -192,6 +193,7 @@ impl Edge {
             number,
             who,
             request,
+            protocol: swarm.protocol_of(who),
             attempt,
             log_end: 0,
             fenced: false,
@@ -234,7 +236,7 @@ impl Edge {
     pub fn deliver(&mut self, harness: &mut Harness, exchange: Exchange) {
         let to = harness.next_reply_to();
         let mut exchange = exchange;
-        if let Some(check) = checked_apart(&exchange) {
+        if let Some(check) = checked_apart(&exchange).or_else(|| implicit_add(&exchange)) {
             exchange.verifying = true;
             self.waiting.insert(to, exchange);
             harness.deliver(Outgoing::Coordinator(CoordinatorMessage::Request(to, check)));
@@ -243,7 +245,7 @@ impl Edge {
         let outgoing = match &exchange.request {
             Request::Produce { id, producer, sequence, records, part, batch } => {
                 exchange.log_end = harness.log_end(*part);
-                let append = append(to, id.as_deref(), *producer, *sequence, *records, *batch);
+                let append = append(to, id.as_deref(), *producer, *sequence, *records, *batch, exchange.protocol);
                 Outgoing::Partition(*part, PartitionMessage::Append(Box::new(append)))
             }
             Request::Mark { producer, part, coordinator_epoch } => {
@@ -256,7 +258,7 @@ impl Edge {
                 let parts = vec![(*part, to)];
                 Outgoing::Coordinator(CoordinatorMessage::Request(to, Command::WriteMarkers { mark, parts }))
             }
-            request => Outgoing::Coordinator(CoordinatorMessage::Request(to, command(request))),
+            request => Outgoing::Coordinator(CoordinatorMessage::Request(to, command(request, exchange.protocol))),
         };
         exchange.verifying = false;
         self.waiting.insert(to, exchange);
@@ -364,6 +366,14 @@ fn checked_apart(exchange: &Exchange) -> Option<Command> {
     }
 }
 
+/// Like the real API layer, a Produce of the newer protocol first adds its partition.
+fn implicit_add(exchange: &Exchange) -> Option<Command> {
+    let Request::Produce { id: Some(id), producer: Some(producer), part, .. } = &exchange.request else { return None };
+    let add = || Request::Add { id: id.clone(), producer: *producer, parts: vec![*part] };
+    let adds = exchange.protocol == TxnProtocol::EpochPerTransaction && !exchange.verifying;
+    adds.then(|| command(&add(), exchange.protocol))
+}
+
 fn group_reply(answer: GroupReply) -> ClientReply {
     match answer {
         GroupReply::Joined(answer) => match answer.refusal {
@@ -389,6 +399,7 @@ fn append(
     sequence: i32,
     records: i32,
     number: u64,
+    protocol: TxnProtocol,
 ) -> Append {
     let filler = |n: i32| "x".repeat(if n == 0 && is_large(number) { SMALL_BYTES } else { 0 });
     let entry = |n: i32| Entry { value: Some(format!("#{number}#{n}#{}", filler(n)).into_bytes()), ..Entry::default() };
@@ -409,6 +420,7 @@ fn append(
         id: id.map(TransactionalId::from),
         durable: !is_acks_one(number, producer),
         timestamp_type: TimestampType::CreateTime,
+        protocol,
     }
 }
 
@@ -436,7 +448,7 @@ fn at(offset: Offset) -> ConsumerOffset {
     ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() }
 }
 
-fn command(request: &Request) -> Command {
+fn command(request: &Request, protocol: TxnProtocol) -> Command {
     let txn = |id: &String| TransactionalId::from(id.as_str());
     let group = |id: &String| GroupId::from(id.as_str());
     match request {
@@ -456,10 +468,11 @@ fn command(request: &Request) -> Command {
             group: group(of),
             claim: claim.clone(),
             offsets: vec![(offset.0, at(offset.1))],
+            protocol,
             client: None,
         }),
         Request::End { id, producer, outcome } => {
-            Command::EndTxn { id: txn(id), producer: *producer, outcome: *outcome, client: None }
+            Command::EndTxn { id: txn(id), producer: *producer, outcome: *outcome, protocol, client: None }
         }
         Request::Join { group: of, member, fresh } => Command::Join(group(of), Box::new(join(member, fresh))),
         Request::Sync { group: of, claim, assignments } => {

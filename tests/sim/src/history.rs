@@ -47,6 +47,8 @@ pub struct Attempt {
     pub asked: Option<Outcome>,
     /// The acknowledged outcome.
     pub reported: Option<Outcome>,
+    /// The producer that its EndTxn returned.
+    pub successor: Option<Producer>,
     /// Whether an operator's abort was acknowledged.
     pub aborted: bool,
 }
@@ -127,6 +129,18 @@ impl History {
         if let Some(before) = self.owners.insert(id.to_owned(), producer) {
             let newer = producer.id != before.id || producer.epoch > before.epoch;
             assert!(newer, "P4: {id} is told {producer:?} after {before:?}");
+        }
+    }
+
+    /// Records the producer that an EndTxn returned. It must be new, and a retry must get the same one.
+    pub fn successor(&mut self, attempt: usize, next: Producer) {
+        let attempt = &mut self.attempts[attempt];
+        match attempt.successor.replace(next) {
+            Some(before) => assert_eq!(before, next, "P4: {attempt:?} has two successors"),
+            None => {
+                let id = attempt.id.clone();
+                self.owner(&id, next);
+            }
         }
     }
 

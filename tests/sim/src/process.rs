@@ -11,6 +11,7 @@ use bytes::Bytes;
 use crate::dice::Dice;
 use crate::edge::{ClientId, ClientReply, Edge, Request};
 use crate::engine::coordinator::offsets::OffsetLookup;
+use crate::engine::partition::TxnProtocol;
 use crate::engine::{MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal};
 use crate::history::{Attempt, Batch, History, Origin};
 use crate::swarm::Swarm;
@@ -268,6 +269,9 @@ impl Process {
         steps.insert(group_at, Step::Stage);
         steps.insert(group_at, Step::AddGroup);
         steps.push_back(Step::End);
+        if context.swarm.protocol_of(self.who) == TxnProtocol::EpochPerTransaction {
+            steps.retain(|step| !matches!(step, Step::Add(_) | Step::AddGroup));
+        }
         let outcome = if dice.once_in(context.swarm.abort) { Outcome::Abort } else { Outcome::Commit };
         context.history.attempts.push(Attempt {
             id: self.id.clone(),
@@ -279,6 +283,7 @@ impl Process {
             batches,
             asked: None,
             reported: None,
+            successor: None,
             aborted: false,
         });
         self.tx = Some(Tx { attempt: number, steps, outcome, pipelined });
@@ -324,6 +329,9 @@ impl Process {
         match reply {
             ClientReply::Refused(refusal) => self.refused(&request, *refusal, context),
             ClientReply::Producer(producer) => {
+                if matches!(request, Request::End { .. }) {
+                    self.done(&request, context);
+                }
                 (self.producer, self.unsure) = (Some(*producer), false);
                 self.sequences.clear();
             }
@@ -381,6 +389,12 @@ impl Process {
                 }
                 self.on_evicted(request, context);
             }
+            // After a timeout, an abort gives the producer its next epoch.
+            Refusal::InvalidProducerEpoch
+                if context.swarm.protocol_of(self.who) == TxnProtocol::EpochPerTransaction =>
+            {
+                self.abort(context)
+            }
             Refusal::ProducerFenced
             | Refusal::InvalidProducerEpoch
             | Refusal::InvalidProducerIdMapping
@@ -401,6 +415,11 @@ impl Process {
             return;
         }
         self.leave();
+        self.abort(context);
+    }
+
+    /// Aborts the current transaction, unless its end has been requested.
+    fn abort(&mut self, context: &mut Context<'_>) {
         if let Some(tx) = &mut self.tx
             && context.history.attempts[tx.attempt].asked.is_none()
         {

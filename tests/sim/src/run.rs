@@ -12,6 +12,7 @@ use crate::dice::Dice;
 use crate::edge::{Answered, ClientReply, Edge, Request};
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::log::Retention;
+use crate::engine::partition::TxnProtocol;
 use crate::engine::{Outcome, PartitionId};
 use crate::history::History;
 use crate::plain::{Plain, TEMPORARY_TOPICS};
@@ -210,6 +211,8 @@ impl Run {
             (Request::Commit { offset, .. }, _) => {
                 self.plains.iter().any(|plain| plain.who == exchange.who && plain.has_moved_on(offset.1))
             }
+            // Here the epoch identifies the transaction, so the broker must cope with every duplicate.
+            (_, Some(_)) if exchange.protocol == TxnProtocol::EpochPerTransaction => false,
             (_, Some(attempt)) => {
                 let own = &self.history.attempts[attempt];
                 let later = &self.history.attempts[attempt + 1..];
@@ -230,7 +233,7 @@ impl Run {
         if self.harness.broken.is_some() || self.is_stale(&exchange) {
             return;
         }
-        exchange.fenced = p4_fenced::is_fenced(&exchange.request, &self.history);
+        exchange.fenced = p4_fenced::is_fenced(&exchange, &self.history);
         exchange.open = match &exchange.request {
             Request::AbortTxn { id } => self.history.open(|attempt, _| attempt.id == *id),
             Request::Mark { producer, part, .. } => {
@@ -333,6 +336,12 @@ impl Run {
             (Request::End { outcome, .. }, ClientReply::Done) => {
                 if let Some(attempt) = attempt {
                     self.history.reported(attempt, *outcome);
+                }
+            }
+            (Request::End { outcome, .. }, ClientReply::Producer(next)) => {
+                if let Some(attempt) = attempt {
+                    self.history.reported(attempt, *outcome);
+                    self.history.successor(attempt, *next);
                 }
             }
             (Request::AbortTxn { .. } | Request::Mark { .. }, ClientReply::Done) => {

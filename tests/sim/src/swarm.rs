@@ -3,6 +3,7 @@
 
 use crate::config::Durability;
 use crate::dice::Dice;
+use crate::engine::partition::TxnProtocol;
 use crate::runtime::harness::build::HarnessOptions;
 
 /// Sizes of the journal: none, halves that never grow, and halves that grow in one step or in several.
@@ -84,6 +85,7 @@ impl Swarm {
                 journal_bytes: dice.pick(&JOURNAL_BYTES),
                 segment_bytes: dice.pick(&[400, 1_500, 6_000, 1 << 20]),
                 checkpoint_bytes: dice.pick(&[300, 2_000, 64 << 20]),
+                protocol: dice.pick(&[TxnProtocol::Classic, TxnProtocol::EpochPerTransaction]),
                 ..HarnessOptions::default()
             },
             turns: dice.pick(&[300, 1_000, 3_000]),
@@ -118,6 +120,12 @@ impl Swarm {
     }
 
     /// Returns parameters without faults or pipelining.
+    /// Returns the protocol of a client. One in three keeps to the classic protocol even if the other is offered.
+    #[must_use]
+    pub fn protocol_of(&self, who: usize) -> TxnProtocol {
+        if who.is_multiple_of(3) { TxnProtocol::Classic } else { self.how.protocol }
+    }
+
     #[must_use]
     pub fn calm() -> Self {
         Self {

@@ -3,6 +3,7 @@
 use super::*;
 use crate::engine::Refusal;
 use crate::engine::coordinator::rows::{RowKey, RowValue};
+use crate::engine::txn::end::Resolution;
 
 #[test]
 fn staged_offsets_become_visible_with_the_markers() {
@@ -179,7 +180,10 @@ fn a_decision_is_stored_in_one_commit() {
     let number = bench.add("a", a, &[P], &["g"]);
     bench.stage("a", a, "g", (P, 5));
     let sealed = BTreeMap::from([(P, Some(2))]);
-    bench.coordinator.decide(&"a".into(), number, Outcome::Commit, EndCause::Client, &sealed, now(1)).unwrap();
+    bench
+        .coordinator
+        .decide(&"a".into(), number, Resolution::classic(Outcome::Commit, EndCause::Client), &sealed, now(1))
+        .unwrap();
     let kinds: Vec<&str> = (bench.coordinator.rows().changes())
         .map(|(_, value)| match value {
             Some(RowValue::Txn(_)) => "txn",

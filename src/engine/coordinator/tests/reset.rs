@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::engine::coordinator::rows::RowKey;
+use crate::engine::partition::TxnProtocol;
 
 #[test]
 fn a_reset_leaves_idle_owners_and_nothing_else() {
@@ -40,6 +41,6 @@ fn a_reset_leaves_idle_owners_and_nothing_else() {
     assert!(bench.init("another").id > prepared.id, "no producer id is given twice");
     assert!(bench.topic("t", 1)[0] > Q, "nor a partition's");
     let claimed = TxnClaim { id: &"open".into(), producer: open };
-    let refused = bench.coordinator.check_end(claimed, Outcome::Commit);
+    let refused = bench.coordinator.check_end(claimed, Outcome::Commit, TxnProtocol::Classic);
     assert_eq!(refused, Err(crate::engine::Refusal::InvalidProducerIdMapping));
 }

@@ -4,6 +4,8 @@ use super::*;
 use crate::engine::Refusal;
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnFilter};
 use crate::engine::coordinator::rows::{RowKey, RowValue};
+use crate::engine::partition::TxnProtocol;
+use crate::engine::txn::end::Resolution;
 
 #[test]
 fn producer_ids_are_reserved_on_disk_before_they_are_handed_out() {
@@ -79,7 +81,7 @@ fn unknown_and_empty_ids() {
         let claimed = TxnClaim { id: &id, producer };
         assert_eq!(bench.coordinator.verify_partition(claimed, P), Err(refusal), "T-222");
         assert_eq!(bench.coordinator.may_stage(claimed, &"g".into()), Err(refusal), "T-243");
-        assert_eq!(bench.coordinator.check_end(claimed, Outcome::Commit), Err(refusal), "T-253");
+        assert_eq!(bench.coordinator.check_end(claimed, Outcome::Commit, TxnProtocol::Classic), Err(refusal), "T-253");
     }
     assert_eq!(bench.coordinator.describe_txn(&"".into()), Err(Refusal::InvalidRequest), "T-801");
     assert_eq!(bench.coordinator.describe_txn(&"x".into()), Err(Refusal::TransactionalIdNotFound), "T-801");
@@ -96,7 +98,12 @@ fn only_sealed_partitions_get_a_pending_marker() {
     assert_eq!(decision.parts.keys().copied().collect::<Vec<_>>(), [P], "a deleted partition needs no marker");
     assert_eq!((decision.parts[&P].sealed_end, decision.number), (42, number), "the seal identifies the transaction");
     assert_eq!(decision.marker, Producer { epoch: a.epoch + 1, ..a }, "T-404");
-    assert!(bench.coordinator.decide(&"a".into(), number, Outcome::Commit, EndCause::Client, &sealed, now(1)).is_err());
+    assert!(
+        bench
+            .coordinator
+            .decide(&"a".into(), number, Resolution::classic(Outcome::Commit, EndCause::Client), &sealed, now(1))
+            .is_err()
+    );
 }
 
 #[test]
@@ -227,11 +234,13 @@ fn a_discarded_step_leaves_nothing() {
         }),
         ("decide", |bench, _, number| {
             let sealed = BTreeMap::from([(P, Some(3))]);
-            bench.coordinator.decide(&"a".into(), number, Outcome::Commit, EndCause::Client, &sealed, now(2)).unwrap();
+            let how = Resolution::classic(Outcome::Commit, EndCause::Client);
+            bench.coordinator.decide(&"a".into(), number, how, &sealed, now(2)).unwrap();
         }),
         ("abort", |bench, _, number| {
             let sealed = BTreeMap::from([(P, Some(3))]);
-            bench.coordinator.decide(&"a".into(), number, Outcome::Abort, EndCause::Timeout, &sealed, now(2)).unwrap();
+            let how = Resolution::classic(Outcome::Abort, EndCause::Timeout);
+            bench.coordinator.decide(&"a".into(), number, how, &sealed, now(2)).unwrap();
         }),
         ("delete", |bench, _, _| {
             let topic = bench.coordinator.deletable("t").unwrap();
@@ -293,4 +302,23 @@ fn find_filters_and_lists_the_oldest_first() {
     ] {
         assert_eq!(find(filter), (total, found.to_owned()), "{what}");
     }
+}
+
+/// T-257, T-259.
+#[test]
+fn an_end_at_the_last_epoch_allocates_a_producer_id() {
+    use crate::engine::txn::end::EndCheck;
+    use crate::engine::txn::{Addition, LAST_EPOCH, Txn};
+    let (mut bench, id, protocol) = (Bench::new(), "a".into(), TxnProtocol::EpochPerTransaction);
+    let last = Producer { epoch: LAST_EPOCH, ..bench.init("a") };
+    let state = &mut bench.coordinator;
+    state.put_txn(&id, Txn { producer: last, ..state.txn(&id).unwrap().clone() });
+    let claimed = TxnClaim { id: &id, producer: last };
+    let number = state.add_to_txn(claimed, &Addition::Parts([P].into()), now(1)).unwrap().number;
+    let resolution = Resolution { outcome: Outcome::Commit, cause: EndCause::Client, protocol };
+    let decision = state.decide(&id, number, resolution, &[(P, Some(10))].into(), now(1)).unwrap().unwrap();
+    assert_eq!(state.pending_markers.get(&decision).unwrap().marker, Producer { epoch: i16::MAX, ..last });
+    let next = state.txn(&id).unwrap().producer;
+    assert_eq!((next, state.allocate_producer_id()), (Producer { id: last.id + 1, epoch: 0 }, last.id + 2));
+    assert_eq!(state.check_end(claimed, Outcome::Commit, protocol), Ok((EndCheck::InProgress { same: true }, 0)));
 }

@@ -24,11 +24,13 @@ fn partition(known: Known) -> Partition {
     match known {
         Known::Nothing => {}
         Known::Idle(epoch) => {
-            partition.admit(&sent(epoch, 0, None), None, now(1)).unwrap();
+            partition.admit(&sent(epoch, 0, None), None, TxnProtocol::Classic, now(1)).unwrap();
         }
         Known::Open(epoch) => {
             partition.grant(give(epoch, 1));
-            partition.admit(&sent(epoch, 0, Some("orders")), Some(&"orders".into()), now(1)).unwrap();
+            partition
+                .admit(&sent(epoch, 0, Some("orders")), Some(&"orders".into()), TxnProtocol::Classic, now(1))
+                .unwrap();
         }
     }
     partition
@@ -121,7 +123,10 @@ fn admin_and_coordinator() {
     assert_eq!(partition.apply_admin_marker(&mark(5), now(2)).map(|written| written.closes), Ok(Some(0)));
     assert_eq!(partition.first_unstable(), None);
     let txn = TransactionalId::from("orders");
-    assert!(partition.admit(&sent(6, 0, Some("orders")), Some(&txn), now(3)).is_ok(), "the grant remains");
+    assert!(
+        partition.admit(&sent(6, 0, Some("orders")), Some(&txn), TxnProtocol::Classic, now(3)).is_ok(),
+        "the grant remains"
+    );
     assert_eq!(partition.apply_admin_marker(&mark(5), now(4)), Err(Refusal::InvalidProducerEpoch), "T-406");
 }
 
@@ -198,7 +203,7 @@ fn equal_epoch() {
     };
     assert!(matches!(partition.apply_marker(&request, now(2)), MarkerStep::Write(_)));
     partition.grant(give(5, 2));
-    partition.admit(&sent(5, 5, Some("orders")), Some(&"orders".into()), now(3)).unwrap();
+    partition.admit(&sent(5, 5, Some("orders")), Some(&"orders".into()), TxnProtocol::Classic, now(3)).unwrap();
     let again = MarkerRequest { redo: true, ..request };
     assert_eq!(partition.apply_marker(&again, now(4)), MarkerStep::AlreadyDone);
     assert_eq!(partition.first_unstable(), Some(6));

@@ -1,6 +1,7 @@
 use crate::engine::batch::marker::Marker;
 use crate::engine::batch::samples;
 use crate::engine::batch::{Header, marker};
+use crate::engine::partition::TxnProtocol;
 use crate::engine::partition::tests::{Expected, Sent, answer, header, now};
 use crate::engine::partition::{Aborted, Grant, MarkerRequest, MarkerStep, OpenTransaction, Partition};
 use crate::engine::{Epoch, Now, Offset, Outcome, Producer, TransactionalId};
@@ -124,7 +125,7 @@ impl Model {
         let sent = Sent { id, epoch: client.epoch, sequence, count, txn: transactional.then_some("t") };
         let (header, now) = (header(&sent), now(self.ms));
         let txn = sent.txn.map(TransactionalId::from);
-        let answer = answer(self.partition.admit(&header, txn.as_ref(), now));
+        let answer = answer(self.partition.admit(&header, txn.as_ref(), TxnProtocol::Classic, now));
         if let Expected::At(base_offset) = answer {
             self.log.push((Header { base_offset, ..header }, None, now));
             let client = self.client(id);

@@ -1,10 +1,12 @@
 //! The seal round, and the events that can come between the seals and the decision.
 
 use super::ordering::ready;
+use crate::engine::partition::TxnProtocol;
 use crate::engine::{Outcome, Refusal};
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::invariants::nothing_hangs;
 use crate::runtime::harness::store::DbMode;
+use crate::runtime::messages::Command;
 
 #[test]
 fn a_seal_takes_effect_in_mailbox_order() {
@@ -233,4 +235,29 @@ fn an_unseal_does_not_reopen_a_grant_after_the_next_seal() {
     harness.run_until_idle();
     assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()));
     nothing_hangs(&harness);
+}
+
+#[test]
+fn a_producer_continues_after_a_timeout_unless_an_operator_joins_the_abort() {
+    let protocol = TxnProtocol::EpochPerTransaction;
+    for has_operator in [false, true] {
+        let (mut harness, p, _, a) = ready(HarnessOptions { protocol, ..HarnessOptions::default() });
+        harness.add("a", a, &[p]);
+        harness.advance(900_000);
+        harness.turn_coordinator();
+        let aborted = has_operator.then(|| harness.send(Command::AbortTxn { id: "a".into() }));
+        harness.turn_coordinator();
+        harness.run_until_idle();
+        assert!(aborted.is_none_or(|to| harness.status(to).is_ok()));
+        let to = harness.send(Command::EndTxn {
+            id: "a".into(),
+            producer: a,
+            outcome: Outcome::Abort,
+            protocol,
+            client: None,
+        });
+        harness.run_until_idle();
+        let expected = if has_operator { Err(Refusal::ProducerFenced) } else { Ok(a.epoch + 1) };
+        assert_eq!(harness.producer_reply(to).map(|next| next.epoch), expected, "T-607e, T-609");
+    }
 }

@@ -30,8 +30,7 @@ impl Console {
             })
         });
         let listeners: Value = listeners.collect();
-        let api =
-            |api: &Api| json!({ "name": api.name(), "min": api.versions().lowest, "max": api.versions().highest });
+        let api = |api: &Api| json!({ "name": api.name(), "min": api.versions().lowest, "max": api.highest_listed(config.transactions.protocol()) });
         self.reply(json!({
             "version": env!("CARGO_PKG_VERSION"),
             "revision": option_env!("ONCELOG_REVISION").unwrap_or("unknown"),

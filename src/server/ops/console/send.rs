@@ -13,6 +13,7 @@ use super::{ApiError, ApiResult, Console, rights};
 use crate::client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
+use crate::engine::partition::TxnProtocol;
 use crate::engine::{Outcome, TransactionalId};
 use crate::http::Caller;
 use crate::http::console::requests::{AfterSend, NewRecord, Payload, SeenEpoch};
@@ -75,7 +76,7 @@ impl Console {
         if txn.state != KafkaTxnState::Ongoing || producer_epoch.is_some_and(|epoch| epoch != txn.producer.epoch) {
             return Err(ApiError::conflict("The transaction is not open any more: it was ended, or it timed out."));
         }
-        let ending = self.broker.end_txn(txn.id, txn.producer, Outcome::Commit, None).await;
+        let ending = self.broker.end_txn(txn.id, txn.producer, Outcome::Commit, TxnProtocol::Classic, None).await;
         // The decision is final even if the request times out while markers are pending.
         let is_decided = |state: &str| {
             [KafkaTxnState::PrepareCommit, KafkaTxnState::CompleteCommit].map(KafkaTxnState::name).contains(&state)

@@ -102,7 +102,7 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
         let (log, _, mut state) = open(&disk, facts).unwrap_or_else(|error| panic!("life {life}: {error}"));
         let mut late = header(1);
         (late.producer_id, late.producer_epoch, late.base_sequence, late.attributes) = (3, 0, 2, 1 << 4);
-        let refused = state.0.admit(&late, None, Now::default());
+        let refused = state.0.admit(&late, None, crate::engine::partition::TxnProtocol::Classic, Now::default());
         assert_eq!(refused.err(), Some(NotAdmitted::Refused(Refusal::InvalidProducerEpoch)), "life {life}");
         assert_eq!(state.0.first_unstable(), None, "life {life}");
         facts.point = Some(log.close(&state.0.snapshot()).unwrap());

@@ -176,7 +176,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
         let of_producer: Vec<&Header> = sent.iter().filter(|header| header.producer_id == 5).collect();
         for (at, header) in of_producer.iter().enumerate() {
             let again = Header { attributes: header.attributes & !(1 << 4), ..**header };
-            let admitted = state.0.admit(&again, None, Now::default());
+            let admitted = state.0.admit(&again, None, crate::engine::partition::TxnProtocol::Classic, Now::default());
             if at + 5 >= of_producer.len() {
                 let original = matches!(admitted, Ok(Admission::Duplicate { base_offset, .. }) if base_offset == header.base_offset);
                 assert!(original, "T-357, snapshots {keep_snapshots}, batch {at}: {admitted:?}");

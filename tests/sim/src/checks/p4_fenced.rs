@@ -1,6 +1,6 @@
 //! P4: once an id is handed to a newer producer, later requests from an older one change nothing.
 
-use crate::edge::{Answered, ClientReply, Request};
+use crate::edge::{Answered, ClientReply, Exchange, Request};
 use crate::engine::Producer;
 use crate::history::History;
 
@@ -17,10 +17,13 @@ pub fn owner(request: &Request) -> Option<(&str, Producer)> {
     }
 }
 
-/// Whether a request that arrives now comes from a former owner.
+/// Whether a request that arrives now comes from a former owner. A retried EndTxn counts as coming from the producer
+/// that it returned.
 #[must_use]
-pub fn is_fenced(request: &Request, history: &History) -> bool {
-    owner(request).is_some_and(|(id, producer)| history.is_fenced(id, producer))
+pub fn is_fenced(exchange: &Exchange, history: &History) -> bool {
+    let ended = exchange.attempt.filter(|_| matches!(exchange.request, Request::End { .. }));
+    let successor = ended.and_then(|attempt| history.attempts[attempt].successor);
+    owner(&exchange.request).is_some_and(|(id, producer)| history.is_fenced(id, successor.unwrap_or(producer)))
 }
 
 /// Checks the response to a fenced producer. A duplicate of a batch stored earlier may still be acknowledged.

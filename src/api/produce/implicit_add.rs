@@ -1,0 +1,42 @@
+//! From version 12 on, Produce adds its partitions to the transaction (T-371, T-376).
+//!
+//! The add precedes the append, and the connection's later requests wait for it. Otherwise a pipelined batch could use
+//! the new grant first, and its sequence error would fail the transaction.
+
+use kafka_protocol::messages::ProduceRequest;
+
+use super::Validated;
+use crate::api::{Call, Ctx};
+use crate::engine::PartitionId;
+use crate::engine::partition::TxnProtocol;
+use crate::engine::txn::Addition;
+use crate::runtime::broker::Batch;
+use crate::wire::codes;
+
+pub(super) fn applies(call: &Call, request: &ProduceRequest) -> bool {
+    call.api.txn_protocol(call.version) == TxnProtocol::EpochPerTransaction && request.transactional_id.is_some()
+}
+
+/// Adds the partitions of the transactional batches in one step, or refuses all of those batches.
+pub(super) async fn add(ctx: &Ctx, call: &Call, validated: &mut [Validated]) {
+    let first = validated.iter().find_map(transactional);
+    let Some((id, producer)) = first.and_then(|(_, batch)| batch.id.clone().zip(batch.header.producer())) else {
+        return;
+    };
+    let parts = validated.iter().filter_map(transactional).map(|(part, _)| part).collect();
+    let Err(refusal) = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts), call.client()).await else { return };
+    for one in validated {
+        let Some((part, batch)) = transactional(one) else { continue };
+        if codes::is_retriable(call.code(refusal)) {
+            ctx.broker.report_missed(part, &batch.header);
+        }
+        *one = Validated::Refused(refusal.into());
+    }
+}
+
+fn transactional(validated: &Validated) -> Option<(PartitionId, &Batch)> {
+    match validated {
+        Validated::Accepted(part, batch) if batch.header.is_transactional() => Some((*part, batch)),
+        Validated::Accepted(..) | Validated::Refused(_) | Validated::Unfinished(_) => None,
+    }
+}

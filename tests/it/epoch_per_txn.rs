@@ -1,0 +1,110 @@
+//! `transactions.version = 2` (KIP-890). `conformance/replay` compares its single responses with Kafka's.
+
+use kafka_protocol::messages::{ApiVersionsRequest, ProduceRequest};
+
+use crate::broker::TestBroker;
+use crate::raw::batch::{Batch, Pid};
+use crate::raw::data::{Isolation, produce_request};
+use crate::raw::txn::end_txn_request;
+use crate::raw::{Client, text};
+
+const FENCED: i16 = 90;
+
+fn start() -> (TestBroker, Client) {
+    let broker = TestBroker::with(|config| config.transactions.version = 2);
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    (broker, client)
+}
+
+fn batch(producer: Pid, sequence: i32, value: &str) -> ProduceRequest {
+    produce_request("t", 0, Some("id"), Batch::transactional(producer, sequence, 1).values(value, 1).bytes())
+}
+
+fn write(client: &mut Client, producer: Pid, sequence: i32, value: &str) -> i16 {
+    client.call(12, &batch(producer, sequence, value)).responses[0].partition_responses[0].error_code
+}
+
+fn end(client: &mut Client, producer: Pid, commit: bool) -> Result<Pid, i16> {
+    loop {
+        let response = client.call(5, &end_txn_request("id", producer, commit));
+        match response.error_code {
+            0 => return Ok(Pid { id: response.producer_id.0, epoch: response.producer_epoch }),
+            51 => {}
+            code => return Err(code),
+        }
+    }
+}
+
+fn committed(client: &mut Client) -> Vec<String> {
+    client.read_all("t", 0, Isolation::ReadCommitted)
+}
+
+#[test]
+fn the_setting_decides_what_is_advertised() {
+    for (version, highest) in [(1, [9, 3, 3]), (2, [12, 5, 5])] {
+        let broker = TestBroker::with(|config| config.transactions.version = version);
+        let request = ApiVersionsRequest::default().with_client_software_name(text("x"));
+        let response = broker.connect().call(3, &request.with_client_software_version(text("1")));
+        let listed = |key| response.api_keys.iter().find(|row| row.api_key == key).unwrap().max_version;
+        assert_eq!([0, 26, 28].map(listed), highest, "Produce, EndTxn, TxnOffsetCommit");
+        let level = response.finalized_features.iter().find(|feature| feature.name.as_str() == "transaction.version");
+        assert_eq!(level.unwrap().max_version_level, version);
+    }
+}
+
+/// T-261, C-01.
+#[test]
+fn late_requests_leave_the_next_transaction_untouched() {
+    for commit in [true, false] {
+        let (broker, mut client) = start();
+        let (first, mut late) = (client.owner("id"), broker.connect());
+        assert_eq!(write(&mut client, first, 0, "a"), 0);
+        let second = end(&mut client, first, commit).unwrap();
+        assert_eq!(write(&mut client, second, 0, "b"), 0);
+        assert_eq!(end(&mut late, first, commit), Err(FENCED));
+        assert_eq!(write(&mut late, first, 1, "late"), 47);
+        assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"));
+        assert_eq!(write(&mut client, second, 1, "c"), 0);
+        end(&mut client, second, !commit).unwrap();
+        assert_eq!(committed(&mut client), if commit { vec!["a-0"] } else { vec!["b-0", "c-0"] });
+    }
+}
+
+#[test]
+fn pipelined_batches_stay_in_order_while_their_partition_is_added() {
+    let (_broker, mut client) = start();
+    let mut producer = client.owner("id");
+    for transaction in 0..50 {
+        let sent: Vec<_> = (0..5).map(|sequence| client.send(12, &batch(producer, sequence, "a"))).collect();
+        for sent in sent {
+            assert_eq!(
+                client.receive::<ProduceRequest>(sent).responses[0].partition_responses[0].error_code,
+                0,
+                "{transaction}"
+            );
+        }
+        producer = end(&mut client, producer, true).unwrap();
+    }
+    assert_eq!(committed(&mut client).len(), 250);
+}
+
+#[test]
+fn an_id_changes_its_protocol_across_a_restart() {
+    let (mut broker, mut client) = start();
+    let classic = client.owner("id");
+    assert_eq!(client.add_partitions("id", classic, &[("t", 0)]), [0]);
+    assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(classic, 0, 1).values("a", 1)).code, 0);
+    client.end_txn_surely("id", classic, true);
+    let newer = client.owner("id");
+    assert_eq!(write(&mut client, newer, 0, "b"), 0);
+    let next = end(&mut client, newer, true).unwrap();
+    broker.crash();
+    broker.start_again(|_| {});
+    let mut client = broker.connect();
+    assert_eq!(end(&mut client, newer, true), Ok(next), "T-259: a retry after the restart");
+    assert_eq!(write(&mut client, next, 0, "c"), 0);
+    client.owner("id");
+    assert_eq!(end(&mut client, next, false), Err(FENCED));
+    assert_eq!(committed(&mut client), ["a-0", "b-0"]);
+}
