@@ -71,22 +71,22 @@ fn late_requests_leave_the_next_transaction_untouched() {
     }
 }
 
+/// A batch overtakes another only in a race, which is most likely on a new broker. So the test starts many of them.
 #[test]
 fn pipelined_batches_stay_in_order_while_their_partition_is_added() {
-    let (_broker, mut client) = start();
-    let mut producer = client.owner("id");
-    for transaction in 0..50 {
-        let sent: Vec<_> = (0..5).map(|sequence| client.send(12, &batch(producer, sequence, "a"))).collect();
-        for sent in sent {
-            assert_eq!(
-                client.receive::<ProduceRequest>(sent).responses[0].partition_responses[0].error_code,
-                0,
-                "{transaction}"
-            );
+    for round in 0..30 {
+        let (_broker, mut client) = start();
+        let mut producer = client.owner("id");
+        for _ in 0..2 {
+            let sent: Vec<_> = (0..40).map(|sequence| client.send(12, &batch(producer, sequence, "a"))).collect();
+            for sent in sent {
+                let response = client.receive::<ProduceRequest>(sent);
+                assert_eq!(response.responses[0].partition_responses[0].error_code, 0, "round {round}");
+            }
+            producer = end(&mut client, producer, true).unwrap();
         }
-        producer = end(&mut client, producer, true).unwrap();
+        assert_eq!(committed(&mut client).len(), 80);
     }
-    assert_eq!(committed(&mut client).len(), 250);
 }
 
 #[test]
