@@ -4,6 +4,7 @@ use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
@@ -81,11 +82,18 @@ pub struct DiskFaults {
     rules: Arc<Mutex<Vec<Rule>>>,
     /// The attempted changes, or `None` while recording is off.
     recorded: Arc<Mutex<Option<Vec<Change>>>>,
+    all_cached: Arc<AtomicBool>,
 }
 
 impl DiskFaults {
     pub fn add(&self, rule: Rule) {
         self.rules.lock().push(rule);
+    }
+
+    /// While this is on, a non-blocking read finds every byte. The kernel may evict any page at any time, so a test that
+    /// expects cached data cannot rely on the real page cache.
+    pub fn set_all_cached(&self, all_cached: bool) {
+        self.all_cached.store(all_cached, Ordering::Relaxed);
     }
 
     /// Starts a new record of attempted changes.
@@ -269,6 +277,9 @@ impl File for FaultyFile {
 
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         self.faults.check(Operation::Read, &self.path)?;
+        if self.faults.all_cached.load(Ordering::Relaxed) {
+            return self.inner.read_at(buf, pos).map(Some);
+        }
         self.inner.read_at_nowait(buf, pos)
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
 use oncelog::api::{Ctx, Handlers};
+use oncelog::clock::Clock;
 use oncelog::config::ListenerName;
 use oncelog::net::{NetLimits, Network, NoopObserver, Security};
 use oncelog::store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
@@ -18,6 +19,7 @@ use crate::process::serve;
 use crate::raw::batch::{Batch, Codec};
 use crate::raw::data::{Fetched, Isolation, fetch_request};
 use crate::raw::{Client, Sent};
+use crate::retention::START_MS;
 
 const STORAGE_ERROR: i16 = 56;
 /// The memory charged for one partition's records when they are sent from a file.
@@ -81,23 +83,30 @@ fn await_held(broker: &TestBroker, bytes: usize) {
 /// Requests all records and returns while the response is being sent from the file.
 fn begin(broker: &TestBroker, client: &mut Client) -> Sent {
     await_held(broker, 0);
-    // Records outside the page cache would be copied.
-    std::io::copy(&mut segment(&broker.config().data_dir), &mut std::io::sink()).unwrap();
     let sent = client.send(12, &request(0, ALL));
     await_held(broker, CHARGE);
     sent
 }
 
+/// Starts a broker that finds all records in the page cache. Otherwise a response would end at the first evicted page,
+/// or be copied. The manual clock gives markers the batches' timestamp, so that no segment rolls because of its age.
 fn with_faults() -> (TestBroker, DiskFaults) {
     let faults = DiskFaults::default();
+    faults.set_all_cached(true);
     let own = faults.clone();
-    (TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)))), faults)
+    let broker = TestBroker::on(
+        |_| {},
+        |parts| {
+            parts.clock = Clock::manual(START_MS);
+            parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)));
+        },
+    );
+    (broker, faults)
 }
 
 #[test]
 fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
-    // The manual clock gives markers the batches' timestamp, so that no segment rolls because of its age.
-    let (broker, _clock) = crate::retention::by_hand();
+    let (broker, faults) = with_faults();
     let mut client = broker.connect();
     let size = fill(&mut client, 3);
     for (id, outcome) in [("a", Some(false)), ("b", Some(true)), ("c", Some(false)), ("open", None)] {
@@ -113,12 +122,11 @@ fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
     assert_eq!((all.batches().len(), all.last_stable, all.aborted.unwrap().len()), (66, 66, 2));
     for offset in [0, 2, 4, 23, 50, 65, 66] {
         for max_bytes in [1, size - 1, size, 2 * size - 1, 2 * size, 3 * size, 4 * size, ALL] {
-            // A copied response includes only cached data, so the file is read into the page cache first.
-            std::io::copy(&mut segment(&broker.config().data_dir), &mut std::io::sink()).unwrap();
             let expected = copied(&mut client, offset, max_bytes);
             assert_same(&fetch(&mut client, offset, max_bytes), &expected);
         }
     }
+    faults.set_all_cached(false);
     evict(&broker);
     let cold = fetch(&mut client, 0, ALL);
     assert!(!cold.records.is_empty() && all.records.starts_with(&cold.records));
@@ -147,14 +155,22 @@ fn every_kind_of_listener_sends_the_same_and_outlives_clients_that_leave() {
             _ => server.connect(),
         };
         let mut client = connect();
-        let bytes = fill(&mut client, MANY) * MANY;
-        let first = fetch(&mut client, 0, ALL);
-        assert_eq!(first.records.len(), bytes, "{protocol}");
+        let size = fill(&mut client, MANY);
+        let bytes = size * MANY;
+        // This broker uses the real page cache, so a response may end early.
+        let mut all = Vec::new();
+        while all.len() < bytes {
+            let next = fetch(&mut client, i64::try_from(all.len() / size).unwrap(), ALL);
+            assert!(next.code == 0 && !next.records.is_empty(), "{protocol}");
+            all.extend_from_slice(&next.records);
+        }
+        assert_eq!(all.len(), bytes, "{protocol}");
         assert_eq!(server.metrics().unwrap()["oncelog_fetched_bytes_total{topic=\"t\"}"], bytes as f64);
         // Sending to a socket that its client has closed raises SIGPIPE.
         connect().send(12, &request(0, ALL));
         for sent in [12, 9, 11].map(|version| client.send(version, &request(0, ALL))) {
-            assert_same(&Fetched::of(&client.receive::<FetchRequest>(sent)), &first);
+            let again = Fetched::of(&client.receive::<FetchRequest>(sent));
+            assert!(again.records.len() >= size && all.starts_with(&again.records), "{protocol}");
         }
     }
 }
@@ -193,7 +209,7 @@ fn an_answer_that_has_begun_arrives_whole() {
 
 #[test]
 fn damage_ends_the_records_and_is_then_answered_with_an_error() {
-    let broker = TestBroker::start();
+    let (broker, _faults) = with_faults();
     let mut client = broker.connect();
     let size = fill(&mut client, 6);
     let file = segment(&broker.config().data_dir);
@@ -227,7 +243,7 @@ fn after_a_read_error_in_an_answer_records_are_read_before_they_are_promised() {
 
 #[test]
 fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
-    let broker = TestBroker::start();
+    let (broker, _faults) = with_faults();
     let bytes = fill(&mut broker.connect(), MANY) * MANY;
     let config = Arc::new(broker.config().clone());
     let ctx = Ctx { broker: Arc::clone(&broker.running().broker), config, advertised: Vec::new() };
@@ -248,7 +264,7 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
 fn beyond_256_transfers_records_are_copied() {
     use oncelog::runtime::reading::{ReadRange, Selected};
 
-    let test = TestBroker::start();
+    let (test, _faults) = with_faults();
     let size = fill(&mut test.connect(), 1);
     let broker = &test.running().broker;
     tokio::runtime::Runtime::new().unwrap().block_on(async {
