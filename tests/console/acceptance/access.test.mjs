@@ -1,7 +1,9 @@
 // Signing in, the Access page, and what the pages show a user with few rights.
 import assert from 'node:assert/strict';
 import { inspect } from '../stage/looks.mjs';
-import { Broker, profile, scene } from '../stage/stage.mjs';
+import { Broker, broker, profile, scene } from '../stage/stage.mjs';
+
+await broker.endDemo();
 
 /** @import { Tab } from '../stage/stage.mjs' */
 

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { broker, clients, scene, times } from '../stage/stage.mjs';
 
+await broker.endDemo();
+
 scene('a group that has read everything shows 0; one that waits names the transaction, and moves on when it ends', async (tab) => {
   const producer = await clients.begin('invoicer', 'invoices', ['one']);
   await producer.commit();

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { textOf } from '../stage/clients.mjs';
 import { payments } from '../stage/payments.mjs';
-import { clients, eventually, scene, times } from '../stage/stage.mjs';
+import { broker, clients, eventually, scene, times } from '../stage/stage.mjs';
 
+await broker.endDemo();
 await payments(clients);
 
 scene('a divider shows its offset, id, epoch, records and time', async (tab) => {

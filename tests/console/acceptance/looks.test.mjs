@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { inspect, LONG } from '../stage/looks.mjs';
 import { payments } from '../stage/payments.mjs';
-import { Broker, clients, scene } from '../stage/stage.mjs';
+import { Broker, broker, clients, scene } from '../stage/stage.mjs';
 
+await broker.endDemo();
 await payments(clients);
 await clients.create(LONG, 2);
 await clients.begin(LONG, LONG, [{ key: LONG, value: '\u202e\u001b', partition: 0 }, { value: Buffer.from([255]), partition: 1 }]);

@@ -4,6 +4,8 @@ import { readFileSync } from 'node:fs';
 import { payments } from '../stage/payments.mjs';
 import { broker, clients, scene, times } from '../stage/stage.mjs';
 
+await broker.endDemo();
+
 scene('the first sentence says who gets it, and stays true', async (tab) => {
   // Another topic is held at the same partition and offset, and has been for longer.
   await clients.send('decoy', times(11, String));

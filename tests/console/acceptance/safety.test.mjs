@@ -5,6 +5,8 @@ import { createServer, request } from 'node:http';
 import { test } from 'node:test';
 import { Broker, broker, clients, profile, scene, WITHOUT_OWN_NETWORK } from '../stage/stage.mjs';
 
+await broker.endDemo();
+
 const SECRET = 'window.secret = 1';
 await clients.send('private', [SECRET]);
 const untouched = async () => assert.equal((await clients.read('private')).length, 1);

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { broker, clients, scene, times } from '../stage/stage.mjs';
 
+await broker.endDemo();
+
 scene('a search says what was read and what was not, and goes on', async (tab) => {
   await clients.send('haystack', times(12_000, (n) => (n === 100 || n === 4000 ? `${'hay '.repeat(900)}NeeDle ${n}` : `hay ${n}`)));
   await tab.open('topics/haystack');

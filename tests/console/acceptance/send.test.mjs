@@ -1,7 +1,9 @@
 // Sending from the page, as a real consumer then finds it.
 import assert from 'node:assert/strict';
 import { textOf } from '../stage/clients.mjs';
-import { clients, scene } from '../stage/stage.mjs';
+import { broker, clients, scene } from '../stage/stage.mjs';
+
+await broker.endDemo();
 
 const values = async (/** @type {string} */ topic) => (await clients.read(topic)).map((each) => textOf(each.value));
 

@@ -17,6 +17,8 @@ export class Broker {
   process;
   /** @type {Clients | undefined} */
   connected;
+  /** @type {ReturnType<typeof start> | undefined} */
+  load;
   /** @type {Record<string, string>} */
   settings = { 'listeners.external.bind': '127.0.0.1:0', 'admin.bind': '127.0.0.1:0', 'console.bind': '127.0.0.1:0', 'faults.enabled': 'true', 'storage.reserve_bytes': '0' };
 
@@ -44,10 +46,16 @@ export class Broker {
 
   /** Puts `oncelog demo` on it. */
   async demo() {
-    const demo = start(given('ONCELOG'), ['demo', '--bootstrap', this.bootstrap, '--seconds', '300']);
-    demo.stdout.resume();
-    demo.stderr.resume();
+    this.load = start(given('ONCELOG'), ['demo', '--bootstrap', this.bootstrap, '--seconds', '900']);
+    this.load.stdout.resume();
+    this.load.stderr.resume();
     await eventually(async () => assert.ok((await this.get('topics/demo-payments')).offsets > 0));
+  }
+
+  /** Keeps what the demo has written. With a debug broker the demo takes half a core, which slows down long tests. */
+  async endDemo() {
+    await eventually(async () => assert.match(JSON.stringify(await this.get('fencings')), /demo-shared-id/));
+    await stop(this.load, 'SIGTERM');
   }
 
   /** @param {string} path under /v1/ @returns {Promise<any>} */

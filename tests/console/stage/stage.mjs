@@ -22,7 +22,7 @@ await profile.newPage();
 after(async () => { await limited('closing the browser', 60_000, browser.close()); await stopAll(); });
 
 /** Scripts in a page have no timeout. Without this limit, one that hangs would fail its whole file and leave no screenshot. */
-const SCENE_MS = 150_000;
+const SCENE_MS = 300_000;
 
 export const WITHOUT_OWN_NETWORK = !process.env.CONSOLE_OWN_NETWORK && 'this machine does not allow a network namespace';
 
