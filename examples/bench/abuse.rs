@@ -26,9 +26,14 @@ const IDLE_KIB: u64 = 32;
 
 const ROUNDS: u32 = 3;
 
-pub(crate) fn run(program: &Path, connections: u32, time: Duration) {
+/// Raises the limit on open files as far as it goes, because each connection takes one.
+pub(crate) fn allow_all_files() {
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap();
+}
+
+pub(crate) fn run(program: &Path, connections: u32, time: Duration) {
+    allow_all_files();
     let server = secured(program, &[&format!("net.max_connections={}", connections + 10)]);
     sign_in(&server).create_topic("topic", 1);
     let mut producer = Producer::over(sign_in(&server), 0);

@@ -10,6 +10,8 @@
 //!        bench console [--rounds N] [PROGRAM]     the overhead of the console and of its searches
 //!        bench security [--seconds N] [--before OLD_PROGRAM] [PROGRAM]   what TLS, SASL and ACLs cost
 //!        bench abuse [--seconds N] [--connections N] [PROGRAM]   memory and commits while other clients misbehave
+//!        bench scale [--partitions N] [--groups N] [--connections N] [--seconds S] [PROGRAM]
+//!                                        latency, memory and startup with very many of each
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
 //! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker. The default is the one that
@@ -34,6 +36,7 @@ mod raw;
 mod recovery;
 mod recovery_ids;
 mod restart;
+mod scale;
 mod security;
 mod starts;
 mod transactions;
@@ -46,9 +49,10 @@ fn main() {
     let mut words: Vec<_> = std::env::args_os().skip(1).map(PathBuf::from).collect();
     let data = (words.len() == 3 && words[0].as_os_str() == "--fill").then(|| words.remove(1));
     let mode = words.first().and_then(|word| word.to_str()).and_then(Mode::of);
+    let (partitions, connections) = if matches!(mode, Some(Mode::Scale)) { (10_000, 5_000) } else { (100, 10_000) };
     let fill = recovery::Fill {
         gigabytes: number(&mut words, "--gigabytes", 10),
-        partitions: number(&mut words, "--partitions", 100),
+        partitions: number(&mut words, "--partitions", partitions),
         transactional_percent: number(&mut words, "--transactional", 25),
     };
     let (rounds, seconds) = if matches!(mode, Some(Mode::Costs)) { (2, 2.0) } else { (20, 75.0) };
@@ -56,7 +60,9 @@ fn main() {
     let only = option::<String>(&mut words, "--only");
     let ids = number(&mut words, "--ids", 100_000);
     let time = Duration::from_secs_f64(number(&mut words, "--seconds", seconds));
-    let connections = number(&mut words, "--connections", 10_000);
+    let connections = number(&mut words, "--connections", connections);
+    let groups = number(&mut words, "--groups", 1_000);
+    let scale = scale::Scale { partitions: fill.partitions, groups, connections: connections as usize };
     let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
     let program = option::<PathBuf>(&mut words, "--broker");
     let program = program.or_else(|| words.pop().filter(|word| word.to_str().and_then(Mode::of).is_none()));
@@ -73,6 +79,7 @@ fn main() {
         Some(Mode::Console) => return console::run(&program, rounds),
         Some(Mode::Security) => return security::run(&program, before.as_deref(), time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
+        Some(Mode::Scale) => return scale::run(&program, scale, time),
         None => {}
     }
     starts::empty(&program);
@@ -92,6 +99,7 @@ enum Mode {
     Console,
     Security,
     Abuse,
+    Scale,
 }
 
 impl Mode {
@@ -103,6 +111,7 @@ impl Mode {
             "console" => Some(Self::Console),
             "security" => Some(Self::Security),
             "abuse" => Some(Self::Abuse),
+            "scale" => Some(Self::Scale),
             _ => None,
         }
     }
