@@ -1,6 +1,9 @@
 //! AddPartitionsToTxn (T-210 to T-215).
 
+mod batched;
+
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
@@ -15,14 +18,21 @@ use super::service::Reply;
 use super::traces::TraceFact;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, is_internal};
+use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::txn::Addition;
-use crate::engine::{PartitionId, Refusal, TransactionalId};
+use crate::engine::{PartitionId, Producer, Refusal, TransactionalId};
+
+/// The first version that lists several transactions (T-215).
+pub(super) const BATCHED: i16 = 4;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: AddPartitionsToTxnRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
+    if call.version >= BATCHED {
+        return call.encode(&batched::respond(ctx, call, request.transactions).await);
+    }
     let topics = request.v3_and_below_topics;
     let id = TransactionalId::from(request.v3_and_below_transactional_id.as_str());
     let producer = convert::producer(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
@@ -32,13 +42,30 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let authorize = call.rights(ctx).topics(Operation::Write);
     let verdicts = match resolve_all(&ctx.broker.catalog(), named(&topics), authorize) {
         Err(verdicts) => verdicts,
-        Ok(found) => {
-            let parts = found.iter().copied().collect();
-            let verdict = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts), call.client()).await;
-            vec![verdict.err(); found.len()]
-        }
+        Ok(found) => add(ctx, id, producer, &found, call.client()).await,
     };
-    let (mut codes, mut verdicts) = (Codes::new(ctx, call), verdicts.into_iter());
+    let results = results(topics, verdicts, &mut Codes::new(ctx, call));
+    call.encode(&AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(results))
+}
+
+/// The coordinator answers once, and that answer applies to every partition (T-212).
+async fn add(
+    ctx: &Ctx,
+    id: TransactionalId,
+    producer: Producer,
+    parts: &[PartitionId],
+    client: Option<Arc<TxnClient>>,
+) -> Vec<Option<Refusal>> {
+    let verdict = ctx.broker.add_to_txn(id, producer, Addition::Parts(parts.iter().copied().collect()), client).await;
+    vec![verdict.err(); parts.len()]
+}
+
+fn results(
+    topics: Vec<AddPartitionsToTxnTopic>,
+    verdicts: Vec<Option<Refusal>>,
+    codes: &mut Codes<'_>,
+) -> Vec<TopicResult> {
+    let mut verdicts = verdicts.into_iter();
     let results = topics.into_iter().map(|topic| {
         let result = |(index, verdict)| {
             PartitionResult::default().with_partition_index(index).with_partition_error_code(codes.of(verdict))
@@ -46,7 +73,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         let partitions = topic.partitions.into_iter().zip(verdicts.by_ref()).map(result).collect();
         TopicResult::default().with_name(topic.name).with_results_by_partition(partitions)
     });
-    call.encode(&AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(results.collect()))
+    results.collect()
 }
 
 fn named(topics: &[AddPartitionsToTxnTopic]) -> impl Iterator<Item = (&str, i32)> {

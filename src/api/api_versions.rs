@@ -7,9 +7,10 @@ use kafka_protocol::protocol::StrBytes;
 use super::ctx::{Call, Codes, Ctx};
 use super::features::{Feature, features};
 use super::service::Reply;
+use crate::config::{Config, OfferIds};
 use crate::engine::Refusal;
-use crate::engine::partition::TxnProtocol;
 use crate::wire::Api;
+use crate::wire::apis::Offer;
 
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,21 @@ const NAMES_SOFTWARE_SINCE: i16 = 3;
 /// The first version that lists features with a minimum level of 0. Older clients treat those as an error (V-125).
 const FEATURES_FROM_0_SINCE: i16 = 4;
 
-/// Every client gets the same list (V-123).
+/// The software name of franz-go. When a topic is recreated, that client keeps sending the old id for good, but it goes
+/// on if it fetches by name.
+const KEEPS_OLD_TOPIC_IDS: &str = "kgo";
+
+/// Returns what a client with this software name is offered. Only topic ids depend on the name (V-123).
+#[must_use]
+pub fn offer(config: &Config, software: &str) -> Offer {
+    let topic_ids = match config.topics.offer_ids {
+        OfferIds::Auto => software != KEEPS_OLD_TOPIC_IDS,
+        OfferIds::Always => true,
+        OfferIds::Never => false,
+    };
+    Offer { transactions: config.transactions.protocol(), topic_ids }
+}
+
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ApiVersionsRequest = match call.decode() {
         Ok(request) => request,
@@ -32,7 +47,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         let code = codes.of(Some(Refusal::InvalidRequest));
         return call.encode(&ApiVersionsResponse::default().with_error_code(code));
     }
-    let response = ApiVersionsResponse::default().with_api_keys(offered(ctx.config.transactions.protocol()));
+    let response =
+        ApiVersionsResponse::default().with_api_keys(offered(offer(&ctx.config, &request.client_software_name)));
     if call.version < NAMES_SOFTWARE_SINCE {
         return call.encode(&response);
     }
@@ -62,10 +78,10 @@ fn finalized(features: &[Feature]) -> Vec<FinalizedFeatureKey> {
     features.iter().map(key).collect()
 }
 
-fn offered(protocol: TxnProtocol) -> Vec<ApiVersion> {
+fn offered(offer: Offer) -> Vec<ApiVersion> {
     let row = |api: &Api| {
         let row = ApiVersion::default().with_api_key(api.key());
-        row.with_min_version(api.versions().listed).with_max_version(api.highest_listed(protocol))
+        row.with_min_version(api.versions().listed).with_max_version(api.highest_listed(offer))
     };
     Api::ALL.iter().map(row).collect()
 }

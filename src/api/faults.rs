@@ -68,7 +68,9 @@ fn transactional_id(call: &Call) -> Option<String> {
     } else if call.api == Api::InitProducerId {
         call.decode::<InitProducerIdRequest>().ok()?.transactional_id?
     } else if call.api == Api::AddPartitionsToTxn {
-        call.decode::<AddPartitionsToTxnRequest>().ok()?.v3_and_below_transactional_id
+        let request = call.decode::<AddPartitionsToTxnRequest>().ok()?;
+        let first = request.transactions.into_iter().next();
+        first.map_or(request.v3_and_below_transactional_id, |first| first.transactional_id)
     } else if call.api == Api::AddOffsetsToTxn {
         call.decode::<AddOffsetsToTxnRequest>().ok()?.transactional_id
     } else if call.api == Api::TxnOffsetCommit {

@@ -1,4 +1,4 @@
-//! Fetch (key 1, versions 4 to 12), in a session or without one (KIP-227).
+//! Fetch (key 1, versions 4 to 18), in a session or without one (KIP-227).
 
 mod open;
 mod read;
@@ -14,11 +14,13 @@ use super::ctx::{Call, Codes, Ctx};
 use super::join::first;
 use super::rights::{Rights, Verdict};
 use super::service::{Piece, Reply};
+use super::topic_keys::Named;
 use crate::engine::access::Operation;
+use crate::engine::catalog::Catalog;
 use crate::engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets, SessionPartitions};
 use crate::engine::fetch::{FETCH_MAX_BYTES, FetchPosition, Isolation};
-use crate::engine::{PartitionId, Refusal, TopicName};
-use crate::metrics::Metrics;
+use crate::engine::{PartitionId, Refusal, TopicKey};
+use crate::runtime::fetch_sessions::FetchSession;
 use crate::wire::codes::NONE;
 use crate::wire::fetch_response::{Partition, Payload, Writer};
 use open::{FetchTarget, TargetState};
@@ -30,7 +32,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         Err(reply) => return reply,
     };
     let mut codes = Codes::new(ctx, call);
-    let mut session = match ctx.broker.fetch_session(call.peer.principal(), request.session_id, request.session_epoch) {
+    let mut session = match session(ctx, call, &request) {
         Ok(session) => session,
         Err(refusal) => return Reply::Response(Writer::refusal(call.version, codes.of(Some(refusal)))),
     };
@@ -38,10 +40,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let (limits, isolation) =
         (FetchLimits::of(&request), authorize_follower(rights, &request).and(isolation(&request)));
     // A full request lists all its partitions. An incremental one lists only the changes to its session.
-    let mut named = listed_partitions(&request);
-    call.trace_partitions(named.iter().map(|requested| (requested.topic.as_str(), requested.index)));
+    let mut named = listed_partitions(call, &request);
+    trace_partitions(ctx, call, &named);
     if let Some(cached) = session.session_mut() {
-        cached.apply(std::mem::take(&mut named), forgotten_partitions(&request));
+        cached.apply(std::mem::take(&mut named), forgotten_partitions(call, &request));
     }
     drop(request);
     let requested: Vec<&PartitionFetch> =
@@ -65,10 +67,22 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     }
     let id = session.end(|| new_session(named, &outcomes));
     let mut writer = Writer::begin(call.version, NONE, id, topics.len());
-    for (name, partitions) in topics {
-        writer.topic(name.as_str(), partitions.into_iter());
+    for (topic, partitions) in topics {
+        writer.topic(&topic, partitions.into_iter());
     }
     Reply::from(writer.end())
+}
+
+/// Takes the request's session. One that the request continues with the other kind of topic keys is closed (F-708).
+fn session<'a>(ctx: &'a Ctx, call: &'a Call, request: &FetchRequest) -> Result<FetchSession<'a>, Refusal> {
+    let session = ctx.broker.fetch_session(call.peer.principal(), request.session_id, request.session_epoch)?;
+    session.session().map_or(Ok(()), |cached| cached.check_keys(call.api.names_topics_by_id(call.version)))?;
+    Ok(session)
+}
+
+fn trace_partitions(ctx: &Ctx, call: &Call, named: &[PartitionFetch]) {
+    let catalog = ctx.broker.catalog();
+    call.trace_partitions(named.iter().map(|one| (Named::from(&one.topic).name(&catalog), one.index)));
 }
 
 /// Creates a session that remembers this response. If a partition was listed twice, nothing counts as reported.
@@ -125,9 +139,14 @@ impl FetchLimits {
     }
 }
 
+/// Version 15 moved the replica id into a tagged field. The one that a version lacks is -1.
+fn is_follower(request: &FetchRequest) -> bool {
+    *request.replica_id >= 0 || *request.replica_state.replica_id >= 0
+}
+
 /// A follower needs ClusterAction. Kafka reports the lack of it with the code for topics (T-911).
 fn authorize_follower(rights: Rights<'_>, request: &FetchRequest) -> Verdict {
-    if *request.replica_id < 0 {
+    if !is_follower(request) {
         return Ok(());
     }
     rights.cluster(Operation::ClusterAction).or(Err(Refusal::TopicAuthorizationFailed))
@@ -135,7 +154,7 @@ fn authorize_follower(rights: Rights<'_>, request: &FetchRequest) -> Verdict {
 
 /// Returns the isolation level. Follower fetches are refused, because there are no followers (F-736).
 fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
-    if *request.replica_id >= 0 {
+    if is_follower(request) {
         return Err(Refusal::InvalidRequest);
     }
     Isolation::of(request.isolation_level)
@@ -157,10 +176,11 @@ async fn fetch(
         let at_once = timed_out || states.is_empty() || states.iter().any(TargetState::is_final);
         if at_once || enough(ctx, &mut targets, &states, limits).await {
             let served = read(ctx, call, &targets, states, limits).await;
+            let catalog = ctx.broker.catalog();
             requested
                 .iter()
                 .zip(&served)
-                .for_each(|(requested, served)| record_metrics(ctx.broker.metrics(), requested, served, isolation));
+                .for_each(|(requested, served)| record_metrics(ctx, &catalog, requested, served, isolation));
             return targets
                 .iter()
                 .zip(served)
@@ -171,10 +191,13 @@ async fn fetch(
     }
 }
 
-fn record_metrics(metrics: &Metrics, requested: &PartitionFetch, served: &FetchData, isolation: Isolation) {
+fn record_metrics(ctx: &Ctx, catalog: &Catalog, requested: &PartitionFetch, served: &FetchData, isolation: Isolation) {
     let FetchData::Records { bounds, aborted, records } = served else { return };
+    let metrics = ctx.broker.metrics();
     if records.size() > 0 {
-        metrics.topic(&requested.topic).fetched(u64::try_from(records.size()).unwrap_or(0));
+        if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
+            metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
+        }
         metrics.aborted_ranges(aborted.as_ref().map_or(0, |ranges| u64::try_from(ranges.len()).unwrap_or(0)));
     } else if isolation == Isolation::ReadCommitted
         && bounds.limit(isolation) < bounds.high_watermark
@@ -219,14 +242,14 @@ fn topics(
     found: Vec<FetchEntry>,
     changes: Option<&[bool]>,
     codes: &mut Codes<'_>,
-) -> Vec<(TopicName, Vec<Partition<Piece>>)> {
-    let mut topics: Vec<(TopicName, Vec<Partition<Piece>>)> = Vec::new();
+) -> Vec<(TopicKey, Vec<Partition<Piece>>)> {
+    let mut topics: Vec<(TopicKey, Vec<Partition<Piece>>)> = Vec::new();
     for (at, (requested, found)) in requested.iter().zip(found).enumerate() {
         if changes.is_some_and(|changes| changes.get(at) != Some(&true)) {
             continue;
         }
         let partition = partition(call, requested.index, found.served, codes);
-        match topics.last_mut().filter(|(name, _)| *name == requested.topic) {
+        match topics.last_mut().filter(|(topic, _)| *topic == requested.topic) {
             Some((_, partitions)) => partitions.push(partition),
             None => topics.push((requested.topic.clone(), vec![partition])),
         }
@@ -241,8 +264,11 @@ fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) 
             // aborted transactions instead of null (F-733).
             let is_disk = refusal == Refusal::KafkaStorageError;
             let reported = if is_disk && call.version <= 5 { Refusal::NotLeaderOrFollower } else { refusal };
-            let aborted =
-                matches!(refusal, Refusal::UnknownTopicOrPartition | Refusal::TopicAuthorizationFailed).then(Vec::new);
+            let aborted = matches!(
+                refusal,
+                Refusal::UnknownTopicOrPartition | Refusal::UnknownTopicId | Refusal::TopicAuthorizationFailed
+            )
+            .then(Vec::new);
             return Partition::refused(index, codes.of(Some(reported)), aborted);
         }
         FetchData::Diverged { bounds, epoch, end, aborted } => {
@@ -263,16 +289,16 @@ fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) 
 }
 
 /// Returns the partitions that the request lists, in request order.
-fn listed_partitions(request: &FetchRequest) -> Vec<PartitionFetch> {
+fn listed_partitions(call: &Call, request: &FetchRequest) -> Vec<PartitionFetch> {
     let mut all = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
     for topic in &request.topics {
-        let name = TopicName::from(topic.topic.as_str());
-        all.extend(topic.partitions.iter().map(|partition| partition_fetch(&name, partition)));
+        let key = Named::of(call, &topic.topic, topic.topic_id).to_key();
+        all.extend(topic.partitions.iter().map(|partition| partition_fetch(&key, partition)));
     }
     all
 }
 
-fn partition_fetch(topic: &TopicName, partition: &FetchPartition) -> PartitionFetch {
+fn partition_fetch(topic: &TopicKey, partition: &FetchPartition) -> PartitionFetch {
     PartitionFetch {
         topic: topic.clone(),
         index: partition.partition,
@@ -286,10 +312,10 @@ fn partition_fetch(topic: &TopicName, partition: &FetchPartition) -> PartitionFe
 }
 
 /// Returns the partitions to remove from the session (v7+).
-fn forgotten_partitions(request: &FetchRequest) -> impl Iterator<Item = (TopicName, i32)> {
+fn forgotten_partitions(call: &Call, request: &FetchRequest) -> impl Iterator<Item = (TopicKey, i32)> {
     request.forgotten_topics_data.iter().flat_map(|topic| {
-        let name = TopicName::from(topic.topic.as_str());
-        topic.partitions.iter().map(move |index| (name.clone(), *index))
+        let key = Named::of(call, &topic.topic, topic.topic_id).to_key();
+        topic.partitions.iter().map(move |index| (key.clone(), *index))
     })
 }
 

@@ -1,4 +1,4 @@
-//! ListOffsets (key 2, versions 1 to 8).
+//! ListOffsets (key 2, versions 1 to 10).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,6 +67,8 @@ enum OffsetQuery {
     Earliest,
     /// The record with the largest timestamp (T-522).
     MaxTimestamp,
+    /// The last offset in tiered storage, of which there is none (T-524).
+    LatestTiered,
     /// The first record with at least this timestamp (T-526).
     AtOrAfter(i64),
 }
@@ -78,6 +80,7 @@ fn parse_query(partition: &ListOffsetsPartition, version: i16, is_repeated: bool
         -2 => Ok(OffsetQuery::Earliest),
         -3 if version >= 7 => Ok(OffsetQuery::MaxTimestamp),
         -4 if version >= 8 => Ok(OffsetQuery::Earliest),
+        -5 if version >= 9 => Ok(OffsetQuery::LatestTiered),
         timestamp if timestamp >= 0 => Ok(OffsetQuery::AtOrAfter(timestamp)),
         _ => Err(Refusal::UnsupportedVersion),
     }
@@ -130,7 +133,7 @@ impl OffsetTarget<'_> {
         let view = &readable.published;
         let bounds = match query {
             OffsetQuery::Latest | OffsetQuery::MaxTimestamp => whole_bounds(view)?,
-            OffsetQuery::Earliest | OffsetQuery::AtOrAfter(_) => bounds(view)?,
+            OffsetQuery::Earliest | OffsetQuery::LatestTiered | OffsetQuery::AtOrAfter(_) => bounds(view)?,
         };
         let within = bounds.log_start..bounds.limit(self.isolation);
         match query {
@@ -147,6 +150,7 @@ impl OffsetTarget<'_> {
                 };
                 Ok(ListedOffset { offset: bounds.log_start, timestamp: -1, leader_epoch: epoch.unwrap_or(-1) })
             }
+            OffsetQuery::LatestTiered => Ok(ListedOffset::from(None)),
             OffsetQuery::MaxTimestamp => broker.find_latest_time(&readable, within).await.map(ListedOffset::from),
             OffsetQuery::AtOrAfter(timestamp) => {
                 let found = broker.find_time(&readable, timestamp, within).await?;

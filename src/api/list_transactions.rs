@@ -1,12 +1,14 @@
-//! ListTransactions (T-811, T-812, T-814).
+//! ListTransactions (T-811 to T-814).
 
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use kafka_protocol::protocol::StrBytes;
+use regex_lite::{Regex, RegexBuilder};
 
 use super::convert;
 use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
+use crate::engine::Refusal;
 use crate::engine::access::ResourceType;
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 
@@ -15,18 +17,13 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let (filter, unknown) = Filter::of(request);
-    let rights = call.rights(ctx);
-    if !rights.may_describe_any(ResourceType::TransactionalId) {
-        return call.encode(&ListTransactionsResponse::default().with_unknown_state_filters(unknown));
-    }
-    let (listed, refusal) = match ctx.broker.list_txns().await {
+    let pattern = request.transactional_id_pattern.clone();
+    let (filter, unknown) = Filter::of(request, ctx.broker.clock().now().wall_ms);
+    let (listed, refusal) = match list(ctx, call, &filter, pattern.as_deref()).await {
         Ok(listed) => (listed, None),
         Err(refusal) => (Vec::new(), Some(refusal)),
     };
-    let visible =
-        listed.iter().filter(|described| rights.may_describe(ResourceType::TransactionalId, described.id.as_str()));
-    let states = visible.filter(|described| filter.keeps(described)).map(|described| {
+    let states = listed.iter().map(|described| {
         TransactionState::default()
             .with_transactional_id(convert::text(described.id.as_str()).into())
             .with_producer_id(described.producer.id.into())
@@ -39,21 +36,53 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     call.encode(&response)
 }
 
+async fn list(ctx: &Ctx, call: &Call, filter: &Filter, pattern: Option<&str>) -> Result<Vec<TxnDescription>, Refusal> {
+    let pattern = pattern.filter(|pattern| !pattern.is_empty()).map(whole_match).transpose()?;
+    let rights = call.rights(ctx);
+    if !rights.may_describe_any(ResourceType::TransactionalId) {
+        return Ok(Vec::new());
+    }
+    let mut listed = ctx.broker.list_txns().await?;
+    listed.retain(|one| filter.keeps(one) && rights.may_describe(ResourceType::TransactionalId, one.id.as_str()));
+    let Some(pattern) = pattern else { return Ok(listed) };
+    let mut matching = Vec::new();
+    for one in listed {
+        if pattern.is_match(one.id.as_str()) {
+            matching.push(one);
+        }
+        // A long pattern and many long ids take a while, and other connections share this thread.
+        tokio::task::yield_now().await;
+    }
+    Ok(matching)
+}
+
+/// The maximum size of a compiled pattern. It bounds the time that matching takes for each byte of an id.
+const MAX_PATTERN_BYTES: usize = 32 << 10;
+
+/// Compiles a pattern that must match a whole id (T-813).
+fn whole_match(pattern: &str) -> Result<Regex, Refusal> {
+    let compile = |pattern: &str| RegexBuilder::new(pattern).size_limit(MAX_PATTERN_BYTES).build();
+    // A pattern such as `a)|(b` is invalid, but would be valid inside the group.
+    compile(pattern).and_then(|_| compile(&format!("^(?:{pattern})$"))).or(Err(Refusal::InvalidRegularExpression))
+}
+
 /// States that are valid in a filter, although no transactional id is ever reported in them (T-011).
 const NEVER_REPORTED: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
-/// A transactional id is listed if it matches both fields.
+/// A transactional id is listed if it matches all fields.
 #[derive(Debug, PartialEq, Eq)]
 struct Filter {
     /// `None` matches every state. The list is empty, and matches nothing, if no requested state can occur.
     states: Option<Vec<KafkaTxnState>>,
     /// `None` matches every producer id.
     producer_ids: Option<Vec<i64>>,
+    /// The id's last transaction must have begun before this time. An id without one counts as begun in 1970 (T-812).
+    begun_before_wall_ms: Option<i64>,
 }
 
 impl Filter {
     /// Returns the filter and the unknown state names.
-    fn of(request: ListTransactionsRequest) -> (Self, Vec<StrBytes>) {
+    fn of(request: ListTransactionsRequest, now_wall_ms: i64) -> (Self, Vec<StrBytes>) {
         let named = |name: &str| KafkaTxnState::ALL.into_iter().find(|state| state.name() == name);
         let states = request.state_filters.iter().filter_map(|name| named(name)).collect();
         let mut producer_ids: Vec<i64> = request.producer_id_filters.iter().map(|id| id.0).collect();
@@ -61,6 +90,8 @@ impl Filter {
         let filter = Self {
             states: Some(states).filter(|_| !request.state_filters.is_empty()),
             producer_ids: Some(producer_ids).filter(|ids| !ids.is_empty()),
+            begun_before_wall_ms: (request.duration_filter >= 0)
+                .then(|| now_wall_ms.saturating_sub(request.duration_filter)),
         };
         let is_unknown = |name: &StrBytes| named(name).is_none() && !NEVER_REPORTED.contains(&name.as_str());
         let unknown = request.state_filters.into_iter().filter(is_unknown).collect();
@@ -70,7 +101,7 @@ impl Filter {
     fn keeps(&self, described: &TxnDescription) -> bool {
         let has_state = self.states.as_ref().is_none_or(|states| states.contains(&described.state));
         let has_id = self.producer_ids.as_ref().is_none_or(|ids| ids.binary_search(&described.producer.id).is_ok());
-        has_state && has_id
+        has_state && has_id && self.begun_before_wall_ms.is_none_or(|before| described.started_wall_ms < before)
     }
 }
 

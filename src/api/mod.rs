@@ -59,6 +59,7 @@ mod sasl;
 mod scram_credentials;
 pub mod service;
 mod sync_group;
+mod topic_keys;
 pub mod traces;
 mod txn_offset_commit;
 mod unregister_broker;
@@ -67,6 +68,7 @@ mod write_txn_markers;
 
 use std::sync::Arc;
 
+pub use api_versions::offer;
 pub use ctx::{Call, Ctx};
 use service::{Incoming, Peer, Reply, ReplyFuture, Service};
 use traces::Traces;

@@ -1,4 +1,4 @@
-//! Produce (key 0, versions 3 to 12).
+//! Produce (key 0, versions 3 to 13).
 //!
 //! [`handle`] authorizes the request, validates each batch ([`Validator`], `engine::batch::check`) and passes it to
 //! [`Broker::produce`]. The partition's owner then checks the producer's epoch, grant and sequence in
@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::ProduceResponse;
-use kafka_protocol::messages::produce_request::PartitionProduceData;
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
@@ -30,6 +30,7 @@ use super::ctx::{Call, Codes, Ctx};
 use super::join::join_all;
 use super::rights::{Rights, Verdict};
 use super::service::Reply;
+use super::topic_keys::Named;
 use super::traces::TraceFact;
 use crate::engine::access::Operation;
 use crate::engine::batch::CodecBudget;
@@ -119,8 +120,9 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
     let rights = call.rights(ctx);
     // The batches are gone, so a request that names a transactional id counts as transactional.
     let of_id = request.transactional_id.as_ref().map_or(Ok(()), |id| rights.transactional_id(Operation::Write, id));
+    let catalog = ctx.broker.catalog();
     let stored = request.topic_data.iter().flat_map(|topic| {
-        let allowed = of_id.and_then(|()| rights.topic(Operation::Write, &topic.name));
+        let allowed = of_id.and_then(|()| named(call, topic).authorize(&catalog, rights, Operation::Write));
         topic
             .partition_data
             .iter()
@@ -132,6 +134,10 @@ pub(super) fn refuse_long(ctx: &Ctx, call: &Call) -> Reply {
     } else {
         call.encode(&response(ctx, call, request, stored))
     }
+}
+
+pub(super) fn named<'a>(call: &Call, topic: &'a TopicProduceData) -> Named<'a> {
+    Named::of(call, &topic.name, topic.topic_id)
 }
 
 /// Transactional batches need Write on the transactional id that the request names (T-301, T-910).
@@ -203,12 +209,10 @@ impl<'a> Validator<'a> {
         if let (Some(id), Ok(())) = (&self.id, admitted) {
             self.call.trace(TraceFact::Transaction(id.as_str()));
         }
-        self.call.trace_partitions(
-            request
-                .topic_data
-                .iter()
-                .flat_map(|topic| topic.partition_data.iter().map(|partition| (topic.name.as_str(), partition.index))),
-        );
+        self.call.trace_partitions(request.topic_data.iter().flat_map(|topic| {
+            let name = named(self.call, topic).name(&self.catalog);
+            topic.partition_data.iter().map(move |partition| (name, partition.index))
+        }));
         if let Err(refusal) = admitted {
             return partitions().map(|_| Validated::Refused(refusal.into())).collect();
         }
@@ -217,16 +221,16 @@ impl<'a> Validator<'a> {
         let mut inline_budget = CodecBudget::INLINE;
         let mut validated = Vec::with_capacity(partitions().count());
         for data in &request.topic_data {
-            if let Err(refusal) = rights.topic(Operation::Write, &data.name) {
-                validated.extend(data.partition_data.iter().map(|_| Validated::Refused(refusal.into())));
-                continue;
-            }
-            let topic = self.catalog.topic(&data.name);
-            let settings = topic.map(|topic| self.ctx.broker.settings_of(topic));
+            let topic = match self.find(data, rights) {
+                Ok(topic) => topic,
+                Err(refusal) => {
+                    validated.extend(data.partition_data.iter().map(|_| Validated::Refused(refusal.into())));
+                    continue;
+                }
+            };
+            let settings = self.ctx.broker.settings_of(topic);
             for partition in &data.partition_data {
-                let known = topic.zip(settings.as_deref());
-                let one = known.ok_or_else(|| unknown(&data.name).into());
-                let one = one.and_then(|(topic, settings)| self.check_partition(topic, settings, partition, &repeated));
+                let one = self.check_partition(topic, &settings, partition, &repeated);
                 validated.push(one.map_or_else(Validated::Refused, |input| {
                     match input.validate_inline(&mut inline_budget) {
                         Some(verdict) => finish_validation(self.ctx, self.call, &input, verdict),
@@ -238,12 +242,20 @@ impl<'a> Validator<'a> {
         validated
     }
 
+    /// Finds a topic that the client may write. An internal topic is invalid whether it exists or not (T-309).
+    fn find(&self, data: &TopicProduceData, rights: Rights<'_>) -> Result<&Arc<Topic>, Refusal> {
+        match named(self.call, data).find(&self.catalog, rights, Operation::Write) {
+            Err(Refusal::UnknownTopicOrPartition) if is_internal(&data.name) => Err(Refusal::InvalidTopic),
+            found => found,
+        }
+    }
+
     /// Finds partitions that are listed more than once. All their batches are refused, as no order is defined (T-317).
     fn repeated(&self, request: &ProduceRequest, rights: Rights<'_>) -> BTreeSet<PartitionId> {
         let mut seen = BTreeSet::new();
         let mut repeated = BTreeSet::new();
-        for data in request.topic_data.iter().filter(|data| rights.topic(Operation::Write, &data.name).is_ok()) {
-            let Some(topic) = self.catalog.topic(&data.name) else { continue };
+        for data in &request.topic_data {
+            let Ok(topic) = self.find(data, rights) else { continue };
             let parts = data.partition_data.iter().filter_map(|partition| topic.part(partition.index));
             repeated.extend(parts.filter(|part| !seen.insert(*part)));
         }
@@ -328,11 +340,6 @@ fn is_transactional(partition: &PartitionProduceData) -> bool {
     validate::header(partition.records.as_ref()).is_some_and(|header| header.is_transactional())
 }
 
-/// Returns the error for a missing topic. An internal topic is invalid whether it exists or not (T-309).
-fn unknown(name: &str) -> Refusal {
-    if is_internal(name) { Refusal::InvalidTopic } else { Refusal::UnknownTopicOrPartition }
-}
-
 /// Refuses all batches if the request has more than one transactional producer (T-306).
 fn require_one_producer(validated: Vec<Validated>) -> Vec<Validated> {
     let producer = |validated: &Validated| match validated {
@@ -397,7 +404,8 @@ fn response(
     let topics = request.topic_data.into_iter().map(|topic| {
         let indexes = topic.partition_data.iter().map(|partition| partition.index);
         let partitions = indexes.zip(&mut stored).map(|(index, stored)| partition(index, stored, &mut codes));
-        TopicProduceResponse::default().with_partition_responses(partitions.collect()).with_name(topic.name)
+        let response = TopicProduceResponse::default().with_partition_responses(partitions.collect());
+        response.with_name(topic.name).with_topic_id(topic.topic_id)
     });
     ProduceResponse::default().with_responses(topics.collect())
 }

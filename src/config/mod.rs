@@ -158,6 +158,16 @@ pub struct Storage {
     pub high_free_bytes: i64,
 }
 
+/// Which clients are offered the versions of Produce and Fetch that have topic ids.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum OfferIds {
+    /// All except those that stop for good when the id of a topic changes.
+    Auto,
+    Always,
+    Never,
+}
+
 /// The defaults for topics. A topic's own configs override them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -166,6 +176,7 @@ pub struct Topics {
     /// Whether Metadata creates missing topics (M-210).
     pub auto_create: bool,
     pub allow_delete: bool,
+    pub offer_ids: OfferIds,
     pub default_partitions: i32,
     /// A comma-separated list. With an empty list, records are never deleted.
     pub cleanup_policy: String,

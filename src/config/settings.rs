@@ -146,6 +146,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("storage.high_free_bytes", bytes(-1, 1 << 50), "free space at which writes resume; -1 for 2 x low_free_bytes"),
     row("topics.auto_create", Switch, "create a missing topic when a client requests its metadata"),
     row("topics.allow_delete", Switch, "allow clients to delete topics"),
+    row(
+        "topics.offer_ids",
+        Choice(&["auto", "always", "never"]),
+        "offer topic ids in Produce and Fetch; auto offers them to all clients but franz-go",
+    ),
     row("topics.default_partitions", count("partitions", 1, 10_000), "default partition count of a new topic"),
     row(
         "topics.cleanup_policy",
@@ -386,6 +391,7 @@ impl Default for RawConfig {
 fn builtin_topics() -> Topics {
     Topics {
         auto_create: true,
+        offer_ids: super::OfferIds::Auto,
         allow_delete: true,
         default_partitions: 1,
         cleanup_policy: "delete".to_owned(),

@@ -17,6 +17,13 @@ pub struct PartitionId(pub i64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicId(pub [u8; 16]);
 
+/// How a request refers to a topic. A name also finds a recreated topic, and an id does not.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TopicKey {
+    Name(TopicName),
+    Id(TopicId),
+}
+
 /// Identifies a waiting request. Exactly one reply is sent to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyTo(pub u64);

@@ -34,6 +34,6 @@ pub mod txn;
 
 pub use ids::{
     Epoch, GroupId, InstanceId, MemberClaim, MemberId, Now, Offset, Outcome, PartitionId, Producer, ReplyTo, TopicId,
-    TopicName, TransactionalId,
+    TopicKey, TopicName, TransactionalId,
 };
 pub use refusal::Refusal;

@@ -80,9 +80,11 @@ pub enum Refusal {
     UnknownTopicId,
     BrokerIdNotRegistered,
     TransactionalIdNotFound,
+    FetchSessionTopicIdError,
     MismatchedEndpointType,
     UnsupportedEndpointType,
     TransactionAbortable,
+    InvalidRegularExpression,
 }
 
 impl fmt::Display for Refusal {

@@ -280,10 +280,10 @@ impl Broker {
             return Err(refused(Refusal::InvalidTxnState));
         };
         let began = self.clock.exact();
-        let verdict = self.request(Command::Verify { id, producer, part }).await;
+        let verdict = self.verify_in_txn(id, producer, part).await;
         let result = if verdict.is_ok() { Verified::Ok } else { Verified::Refused };
         self.metrics().verified(result, self.clock.exact().saturating_sub(began));
-        verdict.map(drop).map_err(|refusal| {
+        verdict.map_err(|refusal| {
             let fenced = refusal == Refusal::ProducerFenced;
             let refusal = if fenced { Refusal::InvalidProducerEpoch } else { refusal };
             sequence_error(refusal).into_iter().for_each(|error| self.metrics().sequence_error(error));
@@ -343,6 +343,16 @@ impl Broker {
         client: Option<Arc<TxnClient>>,
     ) -> Result<(), Refusal> {
         self.request(Command::Add { id, producer, addition, client }).await.map(drop)
+    }
+
+    /// Checks that a partition is in the producer's open transaction, and has its grant sent again if so (T-222).
+    pub async fn verify_in_txn(
+        &self,
+        id: TransactionalId,
+        producer: Producer,
+        part: PartitionId,
+    ) -> Result<(), Refusal> {
+        self.request(Command::Verify { id, producer, part }).await.map(drop)
     }
 
     /// Records the new address of a producer whose transaction was open at startup, on its first request. Call this

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
 
+pub use crate::engine::TopicKey;
 use crate::engine::access::{self, Access, Acl, Principal};
 use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, CreateTopic, GrowTopic};
 use crate::engine::coordinator::clients::TxnClient;
@@ -230,12 +231,6 @@ pub enum StateQuery {
     /// ListGroups, unfiltered.
     AllGroups,
     Gauges,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TopicKey {
-    Name(TopicName),
-    Id(TopicId),
 }
 
 /// TxnOffsetCommit.

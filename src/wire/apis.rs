@@ -28,6 +28,17 @@ pub struct Versions {
     pub order: Order,
 }
 
+/// What ApiVersions offers to one client. Versions that it leaves out are served nevertheless, as in Kafka.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Offer {
+    pub transactions: TxnProtocol,
+    /// Whether Produce and Fetch may name topics by id.
+    pub topic_ids: bool,
+}
+
+/// The last version of Produce and Fetch that has topic names (KIP-516).
+const LAST_WITH_NAMES: i16 = 12;
+
 macro_rules! apis {
     ($($name:ident = $key:literal: listed $listed:literal, served $lowest:literal ..= $highest:literal,
        flexible $flexible:literal, $order:ident;)+) => {
@@ -81,16 +92,16 @@ macro_rules! apis {
     };
 }
 
-// Produce and Fetch end at 12, before topic ids replace names. The other APIs reach at least the versions
-// used by clients that are configured with a Kafka version instead of negotiating one.
+// Every API reaches at least the versions used by clients that are configured with a Kafka version instead of
+// negotiating one.
 apis! {
-    Produce = 0: listed 0, served 3..=12, flexible 9, Pipelined;
-    Fetch = 1: listed 4, served 4..=12, flexible 12, Exclusive;
-    ListOffsets = 2: listed 1, served 1..=8, flexible 6, Exclusive;
+    Produce = 0: listed 0, served 3..=13, flexible 9, Pipelined;
+    Fetch = 1: listed 4, served 4..=18, flexible 12, Exclusive;
+    ListOffsets = 2: listed 1, served 1..=10, flexible 6, Exclusive;
     Metadata = 3: listed 0, served 0..=13, flexible 9, Exclusive;
     OffsetCommit = 8: listed 2, served 2..=8, flexible 8, Exclusive;
     OffsetFetch = 9: listed 1, served 1..=8, flexible 6, Exclusive;
-    FindCoordinator = 10: listed 0, served 0..=4, flexible 3, Exclusive;
+    FindCoordinator = 10: listed 0, served 0..=6, flexible 3, Exclusive;
     JoinGroup = 11: listed 0, served 0..=9, flexible 6, Exclusive;
     Heartbeat = 12: listed 0, served 0..=4, flexible 4, Exclusive;
     LeaveGroup = 13: listed 0, served 0..=5, flexible 4, Exclusive;
@@ -104,7 +115,7 @@ apis! {
     DeleteRecords = 21: listed 0, served 0..=2, flexible 2, Exclusive;
     InitProducerId = 22: listed 0, served 0..=5, flexible 2, Exclusive;
     OffsetForLeaderEpoch = 23: listed 2, served 2..=4, flexible 4, Exclusive;
-    AddPartitionsToTxn = 24: listed 0, served 0..=3, flexible 3, Exclusive;
+    AddPartitionsToTxn = 24: listed 0, served 0..=5, flexible 3, Exclusive;
     AddOffsetsToTxn = 25: listed 0, served 0..=4, flexible 3, Exclusive;
     EndTxn = 26: listed 0, served 0..=5, flexible 3, Exclusive;
     WriteTxnMarkers = 27: listed 1, served 1..=1, flexible 1, Exclusive;
@@ -138,7 +149,7 @@ apis! {
     DescribeProducers = 61: listed 0, served 0..=0, flexible 0, Exclusive;
     UnregisterBroker = 64: listed 0, served 0..=0, flexible 0, Exclusive;
     DescribeTransactions = 65: listed 0, served 0..=0, flexible 0, Exclusive;
-    ListTransactions = 66: listed 0, served 0..=0, flexible 0, Exclusive;
+    ListTransactions = 66: listed 0, served 0..=2, flexible 0, Exclusive;
     ConsumerGroupHeartbeat = 68: listed 0, served 0..=1, flexible 0, Exclusive;
     ConsumerGroupDescribe = 69: listed 0, served 0..=1, flexible 0, Exclusive;
     ListConfigResources = 74: listed 0, served 0..=1, flexible 0, Exclusive;
@@ -152,19 +163,27 @@ impl Api {
         versions.lowest <= version && version <= versions.highest
     }
 
-    /// Returns the highest version that ApiVersions lists. The versions of KIP-890 are left out unless its protocol is
-    /// offered, although they are always served, as in Kafka.
+    /// Returns the highest version that ApiVersions lists. Some clients choose their transaction protocol by these
+    /// versions and not by the feature level, so the classic offer has none of KIP-890.
     #[must_use]
-    pub fn highest_listed(self, offered: TxnProtocol) -> i16 {
-        const CLASSIC: [(Api, i16); 5] = [
+    pub fn highest_listed(self, offer: Offer) -> i16 {
+        const CLASSIC: [(Api, i16); 6] = [
             (Api::Produce, 9),
             (Api::InitProducerId, 4),
+            (Api::AddPartitionsToTxn, 3),
             (Api::AddOffsetsToTxn, 3),
             (Api::EndTxn, 3),
             (Api::TxnOffsetCommit, 3),
         ];
-        let classic = CLASSIC.iter().find(|(api, _)| *api == self && offered == TxnProtocol::Classic);
-        classic.map_or(self.versions().highest, |(_, highest)| *highest)
+        let classic = CLASSIC.iter().find(|(api, _)| *api == self && offer.transactions == TxnProtocol::Classic);
+        let highest = classic.map_or(self.versions().highest, |(_, highest)| *highest);
+        if self.names_topics_by_id(highest) && !offer.topic_ids { LAST_WITH_NAMES } else { highest }
+    }
+
+    /// Whether this is a version of Produce or Fetch that has topic ids instead of names.
+    #[must_use]
+    pub const fn names_topics_by_id(self, version: i16) -> bool {
+        matches!(self, Self::Produce | Self::Fetch) && version > LAST_WITH_NAMES
     }
 
     /// Returns the transaction protocol that a request of this version follows (T-242, T-252, T-371).

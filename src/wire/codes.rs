@@ -102,9 +102,11 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::UnknownTopicId => 100,
         Refusal::BrokerIdNotRegistered => 102,
         Refusal::TransactionalIdNotFound => 105,
+        Refusal::FetchSessionTopicIdError => 106,
         Refusal::MismatchedEndpointType => 114,
         Refusal::UnsupportedEndpointType => 115,
         Refusal::TransactionAbortable => 120,
+        Refusal::InvalidRegularExpression => 128,
     }
 }
 

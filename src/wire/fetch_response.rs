@@ -1,9 +1,9 @@
-//! Encodes Fetch responses (versions 4 to 12) without the codec, which would copy the records.
+//! Encodes Fetch responses (versions 4 to 18) without the codec, which would copy the records.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::Api;
-use crate::engine::Offset;
+use crate::engine::{Offset, TopicKey};
 
 /// Records up to this size are copied, because that is cheaper than a separate piece.
 const INLINE_BYTES: usize = 512;
@@ -91,7 +91,20 @@ impl<P: Payload> Writer<P> {
         Self::begin(version, error_code, 0, 0).end()
     }
 
-    pub fn topic(&mut self, name: &str, partitions: impl ExactSizeIterator<Item = Partition<P>>) {
+    /// Writes a topic with the key that the request has for it, which is an id from version 13 on.
+    pub fn topic(&mut self, topic: &TopicKey, partitions: impl ExactSizeIterator<Item = Partition<P>>) {
+        match topic {
+            TopicKey::Name(name) => self.name(name.as_str()),
+            TopicKey::Id(id) => self.head.put_slice(&id.0),
+        }
+        self.count(Some(partitions.len()));
+        for partition in partitions {
+            self.partition(partition);
+        }
+        self.tags();
+    }
+
+    fn name(&mut self, name: &str) {
         if self.flexible {
             self.count(Some(name.len()));
         } else {
@@ -99,11 +112,6 @@ impl<P: Payload> Writer<P> {
             self.head.put_i16(i16::try_from(name.len()).unwrap_or(i16::MAX));
         }
         self.head.put_slice(name.as_bytes());
-        self.count(Some(partitions.len()));
-        for partition in partitions {
-            self.partition(partition);
-        }
-        self.tags();
     }
 
     fn partition(&mut self, partition: Partition<P>) {

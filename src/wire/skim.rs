@@ -84,7 +84,11 @@ impl Skim {
         skip_text(&mut cursor, text)?;
         cursor.take(6)?;
         for _ in 0..cursor.length(long)?.unwrap_or(0) {
-            skip_text(&mut cursor, text)?;
+            if Api::Produce.names_topics_by_id(self.version) {
+                cursor.take(size_of::<uuid::Bytes>())?;
+            } else {
+                skip_text(&mut cursor, text)?;
+            }
             for _ in 0..cursor.length(long)?.unwrap_or(0) {
                 cursor.take(4)?;
                 let start = self.kept.len().saturating_sub(cursor.remaining());

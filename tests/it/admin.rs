@@ -35,11 +35,9 @@ fn api_versions_lists_what_is_served() {
         assert_eq!(answer.finalized_features_epoch >= 0, version >= 3, "version {version}");
         let listed: Vec<_> =
             answer.api_keys.iter().map(|row| (row.api_key, row.min_version, row.max_version)).collect();
-        let expected: Vec<_> = (Api::ALL.iter())
-            .map(|api| {
-                (api.key(), api.versions().listed, api.highest_listed(oncelog::engine::partition::TxnProtocol::Classic))
-            })
-            .collect();
+        let classic = oncelog::api::offer(&oncelog::config::Config::builtin(), "");
+        let expected: Vec<_> =
+            (Api::ALL.iter()).map(|api| (api.key(), api.versions().listed, api.highest_listed(classic))).collect();
         assert_eq!(listed, expected, "version {version}");
     }
 }

@@ -42,7 +42,7 @@ fn committed(client: &mut Client) -> Vec<String> {
 
 #[test]
 fn the_setting_decides_what_is_advertised() {
-    for (version, highest) in [(1, [9, 3, 3]), (2, [12, 5, 5])] {
+    for (version, highest) in [(1, [9, 3, 3]), (2, [13, 5, 5])] {
         let broker = TestBroker::with(|config| config.transactions.version = version);
         let request = ApiVersionsRequest::default().with_client_software_name(text("x"));
         let response = broker.connect().call(3, &request.with_client_software_version(text("1")));

@@ -8,11 +8,12 @@ use tokio::sync::watch;
 use crate::api::Ctx;
 use crate::api::join::join_all;
 use crate::api::rights::Rights;
+use crate::api::topic_keys::Named;
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::fetch::session::PartitionFetch;
 use crate::engine::fetch::{FetchPosition, Isolation, PositionCheck, ReadBounds, check_position};
-use crate::engine::{Offset, PartitionId, Refusal, TopicName};
+use crate::engine::{Offset, PartitionId, Refusal, TopicKey};
 use crate::runtime::partition::published::Published;
 use crate::runtime::readable::{Readable, bounds_at};
 
@@ -109,22 +110,18 @@ pub(super) async fn open(
     targets
 }
 
-/// Resolves names to partition ids. Consecutive partitions of a topic share one lookup. The Read permission is checked
+/// Resolves topics to partition ids. Consecutive partitions of a topic share one lookup. The Read permission is checked
 /// on every request, also for partitions that only the session lists.
 fn resolve<'a>(
     catalog: &Catalog,
     rights: Rights<'_>,
     requested: &[&'a PartitionFetch],
 ) -> impl Iterator<Item = (Result<PartitionId, Refusal>, &'a PartitionFetch)> {
-    let find = move |name: &str| {
-        rights.topic(Operation::Read, name)?;
-        catalog.topic(name).ok_or(Refusal::UnknownTopicOrPartition)
-    };
-    let mut last: Option<(&TopicName, Result<&Arc<Topic>, Refusal>)> = None;
+    let mut last: Option<(&TopicKey, Result<&Arc<Topic>, Refusal>)> = None;
     requested.iter().map(move |requested| {
         let known = match last {
-            Some((name, known)) if *name == requested.topic => known,
-            Some(_) | None => find(requested.topic.as_str()),
+            Some((topic, known)) if *topic == requested.topic => known,
+            Some(_) | None => Named::from(&requested.topic).find(catalog, rights, Operation::Read),
         };
         last = Some((&requested.topic, known));
         (known.and_then(|topic| topic.part(requested.index).ok_or(Refusal::UnknownTopicOrPartition)), *requested)

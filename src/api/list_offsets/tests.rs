@@ -15,6 +15,8 @@ fn special_timestamps_depend_on_the_version() {
         ("T-527", -3, 6, false, unsupported),
         ("T-523", -4, 8, false, Ok(OffsetQuery::Earliest)),
         ("T-527", -4, 7, false, unsupported),
+        ("T-524", -5, 9, false, Ok(OffsetQuery::LatestTiered)),
+        ("T-527", -6, 10, false, unsupported),
         ("T-527", -5, 8, false, unsupported),
         ("T-527", i64::MIN, 8, false, unsupported),
         ("T-526", 0, 1, false, Ok(OffsetQuery::AtOrAfter(0))),

@@ -1,7 +1,7 @@
 use kafka_protocol::messages::ListTransactionsRequest;
 use kafka_protocol::protocol::StrBytes;
 
-use super::Filter;
+use super::{Filter, whole_match};
 use crate::engine::coordinator::describe::{KafkaTxnState, TxnDescription};
 use crate::engine::{Producer, TransactionalId};
 
@@ -10,7 +10,7 @@ fn check(states: &[&'static str], producer_ids: &[i64], kept: &[i64], unknown: &
     let request = ListTransactionsRequest::default()
         .with_state_filters(states.iter().map(|name| StrBytes::from_static_str(name)).collect())
         .with_producer_id_filters(producer_ids.iter().map(|id| (*id).into()).collect());
-    let (filter, left) = Filter::of(request);
+    let (filter, left) = Filter::of(request, 0);
     let all = [(1, KafkaTxnState::Ongoing), (2, KafkaTxnState::Empty), (3, KafkaTxnState::CompleteAbort)].map(
         |(id, state)| TxnDescription {
             id: TransactionalId::from("t"),
@@ -38,4 +38,20 @@ fn filters_are_exact_and_joined_by_and() {
     check(&["Dead", "PrepareEpochFence"], &[], &[], &[], "T-811, T-011: valid states that no id is in");
     check(&[], &[3, 9, 2], &[2, 3], &[], "T-812");
     check(&["Ongoing"], &[2, 3], &[], &[], "T-814");
+}
+
+/// T-813.
+#[test]
+fn a_pattern_matches_the_whole_id() {
+    for (pattern, id, expected) in [
+        ("pay-.*", "pay-1", Some(true)),
+        ("pay", "pay-1", Some(false)),
+        ("a|ab", "ab", Some(true)),
+        ("a|b", "ab", Some(false)),
+        ("(", "a", None),
+        ("a)|(b", "a", None),
+        ("(a{1000}){1000}", "a", None),
+    ] {
+        assert_eq!(whole_match(pattern).ok().map(|compiled| compiled.is_match(id)), expected, "{pattern}");
+    }
 }

@@ -30,7 +30,7 @@ pub(crate) fn report_all(ctx: &Ctx, call: &Call, code: i16) {
     let Ok(request) = call.decode::<ProduceRequest>() else { return };
     let catalog = ctx.broker.catalog();
     for data in &request.topic_data {
-        let Some(topic) = catalog.topic(&data.name) else { continue };
+        let Some(topic) = super::named(call, data).lookup(&catalog) else { continue };
         for partition in &data.partition_data {
             if let Some(part) = topic.part(partition.index) {
                 report(ctx, part, partition.records.as_ref(), code);

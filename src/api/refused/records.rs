@@ -21,7 +21,8 @@ use kafka_protocol::messages::{
 
 use super::{ErrorResponse, unless_empty};
 use crate::api::service::Reply;
-use crate::api::{Call, Ctx, convert, metadata};
+use crate::api::topic_keys::Named;
+use crate::api::{Call, Ctx, add_partitions_to_txn, convert, metadata};
 use crate::wire::fetch_response::{Partition, Writer};
 
 /// The first version of Fetch with a top-level error code.
@@ -43,7 +44,8 @@ pub(super) fn produce(call: &Call, code: i16) -> ErrorResponse {
                 .with_log_start_offset(-1)
         };
         let partitions = topic.partition_data.iter().map(|data| partition(data.index)).collect();
-        TopicProduceResponse::default().with_name(topic.name).with_partition_responses(partitions)
+        let response = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
+        response.with_partition_responses(partitions)
     });
     Ok(unless_empty(topics.collect(), |topics| call.encode(&ProduceResponse::default().with_responses(topics))))
 }
@@ -59,7 +61,8 @@ pub(super) fn fetch(call: &Call, code: i16) -> ErrorResponse {
     let mut writer = Writer::begin(call.version, 0, 0, request.topics.len());
     for topic in &request.topics {
         let partitions = topic.partitions.iter();
-        writer.topic(&topic.topic, partitions.map(|partition| Partition::refused(partition.partition, code, None)));
+        let key = Named::of(call, &topic.topic, topic.topic_id).to_key();
+        writer.topic(&key, partitions.map(|partition| Partition::refused(partition.partition, code, None)));
     }
     Ok(Some(Reply::Response(writer.end())))
 }
@@ -129,6 +132,9 @@ pub(super) fn delete_records(call: &Call, code: i16) -> ErrorResponse {
 
 pub(super) fn add_partitions_to_txn(call: &Call, code: i16) -> ErrorResponse {
     let request: AddPartitionsToTxnRequest = call.decode()?;
+    if call.version >= add_partitions_to_txn::BATCHED {
+        return Ok(Some(call.encode(&AddPartitionsToTxnResponse::default().with_error_code(code))));
+    }
     let topics = request.v3_and_below_topics.into_iter().map(|topic| {
         let partition = |index| {
             AddPartitionsToTxnPartitionResult::default().with_partition_index(index).with_partition_error_code(code)

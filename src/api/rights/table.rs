@@ -4,8 +4,10 @@ use kafka_protocol::messages as kafka;
 
 use super::{Rights, Verdict, denied};
 use crate::api::service::Reply;
+use crate::api::topic_keys::Named;
 use crate::api::{
-    Call, Ctx, delete_topics, find_coordinator, offset_fetch, offset_for_leader_epoch, produce, sync_group,
+    Call, Ctx, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch, offset_for_leader_epoch, produce,
+    sync_group,
 };
 use crate::engine::Refusal;
 use crate::engine::access::Operation::{
@@ -67,9 +69,15 @@ pub(super) fn needs(api: Api) -> RequiredRights {
     match api {
         Api::Produce => each(of!(ProduceRequest, |may, request| {
             produce::authorize(may, &request)?;
-            request.topic_data.iter().try_for_each(|topic| may.topic(Write, &topic.name))
+            let catalog = may.ctx.broker.catalog();
+            request
+                .topic_data
+                .iter()
+                .try_for_each(|topic| produce::named(may.call, topic).authorize(&catalog, may, Write))
         })),
-        Api::Fetch => each(all!(FetchRequest.topics, |may, topic| may.topic(Read, &topic.topic))),
+        Api::Fetch => each(all!(FetchRequest.topics, |may, topic| {
+            Named::of(may.call, &topic.topic, topic.topic_id).authorize(&may.ctx.broker.catalog(), may, Read)
+        })),
         Api::ListOffsets => each(all!(ListOffsetsRequest.topics, |may, topic| may.topic(Describe, &topic.name))),
         Api::OffsetForLeaderEpoch => each(all!(OffsetForLeaderEpochRequest.topics, |may, topic| {
             offset_for_leader_epoch::authorize(may, &topic.topic)
@@ -154,6 +162,9 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         ),
         Api::AddPartitionsToTxn => whole(
             of!(AddPartitionsToTxnRequest, |may, request| {
+                if may.call.version >= add_partitions_to_txn::BATCHED {
+                    return may.cluster(ClusterAction);
+                }
                 may.transactional_id(Write, &request.v3_and_below_transactional_id)
             }),
             denied::as_usual::<kafka::AddPartitionsToTxnResponse>,

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 
 use super::{FetchPosition, ReadBounds};
-use crate::engine::{PartitionId, TopicName};
+use crate::engine::{PartitionId, Refusal, TopicKey};
 
-/// One partition of a Fetch request. It is identified by name, so it outlives the recreation of its topic.
+/// One partition of a Fetch request. If its topic is given by name, it outlives the recreation of that topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionFetch {
-    pub topic: TopicName,
+    pub topic: TopicKey,
     pub index: i32,
     pub position: FetchPosition,
     pub max_bytes: usize,
@@ -37,7 +37,7 @@ pub enum FetchOutcome {
 pub struct SessionPartitions {
     /// The partitions, keyed by the order in which they are read.
     by_order: BTreeMap<u64, CachedPartition>,
-    by_name: BTreeMap<(TopicName, i32), u64>,
+    by_key: BTreeMap<(TopicKey, i32), u64>,
     next_order: u64,
     bytes: usize,
 }
@@ -63,10 +63,10 @@ impl SessionPartitions {
 
     /// Applies an incremental request (F-709). Known partitions are updated in place, new ones are appended, and then
     /// the `forgotten` ones are removed.
-    pub fn apply(&mut self, fetches: Vec<PartitionFetch>, forgotten: impl IntoIterator<Item = (TopicName, i32)>) {
+    pub fn apply(&mut self, fetches: Vec<PartitionFetch>, forgotten: impl IntoIterator<Item = (TopicKey, i32)>) {
         for fetch in fetches {
             let name = (fetch.topic.clone(), fetch.index);
-            let cached = self.by_name.get(&name).and_then(|order| self.by_order.get_mut(order));
+            let cached = self.by_key.get(&name).and_then(|order| self.by_order.get_mut(order));
             match cached {
                 Some(cached) => cached.fetch = fetch,
                 None => {
@@ -76,17 +76,25 @@ impl SessionPartitions {
             }
         }
         for name in forgotten {
-            if let Some(order) = self.by_name.remove(&name) {
+            if let Some(order) = self.by_key.remove(&name) {
                 self.by_order.remove(&order);
                 self.bytes = self.bytes.saturating_sub(bytes_of(&name.0));
             }
         }
     }
 
-    fn put(&mut self, name: (TopicName, i32), cached: CachedPartition) {
+    /// Checks that a request refers to topics in the same way as the earlier ones of the session (F-708).
+    pub fn check_keys(&self, by_id: bool) -> Result<(), Refusal> {
+        match self.partitions().next() {
+            Some(first) if matches!(first.topic, TopicKey::Id(_)) != by_id => Err(Refusal::FetchSessionTopicIdError),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn put(&mut self, name: (TopicKey, i32), cached: CachedPartition) {
         let order = self.next_order;
         self.next_order = order.saturating_add(1);
-        self.by_name.insert(name, order);
+        self.by_key.insert(name, order);
         self.by_order.insert(order, cached);
     }
 
@@ -143,8 +151,11 @@ impl SessionPartitions {
     }
 }
 
-fn bytes_of(topic: &TopicName) -> usize {
-    topic.as_str().len().saturating_add(PARTITION_OVERHEAD_BYTES)
+fn bytes_of(topic: &TopicKey) -> usize {
+    match topic {
+        TopicKey::Name(name) => name.as_str().len().saturating_add(PARTITION_OVERHEAD_BYTES),
+        TopicKey::Id(_) => PARTITION_OVERHEAD_BYTES,
+    }
 }
 
 #[cfg(test)]

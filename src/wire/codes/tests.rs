@@ -120,8 +120,10 @@ const ALL: &[Refusal] = &{
         UnknownTopicId,
         BrokerIdNotRegistered,
         TransactionalIdNotFound,
+        FetchSessionTopicIdError,
         MismatchedEndpointType,
         UnsupportedEndpointType,
         TransactionAbortable,
+        InvalidRegularExpression,
     ]
 };

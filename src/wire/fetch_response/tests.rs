@@ -3,6 +3,7 @@ use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::protocol::Decodable;
 
 use super::{INLINE_BYTES, Partition, Writer};
+use crate::engine::{TopicId, TopicKey};
 use crate::wire::Api;
 
 fn joined(pieces: &[Bytes]) -> Bytes {
@@ -36,6 +37,10 @@ fn topics() -> Vec<(String, Vec<Partition>)> {
     ]
 }
 
+fn key(name: &str, version: i16) -> TopicKey {
+    if version >= 13 { TopicKey::Id(TopicId([name.as_bytes()[0]; 16])) } else { TopicKey::Name(name.into()) }
+}
+
 /// Returns the partition as a client of this version decodes it.
 fn as_read(mut partition: Partition, version: i16) -> Partition {
     if version < 5 {
@@ -53,15 +58,18 @@ fn the_codec_decodes_every_version() {
     for version in versions.lowest..=versions.highest {
         let mut writer = Writer::begin(version, 0, 77, topics().len());
         for (name, partitions) in topics() {
-            writer.topic(&name, partitions.into_iter());
+            writer.topic(&key(&name, version), partitions.into_iter());
         }
         let mut body = joined(&writer.end());
         let read = FetchResponse::decode(&mut body, version).unwrap();
         assert!(body.is_empty(), "v{version}: {} bytes too many", body.len());
         let session_id = if version >= 7 { 77 } else { 0 };
         assert_eq!((read.throttle_time_ms, read.error_code, read.session_id), (0, 0, session_id), "v{version}");
-        let names = read.responses.iter().map(|topic| topic.topic.to_string()).collect::<Vec<_>>();
-        assert_eq!(names, topics().into_iter().map(|(name, _)| name).collect::<Vec<_>>(), "v{version}");
+        let keys = read.responses.iter().map(|topic| match version {
+            13.. => TopicKey::Id(TopicId(topic.topic_id.into_bytes())),
+            _ => TopicKey::Name(topic.topic.as_str().into()),
+        });
+        assert!(keys.eq(topics().iter().map(|(name, _)| key(name, version))), "v{version}");
         for (topic, (_, written)) in read.responses.into_iter().zip(topics()) {
             let read = topic.partitions.into_iter().map(|read| {
                 assert_eq!(*read.preferred_read_replica, -1, "v{version}");
@@ -89,7 +97,7 @@ fn the_codec_decodes_every_version() {
 /// F-707: no topics, no session.
 #[test]
 fn the_codec_decodes_a_top_level_error() {
-    for version in 7..=12 {
+    for version in 7..=18 {
         let mut body = joined(&Writer::refusal(version, 70));
         let read = FetchResponse::decode(&mut body, version).unwrap();
         assert_eq!((read.error_code, read.session_id, read.responses.len(), body.len()), (70, 0, 0, 0), "v{version}");
@@ -101,6 +109,6 @@ fn records_are_not_copied() {
     let records = Bytes::from(vec![1; INLINE_BYTES + 1]);
     let at = records.as_ptr();
     let mut writer = Writer::begin(12, 0, 0, 1);
-    writer.topic("t", [Partition { records, ..served(0, 0, None) }].into_iter());
+    writer.topic(&key("t", 12), [Partition { records, ..served(0, 0, None) }].into_iter());
     assert!(writer.end().iter().any(|piece| piece.as_ptr() == at));
 }

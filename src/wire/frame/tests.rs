@@ -37,7 +37,7 @@ fn unsupported_requests_are_recognized_by_their_first_bytes() {
     check(0, 9, 50 << 20, Ok(FrameKind::Request(Api::Produce, 9)), "V-101");
     check(0, 9, (100 << 20) + 1, Ok(FrameKind::LongProduce(9)), "refused with a code, not by closing");
     check(0, 2, 100, unsupported(Api::Produce, 2), "V-104, T-001");
-    check(0, 13, 100, unsupported(Api::Produce, 13), "V-104");
+    check(0, 14, 100, unsupported(Api::Produce, 14), "V-104");
     check(1, -1, 100, unsupported(Api::Fetch, -1), "V-104");
     check(3, 9, (16 << 20) + 1, Err(FrameError::TooLong { length: (16 << 20) + 1, limit: 16 << 20 }), "R");
     check(18, 3, 100, Ok(FrameKind::Request(Api::ApiVersions, 3)), "V-120");

@@ -79,6 +79,7 @@ impl Walk<'_> {
             // The codec reads any byte other than 1 as null.
             Kind::Maybe(_) if self.cursor.take(1)? == [1] => return self.content(field.kind, 1),
             Kind::Maybe(_) => return Ok(()),
+            Kind::Struct(shape) => return self.shape(shape),
             Kind::Text => self.text_width(),
             Kind::Blob | Kind::FixedList(_) | Kind::TextList | Kind::List(_) => self.long_width(),
         };
@@ -94,7 +95,7 @@ impl Walk<'_> {
         match kind {
             Kind::Text => self.text(length),
             Kind::Fixed(_) | Kind::Blob => self.cursor.take(length).map(drop),
-            Kind::Maybe(shape) => self.shape(shape),
+            Kind::Maybe(shape) | Kind::Struct(shape) => self.shape(shape),
             Kind::FixedList(width) => {
                 self.reserve(length, width, width)?;
                 self.cursor.take(length.saturating_mul(width)).map(drop)

@@ -19,6 +19,8 @@ pub(super) enum Kind {
     List(&'static Shape),
     /// A nullable struct, preceded by a presence byte.
     Maybe(&'static Shape),
+    /// A struct that is the value of a tagged field.
+    Struct(&'static Shape),
 }
 
 /// A field and the versions that have it.
@@ -50,6 +52,7 @@ impl Shape {
             .map(|field| match field.kind {
                 Kind::Fixed(width) => width,
                 Kind::Maybe(_) => 1,
+                Kind::Struct(shape) => shape.min_bytes(version, flexible),
                 Kind::Text | Kind::Blob | Kind::FixedList(_) | Kind::TextList | Kind::List(_) if flexible => 1,
                 Kind::Text => 2,
                 Kind::Blob | Kind::FixedList(_) | Kind::TextList | Kind::List(_) => 4,
@@ -172,13 +175,13 @@ pub(super) const fn of(api: Api) -> &'static Shape {
 
 // Transactional id, acks, timeout, topics.
 const PRODUCE: Shape = shape(&[TEXT.nullable(), SHORT, INT, list(&PRODUCE_TOPIC)]);
-const PRODUCE_TOPIC: Shape = shape(&[TEXT, list(&PRODUCE_PARTITION)]);
+const PRODUCE_TOPIC: Shape = shape(&[TEXT.until(12), UUID.since(13), list(&PRODUCE_PARTITION)]);
 const PRODUCE_PARTITION: Shape = shape(&[INT, BLOB.nullable()]);
 
 // Replica, max wait, min bytes, max bytes, isolation, session id and epoch, topics, forgotten topics, rack.
 const FETCH: Shape = Shape {
     fields: &[
-        INT,
+        INT.until(14),
         INT,
         INT,
         INT,
@@ -189,16 +192,22 @@ const FETCH: Shape = Shape {
         list(&FORGOTTEN_TOPIC).since(7),
         TEXT.since(11),
     ],
-    // The cluster id.
-    tags: &[(0, TEXT.nullable())],
+    // The cluster id, and the replica from version 15 on.
+    tags: &[(0, TEXT.nullable()), (1, Field::of(Kind::Struct(&FETCH_REPLICA)))],
 };
-const FETCH_TOPIC: Shape = shape(&[TEXT, list(&FETCH_PARTITION)]);
+// Id, epoch.
+const FETCH_REPLICA: Shape = shape(&[INT, LONG]);
+const FETCH_TOPIC: Shape = shape(&[TEXT.until(12), UUID.since(13), list(&FETCH_PARTITION)]);
 // Partition, leader epoch, offset, last fetched epoch, log start, max bytes.
-const FETCH_PARTITION: Shape = shape(&[INT, INT.since(9), LONG, INT.since(12), LONG.since(5), INT]);
-const FORGOTTEN_TOPIC: Shape = shape(&[TEXT, INTS]);
+const FETCH_PARTITION: Shape = Shape {
+    fields: &[INT, INT.since(9), LONG, INT.since(12), LONG.since(5), INT],
+    // A follower's directory and high watermark.
+    tags: &[(0, UUID), (1, LONG)],
+};
+const FORGOTTEN_TOPIC: Shape = shape(&[TEXT.until(12), UUID.since(13), INTS]);
 
-// Replica, isolation, topics.
-const LIST_OFFSETS: Shape = shape(&[INT, BYTE.since(2), list(&LIST_OFFSETS_TOPIC)]);
+// Replica, isolation, topics, timeout.
+const LIST_OFFSETS: Shape = shape(&[INT, BYTE.since(2), list(&LIST_OFFSETS_TOPIC), INT.since(10)]);
 const LIST_OFFSETS_TOPIC: Shape = shape(&[TEXT, list(&LIST_OFFSETS_PARTITION)]);
 // Partition, leader epoch, timestamp.
 const LIST_OFFSETS_PARTITION: Shape = shape(&[INT, INT.since(4), LONG]);
@@ -299,8 +308,16 @@ const OFFSET_FOR_LEADER_TOPIC: Shape = shape(&[TEXT, list(&OFFSET_FOR_LEADER_PAR
 // Partition, current epoch, requested epoch.
 const OFFSET_FOR_LEADER_PARTITION: Shape = shape(&[INT, INT, INT]);
 
-// Transactional id, producer id and epoch, topics.
-const ADD_PARTITIONS_TO_TXN: Shape = shape(&[TEXT, LONG, SHORT, list(&ADD_PARTITIONS_TOPIC)]);
+// Several transactions, or one transactional id with its producer id, epoch and topics.
+const ADD_PARTITIONS_TO_TXN: Shape = shape(&[
+    list(&ADD_PARTITIONS_TRANSACTION).since(4),
+    TEXT.until(3),
+    LONG.until(3),
+    SHORT.until(3),
+    list(&ADD_PARTITIONS_TOPIC).until(3),
+]);
+// Transactional id, producer id and epoch, verify only, topics.
+const ADD_PARTITIONS_TRANSACTION: Shape = shape(&[TEXT, LONG, SHORT, BYTE, list(&ADD_PARTITIONS_TOPIC)]);
 const ADD_PARTITIONS_TOPIC: Shape = shape(&[TEXT, INTS]);
 
 // Transactional id, producer id and epoch, group.
@@ -371,5 +388,5 @@ const DESCRIBE_PRODUCERS_TOPIC: Shape = shape(&[TEXT, INTS]);
 
 const DESCRIBE_TRANSACTIONS: Shape = shape(&[TEXTS]);
 
-// States, producer ids.
-const LIST_TRANSACTIONS: Shape = shape(&[TEXTS, LONGS]);
+// States, producer ids, duration, pattern.
+const LIST_TRANSACTIONS: Shape = shape(&[TEXTS, LONGS, LONG.since(1), TEXT.since(2).nullable()]);

@@ -154,6 +154,7 @@ impl Writer {
         match field.kind {
             Kind::Fixed(1) => self.bytes.put_u8(1),
             Kind::Fixed(width) => self.noise(width),
+            Kind::Struct(shape) => self.shape(shape),
             Kind::Maybe(_) if null => self.bytes.put_i8(-1),
             Kind::Maybe(shape) => {
                 self.bytes.put_u8(1);
@@ -185,7 +186,7 @@ impl Writer {
                 self.noise(4);
             }
             Kind::FixedList(width) => self.noise(width),
-            Kind::Fixed(_) | Kind::Text | Kind::Blob | Kind::Maybe(_) => unreachable!("not an array"),
+            Kind::Fixed(_) | Kind::Text | Kind::Blob | Kind::Maybe(_) | Kind::Struct(_) => unreachable!("not an array"),
         }
     }
 
@@ -339,6 +340,11 @@ fn requests_built_with_the_codec_pass() {
         ])
         .with_rack_id(text("rack"));
     check_built(Api::Fetch, 12, &fetch);
+    let of_follower = partition().with_replica_directory_id(uuid::Uuid::from_u128(7)).with_high_watermark(9);
+    let follower = FetchRequest::default()
+        .with_replica_state(fetch_request::ReplicaState::default().with_replica_id(BrokerId(2)).with_replica_epoch(3))
+        .with_topics(vec![fetch_request::FetchTopic::default().with_partitions(vec![of_follower])]);
+    check_built(Api::Fetch, 18, &follower);
     let group = offset_fetch_request::OffsetFetchRequestGroup::default().with_group_id(GroupId(text("g")));
     let all = group.clone().with_topics(None);
     let some = group.with_topics(Some(vec![
@@ -441,6 +447,7 @@ fn decoded_elements_take_no_more_than_they_are_charged() {
         offset_for_leader_epoch_request::OffsetForLeaderTopic,
         offset_for_leader_epoch_request::OffsetForLeaderPartition,
         add_partitions_to_txn_request::AddPartitionsToTxnTopic,
+        add_partitions_to_txn_request::AddPartitionsToTxnTransaction,
         write_txn_markers_request::WritableTxnMarker,
         write_txn_markers_request::WritableTxnMarkerTopic,
         txn_offset_commit_request::TxnOffsetCommitRequestTopic,
@@ -488,7 +495,7 @@ fn decoded_elements_take_no_more_than_they_are_charged() {
 fn shapes_are_shallow() {
     fn depth(shape: &'static Shape, version: i16) -> usize {
         let inner = shape.fields_in(version).map(|field| match field.kind {
-            Kind::List(inner) | Kind::Maybe(inner) => depth(inner, version),
+            Kind::List(inner) | Kind::Maybe(inner) | Kind::Struct(inner) => depth(inner, version),
             Kind::Fixed(_) | Kind::Text | Kind::Blob | Kind::FixedList(_) | Kind::TextList => 0,
         });
         1 + inner.max().unwrap_or(0)

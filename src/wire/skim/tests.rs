@@ -31,7 +31,7 @@ fn frame(version: i16, lengths: &[Option<usize>]) -> Vec<u8> {
 fn only_the_records_are_left_out() {
     let max = 2 * KEPT_BYTES;
     let long = Some(KEPT_BYTES + 1);
-    for version in 3..=9 {
+    for version in 3..=13 {
         let whole = frame(version, &[Some(1), None, Some(3000), long, Some(200)]);
         let expected = frame(version, &[None, None, None, Some(0), None]);
         for piece in [1, 2, 7, 100, 8192, whole.len()] {

@@ -112,6 +112,7 @@ pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
     let null_since = |first: i16| if version >= first { null } else { &[] };
     let front: Vec<&[u8]> = match api {
         Api::Produce => vec![null, &[0, 1], &[0; 4]],
+        Api::Fetch if version >= 15 => vec![&[0; 4], &[0; 4], &[0, 1, 0, 0], &[0], &[0; 4], &[0xff; 4]],
         Api::Fetch => vec![&[0xff; 4], &[0; 4], &[0; 4], &[0, 1, 0, 0], &[0], since(7, &[0; 4]), since(7, &[0xff; 4])],
         Api::ListOffsets => vec![&[0xff; 4], since(2, &[0])],
         Api::Metadata
@@ -162,6 +163,7 @@ pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
         Api::OffsetDelete => vec![text],
         Api::SyncGroup => vec![text, &[0; 4], text, null_since(3), null_since(5), null_since(5)],
         Api::OffsetForLeaderEpoch => vec![since(3, &[0xff; 4])],
+        Api::AddPartitionsToTxn if version >= 4 => vec![],
         Api::AddPartitionsToTxn => vec![text, &[0; 8], &[0; 2]],
         Api::TxnOffsetCommit => {
             let member = if version >= 3 { text } else { &[] };

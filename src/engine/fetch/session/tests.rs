@@ -2,16 +2,20 @@ use super::*;
 
 fn wanted(topic: &str, index: i32, offset: i64) -> PartitionFetch {
     let position = FetchPosition { offset, leader_epoch: -1, last_epoch: -1 };
-    PartitionFetch { topic: topic.into(), index, position, max_bytes: 100 }
+    PartitionFetch { topic: TopicKey::Name(topic.into()), index, position, max_bytes: 100 }
 }
 
-fn name(topic: &str, index: i32) -> (TopicName, i32) {
-    (topic.into(), index)
+fn name(topic: &str, index: i32) -> (TopicKey, i32) {
+    (TopicKey::Name(topic.into()), index)
 }
 
 /// Returns the partitions in read order, with their fetch offsets.
 fn order(session: &SessionPartitions) -> Vec<(&str, i32, i64)> {
-    session.partitions().map(|wanted| (wanted.topic.as_str(), wanted.index, wanted.position.offset)).collect()
+    let entries = session.partitions().map(|wanted| match &wanted.topic {
+        TopicKey::Name(name) => (name.as_str(), wanted.index, wanted.position.offset),
+        TopicKey::Id(id) => panic!("{id:?} is in a session of names"),
+    });
+    entries.collect()
 }
 
 const PART: PartitionId = PartitionId(7);
@@ -25,7 +29,7 @@ fn incremental_requests_update_the_session() {
     assert_eq!(order(&session), [("b", 0, 3), ("a", 1, 2), ("a", 0, 4)], "the later entry wins");
     let whole = session.bytes();
     let changes =
-        |changed: Vec<PartitionFetch>, forgotten: Vec<(TopicName, i32)>, expected: &[(&str, i32, i64)], rule: &str| {
+        |changed: Vec<PartitionFetch>, forgotten: Vec<(TopicKey, i32)>, expected: &[(&str, i32, i64)], rule: &str| {
             session.apply(changed, forgotten);
             assert_eq!(order(&session), expected, "{rule}");
             assert_eq!(session.bytes(), whole / 3 * expected.len(), "memory is counted: {rule}");

@@ -8,7 +8,14 @@ use crate::engine::fetch::session::PartitionFetch;
 fn session(partitions: i32) -> SessionPartitions {
     let position = FetchPosition { offset: 0, leader_epoch: -1, last_epoch: -1 };
     SessionPartitions::of(
-        (0..partitions).map(|index| PartitionFetch { topic: "t".into(), index, position, max_bytes: 1 }).collect(),
+        (0..partitions)
+            .map(|index| PartitionFetch {
+                topic: crate::engine::TopicKey::Name("t".into()),
+                index,
+                position,
+                max_bytes: 1,
+            })
+            .collect(),
     )
 }
 

@@ -30,7 +30,9 @@ impl Console {
             })
         });
         let listeners: Value = listeners.collect();
-        let api = |api: &Api| json!({ "name": api.name(), "min": api.versions().lowest, "max": api.highest_listed(config.transactions.protocol()) });
+        let offer = crate::api::offer(config, "");
+        let api =
+            |api: &Api| json!({ "name": api.name(), "min": api.versions().lowest, "max": api.highest_listed(offer) });
         self.reply(json!({
             "version": env!("CARGO_PKG_VERSION"),
             "revision": option_env!("ONCELOG_REVISION").unwrap_or("unknown"),
