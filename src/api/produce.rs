@@ -56,7 +56,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     };
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
     let takes_long = validated.iter().any(|validated| matches!(validated, Validated::Unfinished(_)));
-    let adds = implicit_add::applies(call, &request);
+    let adds = implicit_add::is_needed(ctx, call, &request, &validated);
     let position = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long || adds);
     let mut turn = match &position {
         Some(position) => Some(position.turn().await),

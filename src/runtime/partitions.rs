@@ -12,10 +12,11 @@ use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use parking_lot::{Mutex, RwLock};
 
 use crate::clock::Clock;
+use crate::engine::batch::Header;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::Incarnations;
 use crate::engine::partition::MarkerRequest;
-use crate::engine::{Now, PartitionId, Producer};
+use crate::engine::{Now, PartitionId, Producer, TransactionalId};
 use crate::metrics::SyncedFile;
 use crate::runtime::backup::{BackupFiles, Backups, FilesLookup};
 use crate::runtime::group_commit::GroupCommit;
@@ -303,6 +304,15 @@ impl Partitions {
     #[must_use]
     pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
         slot.lifecycle.lock().unopened().cloned()
+    }
+
+    /// Whether the partition is known to have an open grant for this batch. The call never waits, so the result is
+    /// false while the owner is in a turn.
+    #[must_use]
+    pub fn has_open_grant(&self, part: PartitionId, header: &Header, txn: Option<&TransactionalId>) -> bool {
+        let Some(slot) = self.slot(part) else { return false };
+        let lifecycle = slot.lifecycle.try_lock();
+        lifecycle.is_some_and(|lifecycle| lifecycle.owner().is_some_and(|owner| owner.has_open_grant(header, txn)))
     }
 
     /// Returns the partition's row if it is damaged.

@@ -6,7 +6,7 @@ use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
 use crate::raw::txn::end_txn_request;
-use crate::raw::{Client, text};
+use crate::raw::{Client, http, text};
 
 const FENCED: i16 = 90;
 
@@ -107,4 +107,19 @@ fn an_id_changes_its_protocol_across_a_restart() {
     client.owner("id");
     assert_eq!(end(&mut client, next, false), Err(FENCED));
     assert_eq!(committed(&mut client), ["a-0", "b-0"]);
+}
+
+/// An add records its client, so the recorded client shows whether a write asked the coordinator. A write does ask if
+/// it finds its partition in a turn, so one of many must get by without.
+#[test]
+fn a_write_to_a_granted_partition_does_not_ask_the_coordinator() {
+    let (broker, mut client) = start();
+    let producer = client.owner("id");
+    let mut asks = (0..50).map(|sequence| {
+        let name = format!("writer-{sequence}-");
+        assert_eq!(write(&mut broker.connect().named(Some(&name)), producer, sequence, "a"), 0);
+        http::request(broker.admin(), "GET /v1/transactions/id", &[], "").json().to_string().contains(&name)
+    });
+    assert_eq!(asks.next(), Some(true), "the first write adds the partition");
+    assert!(asks.any(|asked| !asked));
 }

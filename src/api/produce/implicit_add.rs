@@ -13,8 +13,19 @@ use crate::engine::txn::Addition;
 use crate::runtime::broker::Batch;
 use crate::wire::codes;
 
-pub(super) fn applies(call: &Call, request: &ProduceRequest) -> bool {
-    call.api.txn_protocol(call.version) == TxnProtocol::EpochPerTransaction && request.transactional_id.is_some()
+/// Whether the coordinator must be asked. It need not be if every partition already has the transaction's grant. Each
+/// partition checks its grant again when it appends, so one that is sealed meanwhile admits nothing.
+pub(super) fn is_needed(ctx: &Ctx, call: &Call, request: &ProduceRequest, validated: &[Validated]) -> bool {
+    let partitions = &ctx.broker.router().partitions;
+    let may_lack_grant = |validated: &Validated| match validated {
+        Validated::Accepted(part, batch) => {
+            batch.header.is_transactional() && !partitions.has_open_grant(*part, &batch.header, batch.id.as_ref())
+        }
+        Validated::Unfinished(_) => true,
+        Validated::Refused(_) => false,
+    };
+    let may_add = call.api.txn_protocol(call.version) == TxnProtocol::EpochPerTransaction;
+    may_add && request.transactional_id.is_some() && validated.iter().any(may_lack_grant)
 }
 
 /// Adds the partitions of the transactional batches in one step, or refuses all of those batches.

@@ -114,6 +114,12 @@ impl Partition {
         Ok(None)
     }
 
+    /// Whether a transactional batch has a grant that is not sealed.
+    #[must_use]
+    pub fn has_open_grant(&self, header: &Header, txn: Option<&TransactionalId>) -> bool {
+        header.producer().is_some_and(|producer| self.check_grant(header, producer, txn) == Ok(Some(GrantState::Open)))
+    }
+
     /// Returns the state of a transactional batch's grant, or `None` if the batch is not transactional.
     fn check_grant(
         &self,

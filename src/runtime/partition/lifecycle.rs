@@ -207,7 +207,6 @@ impl Lifecycle {
         }
     }
 
-    #[cfg(any(test, simulator))]
     pub(crate) fn owner(&self) -> Option<&PartitionOwner> {
         match &self.state {
             LifecycleState::Loaded(owner) => Some(owner),

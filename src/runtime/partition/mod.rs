@@ -15,6 +15,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::config::Durability;
+use crate::engine::TransactionalId;
+use crate::engine::batch::Header;
 use crate::engine::log::Incarnations;
 use crate::engine::partition::{Grant, Partition};
 use crate::engine::{Now, Offset, PartitionId};
@@ -174,6 +176,11 @@ impl PartitionOwner {
     #[must_use]
     pub fn part(&self) -> PartitionId {
         self.part
+    }
+
+    #[must_use]
+    pub fn has_open_grant(&self, header: &Header, txn: Option<&TransactionalId>) -> bool {
+        self.engine.has_open_grant(header, txn)
     }
 
     /// Returns the log end in memory, which may not be on disk yet.
