@@ -30,6 +30,7 @@ mod journal;
 #[allow(dead_code, reason = "what the loop of kills tells its history and asks of it; here it is tested")]
 mod kill9_history;
 mod large_fetches;
+mod late_end_txn;
 mod listeners;
 mod operators;
 mod oracle;
