@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 set -euo pipefail
 jvm=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-: "${BOOTSTRAP:?the address of a broker}" "${CACHE:?a folder for downloads and builds}"
+: "${CACHE:?a folder for downloads and builds}"
 mkdir -p "$CACHE"
 . "$jvm/../install.sh"
 

@@ -1,0 +1,163 @@
+"""A broker that a stack owns, and what librdkafka sees of its topics."""
+
+import os
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import closing
+from typing import Any, NamedTuple
+
+from checks import CheckFailed, free_port
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
+
+from frameworks.process import Process
+from frameworks.rest import call
+from frameworks.scenarios import WAIT_S, WORK, same, until
+
+
+class Record(NamedTuple):
+    """A timestamp of 0 lets the producer choose. The offset is ignored in writing."""
+
+    partition: int
+    key: bytes | None
+    value: bytes | None
+    timestamp_ms: int = 0
+    headers: tuple[tuple[str, bytes], ...] = ()
+    offset: int = -1
+
+
+def latest(records: Iterable[Record]) -> dict[bytes | None, bytes]:
+    """The table that a changelog stands for."""
+    last = {record.key: record.value for record in records}
+    return {key: value for key, value in last.items() if value is not None}
+
+
+def _record_of(message: Any) -> Record:
+    contents = message.key(), message.value(), message.timestamp()[1], tuple(message.headers() or ())
+    return Record(message.partition(), *contents, message.offset())
+
+
+class Broker(Process):
+    """Keeps its address and its data across restarts."""
+
+    def __init__(self, name: str = "broker") -> None:
+        self.address = f"127.0.0.1:{free_port()}"
+        self._admin_address = f"127.0.0.1:{free_port()}"
+        self.data = WORK / name
+        settings = {
+            "ONCELOG_LISTENERS__EXTERNAL__BIND": self.address,
+            "ONCELOG_LISTENERS__EXTERNAL__ADVERTISED": self.address,
+            "ONCELOG_ADMIN__BIND": self._admin_address,
+            "ONCELOG_CONSOLE__BIND": f"127.0.0.1:{free_port()}",
+        }
+        super().__init__(name, [os.environ["BROKER_BIN"], "--data-dir", self.data], settings)
+        self._client: dict[str, Any] = {"bootstrap.servers": self.address}
+
+    def start(self) -> None:
+        def is_ready() -> bool:
+            self.check_alive()
+            return call("GET", f"http://{self._admin_address}/readyz").status == 200
+
+        super().start()
+        until(f"{self.name} is ready", is_ready)
+        self.admin = AdminClient(self._client)
+
+    def create(self, topic: str, partitions: int, configs: Mapping[str, str] | None = None) -> None:
+        self.admin.create_topics([NewTopic(topic, partitions, 1, config=dict(configs or {}))])[topic].result(WAIT_S)
+
+    def configure(self, topic: str, configs: Mapping[str, str]) -> None:
+        entries = [ConfigEntry(*config, incremental_operation=AlterConfigOpType.SET) for config in configs.items()]
+        resource = ConfigResource(ResourceType.TOPIC, topic, incremental_configs=entries)
+        self.admin.incremental_alter_configs([resource])[resource].result(WAIT_S)
+
+    def config(self, topic: str, name: str) -> str:
+        resource = ConfigResource(ResourceType.TOPIC, topic)
+        return str(self.admin.describe_configs([resource])[resource].result(WAIT_S)[name].value)
+
+    def partitions(self, topic: str) -> list[int]:
+        """Empty if the topic does not exist. Asking for all topics creates none."""
+        found = self.admin.list_topics(timeout=WAIT_S).topics.get(topic)
+        return sorted(found.partitions) if found else []
+
+    def write(self, topic: str, records: Iterable[Record], commit: bool = True) -> None:
+        """Writes the records in one transaction."""
+        producer = Producer({**self._client, "transactional.id": "conformance"})
+        producer.init_transactions(WAIT_S)
+        producer.begin_transaction()
+        # Without this, librdkafka looks the topic up only after a second.
+        producer.list_topics(topic, WAIT_S)
+        for record in records:
+            producer.produce(
+                topic, record.value, record.key, record.partition,
+                timestamp=record.timestamp_ms, headers=list(record.headers),
+            )  # fmt: skip
+        same("records that were not sent", 0, producer.flush(WAIT_S))
+        (producer.commit_transaction if commit else producer.abort_transaction)(WAIT_S)
+
+    def consumer(self, isolation: str = "read_committed", group: str = "conformance") -> "closing[Consumer]":
+        settings = {"enable.auto.commit": False, "enable.partition.eof": True, "fetch.wait.max.ms": 10}
+        return closing(Consumer({**self._client, **settings, "group.id": group, "isolation.level": isolation}))
+
+    def read(self, topic: str, isolation: str = "read_committed") -> list[Record]:
+        """All that the topic shows now, ordered by partition and offset."""
+        unread = set(self.partitions(topic))
+        records = []
+        with self.consumer(isolation) as consumer:
+            consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in unread])
+            while unread:
+                message = consumer.poll(WAIT_S)
+                if message is None:
+                    raise CheckFailed(f"partitions {unread} of {topic} do not end")
+                if not (error := message.error()):
+                    records.append(_record_of(message))
+                elif error.code() == KafkaError._PARTITION_EOF:
+                    unread.discard(message.partition())
+                else:
+                    raise KafkaException(error)
+        return sorted(records, key=lambda record: record.partition)
+
+    def read_at_least(self, topic: str, count: int, writers: Sequence[Process] = ()) -> list[Record]:
+        """Waits for so many committed records, and for the end of every transaction that could add one too many."""
+
+        def is_complete() -> bool:
+            for process in (self, *writers):
+                process.check_alive()
+            return len(self.read(topic)) >= count and not self._open_transactions(topic)
+
+        until(f"{topic} has {count} committed records and no open transaction", is_complete)
+        return self.read(topic)
+
+    def aborted(self, topic: str) -> int:
+        """The number of aborted records, if no transaction is open."""
+        return len(self.read(topic, "read_uncommitted")) - len(self.read(topic))
+
+    def _ends(self, topic: str, isolation: str) -> list[int]:
+        with self.consumer(isolation) as consumer:
+            partitions = [TopicPartition(topic, partition) for partition in self.partitions(topic)]
+            return [consumer.get_watermark_offsets(partition, WAIT_S)[1] for partition in partitions]
+
+    def _open_transactions(self, topic: str) -> set[tuple[int, int]]:
+        """The partition and the last stable offset, wherever a transaction holds that offset back."""
+        written, stable = self._ends(topic, "read_uncommitted"), self._ends(topic, "read_committed")
+        return {(partition, at) for partition, (at, end) in enumerate(zip(stable, written, strict=False)) if at < end}
+
+    def pause_in_transaction(self, topic: str, writers: Sequence[Process], feed: Callable[[], None]) -> None:
+        """Feeds the writers until it has paused them with records of an open transaction in the topic."""
+
+        def is_caught() -> bool:
+            feed()
+            # The writers run in short slices, so that the time which a look takes cannot hide a transaction.
+            for _ in range(10):
+                for writer in writers:
+                    writer.pause()
+                if caught := self._open_transactions(topic):
+                    # A commit that was sent before the pause needs a moment to show.
+                    time.sleep(1)
+                    if caught & self._open_transactions(topic):
+                        return True
+                for writer in writers:
+                    writer.resume()
+                time.sleep(0.1)
+            return False
+
+        until(f"a transaction is open in {topic}", is_caught)
