@@ -155,8 +155,6 @@ const SHARED_FILES: &[(&str, &str)] = &[
     ("AlterClientQuotas", "client_quotas"),
     ("DescribeUserScramCredentials", "scram_credentials"),
     ("AlterUserScramCredentials", "scram_credentials"),
-    ("ConsumerGroupHeartbeat", "consumer_groups"),
-    ("ConsumerGroupDescribe", "consumer_groups"),
 ];
 
 /// Every file under `dir`, in order; none if it does not exist. Build output and hidden folders are passed over.

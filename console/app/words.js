@@ -100,7 +100,8 @@ export const STATES = {
 
 /** @type {Record<string, string>} */
 export const GROUP_STATES = {
-  Stable: 'running', Empty: 'no members', PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing', Dead: 'gone',
+  Stable: 'running', Empty: 'no members', PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing',
+  Reconciling: 'rebalancing', Dead: 'gone',
 };
 
 /** @type {Record<string, [word: string, meaning: string]>} */

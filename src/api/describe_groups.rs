@@ -41,7 +41,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         let mut group = match described {
             Ok(Some(group)) => known(group),
             Ok(None) if call.version >= NOT_FOUND_ERROR_SINCE => {
-                let message = StrBytes::from_string(format!("Group {} not found.", id.as_str()));
+                let message =
+                    StrBytes::from_string(format!("Group {} not found, or it is not a classic group.", id.as_str()));
                 let code = codes.of(Some(Refusal::GroupIdNotFound));
                 dead().with_error_code(code).with_error_message(Some(message))
             }
@@ -58,7 +59,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// Removes duplicates and keeps the order, because a name of a few bytes produces kilobytes of response.
-fn distinct(groups: &[WireGroup]) -> Vec<GroupId> {
+pub(super) fn distinct(groups: &[WireGroup]) -> Vec<GroupId> {
     let mut seen = BTreeSet::new();
     groups.iter().filter(|id| seen.insert(id.as_str())).map(|id| GroupId::from(id.as_str())).collect()
 }

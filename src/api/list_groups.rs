@@ -14,9 +14,6 @@ use crate::engine::group::GroupListing;
 #[cfg(test)]
 mod tests;
 
-/// Kafka's name for the only supported group type.
-const CLASSIC: &str = "classic";
-
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ListGroupsRequest = match call.decode() {
         Ok(request) => request,
@@ -43,7 +40,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
 /// Whitespace is trimmed from states but not from types.
 fn keeps(request: &ListGroupsRequest, group: &GroupListing) -> bool {
     let state = |requested: &StrBytes| requested.trim().eq_ignore_ascii_case(group.state);
-    let kind = |requested: &StrBytes| requested.eq_ignore_ascii_case(CLASSIC);
+    let kind = |requested: &StrBytes| requested.eq_ignore_ascii_case(group.group_type.name());
     (request.states_filter.is_empty() || request.states_filter.iter().any(state))
         && (request.types_filter.is_empty() || request.types_filter.iter().any(kind))
 }
@@ -54,5 +51,5 @@ fn listed(id: &GroupId, group: GroupListing) -> ListedGroup {
         .with_group_id(convert::text(id.as_str()).into())
         .with_protocol_type(StrBytes::from_string(group.protocol_type))
         .with_group_state(StrBytes::from_static_str(group.state))
-        .with_group_type(StrBytes::from_static_str(CLASSIC))
+        .with_group_type(StrBytes::from_static_str(group.group_type.name()))
 }

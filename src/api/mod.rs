@@ -13,7 +13,8 @@ mod alter_replica_log_dirs;
 mod api_versions;
 mod client_quotas;
 mod commit_entries;
-mod consumer_groups;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod convert;
 mod create_partitions;
 mod create_topics;
@@ -180,8 +181,8 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
         Api::AlterUserScramCredentials => scram_credentials::alter(ctx, call).await,
         Api::DescribeClientQuotas => client_quotas::describe(ctx, call),
         Api::AlterClientQuotas => client_quotas::alter(ctx, call),
-        Api::ConsumerGroupHeartbeat => consumer_groups::heartbeat(ctx, call),
-        Api::ConsumerGroupDescribe => consumer_groups::describe(ctx, call),
+        Api::ConsumerGroupHeartbeat => consumer_group_heartbeat::handle(ctx, call).await,
+        Api::ConsumerGroupDescribe => consumer_group_describe::handle(ctx, call).await,
         Api::ElectLeaders => elect_leaders::handle(ctx, call),
         Api::AlterPartitionReassignments => alter_partition_reassignments::handle(ctx, call),
         Api::ListPartitionReassignments => list_partition_reassignments::handle(ctx, call),

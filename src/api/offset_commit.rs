@@ -18,6 +18,9 @@ use crate::runtime::messages::CommitOffsets;
 /// This value selects the broker's retention time. Only versions 2 to 4 can send another (O-617).
 const NO_RETENTION: i64 = -1;
 
+/// The first version that members of the consumer protocol may use (O-610).
+const MEMBER_EPOCHS_SINCE: i16 = 9;
+
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: OffsetCommitRequest = match call.decode() {
         Ok(request) => request,
@@ -31,7 +34,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     );
     let verdict = match entries.take_accepted() {
         None => Ok(()),
-        Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets)).await,
+        Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets, call.version)).await,
     };
     let (mut codes, mut verdicts) = (Codes::new(ctx, call), entries.verdicts(verdict));
     let results = request.topics.into_iter().map(|topic| {
@@ -57,12 +60,13 @@ fn named(topics: &[OffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntr
     })
 }
 
-fn commit(request: &OffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>) -> CommitOffsets {
+fn commit(request: &OffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>, version: i16) -> CommitOffsets {
     let generation = request.generation_id_or_member_epoch;
     CommitOffsets {
         group: GroupId::from(request.group_id.as_str()),
         claim: convert::claim(generation, &request.member_id, request.group_instance_id.as_ref()),
         offsets,
         retention_ms: Some(request.retention_time_ms).filter(|retention| *retention != NO_RETENTION),
+        knows_member_epochs: version >= MEMBER_EPOCHS_SINCE,
     }
 }

@@ -14,7 +14,7 @@ use super::service::Reply;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{GroupId, PartitionId, Refusal};
+use crate::engine::{GroupId, MemberClaim, PartitionId, Refusal};
 
 /// The first version that fetches several groups at once (O-631).
 pub(super) const BATCHED: i16 = 8;
@@ -22,6 +22,7 @@ pub(super) const BATCHED: i16 = 8;
 /// The request for one group. Without `topics` it selects every partition that has an offset (O-625).
 struct GroupQuery {
     group: StrBytes,
+    member: Option<MemberClaim>,
     topics: Option<Vec<Topic<i32>>>,
 }
 
@@ -87,7 +88,7 @@ fn queries(version: i16, request: OffsetFetchRequest) -> Vec<GroupQuery> {
             parts: topic.partition_indexes,
         };
         let topics = request.topics.map(|topics| distinct(topics.into_iter().map(topic)));
-        return vec![GroupQuery { group: request.group_id.0, topics }];
+        return vec![GroupQuery { group: request.group_id.0, member: None, topics }];
     }
     let topic = |topic: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopics| Topic {
         name: topic.name,
@@ -95,9 +96,15 @@ fn queries(version: i16, request: OffsetFetchRequest) -> Vec<GroupQuery> {
     };
     let group = |group: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup| GroupQuery {
         group: group.group_id.0,
+        member: member(group.member_id.unwrap_or_default(), group.member_epoch),
         topics: group.topics.map(|topics| distinct(topics.into_iter().map(topic))),
     };
     request.groups.into_iter().map(group).collect()
+}
+
+/// Tools and classic consumers name no member (O-627).
+fn member(id: StrBytes, epoch: i32) -> Option<MemberClaim> {
+    (!id.is_empty() || epoch >= 0).then(|| convert::claim(epoch, &id, None))
 }
 
 /// Removes duplicate partitions, because each four-byte entry would add the offset's metadata to the response.
@@ -111,12 +118,12 @@ fn distinct(topics: impl Iterator<Item = Topic<i32>>) -> Vec<Topic<i32>> {
 }
 
 async fn look_up(ctx: &Ctx, rights: Rights<'_>, query: GroupQuery, require_stable: bool) -> GroupLookup {
-    let GroupQuery { group, topics } = query;
+    let GroupQuery { group, member, topics } = query;
     let id = GroupId::from(group.as_str());
     let mut denied = Vec::new();
     let topics = match topics {
         None => {
-            let seen = ctx.broker.fetch_offsets(id, None, require_stable).await;
+            let seen = ctx.broker.fetch_offsets(id, member, None, require_stable).await;
             let is_visible = |topic: &Topic<_>| rights.may_describe(ResourceType::Topic, &topic.name);
             seen.map(|seen| all(&ctx.broker.catalog(), seen).into_iter().filter(is_visible).collect())
                 .map_err(|refusal| RefusedGroup { refusal, requested: Vec::new() })
@@ -125,7 +132,7 @@ async fn look_up(ctx: &Ctx, rights: Rights<'_>, query: GroupQuery, require_stabl
             (requested, denied) = split(requested, |topic| rights.topic(Operation::Describe, &topic.name));
             let ids = resolve(&ctx.broker.catalog(), &requested);
             let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
-            match ctx.broker.fetch_offsets(id, Some(known), require_stable).await {
+            match ctx.broker.fetch_offsets(id, member, Some(known), require_stable).await {
                 Ok(seen) => Ok(in_request_order(ids, seen)),
                 Err(refusal) => Err(RefusedGroup { refusal, requested }),
             }

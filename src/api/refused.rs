@@ -8,8 +8,9 @@ mod records;
 mod tests;
 
 use kafka_protocol::messages::{
-    AddOffsetsToTxnResponse, ApiVersionsResponse, DescribeClusterResponse, EndTxnResponse, HeartbeatResponse,
-    InitProducerIdResponse, ListGroupsResponse, ListTransactionsResponse, OffsetDeleteResponse, SyncGroupResponse,
+    AddOffsetsToTxnResponse, ApiVersionsResponse, ConsumerGroupHeartbeatResponse, DescribeClusterResponse,
+    EndTxnResponse, HeartbeatResponse, InitProducerIdResponse, ListGroupsResponse, ListTransactionsResponse,
+    OffsetDeleteResponse, SyncGroupResponse,
 };
 use kafka_protocol::protocol::Encodable;
 
@@ -59,6 +60,10 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::JoinGroup => |_, call, code| groups::join_group(call, code),
         Api::LeaveGroup => |_, call, code| groups::leave_group(call, code),
         Api::DescribeGroups => |_, call, code| groups::describe_groups(call, code),
+        Api::ConsumerGroupDescribe => |_, call, code| groups::consumer_group_describe(call, code),
+        Api::ConsumerGroupHeartbeat => {
+            |_, call, code| top_level(call, &ConsumerGroupHeartbeatResponse::default().with_error_code(code))
+        }
         Api::DeleteGroups => |_, call, code| groups::delete_groups(call, code),
         Api::OffsetDelete => |_, call, code| top_level(call, &OffsetDeleteResponse::default().with_error_code(code)),
         Api::CreateTopics => |_, call, code| admin::create_topics(call, code),
@@ -100,8 +105,6 @@ fn builder(api: Api) -> Option<BuildResponse> {
         | Api::AlterUserScramCredentials
         | Api::DescribeClientQuotas
         | Api::AlterClientQuotas
-        | Api::ConsumerGroupHeartbeat
-        | Api::ConsumerGroupDescribe
         | Api::ElectLeaders
         | Api::AlterPartitionReassignments
         | Api::ListPartitionReassignments

@@ -71,12 +71,6 @@ async fn disabled_features_return_an_error() {
     every(bench, Api::ExpireDelegationToken, token, |a: ExpireDelegationTokenResponse| a.error_code, 64).await;
     let token = DescribeDelegationTokenRequest::default();
     every(bench, Api::DescribeDelegationToken, token, |a: DescribeDelegationTokenResponse| a.error_code, 64).await;
-
-    let beat = ConsumerGroupHeartbeatRequest::default().with_group_id(GroupId(text("g")));
-    every(bench, Api::ConsumerGroupHeartbeat, beat, |a: ConsumerGroupHeartbeatResponse| a.error_code, 35).await;
-    let groups = ConsumerGroupDescribeRequest::default().with_group_ids(vec![GroupId(text("g")), GroupId(text(""))]);
-    let codes = |a: ConsumerGroupDescribeResponse| a.groups.iter().map(|one| one.error_code).collect::<Vec<_>>();
-    every(bench, Api::ConsumerGroupDescribe, groups, codes, vec![35, 35]).await;
 }
 
 /// the lists are empty, and changes that would not be enforced are refused.
@@ -208,7 +202,9 @@ async fn quorum_and_features() {
         ("transaction.version", 2, 95),
         ("metadata.version", 7, 95),
         ("metadata.version", 0, 95),
-        ("group.version", 1, 95),
+        ("group.version", 1, 0),
+        ("group.version", 0, 95),
+        ("share.version", 1, 95),
         ("", -1, 95),
     ] {
         let update = FeatureUpdateKey::default().with_feature(text(feature)).with_max_version_level(level);
@@ -216,7 +212,7 @@ async fn quorum_and_features() {
         every(bench, Api::UpdateFeatures, request, |a: UpdateFeaturesResponse| a.error_code, expected).await;
     }
 
-    for (version, supported, finalized) in [(0, 0, 0), (2, 0, 0), (3, 1, 2), (4, 2, 2)] {
+    for (version, supported, finalized) in [(0, 0, 0), (2, 0, 0), (3, 1, 3), (4, 3, 3)] {
         let software = || if version >= 3 { text("tests") } else { text("") };
         let request = ApiVersionsRequest::default()
             .with_client_software_name(software())

@@ -13,6 +13,8 @@ pub(super) const SAME: &[(&str, &str)] = &[
     ("compression.zstd.level", "topics.compression_zstd_level"),
     ("connections.max.idle.ms", "net.idle_timeout_ms"),
     ("delete.topic.enable", "topics.allow_delete"),
+    ("group.consumer.heartbeat.interval.ms", "groups.consumer_heartbeat_interval_ms"),
+    ("group.consumer.session.timeout.ms", "groups.consumer_session_timeout_ms"),
     ("group.initial.rebalance.delay.ms", "groups.initial_rebalance_delay_ms"),
     ("group.max.session.timeout.ms", "groups.max_session_timeout_ms"),
     ("group.max.size", "groups.max_size"),

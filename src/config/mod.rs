@@ -225,6 +225,9 @@ pub struct Groups {
     pub max_session_timeout_ms: i64,
     /// How long an empty group waits for more members before its first generation (G-433).
     pub initial_rebalance_delay_ms: i64,
+    /// This and the next apply to members with `group.protocol=consumer`, which cannot choose their own (G-502).
+    pub consumer_session_timeout_ms: i64,
+    pub consumer_heartbeat_interval_ms: i64,
     /// The maximum number of members (G-418).
     pub max_size: u32,
     /// The offsets of an empty group expire after this time (O-642).

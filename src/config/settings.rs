@@ -185,6 +185,12 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("groups.min_session_timeout_ms", ms(1, INT), "minimum session.timeout.ms that a consumer may request"),
     row("groups.max_session_timeout_ms", ms(1, INT), "maximum session.timeout.ms that a consumer may request"),
     row("groups.initial_rebalance_delay_ms", ms(0, INT), "delay of an empty group's first rebalance"),
+    row("groups.consumer_session_timeout_ms", ms(1, INT), "session timeout of consumers with group.protocol=consumer"),
+    row(
+        "groups.consumer_heartbeat_interval_ms",
+        ms(1, INT),
+        "heartbeat interval of consumers with group.protocol=consumer; at most a third of their session timeout is used",
+    ),
     row("groups.max_size", count("members", 1, INT), "maximum number of members in a group"),
     row("groups.offsets_retention_minutes", count("minutes", 1, INT), "retention of an empty group's offsets"),
     row(
@@ -365,6 +371,8 @@ impl Default for RawConfig {
                 min_session_timeout_ms: 6_000,
                 max_session_timeout_ms: 1_800_000,
                 initial_rebalance_delay_ms: 0,
+                consumer_session_timeout_ms: 45_000,
+                consumer_heartbeat_interval_ms: 5_000,
                 max_size: 10_000,
                 offsets_retention_minutes: 10_080,
                 offsets_retention_check_interval_ms: 60_000,

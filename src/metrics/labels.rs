@@ -202,6 +202,7 @@ labels! {
         PreparingRebalance = "preparing_rebalance",
         CompletingRebalance = "completing_rebalance",
         Stable = "stable",
+        Reconciling = "reconciling",
     }
 
     /// The offset up to which a group's lag is counted.

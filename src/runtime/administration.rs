@@ -112,7 +112,7 @@ impl Broker {
 // ---- Groups and offsets ----
 
 impl Broker {
-    /// DescribeGroups, in request order, with `None` for an unknown group.
+    /// DescribeGroups, in request order, with `None` unless it is a classic group.
     pub async fn describe_groups(
         &self,
         ids: Vec<GroupId>,

@@ -42,6 +42,7 @@ pub use crate::runtime::readable::Readable;
 /// This file has construction, then Produce, transactions and groups. The other methods are grouped by job:
 ///
 /// - Fetch and ListOffsets: `fetch_sessions.rs`, then `readable.rs` to open a partition, then `reading.rs`.
+/// - Groups of the consumer protocol: `consumer_groups.rs`.
 /// - Admin requests for topics, groups and transactions: `administration.rs`.
 /// - ACLs and credentials: `access.rs`, and `denials.rs` for the log of denied requests.
 /// - Monitoring and the console: `log_ends.rs`, `disk_use.rs`, `inspect.rs`.
@@ -450,10 +451,12 @@ impl Broker {
     pub async fn fetch_offsets(
         &self,
         group: GroupId,
+        member: Option<MemberClaim>,
         parts: Option<Vec<PartitionId>>,
         require_stable: bool,
     ) -> Result<Vec<(PartitionId, OffsetLookup)>, Refusal> {
-        let Reply::Offsets(offsets) = self.request(Command::FetchOffsets { group, parts, require_stable }).await?
+        let Reply::Offsets(offsets) =
+            self.request(Command::FetchOffsets { group, member, parts, require_stable }).await?
         else {
             return Err(unexpected_reply());
         };

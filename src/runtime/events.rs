@@ -295,6 +295,7 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
         DepartureReason::SessionTimedOut
         | DepartureReason::DidNotRejoin
         | DepartureReason::DidNotSync
+        | DepartureReason::DidNotRevoke
         | DepartureReason::GroupFull => {
             tracing::warn!(?group, ?member_id, ?client_id, host, ?why, silent_ms, members_left, "a group lost a member")
         }

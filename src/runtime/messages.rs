@@ -14,6 +14,7 @@ use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
 use crate::engine::coordinator::groups::GroupTopics;
 use crate::engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
+use crate::engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
 use crate::engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use crate::engine::partition::{AdminMarker, ProducerState, TxnProtocol};
 use crate::engine::txn::{Addition, ConsumerOffset};
@@ -177,11 +178,15 @@ pub enum Command {
     Heartbeat(GroupId, MemberClaim),
     /// LeaveGroup.
     Leave(GroupId, Vec<LeavingMember>),
+    /// ConsumerGroupHeartbeat.
+    ConsumerHeartbeat(GroupId, Arc<HeartbeatRequest>),
     /// OffsetCommit.
     CommitOffsets(CommitOffsets),
     /// OffsetFetch for one group.
     FetchOffsets {
         group: GroupId,
+        /// The member that asks, from version 9 on.
+        member: Option<MemberClaim>,
         /// `None` means all partitions.
         parts: Option<Vec<PartitionId>>,
         /// Whether an offset that is pending in a transaction is reported as unstable (T-821).
@@ -226,6 +231,8 @@ pub enum StateQuery {
     Reads(Option<GroupId>),
     /// DescribeGroups.
     Groups(Vec<GroupId>),
+    /// ConsumerGroupDescribe.
+    ConsumerGroups(Vec<GroupId>),
     /// The members and offsets of these groups.
     Progress(Vec<GroupId>),
     /// ListGroups, unfiltered.
@@ -254,6 +261,8 @@ pub struct CommitOffsets {
     pub offsets: Vec<(PartitionId, ConsumerOffset)>,
     /// The retention that the request specifies, if any (O-617).
     pub retention_ms: Option<i64>,
+    /// Whether the request's version can report a stale member epoch (O-610).
+    pub knows_member_epochs: bool,
 }
 
 /// An owner's reply to a waiting request.
@@ -273,9 +282,12 @@ pub enum Reply {
     Reads(Vec<(GroupId, GroupTopics)>),
     /// JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
     Group(Box<GroupReply>),
+    ConsumerHeartbeat(Box<HeartbeatOutcome>),
+    /// ConsumerGroupDescribe, in request order.
+    ConsumerGroups(Vec<Result<ConsumerDescription, Refusal>>),
     /// OffsetFetch.
     Offsets(Vec<(PartitionId, OffsetLookup)>),
-    /// DescribeGroups, in request order, with `None` for an unknown group.
+    /// DescribeGroups, in request order, with `None` unless it is a classic group.
     Groups(Vec<(GroupId, Option<GroupDescription>)>),
     Progress(Vec<GroupProgress>),
     /// ListGroups.
@@ -349,7 +361,7 @@ pub struct CoordinatorGauges {
     /// Transactional ids with few epochs left.
     pub exhausted_soon: u64,
     /// Groups by state, in the order of `STATE_NAMES`.
-    pub groups: [u64; 4],
+    pub groups: [u64; 5],
     /// The members of all groups.
     pub members: u64,
 }

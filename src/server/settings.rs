@@ -71,10 +71,18 @@ pub(super) fn coordinator_settings(config: &Config, incarnation: i32, defaults: 
             min_session_timeout_ms: ms(config.groups.min_session_timeout_ms),
             max_session_timeout_ms: ms(config.groups.max_session_timeout_ms),
             initial_rebalance_delay_ms: ms(config.groups.initial_rebalance_delay_ms),
+            consumer_session_timeout_ms: ms(config.groups.consumer_session_timeout_ms),
+            consumer_heartbeat_interval_ms: consumer_heartbeat_interval_ms(config),
             max_size: usize::try_from(config.groups.max_size).unwrap_or(usize::MAX),
         },
         topics: defaults.clone(),
     }
+}
+
+/// A session lasts at least three intervals, so that one late heartbeat does not end it.
+fn consumer_heartbeat_interval_ms(config: &Config) -> i32 {
+    let longest_ms = (config.groups.consumer_session_timeout_ms / 3).max(1);
+    i32::try_from(config.groups.consumer_heartbeat_interval_ms.min(longest_ms)).unwrap_or(i32::MAX)
 }
 
 pub(super) fn partition_settings(

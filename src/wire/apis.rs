@@ -99,8 +99,8 @@ apis! {
     Fetch = 1: listed 4, served 4..=18, flexible 12, Exclusive;
     ListOffsets = 2: listed 1, served 1..=10, flexible 6, Exclusive;
     Metadata = 3: listed 0, served 0..=13, flexible 9, Exclusive;
-    OffsetCommit = 8: listed 2, served 2..=8, flexible 8, Exclusive;
-    OffsetFetch = 9: listed 1, served 1..=8, flexible 6, Exclusive;
+    OffsetCommit = 8: listed 2, served 2..=9, flexible 8, Exclusive;
+    OffsetFetch = 9: listed 1, served 1..=9, flexible 6, Exclusive;
     FindCoordinator = 10: listed 0, served 0..=6, flexible 3, Exclusive;
     JoinGroup = 11: listed 0, served 0..=9, flexible 6, Exclusive;
     Heartbeat = 12: listed 0, served 0..=4, flexible 4, Exclusive;

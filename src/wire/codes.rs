@@ -103,6 +103,10 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::BrokerIdNotRegistered => 102,
         Refusal::TransactionalIdNotFound => 105,
         Refusal::FetchSessionTopicIdError => 106,
+        Refusal::FencedMemberEpoch => 110,
+        Refusal::UnreleasedInstanceId => 111,
+        Refusal::UnsupportedAssignor => 112,
+        Refusal::StaleMemberEpoch => 113,
         Refusal::MismatchedEndpointType => 114,
         Refusal::UnsupportedEndpointType => 115,
         Refusal::TransactionAbortable => 120,
@@ -186,6 +190,7 @@ pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
             Refusal::CoordinatorNotAvailable
         }
         (Api::TxnOffsetCommit, Refusal::NotLeaderOrFollower | Refusal::KafkaStorageError) => Refusal::NotCoordinator,
+        (Api::TxnOffsetCommit, Refusal::StaleMemberEpoch) if version < 6 => Refusal::IllegalGeneration,
         (_, other) => other,
     };
     code(translated)

@@ -96,6 +96,8 @@ fn check_row(table: &str, body: &[u8]) {
         min_session_timeout_ms: 1,
         max_session_timeout_ms: 9,
         initial_rebalance_delay_ms: 0,
+        consumer_session_timeout_ms: 45_000,
+        consumer_heartbeat_interval_ms: 5_000,
         max_size: 9,
     };
     std::hint::black_box(CoordinatorState::load(loaded, &groups, NOW));

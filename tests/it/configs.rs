@@ -232,6 +232,8 @@ const SET_OTHERWISE: &[(&str, &str)] = &[
     ("compression.zstd.level", "-5"),
     ("connections.max.idle.ms", "60000"),
     ("delete.topic.enable", "false"),
+    ("group.consumer.heartbeat.interval.ms", "2000"),
+    ("group.consumer.session.timeout.ms", "20000"),
     ("group.initial.rebalance.delay.ms", "7"),
     ("group.max.session.timeout.ms", "300000"),
     ("group.max.size", "5"),

@@ -16,6 +16,7 @@ mod commands;
 mod compression;
 mod configs;
 mod console;
+mod consumer_groups;
 mod declared;
 mod demo;
 mod demo_verify;

@@ -1,11 +1,11 @@
 use super::{keeps, listed};
-use crate::engine::group::GroupListing;
+use crate::engine::group::{GroupListing, GroupType};
 use bytes::BytesMut;
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 fn group(state: &'static str, protocol_type: &str) -> GroupListing {
-    GroupListing { state, protocol_type: protocol_type.to_owned() }
+    GroupListing { state, protocol_type: protocol_type.to_owned(), group_type: GroupType::Classic }
 }
 
 /// Filters a stable, a simple and a rebalancing group, and expects those in `kept`.

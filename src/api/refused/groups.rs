@@ -12,10 +12,11 @@ use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 use kafka_protocol::messages::{
-    DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, DescribeGroupsResponse, FindCoordinatorRequest,
-    FindCoordinatorResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse,
-    OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, TxnOffsetCommitRequest,
-    TxnOffsetCommitResponse,
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse,
+    DescribeGroupsRequest, DescribeGroupsResponse, FindCoordinatorRequest, FindCoordinatorResponse, JoinGroupRequest,
+    JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, OffsetCommitRequest, OffsetCommitResponse,
+    OffsetFetchRequest, OffsetFetchResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+    consumer_group_describe_response,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -115,6 +116,14 @@ pub(super) fn describe_groups(call: &Call, code: i16) -> ErrorResponse {
     let group = |id| DescribedGroup::default().with_group_id(id).with_error_code(code);
     let groups = request.groups.into_iter().map(group).collect();
     Ok(unless_empty(groups, |groups| call.encode(&DescribeGroupsResponse::default().with_groups(groups))))
+}
+
+pub(super) fn consumer_group_describe(call: &Call, code: i16) -> ErrorResponse {
+    let request: ConsumerGroupDescribeRequest = call.decode()?;
+    let group =
+        |id| consumer_group_describe_response::DescribedGroup::default().with_group_id(id).with_error_code(code);
+    let groups = request.group_ids.into_iter().map(group).collect();
+    Ok(unless_empty(groups, |groups| call.encode(&ConsumerGroupDescribeResponse::default().with_groups(groups))))
 }
 
 pub(super) fn delete_groups(call: &Call, code: i16) -> ErrorResponse {

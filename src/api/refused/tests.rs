@@ -51,7 +51,7 @@ async fn every_api_carries_the_code_in_every_version() {
         AddOffsetsToTxnRequest EndTxnRequest WriteTxnMarkersRequest TxnOffsetCommitRequest DescribeConfigsRequest
         AlterConfigsRequest DescribeLogDirsRequest CreatePartitionsRequest DeleteGroupsRequest
         IncrementalAlterConfigsRequest OffsetDeleteRequest DescribeClusterRequest DescribeProducersRequest
-        DescribeTransactionsRequest ListTransactionsRequest);
+        DescribeTransactionsRequest ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest);
     let refused: BTreeSet<Api> = Api::ALL.iter().copied().filter(|api| can_be_refused(*api)).collect();
     assert_eq!(checked, refused, "all that can be refused, and no others");
 }

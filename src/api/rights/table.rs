@@ -136,6 +136,16 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         Api::LeaveGroup => {
             whole(of!(LeaveGroupRequest, |may, request| may.group(Read, &request.group_id)), denied::leave_group)
         }
+        Api::ConsumerGroupHeartbeat => whole(
+            of!(ConsumerGroupHeartbeatRequest, |may, request| {
+                may.group(Read, &request.group_id)?;
+                request.subscribed_topic_names.iter().flatten().try_for_each(|name| may.topic(Describe, name))
+            }),
+            denied::as_usual::<kafka::ConsumerGroupHeartbeatResponse>,
+        ),
+        Api::ConsumerGroupDescribe => {
+            each(all!(ConsumerGroupDescribeRequest.group_ids, |may, group| may.group(Describe, group)))
+        }
         Api::OffsetCommit => whole(
             of!(OffsetCommitRequest, |may, request| may.group(Read, &request.group_id)),
             denied::as_usual::<kafka::OffsetCommitResponse>,
@@ -217,15 +227,13 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         Api::UnregisterBroker => whole(|may| Ok(may.cluster(Alter)), denied::unregister_broker),
 
         Api::ListGroups | Api::ListTransactions | Api::DescribeCluster => FILTERED,
-        // Delegation tokens and the newer group protocol are off, and are refused for every principal.
+        // Delegation tokens are off, and are refused for every principal.
         Api::ApiVersions
         | Api::SaslHandshake
         | Api::SaslAuthenticate
         | Api::CreateDelegationToken
         | Api::RenewDelegationToken
         | Api::ExpireDelegationToken
-        | Api::DescribeDelegationToken
-        | Api::ConsumerGroupHeartbeat
-        | Api::ConsumerGroupDescribe => NOTHING,
+        | Api::DescribeDelegationToken => NOTHING,
     }
 }

@@ -110,6 +110,8 @@ pub(super) static BROKER_KEYS: &[BrokerKey] = &[
     key("connections.max.idle.ms", ConfigType::Long, Some("600000"), "When a connection without traffic is closed."),
     key("default.replication.factor", ConfigType::Int, Some("1"), "The default replication factor."),
     key("delete.topic.enable", ConfigType::Boolean, Some("true"), "Whether a client may delete topics."),
+    key("group.consumer.heartbeat.interval.ms", ConfigType::Int, Some("5000"), "The heartbeat interval of KIP-848."),
+    key("group.consumer.session.timeout.ms", ConfigType::Int, Some("45000"), "The session timeout of KIP-848."),
     key("group.initial.rebalance.delay.ms", ConfigType::Int, Some("0"), "How long a new group waits for members."),
     key("group.max.session.timeout.ms", ConfigType::Int, Some("1800000"), "The longest session timeout of a member."),
     key("group.max.size", ConfigType::Int, Some("10000"), "The maximum number of members in a group."),

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, LimitKind};
 use crate::engine::group::{
-    Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply, LeavingMember,
-    Subscription, SyncReply, SyncRequest, join_unknown,
+    AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
+    LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
 };
 use crate::engine::{GroupId, MemberClaim, Now, Refusal, ReplyTo, TopicName};
 
@@ -36,13 +36,13 @@ pub enum AssignmentMode {
 }
 
 impl GroupTopics {
-    pub(super) fn of(group: &Group) -> Self {
+    pub(super) fn of(group: &AnyGroup) -> Self {
         let topics = match group.subscription() {
             Subscription::Topics(topics) => topics,
             Subscription::Unknown => BTreeSet::new(),
         };
         let assigned =
-            if group.protocol_type() == "consumer" { AssignmentMode::ByGroup } else { AssignmentMode::ByMember };
+            if group.protocol_type() == CONSUMER { AssignmentMode::ByGroup } else { AssignmentMode::ByMember };
         Self { topics, has_members: !group.is_empty(), assigned }
     }
 }
@@ -67,10 +67,14 @@ impl CoordinatorState {
             return GroupEffects::reply(reply, refused);
         }
         match self.groups.get(id) {
-            Some(group) => {
+            Some(AnyGroup::Classic(group)) => {
                 let step = group.join(join, reply, config, now);
                 self.apply_step(id, step)
             }
+            Some(AnyGroup::Consumer(group)) => match group.vacated(now) {
+                Some(classic) => self.join_vacated(id, classic.join(join, reply, config, now)),
+                None => self.apply_consumer_step(id, group.join(join, reply, config, self.surroundings(now))),
+            },
             None => match join_unknown(join, reply, config, now) {
                 Ok(step) => match self.check_limit(LimitKind::Groups, id.as_str()) {
                     Ok(()) => self.apply_step(id, step),
@@ -84,9 +88,9 @@ impl CoordinatorState {
     pub fn sync(&mut self, id: &GroupId, sync: &SyncRequest, reply: ReplyTo, now: Now) -> GroupEffects {
         let unknown = if id.is_empty() { Refusal::InvalidGroupId } else { Refusal::UnknownMemberId };
         match self.groups.get(id).filter(|_| !id.is_empty()) {
-            Some(group) => {
-                let step = group.sync(sync, reply, now);
-                self.apply_step(id, step)
+            Some(AnyGroup::Classic(group)) => self.apply_step(id, group.sync(sync, reply, now)),
+            Some(AnyGroup::Consumer(group)) => {
+                self.apply_consumer_step(id, group.sync(sync, reply, self.surroundings(now)))
             }
             None => GroupEffects::reply(reply, SyncReply::refused(unknown)),
         }
@@ -95,9 +99,9 @@ impl CoordinatorState {
     pub fn heartbeat(&mut self, id: &GroupId, claim: &MemberClaim, reply: ReplyTo, now: Now) -> GroupEffects {
         let unknown = if id.is_empty() { Refusal::InvalidGroupId } else { Refusal::UnknownMemberId };
         match self.groups.get(id).filter(|_| !id.is_empty()) {
-            Some(group) => {
-                let step = group.heartbeat(claim, reply, now);
-                self.apply_step(id, step)
+            Some(AnyGroup::Classic(group)) => self.apply_step(id, group.heartbeat(claim, reply, now)),
+            Some(AnyGroup::Consumer(group)) => {
+                self.apply_consumer_step(id, group.classic_heartbeat(claim, reply, self.surroundings(now)))
             }
             None => GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown))),
         }
@@ -106,9 +110,9 @@ impl CoordinatorState {
     /// Handles LeaveGroup. If the group does not exist, every entry gets `UnknownMemberId` (G-456).
     pub fn leave(&mut self, id: &GroupId, leaving: &[LeavingMember], reply: ReplyTo, now: Now) -> GroupEffects {
         match self.groups.get(id) {
-            Some(group) => {
-                let step = group.leave(leaving, reply, now);
-                self.apply_step(id, step)
+            Some(AnyGroup::Classic(group)) => self.apply_step(id, group.leave(leaving, reply, now)),
+            Some(AnyGroup::Consumer(group)) => {
+                self.apply_consumer_step(id, group.leave(leaving, reply, self.surroundings(now)))
             }
             None => {
                 let unknown = |entry: &LeavingMember| LeaveReply {
@@ -122,10 +126,14 @@ impl CoordinatorState {
 
     /// Runs the group's timers that are due.
     pub fn expire_group(&mut self, id: &GroupId, now: Now) -> GroupEffects {
-        match self.groups.get(id).and_then(|group| group.expire(now)) {
-            Some(step) => self.apply_step(id, step),
-            None => GroupEffects::default(),
-        }
+        let effects = match self.groups.get(id) {
+            Some(AnyGroup::Classic(group)) => group.expire(now).map(|step| self.apply_step(id, step)),
+            Some(AnyGroup::Consumer(group)) => {
+                group.expire(self.surroundings(now)).map(|step| self.apply_consumer_step(id, step))
+            }
+            None => None,
+        };
+        effects.unwrap_or_default()
     }
 
     /// Replies NOT_COORDINATOR to the parked requests of all groups, at shutdown (G-484) or before a reset.
@@ -133,7 +141,7 @@ impl CoordinatorState {
         let ids: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
         let mut all = GroupEffects::default();
         for id in ids {
-            if let Some(step) = self.groups.get(&id).map(Group::stop) {
+            if let Some(step) = self.groups.get(&id).and_then(AnyGroup::classic).map(Group::stop) {
                 all.replies.extend(self.apply_step(&id, step).replies);
             }
         }
@@ -147,7 +155,7 @@ impl CoordinatorState {
         self.groups.range(from, |_| true).take(limit).map(|(id, group)| (id.clone(), GroupTopics::of(group))).collect()
     }
 
-    /// Whether a TxnOffsetCommit with this claim escapes the group's fencing. See [`Group::is_unguarded`].
+    /// Whether a TxnOffsetCommit with this claim escapes the group's fencing. See [`AnyGroup::is_unguarded`].
     #[must_use]
     pub fn is_unguarded(&self, group: &GroupId, claim: &MemberClaim) -> bool {
         self.groups.get(group).is_some_and(|group| group.is_unguarded(claim))
@@ -160,16 +168,21 @@ impl CoordinatorState {
         for part in self.parts_with_offsets(id) {
             self.remove_offset(&(id.clone(), part));
         }
+        self.remove_group(id);
+        Ok(())
+    }
+
+    pub(super) fn remove_group(&mut self, id: &GroupId) {
+        self.put_member_rows(id, None);
         self.groups.remove(id.clone());
         self.rows.put(RowKey::Group(id.clone()), None);
-        Ok(())
     }
 
     pub(super) fn apply_step(&mut self, id: &GroupId, step: GroupStep) -> GroupEffects {
         if step.row_changed {
             self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(step.next.row().encode())));
         }
-        self.groups.put(id.clone(), step.next);
+        self.groups.put(id.clone(), AnyGroup::Classic(step.next));
         let departures = step.departures.into_iter().map(|departure| (id.clone(), departure)).collect();
         GroupEffects { replies: step.replies, departures }
     }
@@ -177,7 +190,7 @@ impl CoordinatorState {
     pub(super) fn create_group(&mut self, id: &GroupId, group: Group) -> Result<(), Refusal> {
         self.check_limit(LimitKind::Groups, id.as_str())?;
         self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(group.row().encode())));
-        self.groups.put(id.clone(), group);
+        self.groups.put(id.clone(), AnyGroup::Classic(group));
         Ok(())
     }
 }

@@ -6,6 +6,7 @@
 mod access;
 pub mod admin_markers;
 pub mod clients;
+mod consumer_groups;
 pub mod describe;
 pub mod groups;
 pub mod offsets;
@@ -20,7 +21,7 @@ use std::sync::Arc;
 
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
-use crate::engine::group::Group;
+use crate::engine::group::AnyGroup;
 use crate::engine::layered::Layered;
 use crate::engine::txn::Txn;
 use crate::engine::txn::end::PendingMarkers;
@@ -45,7 +46,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Job | Module |
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
-/// | Group membership | [`groups`] |
+/// | Group membership | [`groups`], `consumer_groups` |
 /// | Committed offsets | [`offsets`] |
 /// | Topics and partition rows | [`topics`] |
 /// | ACLs and users | `access` |
@@ -70,13 +71,15 @@ pub struct CoordinatorState {
     /// For each offset, the number of transactions that have staged or decided a value that is not visible yet (T-821).
     pending: Layered<OffsetKey, u32>,
     masks: Layered<OffsetKey, OffsetMask>,
-    pub(crate) groups: Layered<GroupId, Group>,
+    pub(crate) groups: Layered<GroupId, AnyGroup>,
     parts: Layered<PartitionId, PartitionRow>,
     id_counters: Layered<(), IdCounters>,
     catalog: Arc<Catalog>,
     next_catalog: Option<Arc<Catalog>>,
     access: Arc<Access>,
     next_access: Option<Arc<Access>>,
+    /// Counts the commits that changed `catalog` or `access`, so that a group can tell when to look at them again.
+    revision: u64,
     limits: CoordinatorLimits,
     reached_limit: Option<(LimitKind, String)>,
     next_order: u64,
@@ -161,7 +164,7 @@ impl CoordinatorState {
             self.set_deadline(Timer::Markers(change.key), at);
         }
         for change in self.groups.commit() {
-            let at = self.groups.get(&change.key).and_then(Group::deadline);
+            let at = self.groups.get(&change.key).and_then(AnyGroup::deadline);
             self.set_deadline(Timer::Group(change.key), at);
         }
         self.owners.commit();
@@ -172,6 +175,9 @@ impl CoordinatorState {
         self.masks.commit();
         self.parts.commit();
         self.id_counters.commit();
+        if self.next_catalog.is_some() || self.next_access.is_some() {
+            self.revision = self.revision.wrapping_add(1);
+        }
         if let Some(catalog) = self.next_catalog.take() {
             self.catalog = catalog;
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::CoordinatorState;
 use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
-use crate::engine::group::{Group, GroupDescription, OffsetAge, commit_to_unknown};
+use crate::engine::group::{AnyGroup, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, TransactionalId};
 
@@ -59,6 +59,8 @@ pub enum OffsetLookup {
 pub struct GroupProgress {
     pub id: GroupId,
     pub description: GroupDescription,
+    pub group_type: GroupType,
+    /// The generation or the group epoch.
     pub generation: i32,
     /// Whether it began three generations within the last minute.
     pub keeps_rebalancing: bool,
@@ -83,7 +85,7 @@ impl CoordinatorState {
     /// Handles OffsetCommit: checks the member and stores the offsets in one step.
     ///
     /// # Errors
-    /// O-606, O-607, or `PolicyViolation` for a new group at the limit. Nothing is committed then.
+    /// O-606, O-607, O-610, or `PolicyViolation` for a new group at the limit. Nothing is committed then.
     pub fn commit_offsets(
         &mut self,
         id: &GroupId,
@@ -93,7 +95,8 @@ impl CoordinatorState {
         now: Now,
     ) -> Result<(), Refusal> {
         match self.groups.get(id) {
-            Some(group) => {
+            Some(AnyGroup::Consumer(group)) => group.may_commit(claim, offsets.iter().map(|(part, _)| *part))?,
+            Some(AnyGroup::Classic(group)) => {
                 group.may_commit(claim)?;
                 let step = group.record_commit(claim, now);
                 self.apply_step(id, step);
@@ -199,7 +202,8 @@ impl CoordinatorState {
             });
             Some(GroupProgress {
                 id: id.clone(),
-                description: group.describe(),
+                description: group.describe(self.catalog()),
+                group_type: group.group_type(),
                 generation: group.generation(),
                 keeps_rebalancing: group.keeps_rebalancing(now),
                 reads: GroupTopics::of(group),
@@ -278,9 +282,8 @@ impl CoordinatorState {
                 self.remove_offset(&(id.clone(), part));
             }
             let empty = self.parts_with_offsets(&id).is_empty();
-            if empty && self.groups.get(&id).is_some_and(Group::is_removable) {
-                self.groups.remove(id.clone());
-                self.rows.put(RowKey::Group(id), None);
+            if empty && self.groups.get(&id).is_some_and(AnyGroup::is_removable) {
+                self.remove_group(&id);
             }
         }
     }

@@ -8,7 +8,8 @@ use super::rows::{IdCounters, PartitionRow, RowKey};
 use super::{CoordinatorState, Timer};
 use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::catalog::{Catalog, Topic};
-use crate::engine::group::{Group, GroupConfig, GroupRow};
+use crate::engine::group::consumer::MemberRow;
+use crate::engine::group::{GroupConfig, GroupRow};
 use crate::engine::txn::end::{MarkerState, PendingMarkers};
 use crate::engine::txn::{Ongoing, StagedOffset, Txn, TxnState};
 use crate::engine::{Epoch, GroupId, Now, PartitionId, Producer, TransactionalId};
@@ -20,6 +21,8 @@ pub struct LoadedRows {
     pub topics: Vec<Topic>,
     pub parts: Vec<(PartitionId, PartitionRow)>,
     pub groups: Vec<(GroupId, GroupRow)>,
+    /// The members of the groups of the consumer protocol.
+    pub members: Vec<(GroupId, MemberRow)>,
     pub offsets: Vec<(OffsetKey, StoredOffset)>,
     pub txns: Vec<(TransactionalId, Txn)>,
     pub clients: Vec<(TransactionalId, LastClient)>,
@@ -58,9 +61,7 @@ impl CoordinatorState {
         for (part, row) in loaded.parts {
             coordinator.parts.put(part, row);
         }
-        for (id, row) in loaded.groups {
-            coordinator.groups.put(id, Group::from_row(row, groups, now));
-        }
+        coordinator.load_groups(loaded.groups, loaded.members, groups, now);
         for (key, committed) in loaded.offsets {
             coordinator.advance_order_past(committed.order);
             coordinator.offsets.put(key, committed);

@@ -59,8 +59,7 @@ impl CoordinatorState {
         pending.into_iter().for_each(|key| self.pending.remove(key));
         let groups: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
         for id in &groups {
-            self.rows.put(RowKey::Group(id.clone()), None);
-            self.groups.remove(id.clone());
+            self.remove_group(id);
         }
         groups.len()
     }

@@ -8,7 +8,7 @@ use super::offsets::StoredOffset;
 use crate::engine::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{StagedOffset, Txn};
-use crate::engine::{GroupId, Offset, PartitionId, TopicId, TransactionalId};
+use crate::engine::{GroupId, MemberId, Offset, PartitionId, TopicId, TransactionalId};
 
 /// Counters for ids that are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -51,6 +51,7 @@ pub enum RowKey {
     Topic(TopicId),
     Part(PartitionId),
     Group(GroupId),
+    Member(GroupId, MemberId),
     Offset(GroupId, PartitionId),
     Txn(TransactionalId),
     Client(TransactionalId),
@@ -69,6 +70,8 @@ pub enum RowValue {
     Part(PartitionRow),
     /// A group, encoded by the group engine.
     Group(Vec<u8>),
+    /// A member of a group of the consumer protocol, encoded by the group engine.
+    Member(Vec<u8>),
     Offset(StoredOffset),
     /// A transactional id. Its staged offsets are separate rows.
     Txn(Txn),

@@ -38,6 +38,8 @@ fn settings() -> GroupConfig {
         min_session_timeout_ms: 6_000,
         max_session_timeout_ms: 1_800_000,
         initial_rebalance_delay_ms: 0,
+        consumer_session_timeout_ms: 45_000,
+        consumer_heartbeat_interval_ms: 5_000,
         max_size: 10,
     }
 }
@@ -175,7 +177,7 @@ fn dump(coordinator: &CoordinatorState) -> String {
         .collect();
     let parts: Vec<_> = coordinator.all_parts().collect();
     let topics = coordinator.catalog();
-    let groups: Vec<_> = coordinator.groups.iter().map(|(id, group)| (id, group.describe())).collect();
+    let groups: Vec<_> = coordinator.groups.iter().map(|(id, group)| (id, group.describe(topics))).collect();
     let counters = coordinator.id_counters();
     let due =
         (coordinator.deadline_mono_ms(), coordinator.due(i64::MAX), coordinator.pending_offsets(), coordinator.rows());

@@ -181,7 +181,7 @@ impl CoordinatorState {
     ) -> Result<(), Refusal> {
         self.may_stage(claimed, group_id)?;
         match self.groups.get(group_id) {
-            Some(group) => group.may_stage(claim)?,
+            Some(group) => group.may_stage(claim, offsets.iter().map(|(part, _)| *part))?,
             None => {
                 let group = commit_to_unknown(claim, false, now)?;
                 self.create_group(group_id, group)?;

@@ -1,9 +1,9 @@
-//! DescribeGroups, ListGroups and the check for DeleteGroups (G-461 to G-465).
+//! DescribeGroups and ListGroups (G-461 to G-464).
 
 use bytes::Bytes;
 
-use super::{Group, State};
-use crate::engine::{InstanceId, MemberId, Now, Refusal};
+use super::{Group, GroupType, State};
+use crate::engine::{InstanceId, MemberId, Now};
 
 /// One entry of DescribeGroups. That API reports an unknown group as "Dead" (G-462).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +22,7 @@ pub struct GroupDescription {
 pub struct GroupListing {
     pub state: &'static str,
     pub protocol_type: String,
+    pub group_type: GroupType,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,7 +60,13 @@ impl MemberDescription {
     }
 }
 
-pub const STATE_NAMES: [&str; 4] = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
+/// The states of both types of group.
+pub const STATE_NAMES: [&str; 5] = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Reconciling"];
+
+/// Whether the oldest of the three newest rebalances began within the last minute.
+pub(super) fn are_frequent([oldest, ..]: [Option<i64>; 3], now: Now) -> bool {
+    oldest.is_some_and(|began| now.mono_ms.saturating_sub(began) < 60_000)
+}
 
 impl Group {
     #[must_use]
@@ -70,7 +77,7 @@ impl Group {
     /// Whether it has members, and has begun three generations within the last minute.
     #[must_use]
     pub fn keeps_rebalancing(&self, now: Now) -> bool {
-        !self.is_empty() && self.rebalances[0].is_some_and(|began| now.mono_ms.saturating_sub(began) < 60_000)
+        !self.is_empty() && are_frequent(self.rebalances, now)
     }
 
     /// The state's name, as Kafka spells it (G-461).
@@ -88,11 +95,6 @@ impl Group {
     #[must_use]
     pub fn protocol_type(&self) -> &str {
         self.protocol_type.as_deref().unwrap_or_default()
-    }
-
-    #[must_use]
-    pub fn listing(&self) -> GroupListing {
-        GroupListing { state: self.state_name(), protocol_type: self.protocol_type().to_owned() }
     }
 
     #[must_use]
@@ -115,10 +117,5 @@ impl Group {
             protocol: protocol.unwrap_or_default().to_owned(),
             members: members.collect(),
         }
-    }
-
-    /// Checks that DeleteGroups may delete the group (G-465).
-    pub fn may_delete(&self) -> Result<(), Refusal> {
-        if self.is_empty() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
     }
 }

@@ -48,7 +48,7 @@ pub fn join_unknown(
     }
 }
 
-fn check_session(join: &JoinRequest, config: &GroupConfig) -> Result<(), Refusal> {
+pub(super) fn check_session(join: &JoinRequest, config: &GroupConfig) -> Result<(), Refusal> {
     let allowed = config.min_session_timeout_ms..=config.max_session_timeout_ms;
     if allowed.contains(&join.session_timeout_ms) { Ok(()) } else { Err(Refusal::InvalidSessionTimeout) }
 }

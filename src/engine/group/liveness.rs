@@ -17,6 +17,8 @@ pub enum DepartureReason {
     DidNotRejoin,
     /// It joined but did not send SyncGroup in time.
     DidNotSync,
+    /// It did not give up partitions within the rebalance timeout.
+    DidNotRevoke,
     /// The group exceeds `group.max.size`.
     GroupFull,
 }

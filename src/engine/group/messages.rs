@@ -17,6 +17,10 @@ pub struct GroupConfig {
     pub initial_rebalance_delay_ms: i32,
     /// `group.max.size`, in members.
     pub max_size: usize,
+    /// `group.consumer.session.timeout.ms`. Members of the consumer protocol do not choose their own (G-502).
+    pub consumer_session_timeout_ms: i32,
+    /// `group.consumer.heartbeat.interval.ms`.
+    pub consumer_heartbeat_interval_ms: i32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! Classic consumer groups: members, generations and assignments.
+//! Classic consumer groups: members, generations and assignments. [`consumer`] has the groups of KIP-848, and
+//! [`AnyGroup`] is either.
 //!
 //! ```text
 //!             a member joins                        all joined, or time is up
@@ -19,6 +20,8 @@
 //! For an unknown group, SyncGroup, Heartbeat and LeaveGroup get `UnknownMemberId` (G-441, G-451, G-456). The other
 //! requests go to [`join_unknown`] and [`commit_to_unknown`].
 
+mod any;
+pub mod consumer;
 mod describe;
 mod join;
 mod liveness;
@@ -36,6 +39,7 @@ use std::sync::Arc;
 
 use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
+pub use any::{AnyGroup, GroupType};
 pub use describe::{GroupDescription, GroupListing, MemberDescription, STATE_NAMES};
 pub use join::join_unknown;
 pub use liveness::{Departure, DepartureReason};
@@ -48,6 +52,9 @@ pub use roster::Member;
 pub use row::{GroupRow, RowState};
 
 use roster::Roster;
+
+/// The protocol type of consumers, as opposed to Kafka Connect's workers, for example.
+pub const CONSUMER: &str = "consumer";
 
 /// A classic group (G-401). It is cheap to clone, because members are shared and copied only when they change.
 ///
@@ -201,6 +208,12 @@ impl Group {
     /// current size limit rebalances at once (G-483).
     #[must_use]
     pub fn from_row(row: GroupRow, config: &GroupConfig, now: Now) -> Self {
+        let group = Self::restored(row, now);
+        if group.roster.len() > config.max_size { group.rebalancing(now) } else { group }
+    }
+
+    /// A row without a protocol is that of a group that has just become classic. It has yet to rebalance (G-565).
+    fn restored(row: GroupRow, now: Now) -> Self {
         let row = Arc::new(row);
         let mut group = Self {
             generation: row.generation,
@@ -218,26 +231,31 @@ impl Group {
                 group.restart_sessions(now);
             }
         }
-        if group.roster.len() > config.max_size {
-            let mut step = GroupStep::of(&group);
-            step.open_rebalance(now);
-            group = step.next;
-        }
-        group
+        if group.elected().is_some_and(|elected| elected.protocol.is_empty()) { group.rebalancing(now) } else { group }
+    }
+
+    fn rebalancing(&self, now: Now) -> Self {
+        let mut step = GroupStep::of(self);
+        step.open_rebalance(now);
+        step.next
     }
 
     /// Replies NOT_COORDINATOR to every parked request at shutdown (G-484).
     pub fn stop(&self) -> GroupStep {
+        self.release_parked(Refusal::NotCoordinator)
+    }
+
+    fn release_parked(&self, refusal: Refusal) -> GroupStep {
         let mut step = GroupStep::of(self);
         match &mut step.next.state {
             State::Preparing(preparing) => {
                 for (id, reply) in std::mem::take(&mut preparing.parked) {
-                    step.replies.push((reply, JoinReply::refused(Refusal::NotCoordinator, id).into()));
+                    step.replies.push((reply, JoinReply::refused(refusal, id).into()));
                 }
             }
             State::Completing(completing) => {
                 for reply in std::mem::take(&mut completing.parked).into_values() {
-                    step.replies.push((reply, SyncReply::refused(Refusal::NotCoordinator).into()));
+                    step.replies.push((reply, SyncReply::refused(refusal).into()));
                 }
             }
             State::Empty { .. } | State::Stable(_) => {}

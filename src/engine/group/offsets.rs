@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Group, GroupStep, State};
+use super::{CONSUMER, Group, GroupStep, State};
 use crate::engine::{MemberClaim, Now, Refusal, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,13 +69,6 @@ impl Group {
             return Ok(());
         }
         self.check_claim(claim)
-    }
-
-    /// Whether the group has members and the request has no group metadata. Nothing then stops a consumer from
-    /// committing offsets for partitions that it has lost (T-244).
-    #[must_use]
-    pub fn is_unguarded(&self, claim: &MemberClaim) -> bool {
-        !self.is_empty() && claims_nothing(claim)
     }
 
     /// Renews the member's session, since a commit counts as a heartbeat (G-452). The row does not change.
@@ -149,11 +142,11 @@ impl Group {
     }
 
     fn is_consumer(&self) -> bool {
-        self.protocol_type() == "consumer"
+        self.protocol_type() == CONSUMER
     }
 }
 
-fn claims_nothing(claim: &MemberClaim) -> bool {
+pub(super) fn claims_nothing(claim: &MemberClaim) -> bool {
     claim.generation < 0 && claim.member.is_empty() && claim.instance.is_none()
 }
 

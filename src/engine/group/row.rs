@@ -96,48 +96,52 @@ fn put_member(out: &mut Vec<u8>, member: &Member) {
     out.extend(member.rebalance_timeout_ms.to_be_bytes());
     out.extend(member.join_order.to_be_bytes());
     put_bytes(out, &member.assignment);
-    put_count(out, member.protocols.len());
-    for (name, metadata) in &member.protocols {
+    put_protocols(out, &member.protocols);
+}
+
+pub(super) fn put_protocols(out: &mut Vec<u8>, protocols: &[(String, Bytes)]) {
+    put_count(out, protocols.len());
+    for (name, metadata) in protocols {
         put_bytes(out, name.as_bytes());
         put_bytes(out, metadata);
     }
 }
 
 /// A length beyond u32 would need a request beyond the frame limit, so it saturates instead of failing.
-fn put_count(out: &mut Vec<u8>, count: usize) {
+pub(super) fn put_count(out: &mut Vec<u8>, count: usize) {
     out.extend(u32::try_from(count).unwrap_or(u32::MAX).to_be_bytes());
 }
 
-fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_count(out, bytes.len());
     out.extend(bytes);
 }
 
-fn put_option(out: &mut Vec<u8>, text: Option<&str>) {
+pub(super) fn put_option(out: &mut Vec<u8>, text: Option<&str>) {
     out.push(u8::from(text.is_some()));
     if let Some(text) = text {
         put_bytes(out, text.as_bytes());
     }
 }
 
-struct Reader<'a>(&'a [u8]);
+pub(super) struct Reader<'a>(pub(super) &'a [u8]);
 
 impl<'a> Reader<'a> {
-    fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
+    pub(super) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
         let (array, rest) = self.0.split_first_chunk::<N>()?;
         self.0 = rest;
         Some(*array)
     }
 
-    fn u8(&mut self) -> Option<u8> {
+    pub(super) fn u8(&mut self) -> Option<u8> {
         self.array::<1>().map(|[byte]| byte)
     }
 
-    fn i32(&mut self) -> Option<i32> {
+    pub(super) fn i32(&mut self) -> Option<i32> {
         self.array().map(i32::from_be_bytes)
     }
 
-    fn count(&mut self) -> Option<usize> {
+    pub(super) fn count(&mut self) -> Option<usize> {
         usize::try_from(u32::from_be_bytes(self.array()?)).ok()
     }
 
@@ -148,11 +152,11 @@ impl<'a> Reader<'a> {
         Some(bytes)
     }
 
-    fn text(&mut self) -> Option<&'a str> {
+    pub(super) fn text(&mut self) -> Option<&'a str> {
         std::str::from_utf8(self.bytes()?).ok()
     }
 
-    fn option(&mut self) -> Option<Option<&'a str>> {
+    pub(super) fn option(&mut self) -> Option<Option<&'a str>> {
         match self.u8()? {
             0 => Some(None),
             1 => self.text().map(Some),
@@ -186,7 +190,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn protocols(&mut self) -> Option<Vec<(String, Bytes)>> {
+    pub(super) fn protocols(&mut self) -> Option<Vec<(String, Bytes)>> {
         let mut protocols = Vec::new();
         for _ in 0..self.count()? {
             let name = self.text()?.to_owned();

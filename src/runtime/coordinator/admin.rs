@@ -255,6 +255,9 @@ impl Coordinator {
             }
             StateQuery::Reads(from) => Reply::Reads(self.state.group_topics(from.as_ref(), GROUPS_PER_QUERY)),
             StateQuery::Groups(ids) => self.describe_groups(ids),
+            StateQuery::ConsumerGroups(ids) => {
+                Reply::ConsumerGroups(ids.iter().map(|id| self.state.describe_consumer_group(id)).collect())
+            }
             StateQuery::Progress(ids) => Reply::Progress(self.state.group_progress(ids, now)),
             StateQuery::AllGroups => self.list_groups(),
             StateQuery::Gauges => Reply::Gauges(Box::new(self.gauges(now))),

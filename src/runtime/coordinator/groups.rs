@@ -2,18 +2,44 @@
 
 use super::{AfterCommit, Coordinator, Effects};
 use crate::engine::coordinator::groups::GroupEffects;
-use crate::engine::coordinator::offsets::OffsetLookup;
-use crate::engine::{GroupId, PartitionId, ReplyTo};
+use crate::engine::group::consumer::HeartbeatRequest;
+use crate::engine::group::{AnyGroup, Group};
+use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 use crate::runtime::events::Event;
-use crate::runtime::messages::{Outgoing, Reply};
+use crate::runtime::messages::{CommitOffsets, Outgoing, Reply};
 
 impl Coordinator {
+    pub(super) fn consumer_heartbeat(
+        &mut self,
+        to: ReplyTo,
+        id: &GroupId,
+        request: &HeartbeatRequest,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let (outcome, others) = self.state.consumer_heartbeat(id, request, &self.settings.groups, now);
+        effects.reply(to, Reply::ConsumerHeartbeat(Box::new(outcome)));
+        effects.reply_group(others);
+    }
+
+    pub(super) fn commit_offsets(&mut self, commit: &CommitOffsets, now: Now) -> Result<(), Refusal> {
+        let CommitOffsets { group, claim, offsets, retention_ms, knows_member_epochs } = commit;
+        if !knows_member_epochs {
+            self.state.may_commit_without_epochs(group, claim)?;
+        }
+        self.state.commit_offsets(group, claim, offsets, *retention_ms, now)
+    }
+
     pub(super) fn fetch_offsets(
         &self,
         group: &GroupId,
+        member: Option<&MemberClaim>,
         parts: Option<&[PartitionId]>,
         require_stable: bool,
-    ) -> Vec<(PartitionId, OffsetLookup)> {
+    ) -> Reply {
+        if let Some(Err(refusal)) = member.map(|claim| self.state.may_fetch_offsets(group, claim)) {
+            return Reply::Refused(refusal);
+        }
         let all;
         let parts = match parts {
             Some(parts) => parts,
@@ -23,11 +49,12 @@ impl Coordinator {
             }
         };
         let lookup = |part: &PartitionId| (*part, self.state.visible_offset(&(group.clone(), *part), require_stable));
-        parts.iter().map(lookup).collect()
+        Reply::Offsets(parts.iter().map(lookup).collect())
     }
 
     pub(super) fn describe_groups(&self, ids: &[GroupId]) -> Reply {
-        let one = |id: &GroupId| (id.clone(), self.state.groups.get(id).map(|group| group.describe()));
+        let one =
+            |id: &GroupId| (id.clone(), self.state.groups.get(id).and_then(AnyGroup::classic).map(Group::describe));
         Reply::Groups(ids.iter().map(one).collect())
     }
 

@@ -39,9 +39,7 @@ use crate::known_bugs::{Bug, is_in};
 use crate::runtime::events::{Decision, Event, Events};
 use crate::runtime::faults::Faults;
 use crate::runtime::fencing::Fencing;
-use crate::runtime::messages::{
-    Command, CommitOffsets, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply,
-};
+use crate::runtime::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
 use crate::store::StoreError;
 use crate::store::meta::CoordinatorStore;
 use end_txn::{EndRequest, Ending, WaitingRequest};
@@ -511,11 +509,10 @@ impl Coordinator {
             Command::Sync(id, sync) => effects.reply_group(self.state.sync(id, sync, to, now)),
             Command::Heartbeat(id, claim) => effects.reply_group(self.state.heartbeat(id, claim, to, now)),
             Command::Leave(id, leaving) => effects.reply_group(self.state.leave(id, leaving, to, now)),
-            Command::CommitOffsets(CommitOffsets { group, claim, offsets, retention_ms }) => {
-                effects.reply_result(to, self.state.commit_offsets(group, claim, offsets, *retention_ms, now));
-            }
-            Command::FetchOffsets { group, parts, require_stable } => {
-                effects.reply(to, Reply::Offsets(self.fetch_offsets(group, parts.as_deref(), *require_stable)));
+            Command::ConsumerHeartbeat(id, request) => self.consumer_heartbeat(to, id, request, now, effects),
+            Command::CommitOffsets(commit) => effects.reply_result(to, self.commit_offsets(commit, now)),
+            Command::FetchOffsets { group, member, parts, require_stable } => {
+                effects.reply(to, self.fetch_offsets(group, member.as_ref(), parts.as_deref(), *require_stable));
             }
             Command::DeleteGroups(ids) => self.delete_groups(to, ids, effects),
             Command::DeleteOffsets(group, parts) => self.delete_offsets(to, group, parts, effects),

@@ -263,6 +263,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::Sync(..)
         | Command::Heartbeat(..)
         | Command::Leave(..)
+        | Command::ConsumerHeartbeat(..)
         | Command::CommitOffsets(_)
         | Command::FetchOffsets { .. }
         | Command::DeleteGroups(_)

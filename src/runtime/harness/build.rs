@@ -351,6 +351,8 @@ pub(crate) fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -
             min_session_timeout_ms: 6_000,
             max_session_timeout_ms: 1_800_000,
             initial_rebalance_delay_ms: 0,
+            consumer_session_timeout_ms: 45_000,
+            consumer_heartbeat_interval_ms: 5_000,
             max_size: 1_000,
         },
         topics: Defaults {

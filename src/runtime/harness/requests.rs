@@ -116,7 +116,13 @@ impl Harness {
 
     pub(crate) fn send_commit(&mut self, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
         let (group, claim, offsets) = (group(of), no_member(), vec![(part, at(offset))]);
-        self.send(Command::CommitOffsets(CommitOffsets { group, claim, offsets, retention_ms: None }))
+        self.send(Command::CommitOffsets(CommitOffsets {
+            group,
+            claim,
+            offsets,
+            retention_ms: None,
+            knows_member_epochs: true,
+        }))
     }
 
     pub(crate) fn send_end(&mut self, name: &str, producer: Producer, outcome: Outcome) -> ReplyTo {
@@ -192,6 +198,8 @@ impl Harness {
             | Reply::Txns(_)
             | Reply::Group(_)
             | Reply::Offsets(_)
+            | Reply::ConsumerHeartbeat(_)
+            | Reply::ConsumerGroups(_)
             | Reply::Groups(_)
             | Reply::GroupList(_)
             | Reply::Progress(_)
@@ -288,7 +296,8 @@ impl Harness {
     }
 
     pub(crate) fn offset(&mut self, of: &str, part: PartitionId, stable: bool) -> OffsetLookup {
-        let command = Command::FetchOffsets { group: group(of), parts: Some(vec![part]), require_stable: stable };
+        let command =
+            Command::FetchOffsets { group: group(of), member: None, parts: Some(vec![part]), require_stable: stable };
         let to = self.send(command);
         self.run_until_idle();
         let Reply::Offsets(offsets) = self.take_reply(to) else { panic!("not offsets") };

@@ -9,6 +9,7 @@ use crate::engine::catalog::Topic;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
 use crate::engine::group::GroupRow;
+use crate::engine::group::consumer::MemberRow;
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{Ongoing, Txn, TxnState};
 use crate::known_bugs::{Bug, is_in};
@@ -108,6 +109,9 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         (RowKey::Part(part), RowValue::Part(row)) => loaded.parts.push((part, row)),
         (RowKey::Group(id), RowValue::Group(body)) => {
             loaded.groups.push((id, GroupRow::decode(&body).expect("a group")));
+        }
+        (RowKey::Member(group, id), RowValue::Member(body)) => {
+            loaded.members.push((group, MemberRow::decode(id, &body).expect("a member")));
         }
         (RowKey::Offset(group, part), RowValue::Offset(committed)) => loaded.offsets.push(((group, part), committed)),
         (RowKey::Txn(id), RowValue::Txn(txn)) => loaded.txns.push((id, bare(txn))),

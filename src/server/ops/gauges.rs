@@ -130,8 +130,13 @@ impl Ops {
             ids: gauges.ids,
             exhausted_soon: gauges.exhausted_soon,
         });
-        let states =
-            [GroupState::Empty, GroupState::PreparingRebalance, GroupState::CompletingRebalance, GroupState::Stable];
+        let states = [
+            GroupState::Empty,
+            GroupState::PreparingRebalance,
+            GroupState::CompletingRebalance,
+            GroupState::Stable,
+            GroupState::Reconciling,
+        ];
         let counts: Vec<(GroupState, u64)> = states.into_iter().zip(gauges.groups).collect();
         metrics.set_groups(&counts, gauges.members);
     }

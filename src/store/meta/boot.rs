@@ -20,6 +20,9 @@ use crate::store::log::dirs_with_records;
 const STARTS: &str = "CREATE TABLE IF NOT EXISTS start (first INTEGER PRIMARY KEY, last INTEGER NOT NULL)";
 /// The last client of each transactional id. Older releases ignore this table too.
 const CLIENTS: &str = "CREATE TABLE IF NOT EXISTS client (txn TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID";
+/// The members of the groups of the consumer protocol. Older releases ignore it, and see those groups as empty.
+const MEMBERS: &str =
+    "CREATE TABLE IF NOT EXISTS member (grp TEXT, id TEXT, body BLOB NOT NULL, PRIMARY KEY (grp, id)) WITHOUT ROWID";
 
 /// What startup learned from opening `meta.db`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -182,6 +185,7 @@ fn begin(db: &mut Connection, fresh_cluster_id: &str, wall_ms: i64, disk: &dyn D
     };
     transaction.execute_batch(STARTS).map_err(failed)?;
     transaction.execute_batch(CLIENTS).map_err(failed)?;
+    transaction.execute_batch(MEMBERS).map_err(failed)?;
     let starts = Incarnations::begin(ranges(&transaction).map_err(failed)?, before, wall_ms);
     store(&transaction, &starts, &cluster_id).map_err(failed)?;
     copied::record_birth(&transaction, starts.current(), disk).map_err(failed)?;

@@ -7,6 +7,7 @@ use crate::engine::catalog::Topic;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint};
 use crate::engine::group::GroupRow;
+use crate::engine::group::consumer::MemberRow;
 use crate::engine::{GroupId, PartitionId, TopicId, TransactionalId};
 use crate::store::StoreError;
 
@@ -26,6 +27,11 @@ impl Meta {
                 let group = GroupRow::decode(row.get_ref(1)?.as_blob()?);
                 let id = GroupId::from(row.get_ref(0)?.as_str()?);
                 Ok(group.map(|group| (id, group)))
+            })?,
+            members: self.rows("member", "SELECT grp, id, body FROM member", |row| {
+                let group = GroupId::from(row.get_ref(0)?.as_str()?);
+                let member = MemberRow::decode(row.get_ref(1)?.as_str()?.into(), row.get_ref(2)?.as_blob()?);
+                Ok(member.map(|member| (group, member)))
             })?,
             offsets: self.rows("offset", "SELECT grp, part, body FROM offset", |row| {
                 let key = (GroupId::from(row.get_ref(0)?.as_str()?), PartitionId(row.get(1)?));

@@ -251,6 +251,7 @@ fn may_use_reserve(rows: &Rows) -> bool {
         RowKey::IdCounters
         | RowKey::Topic(_)
         | RowKey::Group(_)
+        | RowKey::Member(..)
         | RowKey::Offset(..)
         | RowKey::Client(_)
         | RowKey::Pending(..) => false,

@@ -32,9 +32,11 @@ enum Statement {
     DropPending,
     PutMarkers,
     DropMarkers,
+    PutMember,
+    DropMember,
 }
 
-const SQL: [&str; 18] = [
+const SQL: [&str; 20] = [
     "UPDATE mark SET producer_ids_end = ?1, next_part = ?2",
     "DELETE FROM pending WHERE txn = ?1",
     "INSERT OR REPLACE INTO topic VALUES (?1, ?2)",
@@ -53,6 +55,8 @@ const SQL: [&str; 18] = [
     "DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3",
     "INSERT OR REPLACE INTO owed VALUES (?1, ?2)",
     "DELETE FROM owed WHERE seq = ?1",
+    "INSERT OR REPLACE INTO member VALUES (?1, ?2, ?3)",
+    "DELETE FROM member WHERE grp = ?1 AND id = ?2",
 ];
 
 /// Encodes all rows but ACLs and credentials, which never leave `meta.db`.
@@ -119,6 +123,9 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
         (RowKey::Topic(id), RowValue::Topic(body)) => add(out, Statement::PutTopic, &[Blob(&id.0), Blob(body)]),
         (RowKey::Part(part), RowValue::Part(row)) => put_part(out, part.0, row),
         (RowKey::Group(id), RowValue::Group(body)) => add(out, Statement::PutGroup, &[id.as_str().into(), Blob(body)]),
+        (RowKey::Member(group, id), RowValue::Member(body)) => {
+            add(out, Statement::PutMember, &[group.as_str().into(), id.as_str().into(), Blob(body)]);
+        }
         (RowKey::Offset(group, part), RowValue::Offset(committed)) => {
             let body = body::committed_bytes(committed);
             add(out, Statement::PutOffset, &[group.as_str().into(), Integer(part.0), Blob(&body)]);
@@ -169,6 +176,7 @@ fn remove(out: &mut BodyWriter, key: &RowKey) {
         RowKey::Topic(id) => add(out, Statement::DropTopic, &[Blob(&id.0)]),
         RowKey::Part(part) => add(out, Statement::DropPart, &[Integer(part.0)]),
         RowKey::Group(id) => add(out, Statement::DropGroup, &[id.as_str().into()]),
+        RowKey::Member(group, id) => add(out, Statement::DropMember, &[group.as_str().into(), id.as_str().into()]),
         RowKey::Offset(group, part) => add(out, Statement::DropOffset, &[group.as_str().into(), Integer(part.0)]),
         RowKey::Txn(id) => add(out, Statement::DropTxn, &[id.as_str().into()]),
         RowKey::Client(id) => add(out, Statement::DropClient, &[id.as_str().into()]),

@@ -148,6 +148,8 @@ fn settings() -> crate::engine::group::GroupConfig {
         min_session_timeout_ms: 1,
         max_session_timeout_ms: 2,
         initial_rebalance_delay_ms: 0,
+        consumer_session_timeout_ms: 45_000,
+        consumer_heartbeat_interval_ms: 5_000,
         max_size: 1,
     }
 }

@@ -233,7 +233,9 @@ const OFFSET_FETCH: Shape = shape(&[
     BYTE.since(7),
 ]);
 const OFFSET_FETCH_TOPIC: Shape = shape(&[TEXT, INTS]);
-const OFFSET_FETCH_GROUP: Shape = shape(&[TEXT, list(&OFFSET_FETCH_TOPIC).nullable()]);
+// Group, member and its epoch, topics.
+const OFFSET_FETCH_GROUP: Shape =
+    shape(&[TEXT, TEXT.since(9).nullable(), INT.since(9), list(&OFFSET_FETCH_TOPIC).nullable()]);
 
 // Key, key type, keys.
 const FIND_COORDINATOR: Shape = shape(&[TEXT.until(3), BYTE.since(1), TEXTS.since(4)]);

@@ -482,9 +482,10 @@ fn command(request: &Request, protocol: TxnProtocol) -> Command {
         }
         Request::Heartbeat { group: of, claim } => Command::Heartbeat(group(of), claim.clone()),
         Request::Position { group: of, part } => {
-            Command::FetchOffsets { group: group(of), parts: Some(vec![*part]), require_stable: true }
+            Command::FetchOffsets { group: group(of), member: None, parts: Some(vec![*part]), require_stable: true }
         }
         Request::Commit { group: of, offset } => Command::CommitOffsets(CommitOffsets {
+            knows_member_epochs: true,
             group: group(of),
             claim: nobody(),
             offsets: vec![(offset.0, at(offset.1))],

@@ -1,5 +1,6 @@
 use super::*;
 use crate::engine::TopicName;
+use crate::engine::group::AnyGroup;
 
 const RETENTION_MS: i64 = 1_000_000;
 
@@ -133,14 +134,18 @@ fn deleting() {
         ("CompletingRebalance", Err(Refusal::NonEmptyGroup), Ok(())),
     ] {
         let group = Bench::in_state(state).group;
-        assert_eq!((group.may_delete(), group.may_delete_offsets()), (groups, offsets), "G-465, G-466 {state}");
+        assert_eq!(
+            (AnyGroup::Classic(group.clone()).may_delete(), group.may_delete_offsets()),
+            (groups, offsets),
+            "G-465, G-466 {state}"
+        );
         assert_eq!(group.is_removable(), groups.is_ok(), "O-644 {state}");
     }
     let connect = reading("connect", Bytes::new());
     assert_eq!(connect.group.may_delete_offsets(), Err(Refusal::NonEmptyGroup), "G-466");
     let mut given = Bench::empty();
     given.join(&modern("n"));
-    assert!(!given.group.is_removable() && given.group.may_delete().is_ok());
+    assert!(!given.group.is_removable() && AnyGroup::Classic(given.group.clone()).may_delete().is_ok());
 }
 
 #[test]

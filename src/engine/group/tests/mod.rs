@@ -27,6 +27,8 @@ fn settings() -> GroupConfig {
         min_session_timeout_ms: 6000,
         max_session_timeout_ms: 1_800_000,
         initial_rebalance_delay_ms: 3000,
+        consumer_session_timeout_ms: 45_000,
+        consumer_heartbeat_interval_ms: 5_000,
         max_size: 100,
     }
 }

@@ -199,6 +199,7 @@ fn offsets_of_a_commit_are_seen_when_its_markers_are_written_and_before_end_txn_
     to_markers(&mut harness);
     let command = |harness: &mut Harness| {
         let to = harness.send(crate::runtime::messages::Command::FetchOffsets {
+            member: None,
             group: crate::runtime::harness::requests::group("g"),
             parts: Some(vec![q]),
             require_stable: false,

@@ -228,7 +228,13 @@ fn a_group_is_as_it_was_after_a_restart_c_75() {
         let old = MemberClaim { generation: claim.generation - 1, ..claim.clone() };
         let commit = |harness: &mut Harness, claim: &MemberClaim, offset| {
             let (group, claim, offsets) = (group("g"), claim.clone(), vec![(p, at(offset))]);
-            let to = harness.send(Command::CommitOffsets(CommitOffsets { group, claim, offsets, retention_ms: None }));
+            let to = harness.send(Command::CommitOffsets(CommitOffsets {
+                group,
+                claim,
+                offsets,
+                retention_ms: None,
+                knows_member_epochs: true,
+            }));
             harness.run_until_idle();
             harness.status(to)
         };

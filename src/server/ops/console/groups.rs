@@ -65,6 +65,8 @@ type Lags = BTreeMap<PartitionId, (Option<LogEnds>, Lag)>;
 struct GroupJson<Members> {
     group_id: String,
     state: &'static str,
+    /// The members' `group.protocol`: classic or consumer.
+    group_type: &'static str,
     protocol: String,
     assignor: String,
     generation: i32,
@@ -305,6 +307,7 @@ fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, membe
     GroupJson {
         group_id: group.id.to_string(),
         state: group.description.state,
+        group_type: group.group_type.name(),
         protocol: group.description.protocol_type.clone(),
         assignor: group.description.protocol.clone(),
         generation: group.generation,

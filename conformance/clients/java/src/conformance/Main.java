@@ -33,6 +33,12 @@ public final class Main {
         scenario("transactions", TransactionAdmin::describe);
         scenario("fence-producers", TransactionAdmin::fenceProducers);
         scenario("markers", TransactionAdmin::abortTransaction);
+        // The consumer protocol is only a preview in release 3.9.
+        if (!args[0].startsWith("3.")) {
+            Scenarios.limit(Duration.ofSeconds(240));
+            scenario("consumer-protocol", ConsumerProtocol::patternAndInstance);
+            scenario("migration", ConsumerProtocol::migration);
+        }
         Scenarios.end();
     }
 }

@@ -122,7 +122,7 @@ final class Offsets {
     }
 
     /** An abort moves no position; the application goes back to what is committed. */
-    private static void rewind(Consumer<String, String> reader) {
+    static void rewind(Consumer<String, String> reader) {
         Map<TopicPartition, OffsetAndMetadata> committed = reader.committed(reader.assignment());
         for (TopicPartition partition : reader.assignment()) {
             OffsetAndMetadata offset = committed.get(partition);

@@ -1,0 +1,127 @@
+//! Groups of the consumer protocol (KIP-848): runs the steps of `engine::group::consumer`, and keeps their rows.
+
+use std::collections::BTreeMap;
+
+use super::groups::GroupEffects;
+use super::rows::{RowKey, RowValue};
+use super::{CoordinatorState, LimitKind};
+use crate::engine::group::consumer::{
+    ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
+    Surroundings,
+};
+use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupStep};
+use crate::engine::{GroupId, MemberClaim, Now, Refusal};
+
+impl CoordinatorState {
+    /// Handles ConsumerGroupHeartbeat.
+    pub fn consumer_heartbeat(
+        &mut self,
+        id: &GroupId,
+        request: &HeartbeatRequest,
+        config: &GroupConfig,
+        now: Now,
+    ) -> (HeartbeatOutcome, GroupEffects) {
+        let refused = |refusal, message| {
+            (HeartbeatOutcome::Refused(HeartbeatError::new(refusal, message)), GroupEffects::default())
+        };
+        if id.is_empty() {
+            return refused(Refusal::InvalidRequest, "The group id is empty.");
+        }
+        let (outcome, step) = ConsumerGroup::heartbeat(self.groups.get(id), request, config, self.surroundings(now));
+        let Some(step) = step else { return (outcome, GroupEffects::default()) };
+        if self.groups.get(id).is_none()
+            && let Err(refusal) = self.check_limit(LimitKind::Groups, id.as_str())
+        {
+            return refused(refusal, "The broker has as many groups as groups.max_groups allows.");
+        }
+        (outcome, self.apply_consumer_step(id, step))
+    }
+
+    /// Handles one group of ConsumerGroupDescribe (G-571).
+    pub fn describe_consumer_group(&self, id: &GroupId) -> Result<ConsumerDescription, Refusal> {
+        if id.is_empty() {
+            return Err(Refusal::InvalidGroupId);
+        }
+        Ok(self.consumer_group(id).ok_or(Refusal::GroupIdNotFound)?.describe(&self.catalog))
+    }
+
+    /// Checks the member that an OffsetFetch names. A classic group does not check it (O-627, O-628).
+    pub fn may_fetch_offsets(&self, id: &GroupId, claim: &MemberClaim) -> Result<(), Refusal> {
+        self.consumer_group(id).map_or(Ok(()), |group| group.may_fetch(claim))
+    }
+
+    /// Checks that the member may use a version of OffsetCommit that cannot report a stale member epoch (O-610).
+    pub fn may_commit_without_epochs(&self, id: &GroupId, claim: &MemberClaim) -> Result<(), Refusal> {
+        let has_epoch = self.consumer_group(id).is_some_and(|group| group.has_member_epoch(claim));
+        if has_epoch { Err(Refusal::UnsupportedVersion) } else { Ok(()) }
+    }
+
+    fn consumer_group(&self, id: &GroupId) -> Option<&ConsumerGroup> {
+        self.groups.get(id)?.consumer()
+    }
+
+    /// Groups see the topics as of the last commit, because that is what `revision` counts.
+    pub(super) fn surroundings(&self, now: Now) -> Surroundings<'_> {
+        Surroundings { catalog: &self.catalog, revision: self.revision, now }
+    }
+
+    pub(super) fn apply_consumer_step(&mut self, id: &GroupId, step: ConsumerStep) -> GroupEffects {
+        let row = match &step.next {
+            AnyGroup::Classic(group) => Some(GroupRow::clone(group.row())),
+            AnyGroup::Consumer(group) => {
+                Some(group.row()).filter(|row| self.consumer_group(id).is_none_or(|before| before.row() != *row))
+            }
+        };
+        if let Some(row) = row {
+            self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(row.encode())));
+        }
+        self.put_member_rows(id, step.next.consumer());
+        self.groups.put(id.clone(), step.next);
+        let departures = step.departures.into_iter().map(|departure| (id.clone(), departure)).collect();
+        GroupEffects { replies: step.replies, departures }
+    }
+
+    /// Applies a JoinGroup to a group without members. The group becomes classic unless the request was refused.
+    pub(super) fn join_vacated(&mut self, id: &GroupId, step: GroupStep) -> GroupEffects {
+        if step.next.is_removable() {
+            return GroupEffects { replies: step.replies, departures: Vec::new() };
+        }
+        self.put_member_rows(id, None);
+        self.apply_step(id, GroupStep { row_changed: true, ..step })
+    }
+
+    /// Writes the member rows that differ between the present group and `next`.
+    pub(super) fn put_member_rows(&mut self, id: &GroupId, next: Option<&ConsumerGroup>) {
+        for (member, body) in ConsumerGroup::changed_rows(self.consumer_group(id), next) {
+            self.rows.put(RowKey::Member(id.clone(), member), body.map(RowValue::Member));
+        }
+    }
+
+    /// Restores the groups of both types, and deletes the member rows that an earlier release has left behind.
+    pub(super) fn load_groups(
+        &mut self,
+        groups: Vec<(GroupId, GroupRow)>,
+        members: Vec<(GroupId, MemberRow)>,
+        config: &GroupConfig,
+        now: Now,
+    ) {
+        let mut unused: BTreeMap<GroupId, Vec<MemberRow>> = BTreeMap::new();
+        for (id, member) in members {
+            unused.entry(id).or_default().push(member);
+        }
+        for (id, row) in groups {
+            let group = match unused.get(&id).and_then(|rows| ConsumerGroup::from_rows(&row, rows, &self.catalog, now))
+            {
+                Some(group) => {
+                    unused.remove(&id);
+                    AnyGroup::Consumer(group)
+                }
+                None => AnyGroup::Classic(Group::from_row(row, config, now)),
+            };
+            self.groups.put(id, group);
+        }
+        for (id, members) in unused {
+            members.iter().for_each(|member| self.rows.put(RowKey::Member(id.clone(), member.id()), None));
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! ConsumerGroupDescribe, and the view that the console shares with classic groups (G-537, G-571).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::member::{ConsumerMember, by_topic};
+use super::{Assignor, ConsumerGroup, TopicParts};
+use crate::engine::catalog::Catalog;
+use crate::engine::group::describe::are_frequent;
+use crate::engine::group::{CONSUMER, GroupDescription, GroupType, MemberDescription};
+use crate::engine::{InstanceId, MemberId, Now, TopicName};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConsumerDescription {
+    pub state: &'static str,
+    /// The group epoch, which is also the epoch of the targets.
+    pub epoch: i32,
+    pub assignor: Assignor,
+    pub members: Vec<ConsumerMemberDescription>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConsumerMemberDescription {
+    pub member: MemberId,
+    pub instance: Option<InstanceId>,
+    pub rack: Option<String>,
+    pub epoch: i32,
+    pub client_id: String,
+    pub client_host: String,
+    pub names: Vec<TopicName>,
+    pub pattern: Option<Arc<str>>,
+    /// It includes what the member has yet to give up.
+    pub assigned: Vec<TopicParts>,
+    pub target: Vec<TopicParts>,
+    /// The protocol that the member speaks.
+    pub protocol: GroupType,
+}
+
+impl ConsumerGroup {
+    #[must_use]
+    pub fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    /// Whether it has members, and has begun three epochs within the last minute.
+    #[must_use]
+    pub fn keeps_rebalancing(&self, now: Now) -> bool {
+        !self.is_empty() && are_frequent(self.rebalances, now)
+    }
+
+    /// The state's name, as Kafka spells it.
+    #[must_use]
+    pub fn state_name(&self) -> &'static str {
+        if self.is_empty() {
+            "Empty"
+        } else if self.members.values().all(|member| member.is_reconciled(self.epoch)) {
+            "Stable"
+        } else {
+            "Reconciling"
+        }
+    }
+
+    #[must_use]
+    pub fn describe(&self, catalog: &Catalog) -> ConsumerDescription {
+        let describe = |member: &Arc<ConsumerMember>| ConsumerMemberDescription {
+            member: member.id.clone(),
+            instance: member.instance.clone(),
+            rack: member.rack.clone(),
+            epoch: member.epoch,
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            names: member.subscribed.names.iter().cloned().collect(),
+            pattern: member.subscribed.pattern.clone(),
+            assigned: by_topic(member.assigned.keys().chain(member.revoking.keys()), catalog),
+            target: by_topic(&member.target, catalog),
+            protocol: if member.is_classic() { GroupType::Classic } else { GroupType::Consumer },
+        };
+        let members = self.members.values().map(describe).collect();
+        ConsumerDescription { state: self.state_name(), epoch: self.epoch, assignor: self.assignor(), members }
+    }
+
+    /// Describes it in the terms of a classic group, with the assignor as its protocol.
+    #[must_use]
+    pub fn describe_as_classic(&self, catalog: &Catalog) -> GroupDescription {
+        let describe = |member: &Arc<ConsumerMember>| MemberDescription {
+            member: member.id.clone(),
+            instance: member.instance.clone(),
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            metadata: Bytes::new(),
+            assignment: member.embedded_assignment(catalog),
+        };
+        GroupDescription {
+            state: self.state_name(),
+            protocol_type: CONSUMER.to_owned(),
+            protocol: self.assignor().name().to_owned(),
+            members: self.members.values().map(describe).collect(),
+        }
+    }
+}

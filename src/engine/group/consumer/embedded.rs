@@ -1,0 +1,108 @@
+//! The subscriptions and assignments that classic consumers embed in JoinGroup and SyncGroup (G-1502). The bytes come
+//! from clients, so no count in them is trusted.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::TopicParts;
+use crate::engine::catalog::Catalog;
+use crate::engine::{PartitionId, TopicName};
+
+/// The newest version of both formats.
+const NEWEST: i16 = 3;
+
+pub(super) struct EmbeddedSubscription {
+    pub(super) names: BTreeSet<TopicName>,
+    /// What a cooperative consumer keeps consuming while it joins. An eager one has given up everything.
+    pub(super) owned: BTreeSet<PartitionId>,
+    pub(super) rack: Option<String>,
+}
+
+/// Parses the metadata of a member's first protocol. Some clients end it before the fields that its version has.
+pub(super) fn subscription(protocols: &[(String, Bytes)], catalog: &Catalog) -> Option<EmbeddedSubscription> {
+    let mut reader = Reader(&protocols.first()?.1);
+    let version = reader.i16().filter(|version| *version >= 0)?;
+    let names = (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?;
+    reader.user_data()?;
+    let has_owned = version >= 1 && !reader.0.is_empty();
+    let owned = if has_owned { reader.parts(catalog)? } else { BTreeSet::new() };
+    let rack = if version >= 3 { reader.i32().and_then(|_generation| reader.text()) } else { None };
+    Some(EmbeddedSubscription { names, owned, rack: rack.filter(|rack| !rack.is_empty()).map(str::to_owned) })
+}
+
+/// Parses an assignment. Returns `None` also if it has user data, which only the client's own assignor can produce.
+pub(super) fn assignment(bytes: &[u8], catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
+    if bytes.is_empty() {
+        return Some(BTreeSet::new());
+    }
+    let mut reader = Reader(bytes);
+    reader.i16()?;
+    let parts = reader.parts(catalog)?;
+    reader.user_data()?.is_empty().then_some(parts)
+}
+
+/// Encodes an assignment in the version of the member's own metadata.
+pub(super) fn encode_assignment(topics: &[TopicParts], protocols: &[(String, Bytes)]) -> Bytes {
+    let version = protocols.first().and_then(|(_, metadata)| Reader(metadata).i16()).unwrap_or(0).clamp(0, NEWEST);
+    let count = |count: usize| i32::try_from(count).unwrap_or(i32::MAX).to_be_bytes();
+    let mut out = version.to_be_bytes().to_vec();
+    out.extend(count(topics.len()));
+    for topic in topics {
+        let name = topic.name.as_str();
+        out.extend(i16::try_from(name.len()).unwrap_or(i16::MAX).to_be_bytes());
+        out.extend(name.as_bytes());
+        out.extend(count(topic.indexes.len()));
+        out.extend(topic.indexes.iter().flat_map(|index| index.to_be_bytes()));
+    }
+    // The user data is null.
+    out.extend((-1_i32).to_be_bytes());
+    out.into()
+}
+
+struct Reader<'a>(&'a [u8]);
+
+impl<'a> Reader<'a> {
+    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
+        self.0.split_off(..length)
+    }
+
+    fn i16(&mut self) -> Option<i16> {
+        self.take(2)?.first_chunk().copied().map(i16::from_be_bytes)
+    }
+
+    fn i32(&mut self) -> Option<i32> {
+        self.take(4)?.first_chunk().copied().map(i32::from_be_bytes)
+    }
+
+    fn count(&mut self) -> Option<usize> {
+        usize::try_from(self.i32()?).ok()
+    }
+
+    fn text(&mut self) -> Option<&'a str> {
+        let length = usize::try_from(self.i16()?).ok()?;
+        std::str::from_utf8(self.take(length)?).ok()
+    }
+
+    /// Null and absent user data count as empty.
+    fn user_data(&mut self) -> Option<&'a [u8]> {
+        if self.0.is_empty() {
+            return Some(&[]);
+        }
+        let length = usize::try_from(self.i32()?).unwrap_or(0);
+        self.take(length)
+    }
+
+    /// Reads topics with their partition numbers, and leaves out those that do not exist.
+    fn parts(&mut self, catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
+        let mut parts = BTreeSet::new();
+        for _ in 0..self.count()? {
+            let topic = catalog.topic(self.text()?);
+            for _ in 0..self.count()? {
+                let index = self.i32()?;
+                parts.extend(topic.and_then(|topic| topic.part(index)));
+            }
+        }
+        Some(parts)
+    }
+}

@@ -1,0 +1,116 @@
+//! The timeouts that remove members (G-534, G-564).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::member::ConsumerMember;
+use super::{ConsumerGroup, ConsumerStep, Draft, Surroundings};
+use crate::engine::group::{Departure, DepartureReason};
+use crate::engine::{MemberId, Now};
+
+/// What is known of a member only in memory. Times are monotonic milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Presence {
+    session_until_ms: i64,
+    revoke_until_ms: Option<i64>,
+    pub(super) owed: Option<Owed>,
+    /// The revision of topics and ACLs that the member's pattern was matched against.
+    pub(super) matched_at: Option<u64>,
+}
+
+/// The request that a classic member owes, and its deadline.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owed {
+    Join { until_ms: i64 },
+    Sync { until_ms: i64 },
+}
+
+impl Presence {
+    /// Starts the timers of a member that was loaded or converted (G-582).
+    pub(super) fn fresh(member: &ConsumerMember, now: Now) -> Self {
+        Self {
+            session_until_ms: after(now, member.session_timeout_ms),
+            revoke_until_ms: (!member.revoking.is_empty()).then(|| after(now, member.rebalance_timeout_ms)),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the earliest deadline, and what it means to miss it.
+    fn deadline(&self) -> (i64, DepartureReason) {
+        let owed = self.owed.map(|owed| match owed {
+            Owed::Join { until_ms } => (until_ms, DepartureReason::DidNotRejoin),
+            Owed::Sync { until_ms } => (until_ms, DepartureReason::DidNotSync),
+        });
+        let others = self.revoke_until_ms.map(|until| (until, DepartureReason::DidNotRevoke)).into_iter().chain(owed);
+        let session = (self.session_until_ms, DepartureReason::SessionTimedOut);
+        others.fold(session, |first, other| if other.0 < first.0 { other } else { first })
+    }
+}
+
+pub(super) fn after(now: Now, timeout_ms: i32) -> i64 {
+    now.mono_ms.saturating_add(i64::from(timeout_ms))
+}
+
+impl ConsumerGroup {
+    /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
+    #[must_use]
+    pub fn deadline(&self) -> Option<i64> {
+        self.presence.values().map(|presence| presence.deadline().0).min()
+    }
+
+    /// Removes the members that have missed a deadline, or returns `None`.
+    #[must_use]
+    pub fn expire(&self, around: Surroundings<'_>) -> Option<ConsumerStep> {
+        let mut draft = self.draft(around);
+        for (id, presence) in self.presence.iter() {
+            let (until_ms, reason) = presence.deadline();
+            if until_ms <= around.now.mono_ms {
+                draft.remove(id, reason);
+            }
+        }
+        (!draft.departures.is_empty()).then(|| draft.finish_removals())
+    }
+}
+
+impl Draft<'_> {
+    pub(super) fn presence(&mut self, id: &MemberId) -> &mut Presence {
+        Arc::make_mut(&mut self.group.presence).entry(id.clone()).or_default()
+    }
+
+    pub(super) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
+        self.presence(id).session_until_ms = after(self.around.now, session_timeout_ms);
+    }
+
+    /// Starts or stops the time that the member has to give up partitions.
+    pub(super) fn time_revocation(&mut self, member: &ConsumerMember, is_revoking: bool) {
+        let until_ms = after(self.around.now, member.rebalance_timeout_ms);
+        self.presence(&member.id).revoke_until_ms = is_revoking.then_some(until_ms);
+    }
+
+    /// Removes a member, which frees its partitions. The caller must raise the epoch.
+    pub(super) fn remove(&mut self, id: &MemberId, reason: DepartureReason) {
+        let now = self.around.now;
+        let session_until_ms = self.group.presence.get(id).map_or(now.mono_ms, |presence| presence.session_until_ms);
+        let Some(member) = self.group.take(id) else { return };
+        let renewed_ms = session_until_ms.saturating_sub(i64::from(member.session_timeout_ms));
+        self.departures.push(Departure {
+            member: Arc::new(member.to_classic(0, Bytes::new())),
+            reason,
+            silent_ms: now.mono_ms.saturating_sub(renewed_ms).max(0),
+            members_left: self.group.members.len(),
+        });
+        if self.group.is_empty() {
+            self.group.empty_since_ms = now.wall_ms;
+        }
+    }
+
+    /// Ends a step that may have removed members. A group that becomes classic keeps its epoch, because its members
+    /// have that as their generation.
+    pub(super) fn finish_removals(mut self) -> ConsumerStep {
+        if !self.departures.is_empty() && !self.group.can_downgrade() {
+            self.raise_epoch();
+        }
+        self.finish()
+    }
+}

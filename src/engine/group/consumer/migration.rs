@@ -1,0 +1,105 @@
+//! Converts a group between the protocols while its members keep consuming (G-561, G-565).
+//!
+//! Generations and epochs are one sequence, so a commit from before a conversion is never taken for a later one.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::liveness::Presence;
+use super::member::{ConsumerMember, MemberProtocol, Subscribed};
+use super::{ConsumerGroup, Draft, HeartbeatError, Surroundings, embedded};
+use crate::engine::group::roster::Members;
+use crate::engine::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
+use crate::engine::{Now, PartitionId, Refusal};
+
+impl<'a> Draft<'a> {
+    /// Converts a classic group. Its parked requests get REBALANCE_IN_PROGRESS, and its members then join again.
+    pub(super) fn upgrading(
+        classic: &Group,
+        config: &GroupConfig,
+        around: Surroundings<'a>,
+    ) -> Result<Self, HeartbeatError> {
+        let refused = |why: &str| {
+            let message =
+                format!("This classic group cannot change to the consumer protocol while it has members: {why}.");
+            HeartbeatError::new(Refusal::GroupIdNotFound, message)
+        };
+        if !classic.is_empty() && classic.protocol_type() != CONSUMER {
+            return Err(refused("they are not consumers"));
+        }
+        if classic.roster.len() > config.max_size {
+            return Err(refused("there are more than groups.max_size"));
+        }
+        let members = converted(classic, around).ok_or_else(|| refused("they use a custom assignor or format"))?;
+        let mut draft = ConsumerGroup::new(classic.generation.max(1), around.now).draft(around);
+        draft.replies = classic.release_parked(Refusal::RebalanceInProgress).replies;
+        for member in members {
+            *draft.presence(&member.id) = Presence::fresh(&member, around.now);
+            draft.group.put(member);
+        }
+        Ok(draft)
+    }
+}
+
+/// Returns the members with the partitions that each may be consuming.
+fn converted(classic: &Group, around: Surroundings<'_>) -> Option<Vec<ConsumerMember>> {
+    let epoch = classic.generation;
+    let (mut members, mut claims) = (Vec::new(), Vec::new());
+    let mut taken: BTreeSet<PartitionId> = BTreeSet::new();
+    for member in classic.roster.iter() {
+        let subscription = embedded::subscription(&member.protocols, around.catalog)?;
+        let mut target = embedded::assignment(&member.assignment, around.catalog)?;
+        target.retain(|part| taken.insert(*part));
+        claims.push(subscription.owned);
+        members.push(ConsumerMember {
+            instance: member.instance.clone(),
+            rack: subscription.rack,
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            session_timeout_ms: member.session_timeout_ms,
+            rebalance_timeout_ms: member.rebalance_timeout_ms,
+            protocol: MemberProtocol::Classic { protocols: member.protocols.clone() },
+            subscribed: Arc::new(Subscribed { names: subscription.names, ..Subscribed::default() }),
+            epoch,
+            previous_epoch: epoch,
+            target,
+            ..ConsumerMember::new(member.id.clone())
+        });
+    }
+    // During a rebalance, a cooperative consumer keeps consuming partitions that are in no assignment.
+    for (member, claimed) in members.iter_mut().zip(claims) {
+        member.target.extend(claimed.into_iter().filter(|part| taken.insert(*part)));
+        member.assigned = member.target.iter().map(|part| (*part, epoch)).collect();
+    }
+    Some(members)
+}
+
+impl ConsumerGroup {
+    /// Whether only classic members are left, and all have the group epoch. A classic group has one generation, so a
+    /// member with an older epoch would be fenced and could not commit what it has processed.
+    pub(super) fn can_downgrade(&self) -> bool {
+        !self.is_empty() && self.members.values().all(|member| member.is_classic() && member.epoch == self.epoch)
+    }
+
+    /// Returns the classic group that this one becomes, if it can. That group begins with a rebalance.
+    pub(super) fn downgraded(&self, around: Surroundings<'_>) -> Option<Group> {
+        let leader = self.members.keys().next().filter(|_| self.can_downgrade())?.clone();
+        let classic = |(order, member): (u64, &Arc<ConsumerMember>)| {
+            (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(around.catalog))))
+        };
+        let members: Members = (0..).zip(self.members.values()).map(classic).collect();
+        let state = RowState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
+        Some(Group::restored(self.classic_row(state), around.now))
+    }
+
+    /// Returns the classic group that a JoinGroup finds in place of this one if it has no members.
+    #[must_use]
+    pub fn vacated(&self, now: Now) -> Option<Group> {
+        let state = RowState::Empty { since_ms: self.empty_since_ms };
+        self.is_empty().then(|| Group::restored(self.classic_row(state), now))
+    }
+
+    pub(super) fn classic_row(&self, state: RowState) -> GroupRow {
+        GroupRow { generation: self.epoch, protocol_type: Some(Arc::from(CONSUMER)), state }
+    }
+}

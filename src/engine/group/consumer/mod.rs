@@ -1,0 +1,172 @@
+//! Groups of the consumer protocol (KIP-848), in which the broker assigns the partitions.
+//!
+//! Every change of members, subscriptions or topics raises the *group epoch* and computes a *target* for each member.
+//! Members then move to their targets one heartbeat at a time, and none waits for another:
+//!
+//! ```text
+//!                    the target lacks partitions           the member reports
+//!                    that the member owns                  that it gave them up
+//!   an older epoch ──────────────────────────→ revoking ─────────────────────→ the group epoch
+//!          └───────────────────────── otherwise ──────────────────────────────────────↑
+//! ```
+//!
+//! At the group epoch, a member gets each partition of its target as soon as no other member holds it (G-533).
+//!
+//! Unlike Kafka, the step that raises the epoch also computes the target, so a group is never Assigning. No request is
+//! parked, and all that a reply reports is stored first (G-581).
+
+mod assignors;
+mod classic_members;
+mod describe;
+mod embedded;
+mod heartbeat;
+mod liveness;
+mod member;
+mod migration;
+mod offsets;
+mod pattern;
+mod reconcile;
+mod rows;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{AnyGroup, Departure, GroupReply};
+use crate::engine::catalog::Catalog;
+use crate::engine::{InstanceId, MemberId, Now, Refusal, ReplyTo};
+
+pub use assignors::Assignor;
+pub use describe::{ConsumerDescription, ConsumerMemberDescription};
+pub use heartbeat::{HeartbeatError, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
+pub use member::TopicParts;
+pub use pattern::Pattern;
+pub use rows::MemberRow;
+
+use liveness::Presence;
+use member::ConsumerMember;
+
+/// A group of the consumer protocol. It is cheap to clone, because members are shared and copied when they change.
+///
+/// Its methods, and those of the `Draft` that makes the changes, are grouped by job:
+///
+/// - `heartbeat.rs`: ConsumerGroupHeartbeat, with which a member joins, subscribes and leaves.
+/// - `reconcile.rs`: new targets from `assignors.rs`, and a member's way to its target.
+/// - `liveness.rs`: the timeouts that remove members.
+/// - `offsets.rs`: who may commit and fetch offsets, and when they expire.
+/// - `classic_members.rs`: JoinGroup, SyncGroup, Heartbeat and LeaveGroup in such a group.
+/// - `migration.rs`: the conversion from and to a classic group.
+/// - `describe.rs` and `rows.rs`: the views for operators, and the stored format.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConsumerGroup {
+    epoch: i32,
+    /// The wall-clock time at which the last member left. It means nothing while the group has members.
+    empty_since_ms: i64,
+    members: Arc<BTreeMap<MemberId, Arc<ConsumerMember>>>,
+    /// It has exactly the ids of `members`. Not stored.
+    presence: Arc<BTreeMap<MemberId, Presence>>,
+    /// The [`Surroundings::revision`] that the targets were computed for. Not stored.
+    assigned_at: Option<u64>,
+    /// When the three newest epochs began, the oldest first, in monotonic milliseconds. Not stored.
+    rebalances: [Option<i64>; 3],
+}
+
+/// What a step needs to know besides its group.
+#[derive(Debug, Clone, Copy)]
+pub struct Surroundings<'a> {
+    pub catalog: &'a Catalog,
+    /// A number that changes whenever topics or ACLs do.
+    pub revision: u64,
+    pub now: Now,
+}
+
+/// The result of one request or timer. The caller must store what differs in `next` before it sends a reply.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct ConsumerStep {
+    /// It is a classic group if only classic members are left (G-565).
+    pub next: AnyGroup,
+    /// The replies to requests of the classic protocol.
+    pub replies: Vec<(ReplyTo, GroupReply)>,
+    pub departures: Vec<Departure>,
+}
+
+/// A step in the making. Dropping it changes nothing.
+struct Draft<'a> {
+    group: ConsumerGroup,
+    around: Surroundings<'a>,
+    replies: Vec<(ReplyTo, GroupReply)>,
+    departures: Vec<Departure>,
+}
+
+impl ConsumerGroup {
+    fn new(epoch: i32, now: Now) -> Self {
+        Self {
+            epoch,
+            empty_since_ms: now.wall_ms,
+            members: Arc::default(),
+            presence: Arc::default(),
+            assigned_at: None,
+            rebalances: [None; 3],
+        }
+    }
+
+    #[must_use]
+    pub fn epoch(&self) -> i32 {
+        self.epoch
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    fn draft<'a>(&self, around: Surroundings<'a>) -> Draft<'a> {
+        Draft { group: self.clone(), around, replies: Vec::new(), departures: Vec::new() }
+    }
+
+    fn holder(&self, instance: &InstanceId) -> Option<&Arc<ConsumerMember>> {
+        self.members.values().find(|member| member.instance.as_ref() == Some(instance))
+    }
+
+    /// Returns the member if it is in the group and holds the instance id (G-516).
+    fn member(&self, id: &MemberId, instance: Option<&InstanceId>) -> Result<&Arc<ConsumerMember>, Refusal> {
+        match (self.members.get(id), instance) {
+            (Some(member), None) => Ok(member),
+            (Some(member), Some(_)) if member.instance.as_ref() == instance => Ok(member),
+            (_, Some(instance)) if self.holder(instance).is_some() => Err(Refusal::FencedInstanceId),
+            (_, _) => Err(Refusal::UnknownMemberId),
+        }
+    }
+
+    /// Adds or replaces a member. An unchanged one keeps its identity, which tells that its row need not be written.
+    fn put(&mut self, mut member: ConsumerMember) {
+        let known = self.members.get(&member.id);
+        if known.is_some_and(|known| **known == member) {
+            return;
+        }
+        // Equal subscriptions are shared, which saves memory and lets the assignors treat their members as one cohort.
+        if !known.is_some_and(|known| Arc::ptr_eq(&known.subscribed, &member.subscribed))
+            && let Some(alike) = self.members.values().find(|other| other.subscribed == member.subscribed)
+        {
+            member.subscribed = Arc::clone(&alike.subscribed);
+        }
+        Arc::make_mut(&mut self.members).insert(member.id.clone(), Arc::new(member));
+    }
+
+    fn take(&mut self, id: &MemberId) -> Option<Arc<ConsumerMember>> {
+        Arc::make_mut(&mut self.presence).remove(id);
+        Arc::make_mut(&mut self.members).remove(id)
+    }
+}
+
+impl Draft<'_> {
+    fn finish(self) -> ConsumerStep {
+        let next = match self.group.downgraded(self.around) {
+            Some(classic) => AnyGroup::Classic(classic),
+            None => AnyGroup::Consumer(self.group),
+        };
+        ConsumerStep { next, replies: self.replies, departures: self.departures }
+    }
+}

@@ -1,0 +1,114 @@
+//! Computes the targets, and moves a member toward its own (G-521 to G-533).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::member::{ConsumerMember, Held};
+use super::{Assignor, ConsumerGroup, Draft};
+use crate::engine::{MemberId, PartitionId};
+
+impl ConsumerGroup {
+    /// Returns the assignor that most members ask for (G-524).
+    pub(super) fn assignor(&self) -> Assignor {
+        let votes = |assignor| self.members.values().filter(|member| member.vote() == Some(assignor)).count();
+        if votes(Assignor::Range) > votes(Assignor::Uniform) { Assignor::Range } else { Assignor::Uniform }
+    }
+
+    /// Returns the partitions of the member's target that it lacks and that no other member holds.
+    pub(super) fn released_to(&self, member: &ConsumerMember) -> BTreeSet<PartitionId> {
+        let mut free: BTreeSet<PartitionId> =
+            member.target.iter().filter(|part| !member.assigned.contains_key(part)).copied().collect();
+        for other in self.members.values().filter(|other| other.id != member.id) {
+            if free.is_empty() {
+                break;
+            }
+            for part in other.assigned.keys().chain(other.revoking.keys()) {
+                free.remove(part);
+            }
+        }
+        free
+    }
+}
+
+impl Draft<'_> {
+    /// Begins a new epoch, because members or subscriptions have changed (G-522).
+    pub(super) fn raise_epoch(&mut self) {
+        self.assign();
+        self.begin_epoch();
+    }
+
+    /// Begins a new epoch if the assignor now gives a different result.
+    pub(super) fn reassign(&mut self) {
+        if self.assign() {
+            self.begin_epoch();
+        }
+    }
+
+    /// Takes in the topics that were created, grown or deleted since the targets were computed.
+    pub(super) fn follow_topics(&mut self) {
+        if self.group.assigned_at != Some(self.around.revision) {
+            self.reassign();
+        }
+    }
+
+    fn begin_epoch(&mut self) {
+        let group = &mut self.group;
+        group.epoch = group.epoch.saturating_add(1);
+        group.rebalances = [group.rebalances[1], group.rebalances[2], Some(self.around.now.mono_ms)];
+    }
+
+    /// Returns whether a target changed.
+    fn assign(&mut self) -> bool {
+        let before = Arc::clone(&self.group.members);
+        let mut members: Vec<&ConsumerMember> = before.values().map(|member| &**member).collect();
+        // Static members are ordered by instance id, so that a restart under a new member id moves no range (G-551).
+        members.sort_by_key(|member| (member.instance.is_none(), member.instance.as_ref()));
+        let targets = self.group.assignor().assign(&members, self.around.catalog);
+        self.group.assigned_at = Some(self.around.revision);
+        let mut changed = false;
+        for (member, target) in members.into_iter().zip(targets).filter(|(member, target)| member.target != *target) {
+            self.group.put(ConsumerMember { target, ..member.clone() });
+            changed = true;
+        }
+        changed
+    }
+
+    /// Moves a member one step toward its target (G-531, G-532). `owned` is what the member reports. Without it, the
+    /// member may still own all that it was given.
+    pub(super) fn reconcile(&mut self, id: &MemberId, owned: Option<&BTreeSet<PartitionId>>) {
+        let epoch = self.group.epoch;
+        let Some(member) = self.group.members.get(id).filter(|member| !member.is_reconciled(epoch)) else { return };
+        let mut member = ConsumerMember::clone(member);
+        let owns_any = |parts: &Held| parts.keys().any(|part| owned.is_none_or(|owned| owned.contains(part)));
+        if owns_any(&member.revoking) {
+            self.revoke_unsubscribed(&mut member);
+            self.group.put(member);
+            return;
+        }
+        let surplus: Held;
+        (member.assigned, surplus) =
+            std::mem::take(&mut member.assigned).into_iter().partition(|(part, _)| member.target.contains(part));
+        let must_revoke = owns_any(&surplus);
+        if must_revoke {
+            // The epoch stays, so that the member can still commit the offsets of these partitions (G-533).
+            member.revoking = surplus;
+        } else {
+            member.revoking.clear();
+            member.epoch = epoch;
+            let released = self.group.released_to(&member);
+            member.assigned.extend(released.into_iter().map(|part| (part, epoch)));
+        }
+        self.time_revocation(&member, must_revoke);
+        self.group.put(member);
+    }
+
+    /// A member that is still revoking gets no new assignment, except that it loses topics that it no longer wants.
+    fn revoke_unsubscribed(&self, member: &mut ConsumerMember) {
+        let wanted = |(part, _): &(PartitionId, i32)| {
+            self.around.catalog.part(*part).is_some_and(|(topic, _)| member.subscribed.covers(&topic.name))
+        };
+        let (kept, unwanted): (Held, Held) = std::mem::take(&mut member.assigned).into_iter().partition(wanted);
+        member.assigned = kept;
+        member.revoking.extend(unwanted);
+    }
+}

@@ -1,0 +1,194 @@
+//! The stored format of a group of the consumer protocol (G-581, G-582).
+//!
+//! Each member has a row of its own, so a heartbeat writes only what it changed. The group's own row is that of an empty
+//! classic group with the group epoch as its generation, and a *head* among the member rows says that it is more. An
+//! earlier release therefore opens the directory and finds the group's offsets. If it uses the group, the head no longer
+//! fits, and the member rows are dropped.
+//!
+//! ```text
+//! head (member id ""): version u8 = 1 · kind u8 = 0 · group epoch i32
+//! member: version u8 = 1 · kind u8 · 1 consumer: assignor text? | 2 classic: count u32 · (name text · metadata bytes)*
+//!         · instance text? · rack text? · client id text · host text · session i32 · rebalance i32
+//!         · count u32 · topic text* · pattern text? · epoch i32 · previous epoch i32
+//!         · assigned and revoking, each count u32 · (partition i64 · epoch i32)* · count u32 · target partition i64*
+//! ```
+//! The notation is that of `group/row.rs`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::liveness::Presence;
+use super::member::{ConsumerMember, Held, MemberProtocol, Subscribed};
+use super::{Assignor, ConsumerGroup};
+use crate::engine::catalog::Catalog;
+use crate::engine::group::row::{Reader, put_bytes, put_count, put_option, put_protocols};
+use crate::engine::group::{GroupRow, RowState};
+use crate::engine::{InstanceId, MemberId, Now, PartitionId, TopicName};
+
+const VERSION: u8 = 1;
+const HEAD: u8 = 0;
+const CONSUMER_MEMBER: u8 = 1;
+const CLASSIC_MEMBER: u8 = 2;
+
+/// A decoded row of a member, or the head.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MemberRow(Content);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Content {
+    Head { epoch: i32 },
+    Member(Box<ConsumerMember>),
+}
+
+impl ConsumerGroup {
+    /// Returns the group's own row. While it has members, an earlier release must not expire its offsets.
+    #[must_use]
+    pub fn row(&self) -> GroupRow {
+        self.classic_row(RowState::Empty { since_ms: if self.is_empty() { self.empty_since_ms } else { i64::MAX } })
+    }
+
+    /// Returns the member rows to write (`Some`) or delete (`None`) when `before` becomes `after`. Either is `None` if
+    /// the group is not of this type then.
+    #[must_use]
+    pub fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> Vec<(MemberId, Option<Vec<u8>>)> {
+        let mut rows = Vec::new();
+        let epoch = after.map(Self::epoch);
+        if before.map(Self::epoch) != epoch {
+            let head = |epoch: i32| [VERSION, HEAD].into_iter().chain(epoch.to_be_bytes()).collect();
+            rows.push((MemberId::from(""), epoch.map(head)));
+        }
+        let none = Arc::default();
+        let [old, new] = [before, after].map(|group| group.map_or(&none, |group| &group.members));
+        if !Arc::ptr_eq(old, new) {
+            rows.extend(old.keys().filter(|id| !new.contains_key(*id)).map(|id| (id.clone(), None)));
+            let changed = new.iter().filter(|(id, member)| !old.get(*id).is_some_and(|old| Arc::ptr_eq(old, member)));
+            rows.extend(changed.map(|(id, member)| (id.clone(), Some(encode(member)))));
+        }
+        rows
+    }
+
+    /// Restores a group with fresh timers. Returns `None` if no head fits `row`, which is then a classic group.
+    #[must_use]
+    pub fn from_rows(row: &GroupRow, members: &[MemberRow], catalog: &Catalog, now: Now) -> Option<Self> {
+        let RowState::Empty { since_ms } = row.state else { return None };
+        if !members.contains(&MemberRow(Content::Head { epoch: row.generation })) {
+            return None;
+        }
+        let mut group = Self { empty_since_ms: since_ms, ..Self::new(row.generation, now) };
+        let mut subscriptions: BTreeSet<Arc<Subscribed>> = BTreeSet::new();
+        for MemberRow(content) in members {
+            let Content::Member(member) = content else { continue };
+            let mut member = ConsumerMember::clone(member);
+            if member.subscribed.pattern.is_some() {
+                // The pattern is matched again at the member's next heartbeat. Until then it keeps its target.
+                let topics = member.target.iter().filter_map(|part| Some(catalog.part(*part)?.0.name.clone()));
+                Arc::make_mut(&mut member.subscribed).matched = topics.collect();
+            }
+            member.subscribed = subscriptions.get(&member.subscribed).cloned().unwrap_or(member.subscribed);
+            subscriptions.insert(Arc::clone(&member.subscribed));
+            Arc::make_mut(&mut group.presence).insert(member.id.clone(), Presence::fresh(&member, now));
+            Arc::make_mut(&mut group.members).insert(member.id.clone(), Arc::new(member));
+        }
+        Some(group)
+    }
+}
+
+fn encode(member: &ConsumerMember) -> Vec<u8> {
+    let mut out = vec![VERSION];
+    match &member.protocol {
+        MemberProtocol::Consumer { assignor } => {
+            out.push(CONSUMER_MEMBER);
+            put_option(&mut out, assignor.map(Assignor::name));
+        }
+        MemberProtocol::Classic { protocols } => {
+            out.push(CLASSIC_MEMBER);
+            put_protocols(&mut out, protocols);
+        }
+    }
+    put_option(&mut out, member.instance.as_ref().map(InstanceId::as_str));
+    put_option(&mut out, member.rack.as_deref());
+    put_bytes(&mut out, member.client_id.as_bytes());
+    put_bytes(&mut out, member.client_host.as_bytes());
+    out.extend(member.session_timeout_ms.to_be_bytes());
+    out.extend(member.rebalance_timeout_ms.to_be_bytes());
+    put_count(&mut out, member.subscribed.names.len());
+    for name in &member.subscribed.names {
+        put_bytes(&mut out, name.as_str().as_bytes());
+    }
+    put_option(&mut out, member.subscribed.pattern.as_deref());
+    out.extend(member.epoch.to_be_bytes());
+    out.extend(member.previous_epoch.to_be_bytes());
+    for held in [&member.assigned, &member.revoking] {
+        put_count(&mut out, held.len());
+        for (part, epoch) in held {
+            out.extend(part.0.to_be_bytes());
+            out.extend(epoch.to_be_bytes());
+        }
+    }
+    put_count(&mut out, member.target.len());
+    out.extend(member.target.iter().flat_map(|part| part.0.to_be_bytes()));
+    out
+}
+
+impl MemberRow {
+    /// Returns `None` if the bytes are damaged.
+    #[must_use]
+    pub fn decode(id: MemberId, bytes: &[u8]) -> Option<Self> {
+        let mut reader = Reader(bytes);
+        let content = match (reader.u8()?, reader.u8()?, id.is_empty()) {
+            (VERSION, HEAD, true) => Content::Head { epoch: reader.i32()? },
+            (VERSION, CONSUMER_MEMBER, false) => {
+                let assignor = match reader.option()? {
+                    Some(name) => Some(Assignor::named(name)?),
+                    None => None,
+                };
+                member(id, MemberProtocol::Consumer { assignor }, &mut reader)?
+            }
+            (VERSION, CLASSIC_MEMBER, false) => {
+                member(id, MemberProtocol::Classic { protocols: reader.protocols()? }, &mut reader)?
+            }
+            _ => return None,
+        };
+        reader.0.is_empty().then_some(Self(content))
+    }
+
+    /// Returns the member id in the row's key.
+    #[must_use]
+    pub fn id(&self) -> MemberId {
+        match &self.0 {
+            Content::Head { .. } => MemberId::from(""),
+            Content::Member(member) => member.id.clone(),
+        }
+    }
+}
+
+fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Option<Content> {
+    Some(Content::Member(Box::new(ConsumerMember {
+        id,
+        protocol,
+        instance: reader.option()?.map(InstanceId::from),
+        rack: reader.option()?.map(str::to_owned),
+        client_id: reader.text()?.to_owned(),
+        client_host: reader.text()?.to_owned(),
+        session_timeout_ms: reader.i32()?,
+        rebalance_timeout_ms: reader.i32()?,
+        subscribed: Arc::new(Subscribed {
+            names: (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?,
+            pattern: reader.option()?.map(Arc::from),
+            matched: BTreeSet::new(),
+        }),
+        epoch: reader.i32()?,
+        previous_epoch: reader.i32()?,
+        assigned: held(reader)?,
+        revoking: held(reader)?,
+        target: (0..reader.count()?).map(|_| part(reader)).collect::<Option<_>>()?,
+    })))
+}
+
+fn held(reader: &mut Reader<'_>) -> Option<Held> {
+    (0..reader.count()?).map(|_| Some((part(reader)?, reader.i32()?))).collect()
+}
+
+fn part(reader: &mut Reader<'_>) -> Option<PartitionId> {
+    reader.array().map(i64::from_be_bytes).map(PartitionId)
+}

@@ -1,0 +1,298 @@
+//! Tests of the consumer protocol through the coordinator's state, with a map in place of `meta.db`.
+
+#![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
+
+mod assignors;
+mod members;
+mod mixed;
+mod random;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+
+use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, Pattern, TopicParts};
+use crate::engine::catalog::{BrokerLevels, CreateTopic, Defaults, Replication, Topic};
+use crate::engine::coordinator::groups::GroupEffects;
+use crate::engine::coordinator::recover::LoadedRows;
+use crate::engine::coordinator::rows::{RowKey, RowValue};
+use crate::engine::coordinator::{CoordinatorState, Timer};
+use crate::engine::group::{
+    AnyGroup, DepartureReason, GroupConfig, GroupReply, GroupRow, JoinRequest, JoinVersion, SyncRequest,
+};
+use crate::engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo, TopicId};
+
+const SESSION_MS: i32 = 45_000;
+const REBALANCE_MS: i32 = 20_000;
+
+const CONFIG: GroupConfig = GroupConfig {
+    min_session_timeout_ms: 6_000,
+    max_session_timeout_ms: 1_800_000,
+    initial_rebalance_delay_ms: 0,
+    max_size: 8,
+    consumer_session_timeout_ms: SESSION_MS,
+    consumer_heartbeat_interval_ms: 5_000,
+};
+
+/// A SplitMix64 generator, so that a seed determines the whole history.
+struct Rng(u64);
+
+impl Rng {
+    fn roll(&mut self, sides: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        usize::try_from((z ^ (z >> 31)) % sides as u64).unwrap()
+    }
+}
+
+/// A coordinator with the group `g`.
+struct Bench {
+    state: CoordinatorState,
+    stored: BTreeMap<RowKey, RowValue>,
+    ms: i64,
+    topics_made: u8,
+    /// The rows that the last request wrote or deleted.
+    written: usize,
+    requests: u64,
+    replies: BTreeMap<ReplyTo, GroupReply>,
+    departures: Vec<(String, DepartureReason)>,
+}
+
+fn group() -> GroupId {
+    "g".into()
+}
+
+fn claim(member: &str, generation: i32) -> MemberClaim {
+    MemberClaim { generation, member: member.into(), instance: None }
+}
+
+/// A heartbeat that changes nothing.
+fn beat(member: &str, epoch: i32) -> HeartbeatRequest {
+    HeartbeatRequest {
+        member: member.into(),
+        epoch,
+        instance: None,
+        rack: None,
+        client_id: "client".to_owned(),
+        client_host: "/host".to_owned(),
+        rebalance_timeout_ms: None,
+        names: None,
+        pattern: None,
+        assignor: None,
+        owned: None,
+        matched: None,
+    }
+}
+
+fn joining(member: &str, names: &str) -> HeartbeatRequest {
+    HeartbeatRequest {
+        rebalance_timeout_ms: Some(REBALANCE_MS),
+        names: Some(names.split_whitespace().map(Into::into).collect()),
+        owned: Some(Vec::new()),
+        ..beat(member, 0)
+    }
+}
+
+/// Writes partitions as "t0 t1".
+fn words(topics: &[TopicParts]) -> String {
+    let each = topics.iter().flat_map(|topic| topic.indexes.iter().map(|index| format!("{}{index}", topic.name)));
+    each.collect::<Vec<_>>().join(" ")
+}
+
+impl Bench {
+    /// Starts with the topic `t`.
+    fn new(partitions: i32) -> Self {
+        let mut bench = Self {
+            state: CoordinatorState::load(LoadedRows::default(), &CONFIG, Now::default()),
+            stored: BTreeMap::new(),
+            ms: 0,
+            topics_made: 0,
+            written: 0,
+            requests: 0,
+            replies: BTreeMap::new(),
+            departures: Vec::new(),
+        };
+        bench.create("t", partitions);
+        bench
+    }
+
+    fn now(&self) -> Now {
+        Now { mono_ms: self.ms, wall_ms: 1_000_000 + self.ms }
+    }
+
+    fn group(&self) -> &AnyGroup {
+        self.state.groups.get("g").unwrap()
+    }
+
+    fn store(&mut self, effects: GroupEffects) {
+        self.written = self.state.rows().changes().count();
+        for (key, value) in self.state.rows().changes() {
+            match value {
+                Some(value) => self.stored.insert(key.clone(), value.clone()),
+                None => self.stored.remove(key),
+            };
+        }
+        self.state.commit();
+        for (to, reply) in effects.replies {
+            assert!(self.replies.insert(to, reply).is_none(), "a request has one reply");
+        }
+        self.departures
+            .extend(effects.departures.into_iter().map(|(_, gone)| (gone.member.id.to_string(), gone.reason)));
+    }
+
+    fn restart(&mut self) {
+        let mut loaded = LoadedRows::default();
+        for (key, value) in self.stored.clone() {
+            match (key, value) {
+                (_, RowValue::IdCounters(counters)) => loaded.id_counters = counters,
+                (_, RowValue::Topic(body)) => loaded.topics.push(Topic::decode(&body).unwrap()),
+                (RowKey::Group(id), RowValue::Group(body)) => {
+                    loaded.groups.push((id, GroupRow::decode(&body).unwrap()))
+                }
+                (RowKey::Member(id, member), RowValue::Member(body)) => {
+                    loaded.members.push((id, MemberRow::decode(member, &body).unwrap()));
+                }
+                (RowKey::Offset(id, part), RowValue::Offset(offset)) => loaded.offsets.push(((id, part), offset)),
+                (_, _) => {}
+            }
+        }
+        let before = self.state.describe_consumer_group(&group());
+        self.state = CoordinatorState::load(loaded, &CONFIG, self.now());
+        self.store(GroupEffects::default());
+        if self.written == 0 {
+            assert_eq!(self.state.describe_consumer_group(&group()), before, "G-582");
+        }
+    }
+
+    /// Lets time pass, and runs the timers.
+    fn wait(&mut self, ms: i32) {
+        self.ms += i64::from(ms);
+        while self.state.due(self.ms).contains(&Timer::Group(group())) {
+            let effects = self.state.expire_group(&group(), self.now());
+            self.store(effects);
+        }
+    }
+
+    fn create(&mut self, name: &str, partitions: i32) {
+        let defaults =
+            Defaults { partitions: 1, node_id: 1, replication: Replication::Refuse, levels: BrokerLevels::default() };
+        let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
+        let plan = self.state.plan_topic(&spec, &defaults).unwrap();
+        self.topics_made += 1;
+        self.state.create_topic(TopicId([self.topics_made; 16]), name, plan);
+        self.store(GroupEffects::default());
+    }
+
+    fn grow(&mut self, name: &str) {
+        self.state.grow_topic(&self.state.deletable(name).unwrap(), 1);
+        self.store(GroupEffects::default());
+    }
+
+    fn delete(&mut self, name: &str) {
+        self.state.delete_topic(&self.state.deletable(name).unwrap());
+        self.store(GroupEffects::default());
+    }
+
+    /// Looks up partitions that are written as "t0 t1".
+    fn parts(&self, words: &str) -> BTreeSet<PartitionId> {
+        let part = |word: &str| self.state.catalog().part_id(&word[..1], word[1..].parse().unwrap()).unwrap();
+        words.split_whitespace().map(part).collect()
+    }
+
+    fn by_topic(&self, parts: &BTreeSet<PartitionId>) -> Vec<TopicParts> {
+        super::member::by_topic(parts, self.state.catalog())
+    }
+
+    fn owning(&self, parts: &BTreeSet<PartitionId>, request: HeartbeatRequest) -> HeartbeatRequest {
+        let owned = self.by_topic(parts).into_iter().map(|topic| (topic.id, topic.indexes));
+        HeartbeatRequest { owned: Some(owned.collect()), ..request }
+    }
+
+    /// Sends a heartbeat, and matches its pattern as the runtime does.
+    fn send(&mut self, request: HeartbeatRequest) -> Result<HeartbeatReply, Refusal> {
+        let (outcome, effects) = self.state.consumer_heartbeat(&group(), &request, &CONFIG, self.now());
+        self.store(effects);
+        match outcome {
+            HeartbeatOutcome::Answered(reply) => Ok(reply),
+            HeartbeatOutcome::Refused(error) => {
+                assert_eq!(self.written, 0, "a refusal changes nothing");
+                Err(error.refusal)
+            }
+            HeartbeatOutcome::NeedsMatch { pattern, revision } => {
+                assert!(request.matched.is_none() && self.written == 0);
+                let compiled = Pattern::compile(&pattern).map_err(|error| error.refusal)?;
+                let names = self.state.catalog().iter().map(|topic| topic.name.clone());
+                let topics = names.filter(|name| compiled.matches(name)).collect();
+                self.send(HeartbeatRequest { matched: Some(MatchedTopics { pattern, revision, topics }), ..request })
+            }
+        }
+    }
+
+    /// Returns the response as "epoch: partitions", as the epoch alone if it has no assignment, or as the error.
+    fn says(&mut self, request: HeartbeatRequest) -> String {
+        match self.send(request) {
+            Ok(HeartbeatReply { epoch, assignment: Some(topics), .. }) => format!("{epoch}: {}", words(&topics)),
+            Ok(HeartbeatReply { epoch, .. }) => epoch.to_string(),
+            Err(refusal) => refusal.to_string(),
+        }
+    }
+
+    /// Like `says`, for a heartbeat that reports these partitions.
+    fn acks(&mut self, member: &str, epoch: i32, owned: &str) -> String {
+        self.says(self.owning(&self.parts(owned), beat(member, epoch)))
+    }
+
+    /// Checks the member as TxnOffsetCommit does.
+    fn may_stage(&self, claim: &MemberClaim, parts: &BTreeSet<PartitionId>) -> Result<(), Refusal> {
+        self.state.groups.get("g").ok_or(Refusal::GroupIdNotFound)?.may_stage(claim, parts.iter().copied())
+    }
+
+    fn ask(&mut self, step: impl FnOnce(&mut CoordinatorState, ReplyTo, Now) -> GroupEffects) -> ReplyTo {
+        self.requests += 1;
+        let (to, now) = (ReplyTo(self.requests), self.now());
+        let effects = step(&mut self.state, to, now);
+        self.store(effects);
+        to
+    }
+
+    /// A JoinGroup with a subscription of version 1. A member without an id gets `fresh`.
+    fn classic_join(&self, member: &str, fresh: &str, names: &str, owned: &BTreeSet<PartitionId>) -> JoinRequest {
+        let mut metadata = vec![0, 1, 0, 0, 0, u8::try_from(names.split_whitespace().count()).unwrap()];
+        for name in names.split_whitespace() {
+            metadata.extend([0, u8::try_from(name.len()).unwrap()].into_iter().chain(name.bytes()));
+        }
+        metadata.extend([0xff; 4]);
+        let assignment = self.assignment(owned);
+        metadata.extend(&assignment[2..assignment.len() - 4]);
+        JoinRequest {
+            member: member.into(),
+            instance: None,
+            client_id: "classic".to_owned(),
+            client_host: "/host".to_owned(),
+            session_timeout_ms: SESSION_MS,
+            rebalance_timeout_ms: REBALANCE_MS,
+            protocol_type: "consumer".to_owned(),
+            protocols: vec![("sticky".to_owned(), metadata.into())],
+            version: JoinVersion::V0,
+            fresh_member: fresh.into(),
+        }
+    }
+
+    fn assignment(&self, parts: &BTreeSet<PartitionId>) -> Bytes {
+        super::embedded::encode_assignment(&self.by_topic(parts), &[])
+    }
+
+    fn join(&mut self, join: &JoinRequest) -> ReplyTo {
+        self.ask(|state, to, now| state.join(&group(), join, to, &CONFIG, now))
+    }
+
+    fn sync(&mut self, claim: MemberClaim, assignments: Vec<(crate::engine::MemberId, Bytes)>) -> ReplyTo {
+        let sync = SyncRequest { claim, protocol_type: None, protocol: None, assignments };
+        self.ask(|state, to, now| state.sync(&group(), &sync, to, now))
+    }
+
+    fn classic_beat(&mut self, claim: &MemberClaim) -> ReplyTo {
+        self.ask(|state, to, now| state.heartbeat(&group(), claim, to, now))
+    }
+}

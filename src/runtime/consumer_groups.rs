@@ -1,0 +1,81 @@
+//! The [`Broker`] methods for groups of the consumer protocol (KIP-848).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::engine::access::{Operation, Permissions, ResourceType};
+use crate::engine::catalog::Topic;
+use crate::engine::group::consumer::{
+    ConsumerDescription, HeartbeatError, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, Pattern,
+};
+use crate::engine::{GroupId, Refusal, TopicName};
+use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::messages::{Command, Reply, StateQuery};
+
+/// How many names are matched before other tasks get the thread.
+const NAMES_AT_ONCE: usize = 16;
+
+impl Broker {
+    /// ConsumerGroupHeartbeat. `permissions` returns the member's permissions at the time of the call.
+    pub async fn consumer_heartbeat(
+        &self,
+        group: GroupId,
+        request: HeartbeatRequest,
+        permissions: impl Fn() -> Permissions,
+    ) -> Result<HeartbeatReply, HeartbeatError> {
+        let mut request = Arc::new(request);
+        loop {
+            let command = Command::ConsumerHeartbeat(group.clone(), Arc::clone(&request));
+            let Reply::ConsumerHeartbeat(outcome) = self.request(command).await? else {
+                return Err(unexpected_reply().into());
+            };
+            match *outcome {
+                HeartbeatOutcome::Answered(reply) => return Ok(reply),
+                HeartbeatOutcome::Refused(error) => return Err(error),
+                // Another request of the same member has changed the pattern meanwhile. The client tries again.
+                HeartbeatOutcome::NeedsMatch { .. } if request.matched.is_some() => {
+                    return Err(Refusal::CoordinatorLoadInProgress.into());
+                }
+                // No reply overtakes an update of topics or ACLs, so both are at least as new as `revision` here.
+                HeartbeatOutcome::NeedsMatch { pattern, revision } => {
+                    let topics = self.matching_topics(&pattern, &permissions()).await?;
+                    Arc::make_mut(&mut request).matched = Some(MatchedTopics { pattern, revision, topics });
+                }
+            }
+        }
+    }
+
+    /// Returns the topics that match the pattern and that may be described (G-542).
+    async fn matching_topics(
+        &self,
+        text: &str,
+        permissions: &Permissions,
+    ) -> Result<BTreeSet<TopicName>, HeartbeatError> {
+        let catalog = self.catalog();
+        let is_visible =
+            |topic: &&Arc<Topic>| permissions.allows(Operation::Describe, ResourceType::Topic, topic.name.as_str());
+        let (mut topics, mut matched) = (catalog.iter().peekable(), BTreeSet::new());
+        loop {
+            // It is compiled for each round, so that thousands of waiting requests hold no compiled patterns.
+            let pattern = Pattern::compile(text)?;
+            let visible = topics.by_ref().take(NAMES_AT_ONCE).filter(is_visible);
+            matched.extend(visible.filter(|topic| pattern.matches(&topic.name)).map(|topic| topic.name.clone()));
+            drop(pattern);
+            if topics.peek().is_none() {
+                return Ok(matched);
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// ConsumerGroupDescribe, in request order.
+    pub async fn describe_consumer_groups(
+        &self,
+        ids: Vec<GroupId>,
+    ) -> Result<Vec<Result<ConsumerDescription, Refusal>>, Refusal> {
+        let Reply::ConsumerGroups(groups) = self.request(Command::Query(StateQuery::ConsumerGroups(ids))).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(groups)
+    }
+}
