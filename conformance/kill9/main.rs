@@ -1,6 +1,7 @@
 //! Repeatedly kills the real broker while clients work through a faulty network. See `README.md`.
 //!
 //! usage: kill9 --broker PROGRAM --dir DIR [--fill] [--rounds N] [--seconds-a-round S] [--seed N] [--clients N]
+//! [--transaction-version 1|2]
 
 #![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
@@ -29,7 +30,7 @@ use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
@@ -53,6 +54,7 @@ struct Options {
     work: Duration,
     seed: u64,
     clients: usize,
+    transaction_version: i16,
 }
 
 fn main() -> ExitCode {
@@ -82,6 +84,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         work: Duration::from_millis(2_000),
         seed: u64::from(std::process::id()),
         clients: 7,
+        transaction_version: 1,
     };
     let mut words = lexopt::Parser::from_env();
     while let Some(word) = words.next()? {
@@ -95,6 +98,7 @@ fn parse() -> Result<Options, lexopt::Error> {
             }
             Long("seed") => options.seed = words.value()?.parse()?,
             Long("clients") => options.clients = words.value()?.parse()?,
+            Long("transaction-version") => options.transaction_version = words.value()?.parse()?,
             Short(_) | Long(_) | Value(_) => return Err(word.unexpected()),
         }
     }
@@ -110,13 +114,16 @@ fn act(options: &Options) -> Result<ExitCode, Failed> {
     let broker = SocketAddr::from(([127, 0, 0, 1], port));
     let proxy =
         Proxy::start(options.seed, child::free_port(), broker).map_err(|error| Failed::new(&error.to_string()))?;
-    let mut process = Broker::new(&options.broker, &volume, &options.dir, port, proxy.address());
+    let mut process =
+        Broker::new(&options.broker, &volume, &options.dir, port, proxy.address(), options.transaction_version);
     let run = Run {
         seed: options.seed,
         proxy: proxy.address(),
         broker,
         history: Mutex::new(History::default()),
         gate: Gate::new(),
+        offers_version_2: options.transaction_version >= 2,
+        version_2_ends: AtomicU32::new(0),
         refuses: AtomicBool::new(false),
         refusals: Mutex::new(BTreeMap::new()),
     };
@@ -175,6 +182,9 @@ fn report(run: &Run, plan: &Plan, done: u32) -> bool {
         eprintln!("seed {}, clients {}", run.seed, plan.clients.len());
     }
     eprintln!("refusals that raw clients met (code: times): {:?}", run.refusals.lock());
+    if run.offers_version_2 {
+        eprintln!("transactions ended with version 2: {}", run.version_2_ends.load(Ordering::Relaxed));
+    }
     let said = writeln!(
         std::io::stdout(),
         "rounds {done} transactions {} committed {} aborted {} records {} anomalies {}",

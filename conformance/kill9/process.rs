@@ -19,6 +19,7 @@ pub(crate) struct Broker {
     notes: PathBuf,
     port: u16,
     advertised: SocketAddr,
+    transaction_version: i16,
     starts: u32,
     child: Option<Child>,
 }
@@ -35,9 +36,16 @@ impl Failed {
 }
 
 impl Broker {
-    pub(crate) fn new(program: &Path, dir: &Path, notes: &Path, port: u16, advertised: SocketAddr) -> Self {
+    pub(crate) fn new(
+        program: &Path,
+        dir: &Path,
+        notes: &Path,
+        port: u16,
+        advertised: SocketAddr,
+        transaction_version: i16,
+    ) -> Self {
         let (program, dir, notes) = (program.to_owned(), dir.to_owned(), notes.to_owned());
-        Self { program, dir, notes, port, advertised, starts: 0, child: None }
+        Self { program, dir, notes, port, advertised, transaction_version, starts: 0, child: None }
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
@@ -67,6 +75,7 @@ impl Broker {
             ("TOPICS__SEGMENT_BYTES", (1 << 20).to_string()),
             // The test's batches have old timestamps, and a full disk triggers retention immediately.
             ("TOPICS__RETENTION_MS", "-1".to_owned()),
+            ("TRANSACTIONS__VERSION", self.transaction_version.to_string()),
             ("GROUPS__MIN_SESSION_TIMEOUT_MS", "1000".to_owned()),
         ];
         for (name, value) in settings {

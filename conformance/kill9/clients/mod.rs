@@ -8,7 +8,7 @@ mod raw;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 
 use parking_lot::Mutex;
 
@@ -35,6 +35,10 @@ pub(crate) struct Run {
     pub(crate) broker: SocketAddr,
     pub(crate) history: Mutex<History>,
     pub(crate) gate: Gate,
+    /// Whether the broker offers transaction version 2, which only raw clients know.
+    pub(crate) offers_version_2: bool,
+    /// How many transactions raw clients have ended with that version.
+    pub(crate) version_2_ends: AtomicU32,
     /// Whether this round refuses single batches; see [`producer::InFlight`].
     pub(crate) refuses: AtomicBool,
     /// How often raw clients got each error code.

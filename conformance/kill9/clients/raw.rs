@@ -1,8 +1,10 @@
 //! A client that builds its own frames, which the proxy drops, duplicates and delays. It retries until it gets a
-//! response, and calls InitProducerId again after a lost one.
+//! response. With the classic protocol it calls InitProducerId again after a lost one. With version 2 it just goes on,
+//! so the delayed requests arrive during its later transactions.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use kafka_protocol::protocol::Request;
@@ -32,6 +34,30 @@ enum Stopped {
     Refused(i16),
 }
 
+/// The transaction protocol, which the client chooses anew with every InitProducerId.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Protocol {
+    Classic,
+    Version2,
+}
+
+impl Protocol {
+    fn produce_version(self) -> i16 {
+        match self {
+            Self::Classic => 9,
+            Self::Version2 => 12,
+        }
+    }
+
+    /// The version of EndTxn and TxnOffsetCommit.
+    fn txn_version(self) -> i16 {
+        match self {
+            Self::Classic => 3,
+            Self::Version2 => 5,
+        }
+    }
+}
+
 /// A connection that reconnects when needed.
 pub(crate) struct Reconnecting<'a> {
     run: &'a Run,
@@ -47,6 +73,7 @@ pub(super) struct Raw<'a> {
     line: Reconnecting<'a>,
     /// The current producer id and epoch, as far as this client knows.
     owner: Option<Pid>,
+    protocol: Protocol,
     before: Option<Pid>,
     plain: Option<Pid>,
     /// The next sequence of each producer in each partition.
@@ -110,7 +137,18 @@ impl<'a> Raw<'a> {
     pub(super) fn new(run: &'a Run, name: &str, dice: Dice) -> Self {
         let line = Reconnecting::new(run, run.proxy, name);
         let (owner, before, plain, sequences) = (None, None, None, BTreeMap::new());
-        Self { run, name: name.to_owned(), dice, line, owner, before, plain, sequences, staged: 0 }
+        Self {
+            run,
+            name: name.to_owned(),
+            dice,
+            line,
+            owner,
+            protocol: Protocol::Classic,
+            before,
+            plain,
+            sequences,
+            staged: 0,
+        }
     }
 
     fn part(&mut self) -> Part {
@@ -141,10 +179,11 @@ impl<'a> Raw<'a> {
         let part = self.run.history.lock().part_of(values[0]);
         let id = txn.then_some(self.name.as_str());
         let request = produce_request(part.topic.name(), part.number, id, batch.bytes());
+        let version = self.protocol.produce_version();
         let appended = if insist {
-            Appended::of(&self.line.settle(9, &request, |answer| Appended::of(answer).code).0)
+            Appended::of(&self.line.settle(version, &request, |answer| Appended::of(answer).code).0)
         } else {
-            Appended::of(&self.line.ask(9, &request).ok_or(Stopped::Lost)?)
+            Appended::of(&self.line.ask(version, &request).ok_or(Stopped::Lost)?)
         };
         self.line.note(appended.code);
         let mut history = self.run.history.lock();
@@ -192,15 +231,11 @@ impl<'a> Raw<'a> {
         let attempt = self.run.history.lock().begin(&self.name, Kind::Transaction);
         // A transaction counts as aborted until its commit is requested.
         self.run.history.lock().end(attempt, KnownOutcome::Aborted);
-        let name = self.name.clone();
         for _ in 0..1 + self.dice.roll(3) {
             let part = self.part();
-            let request = add_partitions_request(&name, owner, &[(part.topic.name(), part.number)]);
-            let code = |answer: &kafka_protocol::messages::AddPartitionsToTxnResponse| {
-                answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
-            };
-            let (answer, _) = self.line.settle(3, &request, code);
-            refused(code(&answer))?;
+            if self.protocol == Protocol::Classic {
+                self.add(owner, part)?;
+            }
             for _ in 0..1 + self.dice.roll(3) {
                 let mut batch = self.batch(attempt, part, owner);
                 batch.1.transactional = true;
@@ -212,22 +247,34 @@ impl<'a> Raw<'a> {
         let commit = self.dice.permille(750);
         // A lost request may still arrive. With the same epoch it could add an old offset to the next transaction, or
         // end it.
-        if self.end(attempt, owner, commit)? || lost { Err(Stopped::Lost) } else { Ok(()) }
+        let lost = self.end(attempt, owner, commit)? || lost;
+        if lost && self.protocol == Protocol::Classic { Err(Stopped::Lost) } else { Ok(()) }
+    }
+
+    fn add(&mut self, owner: Pid, part: Part) -> Result<(), Stopped> {
+        let request = add_partitions_request(&self.name, owner, &[(part.topic.name(), part.number)]);
+        let code = |answer: &kafka_protocol::messages::AddPartitionsToTxnResponse| {
+            answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+        };
+        let (answer, _) = self.line.settle(3, &request, code);
+        refused(code(&answer))
     }
 
     /// Adds a group offset to the transaction. Returns whether a response was lost.
     fn stage(&mut self, attempt: usize, owner: Pid) -> Result<bool, Stopped> {
         let name = self.name.clone();
-        let request = add_offsets_request(&name, owner, &name);
-        let (answer, _) = self.line.settle(3, &request, |answer| answer.error_code);
-        refused(answer.error_code)?;
+        if self.protocol == Protocol::Classic {
+            let request = add_offsets_request(&name, owner, &name);
+            let (answer, _) = self.line.settle(3, &request, |answer| answer.error_code);
+            refused(answer.error_code)?;
+        }
         self.staged += 1;
         self.run.history.lock().stage(attempt, self.staged);
         let place = (Topic::In.name(), 0, self.staged);
         let request = txn_offset_commit_request(&name, owner, &name, &Member::default(), place);
         let code =
             |answer: &kafka_protocol::messages::TxnOffsetCommitResponse| answer.topics[0].partitions[0].error_code;
-        let (answer, lost) = self.line.settle(3, &request, code);
+        let (answer, lost) = self.line.settle(self.protocol.txn_version(), &request, code);
         refused(code(&answer)).map(|()| lost)
     }
 
@@ -237,10 +284,17 @@ impl<'a> Raw<'a> {
             self.run.history.lock().end(attempt, KnownOutcome::Nothing);
         }
         let request = end_txn_request(&self.name, owner, commit);
-        let (answer, lost) = self.line.settle(3, &request, |answer| answer.error_code);
+        let (answer, lost) = self.line.settle(self.protocol.txn_version(), &request, |answer| answer.error_code);
         refused(answer.error_code)?;
         if commit {
             self.run.history.lock().end(attempt, KnownOutcome::Committed);
+        }
+        if self.protocol == Protocol::Version2 {
+            self.run.version_2_ends.fetch_add(1, Ordering::Relaxed);
+            self.owner = Some(Pid { id: answer.producer_id.0, epoch: answer.producer_epoch });
+            if self.dice.permille(100) {
+                self.send_as_zombie(owner);
+            }
         }
         Ok(lost)
     }
@@ -260,6 +314,8 @@ impl Client for Raw<'_> {
             None => {
                 let name = self.name.clone();
                 let owner = self.init(Some(&name));
+                let is_version_2 = self.run.offers_version_2 && self.dice.permille(750);
+                self.protocol = if is_version_2 { Protocol::Version2 } else { Protocol::Classic };
                 if let Some(over) = self.before.take().filter(|_| self.dice.permille(500)) {
                     self.send_as_zombie(over);
                 }
