@@ -173,6 +173,7 @@ mod generated {
                 Kind::FixedList(width) => self.list(|writer| writer.value(Kind::Fixed(width))),
                 Kind::TextList => self.list(|writer| writer.value(Kind::Text)),
                 Kind::List(shape) => self.list(|writer| writer.shape(shape)),
+                Kind::Struct(shape) => self.shape(shape),
                 Kind::Maybe(shape) => {
                     self.bytes.push(1);
                     self.shape(shape);
