@@ -56,6 +56,18 @@ at_rest:
     panel: Segments deleted
     reason: retention deletes nothing in so short a run
   - dashboard: broker
+    panel: Compaction
+    reason: the load has no compacted topic
+  - dashboard: broker
+    panel: Bytes to compact
+    reason: the load has no compacted topic
+  - dashboard: broker
+    panel: Compaction passes
+    reason: the load has no compacted topic
+  - dashboard: broker
+    panel: Failed compactions
+    reason: the load has no compacted topic
+  - dashboard: broker
     panel: Bytes verified at startup
     reason: the broker has not crashed
   - dashboard: broker

@@ -11,7 +11,7 @@ use crate::engine::log::epochs::{read_partition_metadata, read_topic_id};
 use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
 use crate::http::backup::PartitionFiles;
 use crate::store::disk::Disk;
-use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, TxnIndexCopies};
+use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, PROGRESS_FILE, TxnIndexCopies, is_swap_file};
 use crate::store::os_disk::OsDisk;
 
 pub(super) struct PartitionCopy<'a> {
@@ -47,8 +47,8 @@ impl<'a> PartitionCopy<'a> {
         for offset in of(FileKind::Snapshot).filter(|offset| self.files.end.is_none_or(|end| *offset <= end)) {
             self.copy_small(&file_name(offset, FileKind::Snapshot))?;
         }
-        let proven_ends = names.iter().map(String::as_str).filter(|name| name.ends_with(".reached"));
-        for name in [METADATA_FILE, EPOCHS_FILE].into_iter().chain(proven_ends) {
+        let notes = names.iter().map(String::as_str).filter(|name| name.ends_with(".reached") || is_swap_file(name));
+        for name in [METADATA_FILE, EPOCHS_FILE, PROGRESS_FILE].into_iter().chain(notes) {
             self.copy_small(name)?;
         }
         let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();
@@ -93,7 +93,7 @@ impl<'a> PartitionCopy<'a> {
         Ok(())
     }
 
-    /// A closed segment never changes, so a hard link or a reflink is as good as a copy.
+    /// The file of a closed segment is never written again, so a hard link or a reflink is as good as a copy.
     fn link_or_copy(&mut self, name: &Path, check_active: CancelCheck<'_>) -> Result<(), String> {
         let shared = self.from.link(name, &self.to, name).or_else(|_| self.from.reflink(name, &self.to, name));
         if shared.is_err() {

@@ -15,6 +15,8 @@ const RETENTION_KEYS: &[&str] = &[
     "groups.offsets_retention_minutes",
     "producers.id_expiration_ms",
     "topics.cleanup_policy",
+    "topics.delete_retention_ms",
+    "topics.min_compaction_lag_ms",
     "topics.retention_bytes",
     "topics.retention_ms",
     "transactions.id_expiration_ms",

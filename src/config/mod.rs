@@ -196,6 +196,12 @@ pub struct Topics {
     pub retention_ms: i64,
     pub retention_bytes: i64,
     pub retention_check_interval_ms: i64,
+    pub delete_retention_ms: i64,
+    pub min_cleanable_dirty_ratio: Ratio,
+    pub min_compaction_lag_ms: i64,
+    pub max_compaction_lag_ms: i64,
+    pub compaction_check_interval_ms: i64,
+    pub compaction_bytes_per_second: i64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -272,6 +278,7 @@ pub struct Memory {
     pub answer_bytes: usize,
     pub unpacking_bytes: usize,
     pub session_bytes: usize,
+    pub compaction_bytes: usize,
 }
 
 impl Default for Memory {
@@ -283,6 +290,7 @@ impl Default for Memory {
             answer_bytes: 256 << 20,
             unpacking_bytes: 192 << 20,
             session_bytes: 64 << 20,
+            compaction_bytes: 128 << 20,
         }
     }
 }

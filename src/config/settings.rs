@@ -155,7 +155,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     row(
         "topics.cleanup_policy",
         Words(&["delete", "compact"]),
-        "delete applies retention; compact removes nothing yet",
+        "delete applies retention; compact keeps the latest record of each key",
     ),
     row(
         "topics.compression_type",
@@ -176,6 +176,12 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("topics.retention_ms", Age, "age after which log segments are deleted"),
     row("topics.retention_bytes", bytes(-1, i64::MAX), "bytes retained per partition; -1 for no limit"),
     row("topics.retention_check_interval_ms", ms(1, YEARS), "interval between retention checks"),
+    row("topics.delete_retention_ms", ms(0, i64::MAX), "how long compaction keeps a tombstone"),
+    row("topics.min_cleanable_dirty_ratio", Ratio, "share of a log that must be new before it is compacted again"),
+    row("topics.min_compaction_lag_ms", ms(0, i64::MAX), "how long a record is safe from compaction"),
+    row("topics.max_compaction_lag_ms", ms(1, i64::MAX), "age at which a record makes its log due for compaction"),
+    row("topics.compaction_check_interval_ms", ms(1, YEARS), "interval between checks for logs to compact"),
+    row("topics.compaction_bytes_per_second", bytes(0, i64::MAX), "how fast compaction may read; 0 for no limit"),
     row("create_topics", Accepts::Topics, "topics that are created or updated at every startup"),
     row("transactions.version", count("versions", 1, 2), "2 also offers the transaction protocol of KIP-890"),
     row("transactions.max_timeout_ms", ms(1, INT), "maximum transaction.timeout.ms that a producer may request"),
@@ -213,6 +219,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("memory.decoding_bytes", bytes(MIB, 1 << 42), "total memory for decoded requests"),
     row("memory.unpacking_bytes", bytes(MIB, 1 << 42), "total memory for decompressing and recompressing batches"),
     row("memory.session_bytes", bytes(MIB, 1 << 42), "total memory for fetch sessions"),
+    row("memory.compaction_bytes", bytes(MIB, INT), "memory for the keys of one pass of compaction"),
     row("log.format", Choice(&["text", "json"]), "format of the broker's log output"),
     row("log.level", Level, "log level, optionally per module"),
     row("log.max_lines_per_second", count("lines", 0, INT), "rate limit of the log output; 0 for no limit"),
@@ -418,5 +425,11 @@ fn builtin_topics() -> Topics {
         retention_ms: 604_800_000,
         retention_bytes: -1,
         retention_check_interval_ms: 300_000,
+        delete_retention_ms: 86_400_000,
+        min_cleanable_dirty_ratio: super::Ratio::HALF,
+        min_compaction_lag_ms: 0,
+        max_compaction_lag_ms: i64::MAX,
+        compaction_check_interval_ms: 15_000,
+        compaction_bytes_per_second: 0,
     }
 }

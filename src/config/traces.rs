@@ -64,6 +64,8 @@ pub struct Ratio {
 }
 
 impl Ratio {
+    pub(super) const HALF: Self = Self { millionths: 500_000 };
+
     /// Returns `None` below 0 or above 1.
     pub(super) fn of(share: f64) -> Option<Self> {
         let within = (0.0..=1.0).contains(&share);

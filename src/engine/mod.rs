@@ -15,12 +15,14 @@
 //! | Why does this group rebalance? | `group/` |
 //! | Is this batch well-formed, this topic valid, this operation allowed? | `batch/`, `catalog/`, `access/` |
 //! | How is a log divided into segments, indexed and scanned? | `log/` |
+//! | When is a log compacted, and which records stay? | `compaction/` |
 
 #![deny(clippy::arithmetic_side_effects)]
 
 pub mod access;
 pub mod batch;
 pub mod catalog;
+pub mod compaction;
 pub mod coordinator;
 pub mod fetch;
 pub mod group;

@@ -24,6 +24,7 @@
 //! Transactional ids, producer ids, client ids, principals and hosts are never labels. They appear in the log and at
 //! `/v1/transactions`. Up to 200 topics and 200 groups get their own series, and the rest share `(other)`.
 
+mod compaction;
 mod groups;
 mod labels;
 mod requests;
@@ -55,6 +56,7 @@ pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, OpenTransactions};
 
 use crate::config::{Config, Durability, ListenerName, MarkerSync};
+use compaction::Compaction;
 use groups::Groups;
 use requests::Requests;
 use security::Security;
@@ -84,6 +86,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// - `transactions.rs`: transactions, markers, producers and fencing
 /// - `requests.rs`: request counts, latency and errors
 /// - `storage.rs`: logs, the journal, fsync and disk space
+/// - `compaction.rs`: log compaction
 /// - `groups.rs`: consumer groups and their lag
 /// - `topics.rs`: last stable offset lag by topic
 /// - `traffic.rs`: records and bytes by topic
@@ -110,6 +113,7 @@ pub struct Metrics {
     groups: Groups,
     fetches: Fetches,
     storage: Storage,
+    compaction: Compaction,
     trace_spans_dropped: IntCounter,
 }
 
@@ -155,6 +159,7 @@ impl Metrics {
             groups: Groups::new(&registrar, dropped)?,
             fetches: Fetches::new(&registrar)?,
             storage: Storage::new(&registrar)?,
+            compaction: Compaction::new(&registrar)?,
             trace_spans_dropped: registrar
                 .counter("trace_spans_dropped_total", "Trace spans that did not reach the collector")?,
             hides_state: AtomicBool::new(false),

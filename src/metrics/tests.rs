@@ -143,6 +143,11 @@ fn each_event_updates_its_series() {
 #[test]
 fn each_measurement_updates_its_series() {
     let table: &[(Update, &str)] = &[
+        (|m| m.compaction_read(1), "oncelog_compaction_read_bytes_total"),
+        (|m| m.segments_compacted(3, 2), "oncelog_compaction_removed_bytes_total"),
+        (|m| m.compaction_finished(), "oncelog_compaction_passes_total"),
+        (|m| m.set_dirty_bytes(1), "oncelog_compaction_dirty_bytes"),
+        (|m| m.set_uncleanable_partitions(1), "oncelog_compaction_failed_partitions"),
         (|m| m.fetch_held(), "oncelog_read_committed_fetches_held_total"),
         (|m| m.aborted_ranges(1), "oncelog_aborted_ranges_sent_total"),
         (|m| m.set_fetch_sessions(1, 0), "oncelog_fetch_sessions"),

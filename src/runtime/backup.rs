@@ -2,7 +2,7 @@
 //!
 //! A separate process makes the copy. It learns here how long each log and the write-ahead log of `meta.db` were at
 //! that point. Logs only grow, so the copy equals what a SIGKILL at that point would have left, and ordinary recovery
-//! can open it. While a backup is active no file is removed, and no checkpoint changes `meta.db` until it is copied.
+//! can open it. While a backup is active no file is removed or replaced, and no checkpoint changes `meta.db` until it is copied.
 //! Readers are not affected.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -151,6 +151,12 @@ impl Backups {
     /// captures the backup point itself.
     pub fn writing(&self) -> RwLockReadGuard<'_, ()> {
         self.write_gate.read()
+    }
+
+    /// Whether a backup may be copying segments, so that compaction must not replace any.
+    #[must_use]
+    pub fn is_active(&self) -> bool {
+        self.is_active.load(Ordering::Acquire)
     }
 
     /// Whether checkpoints must leave `meta.db` unchanged.

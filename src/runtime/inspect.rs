@@ -42,6 +42,10 @@ impl Broker {
     /// Rejects a read below the log start. Files there can be deleted at any time, so the result may be incomplete.
     fn check_retained<T>(&self, log: &Readable, from: Offset, read: Result<T, StoreError>) -> Result<T, Refusal> {
         let read = self.check_read(log, from, read)?;
+        // The caller combines several reads, so they must all see the same batches.
+        if log.was_compacted() {
+            return Err(Refusal::KafkaStorageError);
+        }
         if log.starts_after(from) { Err(Refusal::OffsetOutOfRange) } else { Ok(read) }
     }
 }

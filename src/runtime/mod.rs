@@ -11,6 +11,7 @@ pub mod administration;
 pub mod backup;
 pub mod broker;
 pub mod codec_pool;
+pub mod compaction;
 mod consumer_groups;
 pub mod coordinator;
 pub mod denials;

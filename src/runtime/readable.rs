@@ -27,13 +27,29 @@ pub struct Readable {
     pub(super) part: PartitionId,
     shared: Arc<SharedPartition>,
     reader: Option<LogReader>,
+    /// The [`layout`](Self::layout) when the view was taken.
+    first_layout: u64,
 }
 
 impl Readable {
     /// Takes the files before the view, so the view is valid as long as the files have not been replaced.
     pub(super) fn of(part: PartitionId, shared: Arc<SharedPartition>) -> Self {
         let reader = shared.reader();
-        Self { published: shared.published(), part, shared, reader }
+        let first_layout = reader.as_ref().map_or(0, LogReader::layout);
+        Self { published: shared.published(), part, shared, reader, first_layout }
+    }
+
+    /// Returns a number that changes whenever compaction replaces segments. Records and aborted transactions belong
+    /// together only if it is the same before and after both are read, because compaction removes both.
+    #[must_use]
+    pub fn layout(&self) -> u64 {
+        self.reader.as_ref().map_or(0, LogReader::layout)
+    }
+
+    /// Whether compaction has replaced segments since the view was taken.
+    #[must_use]
+    pub fn was_compacted(&self) -> bool {
+        self.layout() != self.first_layout
     }
 
     #[must_use]

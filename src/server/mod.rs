@@ -115,6 +115,7 @@ struct Threads {
     pool: JoinHandle<()>,
     sweeper: JoinHandle<()>,
     sweeps: Sender<SweepMessage>,
+    cleaner: (Sender<SweepMessage>, JoinHandle<()>),
     /// Dropping the sender stops the disk space thread.
     space_monitor: Option<(Sender<()>, JoinHandle<()>)>,
 }

@@ -13,6 +13,7 @@ use crate::engine::log::segments::jittered_segment_ms;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::{PartitionId, group};
 use crate::net::NetLimits;
+use crate::runtime::compaction::cleaner::CleanerSettings;
 use crate::runtime::coordinator::CoordinatorSettings;
 use crate::runtime::events::Events;
 use crate::runtime::group_commit::GroupCommit;
@@ -105,6 +106,15 @@ pub(super) fn partition_settings(
         events,
         space,
         backups: Arc::default(),
+    }
+}
+
+pub(super) fn cleaner_settings(config: &Config) -> CleanerSettings {
+    CleanerSettings {
+        levels: defaults(config).levels,
+        interval_ms: config.topics.compaction_check_interval_ms,
+        map_bytes: config.memory.compaction_bytes,
+        bytes_per_second: config.topics.compaction_bytes_per_second.unsigned_abs(),
     }
 }
 

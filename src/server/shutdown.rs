@@ -1,7 +1,7 @@
 //! Clean shutdown, in order:
 //!
 //! 1. Waiting requests are released, the ports close, and connections finish their requests.
-//! 2. The retention and disk space threads stop.
+//! 2. The threads of retention, compaction and disk space stop.
 //! 3. Every loaded partition writes a recovery point.
 //! 4. The coordinator stores those points and stops, followed by the journal's threads and the partition pool.
 //! 5. The journal is settled, and `meta.db` is marked clean. If an earlier step failed, the mark is not written.
@@ -44,7 +44,9 @@ impl Threads {
     fn stop(self) -> Result<(), StartError> {
         // Retention stops first. A change after the last recovery point would make the next startup scan the log.
         drop(self.sweeps.send(SweepMessage::Stop));
+        drop(self.cleaner.0.send(SweepMessage::Stop));
         join(self.sweeper)?;
+        join(self.cleaner.1)?;
         if let Some((stop, thread)) = self.space_monitor {
             drop(stop);
             join(thread)?;
@@ -79,6 +81,7 @@ impl Threads {
     fn abandon(self) {
         self.router.abandon();
         drop(self.sweeps.send(SweepMessage::Stop));
+        drop(self.cleaner.0.send(SweepMessage::Stop));
         self.router.partitions.close();
         self.router.to_coordinator(CoordinatorMessage::Stop);
         self.router.partitions.commits().close();

@@ -9,7 +9,7 @@
 //! 6. **Recover the partitions** ([`PartitionRecovery::run`]). After the files of deleted topics are removed, the logs
 //!    that may hold unfinished transactions are opened. Pending markers are written, orphans are aborted and grants
 //!    are restored. The changed rows are flushed last. Every other partition is opened at its first use.
-//! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention and disk space.
+//! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention, compaction and disk space.
 //! 8. **Apply the topics, users and ACLs** from the configuration, with the same commands that client requests use.
 //! 9. **Listen.** No client can connect earlier, so none sees a partly recovered state.
 //!
@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -31,8 +31,8 @@ use tracing::Span;
 use super::http_ports::{ConsolePort, HttpTls};
 use super::listener_security::Keys;
 use super::settings::{
-    NODE_ID, PartitionSources, coordinator_limits, coordinator_settings, defaults, net_limits, partition_settings,
-    space_limits,
+    NODE_ID, PartitionSources, cleaner_settings, coordinator_limits, coordinator_settings, defaults, net_limits,
+    partition_settings, space_limits,
 };
 use super::shutdown::stop_threads;
 use super::sockets::BoundSockets;
@@ -50,6 +50,7 @@ use crate::engine::log::epochs::topic_id_text;
 use crate::metrics::Metrics;
 use crate::net::Network;
 use crate::runtime::broker::{Broker, Identity};
+use crate::runtime::compaction::cleaner::Cleaner;
 use crate::runtime::coordinator::inbox::Inbox;
 use crate::runtime::coordinator::{Coordinator, CoordinatorSettings};
 use crate::runtime::disk_space::SpaceMonitor;
@@ -413,7 +414,21 @@ fn spawn_threads(
         // The send fails only after shutdown.
         drop(woken.send(SweepMessage::Wake));
     }));
-    Ok(Threads { router: Arc::clone(router), coordinator, store, journal, pool, sweeper, sweeps, space_monitor: None })
+    let (cleaner, router) = (spawn_cleaner(config, clock, router)?, Arc::clone(router));
+    Ok(Threads { router, coordinator, store, journal, pool, sweeper, sweeps, cleaner, space_monitor: None })
+}
+
+fn spawn_cleaner(
+    config: &Config,
+    clock: &Clock,
+    router: &Arc<Router>,
+) -> Result<(Sender<SweepMessage>, JoinHandle<()>), StartError> {
+    let (sender, messages) = channel();
+    let cleaner = Cleaner::new(cleaner_settings(config), clock.clone(), Arc::clone(router), messages);
+    let (woken, began_mono_ms) = (sender.clone(), clock.now().mono_ms);
+    // The send fails only after shutdown.
+    clock.subscribe(Box::new(move || drop(woken.send(SweepMessage::Wake))));
+    Ok((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?))
 }
 
 impl Threads {

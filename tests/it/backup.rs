@@ -26,7 +26,7 @@ fn said(words: &[&str]) -> Said {
     run(oncelog(dir.path()).args(words))
 }
 
-fn well(words: &[&str]) -> String {
+pub(crate) fn well(words: &[&str]) -> String {
     let Said { code, stdout, stderr, .. } = said(words);
     assert_eq!(code, Some(0), "{words:?}: {stderr}");
     stdout
@@ -43,7 +43,7 @@ fn text(path: &Path) -> &str {
 }
 
 /// Requests one backup step, as the command does. Returns the HTTP status and body.
-fn step(admin: SocketAddr, step: &str) -> (u16, Value) {
+pub(crate) fn step(admin: SocketAddr, step: &str) -> (u16, Value) {
     let mut stream = TcpStream::connect(admin).unwrap();
     let head = format!("POST /v1/backup/{step} HTTP/1.1\r\nHost: a\r\nX-Oncelog-Operator: ada\r\n");
     write!(stream, "{head}Content-Length: 0\r\nConnection: close\r\n\r\n").unwrap();
@@ -67,7 +67,7 @@ fn transaction(client: &mut Client, (id, owner): (&str, Pid), number: i32, commi
 }
 
 /// Starts a broker on a restored directory.
-fn on(data_dir: &Path) -> TestBroker {
+pub(crate) fn on(data_dir: &Path) -> TestBroker {
     TestBroker::with(|config| config.data_dir = data_dir.to_path_buf())
 }
 

@@ -13,6 +13,7 @@ mod backup;
 mod bad_batches;
 mod cases;
 mod commands;
+mod compaction;
 mod compression;
 mod configs;
 mod console;

@@ -14,7 +14,7 @@ import { counted, period, recordsOf, size } from '../words.js';
 const WORDS = {
   'retention.ms': ['Keeps records for', (value) => period(Number(value)), '7d, 12h, forever'],
   'retention.bytes': ['Keeps per partition', (value) => (Number(value) < 0 ? 'any amount' : `the newest ${size(Number(value))}`), '1GiB, any'],
-  'cleanup.policy': ['Old records are', (value) => (value.includes('delete') ? 'deleted' : 'kept: compaction is asked for, which oncelog does not do yet, so the topic only grows'), null],
+  'cleanup.policy': ['Old records are', (value) => [value.includes('compact') && 'replaced by newer ones with the same key', value.includes('delete') && 'deleted'].filter(Boolean).join(', and ') || 'kept', null],
   'segment.bytes': ['Deletes in steps of', (value) => `${size(Number(value))} (a segment file)`, '512MiB'],
   'max.message.bytes': ['Largest batch accepted', (value) => size(Number(value)), '1MiB'],
   'message.timestamp.type': ['Time of a record is set by', (value) => (value === 'CreateTime' ? 'its producer' : 'the broker'), null],

@@ -154,6 +154,7 @@ impl TargetReader<'_> {
         let (TargetState::Valid { bounds, from, isolation }, Some(allowance)) = (state, allowance) else {
             return Ok(empty(state));
         };
+        let layout = self.open.readable.layout();
         let (records, next_offset) = self.batches(from, bounds.limit(isolation), allowance).await?;
         if records.size() == 0 {
             return Ok(empty(state));
@@ -165,6 +166,10 @@ impl TargetReader<'_> {
             Isolation::ReadUncommitted => None,
             Isolation::ReadCommitted => Some(self.ctx.broker.aborted(&self.open.readable, from, next_offset).await?),
         };
+        // The list may lack a transaction whose records were compacted away after they were read. The client asks again.
+        if aborted.is_some() && self.open.readable.layout() != layout {
+            return Ok(empty(state));
+        }
         Ok(FetchData::Records { bounds, aborted, records })
     }
 

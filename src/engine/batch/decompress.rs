@@ -58,6 +58,12 @@ const XERIAL_HEADER_BYTES: usize = 16;
 pub(super) trait ByteSource {
     fn byte(&mut self) -> Result<u8, RecordsError>;
     fn skip(&mut self, count: usize) -> Result<(), RecordsError>;
+    /// Passes the next `count` bytes to `take`, in one or more pieces.
+    fn pieces<E: From<RecordsError>>(
+        &mut self,
+        count: usize,
+        take: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E>;
     /// Returns the number of bytes consumed so far.
     fn taken(&self) -> usize;
     /// Whether the stream is at its end.
@@ -94,6 +100,14 @@ impl ByteSource for Plain<'_> {
     fn skip(&mut self, count: usize) -> Result<(), RecordsError> {
         self.rest = self.rest.get(count..).ok_or(RecordsError::Record)?;
         Ok(())
+    }
+
+    fn pieces<E: From<RecordsError>>(
+        &mut self,
+        count: usize,
+        mut take: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        take(self.take(count)?)
     }
 
     #[inline]
@@ -196,6 +210,23 @@ impl ByteSource for Decompressed<'_> {
             }
         }
         self.at = self.at.saturating_add(count);
+        Ok(())
+    }
+
+    fn pieces<E: From<RecordsError>>(
+        &mut self,
+        mut count: usize,
+        mut take: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        while count > 0 {
+            if self.left() == 0 && !self.fill()? {
+                return Err(RecordsError::Record.into());
+            }
+            let length = count.min(self.left());
+            let end = self.at.saturating_add(length);
+            take(self.window.get(self.at..end).ok_or(RecordsError::Record)?)?;
+            (self.at, count) = (end, count.saturating_sub(length));
+        }
         Ok(())
     }
 

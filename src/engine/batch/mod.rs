@@ -20,6 +20,7 @@ pub mod records;
     reason = "only tests and the simulator use it, and a panic fails them"
 )]
 pub(crate) mod samples;
+pub mod thin;
 
 pub use assigned::{AssignedBatch, Pieces};
 pub use decompress::{CodecBudget, RecordsError};
@@ -132,6 +133,12 @@ impl Header {
     #[must_use]
     pub fn record_timestamp(&self, delta: i64) -> i64 {
         if self.is_log_append_time() { self.max_timestamp } else { self.base_timestamp.wrapping_add(delta) }
+    }
+
+    /// The timestamp of the first record. Where compaction has replaced that, it is the largest timestamp.
+    #[must_use]
+    pub fn first_timestamp(&self) -> i64 {
+        if self.has_delete_horizon() || self.count == 0 { self.max_timestamp } else { self.record_timestamp(0) }
     }
 
     /// Whether the base timestamp is a delete horizon (left by compaction).

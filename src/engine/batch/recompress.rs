@@ -10,7 +10,7 @@ use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 use super::decompress::{CodecBudget, Decompressed, RecordsError, XERIAL_MAGIC};
 use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, field, put};
 
-const CODEC: i16 = 0x7;
+pub(super) const CODEC: i16 = 0x7;
 
 /// The snappy block size that Java clients use.
 const SNAPPY_BLOCK_BYTES: usize = 32 * 1024;
@@ -37,6 +37,17 @@ pub enum CompressionType {
 }
 
 impl CompressionType {
+    /// Returns the type that writes Kafka's `codec` at its default level.
+    pub(super) fn of_codec(codec: i16) -> Self {
+        match codec {
+            1 => Self::Gzip(None),
+            2 => Self::Snappy,
+            3 => Self::Lz4,
+            4 => Self::Zstd(zstd::DEFAULT_COMPRESSION_LEVEL),
+            _ => Self::Uncompressed,
+        }
+    }
+
     /// Returns the codec to recompress with, or `None` if a batch with `codec` is stored unchanged.
     #[must_use]
     pub fn instead_of(self, codec: i16) -> Option<i16> {
@@ -75,7 +86,7 @@ pub fn recompress(
         compressed => Records::Compressed(Box::new(Decompressed::new(compressed, payload, budget)?)),
     };
     let sink = Bounded { bytes: front.to_vec(), max_bytes };
-    let mut bytes = match write_all(compression, &mut records, sink) {
+    let mut bytes = match encode(compression, &mut |to| records.copy(to), sink) {
         Ok(sink) => sink.bytes,
         Err(Stopped::Broken(broken)) => return Err(broken),
         // A write to memory fails only at the size limit.
@@ -92,7 +103,7 @@ pub fn recompress(
     Ok(Recompressed::Batch(bytes))
 }
 
-enum Stopped {
+pub(super) enum Stopped {
     Full,
     Broken(RecordsError),
 }
@@ -109,35 +120,40 @@ impl From<RecordsError> for Stopped {
     }
 }
 
-fn write_all(compression: CompressionType, records: &mut Records<'_>, sink: Bounded) -> Result<Bounded, Stopped> {
+/// Compresses what `write` produces, and appends it to `sink`.
+pub(super) fn encode(
+    compression: CompressionType,
+    write: &mut dyn FnMut(&mut dyn Write) -> Result<(), Stopped>,
+    sink: Bounded,
+) -> Result<Bounded, Stopped> {
     match compression {
         CompressionType::AsSent | CompressionType::Uncompressed => {
             let mut sink = sink;
-            records.copy(&mut sink)?;
+            write(&mut sink)?;
             Ok(sink)
         }
         CompressionType::Gzip(level) => {
             let level = level.map_or_else(flate2::Compression::default, flate2::Compression::new);
             let mut encoder = GzEncoder::new(sink, level);
-            records.copy(&mut encoder)?;
+            write(&mut encoder)?;
             Ok(encoder.finish()?)
         }
         CompressionType::Snappy => {
             let mut encoder = Xerial::new(sink)?;
-            records.copy(&mut encoder)?;
+            write(&mut encoder)?;
             Ok(encoder.finish()?)
         }
         CompressionType::Lz4 => {
             // Java clients cannot read linked blocks.
             let frame = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
             let mut encoder = FrameEncoder::with_frame_info(frame, sink);
-            records.copy(&mut encoder)?;
+            write(&mut encoder)?;
             encoder.finish().map_err(|_| Stopped::Full)
         }
         CompressionType::Zstd(level) => {
             let mut encoder = zstd::Encoder::new(sink, level)?;
             encoder.window_log(ZSTD_WINDOW_LOG)?;
-            records.copy(&mut encoder)?;
+            write(&mut encoder)?;
             Ok(encoder.finish()?)
         }
     }
@@ -150,7 +166,7 @@ enum Records<'a> {
 }
 
 impl Records<'_> {
-    fn copy(&mut self, to: &mut impl Write) -> Result<(), Stopped> {
+    fn copy(&mut self, to: &mut dyn Write) -> Result<(), Stopped> {
         match self {
             Self::Plain(bytes) => to.write_all(bytes)?,
             Self::Compressed(source) => {
@@ -164,9 +180,9 @@ impl Records<'_> {
 }
 
 /// An output buffer with a size limit.
-struct Bounded {
-    bytes: Vec<u8>,
-    max_bytes: usize,
+pub(super) struct Bounded {
+    pub(super) bytes: Vec<u8>,
+    pub(super) max_bytes: usize,
 }
 
 impl Write for Bounded {

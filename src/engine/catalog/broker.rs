@@ -117,6 +117,7 @@ pub(super) static BROKER_KEYS: &[BrokerKey] = &[
     key("group.max.size", ConfigType::Int, Some("10000"), "The maximum number of members in a group."),
     key("group.min.session.timeout.ms", ConfigType::Int, Some("6000"), "The shortest session timeout of a member."),
     key("listeners", ConfigType::List, None, "The addresses that are bound."),
+    key("log.cleaner.backoff.ms", ConfigType::Long, Some("15000"), "How often logs are checked for compaction."),
     key("log.dirs", ConfigType::List, None, "The data directory."),
     key("log.retention.check.interval.ms", ConfigType::Long, Some("300000"), "How often retention is checked."),
     key("max.connections", ConfigType::Int, Some("10000"), "The maximum number of connections."),

@@ -215,7 +215,7 @@ macro_rules! keys {
 ///
 pub(super) static KEYS: &[ConfigKey] = keys! {
     "cleanup.policy" Check::ListOf(&["compact", "delete"]), Some("delete"), ["log.cleanup.policy"]
-        "With 'delete', segments are deleted by age and size. 'compact' requires keys, but logs are not compacted yet.";
+        "With 'delete', segments are deleted by age and size. With 'compact', the latest record of each key is kept.";
     "compression.gzip.level" Check::Level(1, 9), Some("-1"), ["compression.gzip.level"]
         "The level for compression.type=gzip, from 1 to 9; -1 for gzip's default.";
     "compression.lz4.level" Check::Int(1, 17), Some("9"), ["compression.lz4.level"]

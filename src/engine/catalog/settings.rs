@@ -30,7 +30,7 @@ pub struct TopicSettings {
 pub enum Cleanup {
     /// Whole segments are deleted by age and size.
     Delete,
-    /// Only the latest record of each key must be kept. Compaction is not implemented, so all records are kept.
+    /// Only the latest record of each key must be kept.
     Compact,
     CompactAndDelete,
     /// The empty list, with which nothing is deleted.

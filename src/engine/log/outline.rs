@@ -87,7 +87,7 @@ pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
             earlier => {
                 // Sequence 0 is the first batch of an epoch, and no transaction spans two epochs.
                 let has_start = from_zero || earlier.is_some() || header.base_sequence == 0;
-                let (first_offset, first_timestamp) = (header.base_offset, header.record_timestamp(0));
+                let (first_offset, first_timestamp) = (header.base_offset, header.first_timestamp());
                 newest.insert(producer.id, all.len());
                 all.push(TxnExtent {
                     producer,

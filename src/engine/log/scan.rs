@@ -21,6 +21,14 @@ impl Expected {
     pub fn after(header: &Header) -> Self {
         Self { next_offset: header.next_offset(), leader_epoch: header.leader_epoch }
     }
+
+    /// Accepts a batch that begins later than expected, if the offsets before it are below `gaps_end`, where compaction
+    /// may have removed them.
+    #[must_use]
+    pub fn across_gap(self, base_offset: Option<Offset>, gaps_end: Offset) -> Self {
+        let found = base_offset.filter(|offset| (self.next_offset..gaps_end).contains(offset));
+        Self { next_offset: found.unwrap_or(self.next_offset), ..self }
+    }
 }
 
 /// Why a batch is not accepted.

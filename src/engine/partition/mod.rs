@@ -18,11 +18,14 @@ pub use producers::{RETAINED_BATCHES, TxnProtocol};
 pub use retries::PendingRetries;
 pub use snapshot::{EMPTY_SNAPSHOT_BYTES, InvalidSnapshot};
 
+use std::collections::BTreeMap;
+
 use markers::Grants;
 use open::OpenTxns;
 use producers::{ProducerEntry, Producers};
 
 use crate::engine::batch::{Header, marker};
+use crate::engine::compaction::LastWrite;
 use crate::engine::{Epoch, Now, Offset};
 
 /// One partition's state, without its records. The methods are grouped by job:
@@ -131,6 +134,15 @@ impl Partition {
             current_txn_start: entry.open,
         };
         self.producers.iter().map(describe).collect()
+    }
+
+    /// Returns the batch or marker that compaction must keep for each producer (T-555).
+    #[must_use]
+    pub fn last_writes(&self) -> BTreeMap<i64, LastWrite> {
+        let last = |entry: &ProducerEntry| {
+            entry.recent.newest().map_or(LastWrite::Marker(entry.epoch), |batch| LastWrite::Batch(batch.last_offset))
+        };
+        self.producers.iter().map(|(id, entry)| (*id, last(entry))).collect()
     }
 
     /// Removes producers that have been idle for `expiration_ms` and have no open transaction (T-362).

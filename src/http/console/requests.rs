@@ -109,6 +109,7 @@ pub(crate) struct Listing {
 }
 
 /// The filter and limits for a page of records.
+#[derive(Clone)]
 pub(crate) struct Rows {
     pub(crate) limit: usize,
     pub(crate) search: String,

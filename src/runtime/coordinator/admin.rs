@@ -144,7 +144,7 @@ impl Coordinator {
         };
         let row = PartitionRow { point: point.or(stored.point), log_start: stored.log_start.max(log_start), ..stored };
         self.state.put_part(part, row);
-        effects.held.push(Outgoing::Partition(part, PartitionMessage::LogStartStored { log_start, to }));
+        effects.held.push(Outgoing::Partition(part, PartitionMessage::LogStartStored { log_start, point, to }));
     }
 }
 

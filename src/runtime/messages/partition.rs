@@ -8,6 +8,8 @@ use crate::engine::log::{Retention, SegmentSettings};
 use crate::engine::partition::TxnProtocol;
 use crate::engine::partition::{AdminMarker, Grant, MarkerRequest};
 use crate::engine::{Offset, ReplyTo, TransactionalId};
+use crate::runtime::compaction::CompactionRequest;
+use crate::store::log::RecoveryPoint;
 
 #[derive(Debug)]
 pub enum PartitionMessage {
@@ -51,6 +53,8 @@ pub enum PartitionMessage {
     /// The new log start is on disk, so the data below it can be deleted.
     LogStartStored {
         log_start: Offset,
+        /// The recovery point that was stored with it.
+        point: Option<RecoveryPoint>,
         to: Option<ReplyTo>,
     },
     /// The new log start could not be stored because the disk is full. Nothing is deleted.
@@ -59,6 +63,7 @@ pub enum PartitionMessage {
     },
     /// Removes more files of segments that are no longer part of the log.
     Unlink,
+    Compact(Box<CompactionRequest>),
     /// Opens the partition so that it can be read.
     Load,
     /// The topic was deleted.
@@ -84,6 +89,7 @@ impl PartitionMessage {
             | Self::LogStartStored { .. }
             | Self::LogStartRefused { .. }
             | Self::Unlink
+            | Self::Compact(_)
             | Self::Load
             | Self::Drop
             | Self::Close => None,

@@ -469,6 +469,7 @@ fn reply_without_owner(
         | PartitionMessage::Configure(_)
         | PartitionMessage::ApplyRetention
         | PartitionMessage::Unlink
+        | PartitionMessage::Compact(_)
         | PartitionMessage::Load
         | PartitionMessage::Drop
         | PartitionMessage::Close => None,

@@ -94,6 +94,7 @@ impl PartitionOwner {
             grants: Vec::new(),
             sealed: BTreeSet::new(),
             moving: None,
+            preparing: None,
             memory: MemoryState::InSync,
             marker_end: 0,
             next_point: None,
@@ -114,6 +115,7 @@ impl PartitionOwner {
     /// that this process has flushed is missing, that is damage and not a torn tail.
     pub(super) fn reload(&mut self) -> Result<(), StoreError> {
         self.memory = MemoryState::Ahead;
+        self.preparing = None;
         let synced = Offset::try_from(self.shared.flush_queue.position()).unwrap_or(0);
         self.source.durable_end = self.source.durable_end.max(synced);
         let (log, engine) = open(&self.source, &self.settings, self.last_turn)?;

@@ -4,6 +4,7 @@
 //! for the disk are sent after that, so a client that fetches after such a response finds the records.
 
 mod checkpoint;
+mod compact;
 pub mod lifecycle;
 pub mod load;
 pub mod published;
@@ -65,6 +66,7 @@ pub struct PartitionSettings {
 /// 2. `turn` handles the mailbox: appends, grants, seals and markers.
 /// 3. `checkpoint` writes a recovery point at the beginning of a turn, if one is due.
 /// 4. `trim` moves the log start, when a turn finds a message of retention or DeleteRecords.
+/// 5. `compact` serves the cleaner, which compacts the log on its own thread.
 ///
 /// [`lifecycle::Lifecycle`] creates the owner, and replies for the partition while there is none.
 pub struct PartitionOwner {
@@ -80,6 +82,7 @@ pub struct PartitionOwner {
     sealed: BTreeSet<(i64, u64)>,
     /// A new log start that is not stored yet.
     moving: Option<Offset>,
+    preparing: Option<compact::Preparing>,
     memory: MemoryState,
     /// The offset after the last marker that this process has written.
     marker_end: Offset,

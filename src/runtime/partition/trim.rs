@@ -15,7 +15,7 @@ use crate::engine::log::Retention;
 use crate::engine::{Now, Offset, Refusal, ReplyTo};
 use crate::runtime::messages::{CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply, Trim};
 use crate::store::StoreError;
-use crate::store::log::{DroppedSegments, FilesLeft};
+use crate::store::log::{DroppedSegments, FilesLeft, RecoveryPoint};
 
 /// The number of segments unlinked in one turn. Removing a large file is slow and delays the mailbox.
 const UNLINKED_AT_ONCE: usize = 4;
@@ -61,7 +61,7 @@ impl PartitionOwner {
 
     /// Returns the offset below which all transactions are complete (T-543). It uses the published last stable offset,
     /// because a marker counts only once it is on disk.
-    fn stable_end(&self) -> Offset {
+    pub(super) fn stable_end(&self) -> Offset {
         let published = self.shared.published().last_stable;
         self.engine.first_unstable().map_or(published, |first| first.min(published))
     }
@@ -121,15 +121,24 @@ impl PartitionOwner {
         Ok(())
     }
 
+    /// Has a recovery point at the current log end stored and flushed, without moving the log start.
+    pub(super) fn store_point(&self, buffer: &mut TurnBuffer) {
+        let (log_start, at) = (self.engine.log_start(), self.engine.log_end());
+        let trim = Box::new(Trim { log_start, snapshot: self.engine.snapshot(), at, to: None });
+        buffer.deferred.push(DeferredSend::until_synced(Outgoing::Partition(self.part, PartitionMessage::Trim(trim))));
+    }
+
     /// Writes the snapshot, and asks for the new start to be stored.
     pub(super) fn trim(&mut self, trim: Trim, turn: &mut PartitionTurn) -> Result<(), StoreError> {
         let Trim { log_start, snapshot, at, to } = trim;
         // An older snapshot must not become the recovery point after this one.
         self.next_point = None;
         self.flush_for_point()?;
+        let frees_space = self.log.drops_below(log_start);
         let point = match self.log.checkpoint(&snapshot, at) {
-            // The reserve may be used, because trimming frees disk space.
-            Err(StoreError::Full(_)) if self.settings.space.spend_reserve()? => self.log.checkpoint(&snapshot, at),
+            Err(StoreError::Full(_)) if frees_space && self.settings.space.spend_reserve()? => {
+                self.log.checkpoint(&snapshot, at)
+            }
             made => made,
         };
         let point = match point {
@@ -145,6 +154,7 @@ impl PartitionOwner {
             return Ok(());
         };
         self.source.row.point = Some(point);
+        self.unverified.set(self.log.unverified_bytes());
         let moved = MoveLogStart { part: self.part, log_start, point: Some(point), to };
         turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::MoveLogStart(moved)));
         Ok(())
@@ -153,12 +163,22 @@ impl PartitionOwner {
     /// Cancels the move. Nothing was deleted, and the next sweep tries again.
     pub(super) fn log_start_refused(&mut self, to: Option<ReplyTo>, turn: &mut PartitionTurn) {
         self.moving = None;
+        self.preparing = None;
         let refused = Reply::Refused(Refusal::KafkaStorageError);
         turn.at_once.extend(to.map(|to| Outgoing::Reply(to, refused)));
     }
 
     /// Publishes the stored log start, then drops the segments below it.
-    pub(super) fn log_start_stored(&mut self, log_start: Offset, to: Option<ReplyTo>, turn: &mut PartitionTurn) {
+    pub(super) fn log_start_stored(
+        &mut self,
+        log_start: Offset,
+        point: Option<RecoveryPoint>,
+        to: Option<ReplyTo>,
+        turn: &mut PartitionTurn,
+    ) {
+        if let Some(point) = point {
+            self.point_stored(point);
+        }
         self.engine.set_log_start(log_start);
         let log_start = self.engine.log_start();
         self.source.row.log_start = log_start;

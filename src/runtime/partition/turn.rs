@@ -207,12 +207,14 @@ impl PartitionOwner {
             PartitionMessage::ApplyRetention => self.retain(now, buffer)?,
             PartitionMessage::DeleteRecords { offset, to } => self.delete_records(offset, to, buffer, turn)?,
             PartitionMessage::Trim(trim) => self.trim(*trim, turn)?,
-            PartitionMessage::LogStartStored { log_start, to } => self.log_start_stored(log_start, to, turn),
+            PartitionMessage::LogStartStored { log_start, point, to } => {
+                self.log_start_stored(log_start, point, to, turn)
+            }
             PartitionMessage::LogStartRefused { to } => self.log_start_refused(to, turn),
             PartitionMessage::Unlink => self.unlink(turn),
-            PartitionMessage::Load => {}
+            PartitionMessage::Compact(request) => self.compact(*request, now, buffer)?,
             PartitionMessage::Close => self.close(buffer, turn)?,
-            PartitionMessage::Drop => {}
+            PartitionMessage::Load | PartitionMessage::Drop => {}
         }
         Ok(())
     }
@@ -520,7 +522,7 @@ impl PartitionOwner {
                 self.sealed.remove(&(producer_id, number));
             }
             // The new start is stored, so it can be published. The reload removes the segments below it.
-            PartitionMessage::LogStartStored { log_start, to } => {
+            PartitionMessage::LogStartStored { log_start, to, .. } => {
                 self.source.row.log_start = self.source.row.log_start.max(log_start);
                 self.shared.move_log_start(log_start);
                 turn.at_once.extend(to.map(|to| Outgoing::Reply(to, Reply::LogStart(log_start))));
@@ -536,6 +538,7 @@ impl PartitionOwner {
             | PartitionMessage::Trim(_)
             | PartitionMessage::LogStartRefused { .. }
             | PartitionMessage::Unlink
+            | PartitionMessage::Compact(_)
             | PartitionMessage::WriteMarkers(_)
             | PartitionMessage::AdminMarker { .. }
             | PartitionMessage::Describe(_)

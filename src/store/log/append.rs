@@ -72,12 +72,21 @@ impl Log {
     /// Whether `bytes` that end with this batch can be appended without reading, creating or flushing a file.
     #[must_use]
     pub fn can_append_inline(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
-        self.stats.is_some_and(|stats| match last {
+        self.stats.filter(|stats| !self.is_overdue(stats)).is_some_and(|stats| match last {
             Some(last) => {
                 !stats.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
             }
             None => stats.bytes.saturating_add(bytes) <= u64::from(self.settings.segment_bytes),
         })
+    }
+
+    /// Makes the next append start a new segment.
+    pub fn roll_at_next_append(&mut self) {
+        self.overdue = Some(self.active.base);
+    }
+
+    fn is_overdue(&self, stats: &SegmentStats) -> bool {
+        self.overdue == Some(stats.base) && stats.bytes > 0
     }
 
     /// Adds an aborted transaction to the index of the segment that holds its marker (T-505). Readers see it at once.
@@ -137,7 +146,7 @@ impl Log {
             if size != length {
                 return Err(self.invalid_append("more than one batch in a buffer"));
             }
-            if run.stats.must_roll(&header, as_u64(size), &self.settings, now_ms) {
+            if self.is_overdue(&run.stats) || run.stats.must_roll(&header, as_u64(size), &self.settings, now_ms) {
                 plan.runs.push(run);
                 run = SegmentWrite::at(SegmentStats::empty(header.base_offset, now_ms), Some(header.base_offset), at);
             }

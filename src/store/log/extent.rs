@@ -72,7 +72,7 @@ impl LogReader {
         {
             return Ok(None);
         }
-        if self.shared.hints.lock().must_copy(segment.base, pos) {
+        if self.shared.hints.lock().must_copy(segment.id(), pos) {
             return Ok(None);
         }
         let Handle::File(file) = segment.handle(request.mode)? else { return Ok(None) };
@@ -83,7 +83,7 @@ impl LogReader {
             if !file.supports_nowait() {
                 return Ok(Some(ReadOutcome::WouldBlock.into()));
             }
-            self.shared.hints.lock().cold = (segment.base, pos..pos.saturating_add(COLD_BYTES).min(segment.bytes()));
+            self.shared.hints.lock().cold = (segment.id(), pos..pos.saturating_add(COLD_BYTES).min(segment.bytes()));
             Ok(None)
         };
         let Some((bytes, next_offset)) = whole_batches(&mut window, pos, request)? else {
@@ -98,7 +98,7 @@ impl LogReader {
             View::Short => return Ok(None),
             View::WouldBlock => return cold(),
         }
-        self.shared.hints.lock().record(segment.base, next_offset, end);
+        self.shared.hints.lock().record(segment.id(), next_offset, end);
         let (reader, segment) = (self.clone(), Arc::clone(segment));
         Ok(Some(Selection::Extent(Extent { reader, segment, file, pos, bytes, next_offset })))
     }
@@ -133,6 +133,12 @@ fn whole_batches(window: &mut Window, start: u64, request: &LogRead) -> Result<O
 }
 
 impl Extent {
+    /// Whether compaction has replaced the file, which is then open only for its readers.
+    #[must_use]
+    pub fn is_replaced(&self) -> bool {
+        self.segment.is_replaced()
+    }
+
     /// Sends as much as the socket accepts, after skipping `skip` bytes. It may wait for the device.
     pub fn send_to(&self, socket: BorrowedFd<'_>, skip: usize) -> io::Result<usize> {
         self.file.send_to(socket, self.pos.saturating_add(as_u64(skip)), self.bytes.saturating_sub(skip))

@@ -295,6 +295,15 @@ impl<E: Entry> IndexFile<E> {
         Ok(())
     }
 
+    /// Removes the file and all entries.
+    pub(super) fn remove(&self, disk: &dyn Disk) -> Result<(), StoreError> {
+        let _writing = self.writing.lock();
+        super::segment::remove_if_there(disk, &self.path)?;
+        let written = Written::Known { count: 0, last: None };
+        *self.state.write() = State { written, file: FileTail::Clean, tail: Vec::new() };
+        Ok(())
+    }
+
     fn size(&self, disk: &dyn Disk) -> Result<u64, StoreError> {
         match disk.size(&self.path) {
             Ok(size) => Ok(size),

@@ -7,6 +7,7 @@
 
 mod append;
 mod checkpoint;
+mod compaction;
 mod continuity;
 mod directory;
 mod extent;
@@ -31,10 +32,12 @@ use std::sync::Arc;
 use parking_lot::{Mutex, RwLock};
 
 use crate::engine::Offset;
+use crate::engine::compaction::Progress;
 use crate::engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 
 pub use crate::engine::coordinator::rows::RecoveryPoint;
 pub use append::{Appended, SyncJob};
+pub use compaction::{Change, PROGRESS_FILE, Pass, PassLimits, Step, estimate_need, is_swap_file};
 pub use directory::{
     DirOwner, Leftovers, condemn_dir_of, delete_dir, delete_dir_of, dir_owner, dirs_with_records,
     is_from_unknown_start, is_partition, remove_condemned, remove_leftovers, write_topic_id,
@@ -51,6 +54,7 @@ pub use timestamps::{TimestampOffset, TimestampSearch};
 pub use txn_indexes::COUNTS_FILE;
 pub use verify::{Finding, FindingKind, VerifiedLog, verify};
 
+use compaction::{SwapGate, SwapRemains};
 use reader::Hints;
 use segment::{LogDir, Segment};
 
@@ -80,6 +84,8 @@ struct SharedLog {
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     epochs: RwLock<LeaderEpochs>,
     hints: Mutex<Hints>,
+    progress: Mutex<Progress>,
+    gate: SwapGate,
 }
 
 impl SharedLog {
@@ -98,6 +104,7 @@ impl SharedLog {
 ///    precedes the last one.
 /// 4. Delete old segments (`retention.rs`): `expired`, `roll` if the active segment has expired too, and a checkpoint.
 ///    Once the new log start is durable, `drop_below` and then `unlink`.
+/// 5. Compact (`compaction/swap.rs`): `apply` for each change that a [`Pass`] has prepared on another thread.
 ///
 /// A backup calls `span` and `keep_snapshots` (`span.rs`). This file has the accessors.
 pub struct Log {
@@ -120,6 +127,9 @@ pub struct Log {
     /// Segments that have left the log but whose files are not deleted yet, oldest first.
     dropped: VecDeque<Arc<Segment>>,
     snapshots: KeepSnapshots,
+    /// The base offset of a segment that must not get another batch.
+    overdue: Option<Offset>,
+    unfinished_swap: SwapRemains,
 }
 
 /// Which producer snapshots a checkpoint keeps.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 
+use crate::engine::compaction::Progress;
 use crate::engine::log::epochs::partition_metadata;
 use crate::engine::log::scan::Verdict;
 use crate::engine::log::segments::{FileKind, parse_file_name};
@@ -16,6 +17,7 @@ use crate::engine::{Offset, TopicId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX, read_file};
 use crate::store::log::checkpoint::{replace, write_epochs};
+use crate::store::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
 use crate::store::log::continuity::check_sealed;
 use crate::store::log::reader::Hints;
 use crate::store::log::recover::{ScanOutcome, recover};
@@ -178,6 +180,7 @@ impl Log {
             torn: recovered.torn,
         };
         let mut log = Self::assemble(found, epochs, recovered.stats, settings);
+        *log.shared.progress.lock() = listing.progress;
         // Until the next checkpoint, another startup would have to scan these bytes again.
         log.unverified_bytes = opened.scanned_bytes;
         if changed {
@@ -204,6 +207,8 @@ impl Log {
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
             hints: Mutex::new(Hints::default()),
+            progress: Mutex::default(),
+            gate: SwapGate::default(),
         };
         Self {
             settings,
@@ -219,6 +224,8 @@ impl Log {
             unverified_bytes: 0,
             dropped: VecDeque::new(),
             snapshots: KeepSnapshots::default(),
+            overdue: None,
+            unfinished_swap: SwapRemains::default(),
         }
     }
 }
@@ -255,6 +262,8 @@ pub(super) struct DirListing {
     temporaries: Vec<String>,
     /// The proven end that an earlier startup stored when it found damage.
     proven_end: Offset,
+    remains: SwapRemains,
+    pub(super) progress: Progress,
 }
 
 impl DirListing {
@@ -262,7 +271,8 @@ impl DirListing {
     /// snapshot covers its producers (C-64).
     pub(super) fn of(location: &LogDir, facts: &LogFacts<'_>) -> Result<Self, StoreError> {
         let mut found = Self::default();
-        for name in list(location)? {
+        let names = list(location)?;
+        for name in names.iter().cloned() {
             match parse_file_name(&name) {
                 Some((base, FileKind::Log)) => {
                     found.bases.insert(base);
@@ -279,6 +289,12 @@ impl DirListing {
                     }
                 }
             }
+        }
+        let bases: Vec<Offset> = found.bases.iter().copied().collect();
+        found.remains = SwapRemains::find(location, &names, &bases)?;
+        found.bases.retain(|base| !found.remains.superseded.contains(base));
+        if names.iter().any(|name| name == PROGRESS_FILE) {
+            found.progress = read_progress(location, bases.last().copied().unwrap_or(0))?;
         }
         let covered = facts.log_start.min(facts.point.map_or(0, |point| point.snapshot_at));
         let kept_from = found.bases.range(..=covered).next_back().or(found.bases.first()).copied();
@@ -300,6 +316,7 @@ impl DirListing {
     /// Removes the files that do not belong to the log. A damaged log must keep them, because an operator may restore
     /// what is missing.
     fn remove_obsolete(&self, location: &LogDir) -> Result<(), StoreError> {
+        self.remains.remove(location)?;
         for name in &self.temporaries {
             remove_if_there(&*location.disk, &location.dir.join(name))?;
         }

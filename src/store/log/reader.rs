@@ -13,7 +13,7 @@ use crate::engine::log::scan::check_shape;
 use crate::engine::partition::Aborted;
 use crate::store::StoreError;
 use crate::store::log::index_file::Lookup;
-use crate::store::log::segment::{Handle, Segment, path_text};
+use crate::store::log::segment::{Handle, Segment, SegmentId, path_text};
 use crate::store::log::window::{View, Walked, Window, as_u64};
 use crate::store::log::{ReadMode, SharedLog};
 
@@ -68,6 +68,7 @@ pub enum ReadOutcome {
 /// * Offset lookup: `offset_for_timestamp`, `max_timestamp` and `epoch_at` (`timestamps.rs`), and `epoch_end` (this
 ///   file).
 /// * Browsing in the console: `heads` and `aborted_entries` (this file).
+/// * Compaction: `compaction_need` and `layout` (`compaction/`).
 /// * Size and age: `bytes`, `segment_count` and `expired` (`retention.rs`).
 ///
 /// The groups are independent of each other.
@@ -117,7 +118,15 @@ impl LogReader {
     pub(super) fn at_first_batch<T: From<ReadOutcome>>(
         &self,
         request: &LogRead,
-        take: impl FnOnce(&Arc<Segment>, u64) -> Result<T, StoreError>,
+        take: impl Fn(&Arc<Segment>, u64) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        self.steady(request.mode, || ReadOutcome::WouldBlock.into(), || self.find_first_batch(request, &take))
+    }
+
+    fn find_first_batch<T: From<ReadOutcome>>(
+        &self,
+        request: &LogRead,
+        take: impl Fn(&Arc<Segment>, u64) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         if request.from >= request.limit {
             return Ok(empty_read(request.from).into());
@@ -166,6 +175,10 @@ impl LogReader {
         upper: Offset,
         mode: ReadMode,
     ) -> Result<Option<Vec<Aborted>>, StoreError> {
+        self.steady(mode, || None, || self.find_aborted(from, upper, mode))
+    }
+
+    fn find_aborted(&self, from: Offset, upper: Offset, mode: ReadMode) -> Result<Option<Vec<Aborted>>, StoreError> {
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let mut found = Vec::new();
@@ -191,6 +204,10 @@ impl LogReader {
     /// Returns the headers of the first `most` batches that overlap `range`. It blocks. Segments that are removed
     /// meanwhile are skipped, so the caller must check the log start afterward.
     pub fn heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
+        self.steady(ReadMode::Block, Vec::new, || self.find_heads(range, most))
+    }
+
+    fn find_heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
         let (from, limit) = (range.start, range.end);
         let request =
             LogRead { from, limit, max_bytes: 0, at_least_one: false, memory_bytes: 0, mode: ReadMode::Block };
@@ -231,7 +248,7 @@ impl LogReader {
 
     /// Finds the batch that holds the requested offset, or the first one after it.
     fn locate(&self, segment: &Arc<Segment>, request: &LogRead, sealed: bool) -> Result<Located, StoreError> {
-        if let Some(pos) = self.shared.hints.lock().find(segment.base, request.from) {
+        if let Some(pos) = self.shared.hints.lock().find(segment.id(), request.from) {
             return Ok(if pos < segment.bytes() { Located::At(pos) } else { Located::Beyond });
         }
         let located = match self.indexed_start(segment, request)? {
@@ -343,7 +360,7 @@ impl LogReader {
         match cut {
             BatchPrefix::Whole { bytes: 0, .. } => Ok(empty_read(request.from)),
             BatchPrefix::Whole { bytes, next_offset } => {
-                self.shared.hints.lock().record(segment.base, next_offset, pos.saturating_add(as_u64(bytes)));
+                self.shared.hints.lock().record(segment.id(), next_offset, pos.saturating_add(as_u64(bytes)));
                 // The unused memory is released now, because a response may wait a long time for its client.
                 piece.bytes.truncate(bytes);
                 piece.bytes.shrink_to_fit();
@@ -357,7 +374,7 @@ impl LogReader {
     /// Returns an upper bound for the end of the batches below the limit. It only avoids reading too much, so it does
     /// not read the index file.
     pub(super) fn end_of_limit(&self, segment: &Arc<Segment>, request: &LogRead) -> Result<u64, StoreError> {
-        if let Some(pos) = self.shared.hints.lock().find(segment.base, request.limit) {
+        if let Some(pos) = self.shared.hints.lock().find(segment.id(), request.limit) {
             return Ok(pos);
         }
         let holds = |entry: &OffsetEntry| segment.base.saturating_add(i64::from(entry.relative_offset)) < request.limit;
@@ -440,22 +457,22 @@ fn empty_read(from: Offset) -> ReadOutcome {
     ReadOutcome::Bytes { bytes: Bytes::new(), next_offset: from }
 }
 
-/// Caches where recent reads ended, so that a sequential consumer needs no index. Batches never move, so entries stay
-/// valid.
+/// Caches where recent reads ended, so that a sequential consumer needs no index. Batches never move within a
+/// segment, so entries stay valid.
 #[derive(Default)]
 pub(super) struct Hints {
-    positions: [Option<(Offset, Offset, u64)>; HINTS],
+    positions: [Option<(SegmentId, Offset, u64)>; HINTS],
     next: usize,
     /// A read of an extent has failed. Later reads are copied, because a response cannot report an error once it is
     /// being sent.
     pub(super) has_failed: bool,
-    /// The base offset of a segment, and its bytes that were last found missing from the page cache.
-    pub(super) cold: (Offset, Range<u64>),
+    /// A segment, and its bytes that were last found missing from the page cache.
+    pub(super) cold: (SegmentId, Range<u64>),
 }
 
 impl Hints {
-    pub(super) fn must_copy(&mut self, base: Offset, pos: u64) -> bool {
-        let is_cold = self.cold.0 == base && self.cold.1.contains(&pos);
+    pub(super) fn must_copy(&mut self, segment: SegmentId, pos: u64) -> bool {
+        let is_cold = self.cold.0 == segment && self.cold.1.contains(&pos);
         if is_cold {
             // The reader has brought the earlier bytes into the cache.
             self.cold.1.start = pos;
@@ -463,17 +480,17 @@ impl Hints {
         self.has_failed || is_cold
     }
 
-    fn find(&self, base: Offset, offset: Offset) -> Option<u64> {
-        let known = |hint: &&(Offset, Offset, u64)| hint.0 == base && hint.1 == offset;
+    fn find(&self, segment: SegmentId, offset: Offset) -> Option<u64> {
+        let known = |hint: &&(SegmentId, Offset, u64)| hint.0 == segment && hint.1 == offset;
         self.positions.iter().flatten().find(known).map(|(_, _, pos)| *pos)
     }
 
-    pub(super) fn record(&mut self, base: Offset, offset: Offset, pos: u64) {
-        if self.find(base, offset).is_some() {
+    pub(super) fn record(&mut self, segment: SegmentId, offset: Offset, pos: u64) {
+        if self.find(segment, offset).is_some() {
             return;
         }
         if let Some(hint) = self.positions.get_mut(self.next) {
-            *hint = Some((base, offset, pos));
+            *hint = Some((segment, offset, pos));
         }
         self.next = self.next.wrapping_add(1) % HINTS;
     }

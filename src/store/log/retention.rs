@@ -11,7 +11,7 @@ use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::segment::{Segment, path_text};
 use crate::store::log::window::as_u64;
-use crate::store::log::{FileState, Log, LogReader, RecoveryPoint, SharedLog};
+use crate::store::log::{FileState, Log, LogReader, ReadMode, RecoveryPoint, SharedLog};
 
 /// The number and total size of the segments that left the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -27,15 +27,15 @@ pub enum FilesLeft {
     More,
 }
 
-impl SharedLog {
-    fn extents(&self, end: Offset) -> Vec<SegmentSpan> {
-        let segments = self.segments();
-        let ends = segments.iter().skip(1).map(|next| next.base).chain([end]);
-        let extent =
-            |(segment, end): (&Arc<Segment>, Offset)| SegmentSpan { base: segment.base, end, bytes: segment.bytes() };
-        segments.iter().zip(ends).map(extent).collect()
-    }
+/// Describes the segments of a log that ends at `end`.
+pub(super) fn spans(segments: &[Arc<Segment>], end: Offset) -> Vec<SegmentSpan> {
+    let ends = segments.iter().skip(1).map(|next| next.base).chain([end]);
+    let span =
+        |(segment, end): (&Arc<Segment>, Offset)| SegmentSpan { base: segment.base, end, bytes: segment.bytes() };
+    segments.iter().zip(ends).map(span).collect()
+}
 
+impl SharedLog {
     /// Returns the end offset of the last expired segment.
     fn expired(
         &self,
@@ -44,7 +44,8 @@ impl SharedLog {
         end: Offset,
         now_ms: i64,
     ) -> Result<Option<Offset>, StoreError> {
-        let (segments, extents) = (self.segments(), self.extents(end));
+        let segments = self.segments();
+        let extents = spans(&segments, end);
         let mut time_of = |at: usize| match segments.get(at) {
             Some(segment) => segment.written_ms(now_ms),
             None => Ok(i64::MAX),
@@ -57,7 +58,7 @@ impl SharedLog {
 impl Segment {
     /// Returns the segment's largest timestamp. If that is missing or in the future, the file's modification time is
     /// used. A future timestamp would otherwise retain this segment and all later ones forever (C-79).
-    fn written_ms(&self, now_ms: i64) -> Result<i64, StoreError> {
+    pub(super) fn written_ms(&self, now_ms: i64) -> Result<i64, StoreError> {
         match self.largest()? {
             Some((timestamp, _)) if (0..=now_ms).contains(&timestamp) => Ok(timestamp),
             Some(_) | None => modified_ms(self.disk(), &self.path()),
@@ -74,7 +75,7 @@ impl LogReader {
         end: Offset,
         now_ms: i64,
     ) -> Result<Option<Offset>, StoreError> {
-        self.shared.expired(retention, limit, end, now_ms)
+        self.steady(ReadMode::Block, || None, || self.shared.expired(retention, limit, end, now_ms))
     }
 
     /// The total size of all segments, without indexes.
@@ -93,7 +94,7 @@ impl Log {
     /// Describes all segments, oldest first.
     #[must_use]
     pub fn extents(&self) -> Vec<SegmentSpan> {
-        self.shared.extents(self.next_offset)
+        spans(&self.shared.segments(), self.next_offset)
     }
 
     /// Returns the end offset of the last expired segment, which is at most `limit`. If that is the active segment, it
@@ -197,7 +198,7 @@ pub fn end_of(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Resu
 }
 
 /// Describes the segments of an unopened log from file names and sizes.
-fn list_segments(disk: &dyn Disk, dir: &Path) -> Result<Vec<SegmentSpan>, StoreError> {
+pub(super) fn list_segments(disk: &dyn Disk, dir: &Path) -> Result<Vec<SegmentSpan>, StoreError> {
     let names = match disk.list(dir) {
         Ok(names) => names,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -238,6 +239,6 @@ fn estimate_newest_ms(disk: &dyn Disk, dir: &Path, base: Offset, now_ms: i64) ->
     }
 }
 
-fn modified_ms(disk: &dyn Disk, path: &Path) -> Result<i64, StoreError> {
+pub(super) fn modified_ms(disk: &dyn Disk, path: &Path) -> Result<i64, StoreError> {
     disk.modified_ms(path).map_err(|error| StoreError::from_read(&path_text(path), &error))
 }

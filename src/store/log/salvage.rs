@@ -15,6 +15,7 @@ use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::Disk;
 use crate::store::log::checkpoint::snapshots;
+use crate::store::log::compaction::SwapGate;
 use crate::store::log::continuity::check_end;
 use crate::store::log::index_file::IndexFile;
 use crate::store::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
@@ -85,6 +86,8 @@ impl Log {
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
             hints: Mutex::new(Hints::default()),
+            progress: Mutex::new(listing.progress),
+            gate: SwapGate::default(),
         };
         Ok(Salvaged { reader: LogReader::new(Arc::new(shared)), end: next_offset, leader_epoch })
     }
@@ -121,7 +124,7 @@ fn readable_prefix(
             }
         }
         let segment = Segment::new(location, base, size, &Indexes::New);
-        let reached = verify(&segment, size, settings)?;
+        let reached = verify(&segment, size, settings, listing.progress.gaps_end)?;
         front.push(Arc::new(segment));
         end = reached.expected.next_offset;
         if reached.pos < size {
@@ -132,7 +135,12 @@ fn readable_prefix(
 }
 
 /// Scans a segment up to its first invalid batch or unreadable byte.
-fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<ScanCursor, StoreError> {
+fn verify(
+    segment: &Segment,
+    size: u64,
+    settings: &SegmentSettings,
+    gaps_end: Offset,
+) -> Result<ScanCursor, StoreError> {
     let expected = Expected { next_offset: segment.base, leader_epoch: 0 };
     let mut at = ScanCursor { pos: 0, expected, stats: SegmentStats::empty(segment.base, 0) };
     segment.sync()?;
@@ -144,14 +152,14 @@ fn verify(segment: &Segment, size: u64, settings: &SegmentSettings) -> Result<Sc
     };
     let mut window = Window::new(Arc::clone(&source), segment.path(), size, WALK_BYTES);
     while at.pos < size {
-        let batch = match verify_batch(&mut window, at.pos, Some(at.expected)) {
+        let verify = |window: &mut Window| {
+            let expected = at.expected.across_gap(window.walk(at.pos)?.base_offset(), gaps_end);
+            verify_batch(window, at.pos, Some(expected))
+        };
+        let batch = match verify(&mut window) {
             Ok(batch) => batch,
             // The error may come from read-ahead beyond the batch, so the batch is read again alone.
-            Err(_) => match verify_batch(
-                &mut Window::new(Arc::clone(&source), segment.path(), size, 1),
-                at.pos,
-                Some(at.expected),
-            ) {
+            Err(_) => match verify(&mut Window::new(Arc::clone(&source), segment.path(), size, 1)) {
                 Ok(batch) => batch,
                 Err(_) => break,
             },

@@ -39,10 +39,16 @@ impl LogDir {
     }
 }
 
+pub(super) type SegmentId = (Offset, u64);
+
 /// A segment. Readers may hold it after it has left the log.
 pub(super) struct Segment {
     pub(super) location: LogDir,
     pub(super) base: Offset,
+    /// Tells a segment that compaction has written from the earlier ones with its base offset.
+    layout: u64,
+    /// Whether compaction has replaced the segment.
+    replaced: AtomicBool,
     /// The length that readers may use. It covers only whole batches whose index entries have been added.
     bytes: AtomicU64,
     /// The file is opened on first use and is never closed while it has unflushed bytes.
@@ -105,6 +111,8 @@ impl Segment {
         Self {
             location: location.clone(),
             base,
+            layout: 0,
+            replaced: AtomicBool::new(false),
             bytes: AtomicU64::new(bytes),
             file: Mutex::new(None),
             synced: Mutex::new(SyncState::Trusted),
@@ -127,6 +135,23 @@ impl Segment {
         *segment.file.lock() = Some(file);
         segment.set_largest(None);
         Ok(segment)
+    }
+
+    pub(super) fn of_layout(self, layout: u64) -> Self {
+        Self { layout, ..self }
+    }
+
+    /// Identifies the contents of the segment's file within one opening of the log.
+    pub(super) fn id(&self) -> SegmentId {
+        (self.base, self.layout)
+    }
+
+    pub(super) fn set_replaced(&self) {
+        self.replaced.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_replaced(&self) -> bool {
+        self.replaced.load(Ordering::Relaxed)
     }
 
     pub(super) fn path(&self) -> PathBuf {
@@ -319,7 +344,7 @@ impl Segment {
 }
 
 /// The byte interval of a rebuilt index, which is Kafka's default.
-const REBUILD_INTERVAL: u32 = 4096;
+pub(super) const REBUILD_INTERVAL: u32 = 4096;
 
 pub(super) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), StoreError> {
     match disk.remove(path) {

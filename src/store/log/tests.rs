@@ -2,6 +2,7 @@
 
 mod again;
 mod append;
+mod compact;
 mod counting;
 mod crash;
 mod damage;

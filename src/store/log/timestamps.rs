@@ -54,6 +54,15 @@ impl LogReader {
         within: Range<Offset>,
         reach: CodecBudget,
     ) -> Result<TimestampSearch, StoreError> {
+        self.steady(ReadMode::Block, || TimestampSearch::Nothing, || self.find_timestamp(wanted, &within, reach))
+    }
+
+    fn find_timestamp(
+        &self,
+        wanted: i64,
+        within: &Range<Offset>,
+        reach: CodecBudget,
+    ) -> Result<TimestampSearch, StoreError> {
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
             if is_below(&segments, at, within.start)
@@ -64,7 +73,7 @@ impl LogReader {
             if segment.base >= within.end {
                 break;
             }
-            match search(segment, wanted, &within, reach)? {
+            match search(segment, wanted, within, reach)? {
                 TimestampSearch::Found(found) if found.offset >= within.end => return Ok(TimestampSearch::Nothing),
                 TimestampSearch::Nothing => {}
                 sought @ (TimestampSearch::Found(_) | TimestampSearch::BeyondReach) => return Ok(sought),
@@ -75,17 +84,26 @@ impl LogReader {
 
     /// Finds the first record with the log's largest timestamp, if it is inside `within` (T-522). It blocks.
     pub fn max_timestamp(&self, within: Range<Offset>, reach: CodecBudget) -> Result<TimestampSearch, StoreError> {
-        let mut largest: Option<i64> = None;
+        self.steady(ReadMode::Block, || TimestampSearch::Nothing, || self.find_max_timestamp(&within, reach))
+    }
+
+    fn find_max_timestamp(&self, within: &Range<Offset>, reach: CodecBudget) -> Result<TimestampSearch, StoreError> {
+        let (mut largest, gaps_end) = (None, self.shared.progress.lock().gaps_end);
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
             // The files of a segment below the log start may be deleted already.
             if is_below(&segments, at, within.start) {
                 continue;
             }
-            largest = largest.max(segment.largest()?.map(|(timestamp, _)| timestamp));
+            largest = largest.max(match segment.largest()? {
+                Some((timestamp, offset)) if offset < gaps_end && Some(timestamp) > largest => {
+                    largest_with_record(segment, timestamp, offset)?
+                }
+                found => found.map(|(timestamp, _)| timestamp),
+            });
         }
         match largest {
-            Some(timestamp) => self.offset_for_timestamp(timestamp, within, reach),
+            Some(timestamp) => self.find_timestamp(timestamp, within, reach),
             None => Ok(TimestampSearch::Nothing),
         }
     }
@@ -100,6 +118,21 @@ impl LogReader {
             ReadOutcome::WouldBlock | ReadOutcome::Gone => None,
         })
     }
+}
+
+/// Returns the largest timestamp of a compacted segment's records. The batch at `offset` has the segment's largest
+/// `timestamp`, but may have lost all its records.
+fn largest_with_record(segment: &Segment, timestamp: i64, offset: Offset) -> Result<Option<i64>, StoreError> {
+    if segment.batch_with(offset, segment.bytes())?.is_some_and(|header| header.count > 0) {
+        return Ok(Some(timestamp));
+    }
+    let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
+    let (mut pos, mut largest) = (0_u64, None);
+    while let Walked::Batch(header, size) = window.walk(pos)? {
+        largest = largest.max(Some(header.max_timestamp).filter(|timestamp| header.count > 0 && *timestamp >= 0));
+        pos = pos.saturating_add(as_u64(size));
+    }
+    Ok(largest)
 }
 
 /// Whether segment number `at` is entirely below `offset`.

@@ -44,6 +44,15 @@ impl Log {
         }
         Ok(())
     }
+
+    /// Removes a segment from the counts file. Returns whether it was there.
+    pub(super) fn forget_count(&self, base: Offset) -> Result<bool, StoreError> {
+        let mut counts = read_counts(&self.shared.location)?;
+        if counts.remove(&base).is_none() {
+            return Ok(false);
+        }
+        replace(&self.shared.location, COUNTS_FILE, counts_text(counts).as_bytes()).map(|()| true)
+    }
 }
 
 /// Formats the counts file from each segment's base offset and entry count.

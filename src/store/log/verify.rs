@@ -14,6 +14,7 @@ use crate::engine::{Now, Offset};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::log::LogFacts;
+use crate::store::log::compaction::{SwapRemains, read_progress};
 use crate::store::log::directory::read_text;
 use crate::store::log::open::EPOCHS_FILE;
 use crate::store::log::recover::{next_valid_batch, verify_batch};
@@ -89,7 +90,10 @@ pub fn verify(
     let facts = &LogFacts { proven_end: stored.fold(facts.proven_end, Offset::max), ..*facts };
     let files: Vec<(Offset, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
     let of = |kind| files.iter().filter(move |(_, found)| *found == kind).map(|(base, _)| *base);
-    let bases: Vec<Offset> = of(FileKind::Log).collect();
+    let mut bases: Vec<Offset> = of(FileKind::Log).collect();
+    let superseded = SwapRemains::find(&location, &names, &bases)?.superseded;
+    bases.retain(|base| !superseded.contains(base));
+    let gaps_end = read_progress(&location, bases.last().copied().unwrap_or(0))?.gaps_end;
     let first = bases.first().copied().unwrap_or(0);
     let mut walk = LogVerifier {
         location,
@@ -100,12 +104,17 @@ pub fn verify(
         found: VerifiedLog { end: first, ..VerifiedLog::default() },
         knows_epochs: true,
         ending: TailState::Open,
+        gaps_end,
     };
     walk.check_start(&bases)?;
     for (at, base) in bases.iter().enumerate() {
         walk.segment(*base, bases.get(at.saturating_add(1)).is_none(), progress)?;
     }
     walk.check_end(first)?;
+    for base in superseded {
+        let what = "was merged into an earlier segment by compaction, and the next start removes it";
+        walk.found.findings.push(Finding::unfinished(walk.location.path(base, FileKind::Log), None, what));
+    }
     for offset in of(FileKind::Snapshot) {
         let bytes = read_snapshot(&walk.location, offset)?;
         if let Err(invalid) = Partition::new(0, 0).restore(&bytes, Now::default()) {
@@ -127,6 +136,8 @@ struct LogVerifier<'a> {
     /// Whether all leader epochs so far are known. Only the first unknown one is reported.
     knows_epochs: bool,
     ending: TailState,
+    /// Compaction may have removed batches below this offset, including the first ones of a leader epoch.
+    gaps_end: Offset,
 }
 
 /// Whether the log needs recovery. It may even after a clean shutdown, if it has not been opened since an earlier
@@ -186,7 +197,7 @@ impl LogVerifier<'_> {
             let path = self.location.dir.join(EPOCHS_FILE);
             let within = |epochs: &LeaderEpochs| {
                 let entries = epochs.entries().iter().copied();
-                entries.filter(|(_, start)| *start > first && *start < end).collect::<Vec<_>>()
+                entries.filter(|(_, start)| *start > first.max(self.gaps_end) && *start < end).collect::<Vec<_>>()
             };
             let stored = LeaderEpochs::from_text(&read_text(&*self.location.disk, &path)?);
             if stored.is_none_or(|stored| within(&stored) != within(&self.epochs)) {
@@ -220,7 +231,8 @@ impl LogVerifier<'_> {
         let is_fixed = !is_last || self.ending == TailState::Closed;
         let (mut pos, mut batches) = (0_u64, 0_u64);
         while pos < size {
-            let (header, length) = match verify_batch(&mut window, pos, Some(self.expected))? {
+            let expected = self.expected.across_gap(window.walk(pos)?.base_offset(), self.gaps_end);
+            let (header, length) = match verify_batch(&mut window, pos, Some(expected))? {
                 Ok(found) => found,
                 Err(flaw) => {
                     indexes.give_up();

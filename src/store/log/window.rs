@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::engine::Offset;
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::log::scan::{Flaw, check_shape};
 use crate::store::StoreError;
@@ -37,6 +38,15 @@ pub(super) enum Walked {
     /// The header is not in the page cache.
     WouldBlock,
     Flawed(Flaw),
+}
+
+impl Walked {
+    pub(super) fn base_offset(&self) -> Option<Offset> {
+        match self {
+            Self::Batch(header, _) => Some(header.base_offset),
+            Self::End | Self::WouldBlock | Self::Flawed(_) => None,
+        }
+    }
 }
 
 impl Window {

@@ -22,7 +22,8 @@ const PAUSE: Duration = Duration::from_millis(270);
 const SLICES: usize = 8;
 
 pub(super) struct Counts {
-    parts: Mutex<BTreeMap<PartitionId, RecordCount>>,
+    /// Each count is kept with the layout of its log, because compaction makes it void.
+    parts: Mutex<BTreeMap<PartitionId, (u64, RecordCount)>>,
     background: Arc<Semaphore>,
 }
 
@@ -37,15 +38,18 @@ impl Console {
     /// reached the high watermark. This function blocks.
     pub(super) fn count(&self, log: &Readable, max: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
         let (view, mut parts) = (log.published, self.counts.parts.lock());
-        let count = parts.entry(log.part()).or_default();
-        if count.range.start < view.log_start {
-            *count = RecordCount::starting_at(view.log_start);
+        let ((counted_layout, count), layout) = (parts.entry(log.part()).or_default(), log.layout());
+        if count.range.start < view.log_start || *counted_layout != layout {
+            (*counted_layout, *count) = (layout, RecordCount::starting_at(view.log_start));
         }
         while count.range.end < view.high_watermark {
             if view.high_watermark - count.range.end > max || Instant::now() >= deadline {
                 return Ok(None);
             }
-            let heads = self.broker.batch_heads(log, &(count.range.end..view.high_watermark), HEADS)?;
+            let heads = match self.broker.batch_heads(log, &(count.range.end..view.high_watermark), HEADS) {
+                Err(_) if log.was_compacted() => return Ok(None),
+                heads => heads?,
+            };
             if heads.is_empty() {
                 count.range.end = view.high_watermark;
             }

@@ -27,6 +27,8 @@ const SCAN_TIME: Duration = Duration::from_secs(2);
 /// one core from producers, and a person who searches once does not wait at all.
 const SEARCH_PAUSE_FACTOR: u32 = 40;
 const MAX_SEARCH_PAUSE: Duration = Duration::from_millis(1_500);
+/// A page is read again if compaction replaced segments meanwhile.
+const PAGE_TRIES: u32 = 3;
 /// The size at which the key, the value and the headers of a single record are truncated in JSON.
 const RECORD_CUT_BYTES: usize = 1 << 20;
 
@@ -110,24 +112,41 @@ impl Console {
             return self.reply(self.ends_only(&parts).await);
         }
         let throttle = if rows.search.is_empty() { None } else { Some(self.scans.throttle_search().await?) };
-        let direction =
-            if matches!(from, Start::Newest | Start::Before(_)) { Direction::Backward } else { Direction::Forward };
-        let (logs, unreadable) = self.open_logs(&parts).await?;
-        let mut cursors = Vec::new();
-        for (index, log) in logs {
-            let view = log.published;
-            let end = if rows.only_committed { view.last_stable } else { view.high_watermark };
-            let at = self.start_offset(&from, index, &log).await?.max(view.log_start);
-            let left = if direction == Direction::Forward { at..end } else { view.log_start..at.min(end) };
-            cursors.push(Cursor::new(index, log, left));
-        }
-        let (mut page, took) = self.read_page(cursors, direction, rows, caller).await?;
+        let mut tries_left = PAGE_TRIES;
+        let ((mut page, took), unreadable) = loop {
+            let (logs, unreadable) = self.open_logs(&parts).await?;
+            let read = self.page_from(&logs, &from, rows.clone(), caller).await;
+            tries_left -= 1;
+            if tries_left == 0 || !logs.iter().any(|(_, log)| log.was_compacted()) {
+                break (read?, unreadable);
+            }
+        };
         if let Some(mut next) = throttle {
             *next = Instant::now() + (took * SEARCH_PAUSE_FACTOR).min(MAX_SEARCH_PAUSE);
         }
         page.scan.partitions_left_out = parts.len().saturating_sub(MAX_PARTITIONS);
         page.scan.unreadable.extend(unreadable);
         self.reply(page)
+    }
+
+    async fn page_from(
+        self: &Arc<Self>,
+        logs: &[(i32, Readable)],
+        from: &Start,
+        rows: Rows,
+        caller: &Caller,
+    ) -> Result<(RecordPage, Duration), ApiError> {
+        let direction =
+            if matches!(from, Start::Newest | Start::Before(_)) { Direction::Backward } else { Direction::Forward };
+        let mut cursors = Vec::new();
+        for (index, log) in logs {
+            let view = log.published;
+            let end = if rows.only_committed { view.last_stable } else { view.high_watermark };
+            let at = self.start_offset(from, *index, log).await?.max(view.log_start);
+            let left = if direction == Direction::Forward { at..end } else { view.log_start..at.min(end) };
+            cursors.push(Cursor::new(*index, log.clone(), left));
+        }
+        self.read_page(cursors, direction, rows, caller).await
     }
 
     async fn ends_only(&self, parts: &[(i32, PartitionId)]) -> RecordPage {

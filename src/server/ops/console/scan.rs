@@ -24,6 +24,7 @@ const MAX_BATCH_BYTES: usize = 8 << 20;
 const MAX_ROW_BYTES: usize = 4 << 20;
 /// Batch headers that are read at a time.
 const HEADS: u8 = 128;
+const MAX_REACH: i64 = 1 << 40;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Direction {
@@ -73,6 +74,8 @@ pub(super) struct Cursor {
     /// The decoded offsets of the first of those batches, and the matching rows in them.
     decoded: Range<Offset>,
     rows: VecDeque<Item>,
+    /// The number of offsets whose headers are read at a time. It grows in the gaps of a compacted log.
+    reach: i64,
     has_failed: bool,
 }
 
@@ -86,6 +89,7 @@ impl Cursor {
             aborted: Vec::new(),
             decoded: 0..0,
             rows: VecDeque::new(),
+            reach: HEADS.into(),
             has_failed: false,
         }
     }
@@ -94,7 +98,7 @@ impl Cursor {
     fn sort_key(&self, direction: Direction) -> Option<i64> {
         let (batch, row) = (self.heads.front()?.header, self.rows.front().map(|row| row.timestamp_unix_ms));
         Some(match direction {
-            Direction::Forward => row.unwrap_or(batch.record_timestamp(0)),
+            Direction::Forward => row.unwrap_or(batch.first_timestamp()),
             Direction::Backward => row.unwrap_or(batch.max_timestamp).saturating_neg(),
         })
     }
@@ -229,9 +233,13 @@ impl<'a> Scan<'a> {
     }
 
     fn read_heads(&self, cursor: &mut Cursor) -> Result<(), Stop> {
-        let range = self.direction.first(&cursor.left, HEADS.into());
-        let mut heads = self.broker.batch_heads(&cursor.log, &range, HEADS.into())?;
-        if heads.is_empty() {
+        let range = self.direction.first(&cursor.left, cursor.reach);
+        let mut heads = self.broker.batch_heads(&cursor.log, &range, usize::from(HEADS) + 1)?;
+        if heads.len() > HEADS.into() {
+            cursor.reach = (cursor.reach / 4).max(HEADS.into());
+            return Ok(());
+        } else if heads.is_empty() {
+            cursor.reach = (cursor.reach * 2).min(MAX_REACH);
             cursor.left = self.direction.after(&cursor.left, &range);
         } else if heads.iter().any(|head| head.header.is_transactional()) {
             cursor.aborted = self.broker.aborted_in(&cursor.log, &range)?;

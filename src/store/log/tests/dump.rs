@@ -38,3 +38,20 @@ fn a_directory_for_kafkas_tools() {
     let list = log.reader().aborted(0, log.next_offset(), ReadMode::Block).unwrap().unwrap();
     assert_eq!(list, aborted_oracle(&rig.aborted, 0, log.next_offset()));
 }
+
+/// Writes a compacted log beside that one. It has every codec, gaps, delete horizons and batches without records.
+#[test]
+fn a_compacted_directory_for_kafkas_tools() {
+    let temporary = tempfile::tempdir().unwrap();
+    let root = std::env::var("ONCELOG_DUMPLOG_DIR").map_or(temporary.path().to_path_buf(), Into::into);
+    let log = Log::create(Arc::new(OsDisk::new(&root).unwrap()), Path::new("compacted-0"), TOPIC, 1, SETTINGS).unwrap();
+    let mut log = compact::Compacted::on(Rig { log, ..Rig::new() });
+    compact::history(16).iter().chain(&[compact::Act::Compact(1 << 16)]).for_each(|act| log.play(act));
+    let batches = split(&read_all(&log.rig.log.reader(), log.rig.log.next_offset()));
+    let headers: Vec<Header> = batches.iter().map(|batch| Header::read(batch).unwrap()).collect();
+    assert!(headers.iter().any(|header| header.count == 0));
+    assert!(headers.iter().any(|header| header.has_delete_horizon() && header.is_control()));
+    assert!(headers.iter().any(|header| header.has_delete_horizon() && !header.is_control()));
+    assert!((0..=4).all(|codec| headers.iter().any(|header| header.codec() == codec && header.count == 1)));
+    log.rig.checkpoint();
+}

@@ -316,6 +316,40 @@ STORAGE = [
         unit="ops",
         width=6,
     ),
+    series(
+        "Compaction",
+        "Bytes per second that compaction reads, and by which it shrinks partition logs.",
+        [
+            ("sum by (instance) (rate(oncelog_compaction_read_bytes_total{@}[~]))", "{{instance}} read"),
+            ("sum by (instance) (rate(oncelog_compaction_removed_bytes_total{@}[~]))", "{{instance}} removed"),
+        ],
+        unit="Bps",
+        width=6,
+    ),
+    series(
+        "Bytes to compact",
+        "Size of the segments that compaction could cover and has not yet. A log is compacted when they reach "
+        "min.cleanable.dirty.ratio of it.",
+        [("sum by (instance) (oncelog_compaction_dirty_bytes{@})", "{{instance}}")],
+        unit="bytes",
+        width=6,
+    ),
+    series(
+        "Compaction passes",
+        "Completed passes over a partition per second.",
+        [("sum by (instance) (rate(oncelog_compaction_passes_total{@}[~]))", "{{instance}}")],
+        unit="ops",
+        width=6,
+    ),
+    stat(
+        "Failed compactions",
+        "Partitions whose last compaction failed, for example on a full disk or a damaged segment. They are served as "
+        "before and keep growing. The broker's log has the reason.",
+        "sum(oncelog_compaction_failed_partitions{@})",
+        at=steps((1, YELLOW)),
+        spark=False,
+        width=6,
+    ),
     stat(
         "Unverified bytes",
         "Bytes of partition logs that recovery would have to verify if the broker crashed now.",

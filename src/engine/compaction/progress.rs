@@ -1,0 +1,37 @@
+//! How far a log is compacted, and the text of the file that stores this.
+
+use crate::engine::Offset;
+
+/// The default describes a log that was never compacted.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// Offsets may be missing between the batches of a segment that begins below this offset, and nowhere else.
+    pub gaps_end: Offset,
+    /// No record below this offset is followed by another with its key below this offset. Later records are dirty.
+    pub clean_end: Offset,
+    /// The offset that the last pass set out to reach. Passes continue until `clean_end` is there.
+    pub goal_end: Offset,
+    /// The earliest delete horizon at which a pass can remove a tombstone or a marker.
+    pub horizon_ms: Option<i64>,
+}
+
+impl Progress {
+    /// Returns a version, the fields, and a checksum of those two lines. A wrong `clean_end` could let a record outlive
+    /// its tombstone.
+    #[must_use]
+    pub fn to_text(&self) -> String {
+        let Self { gaps_end, clean_end, goal_end, horizon_ms } = *self;
+        let lines = format!("0\n{gaps_end} {clean_end} {goal_end} {}\n", horizon_ms.unwrap_or(-1));
+        format!("{lines}{:08x}\n", crc32c::crc32c(lines.as_bytes()))
+    }
+
+    /// The reverse of [`to_text`](Self::to_text); `None` for any other text.
+    #[must_use]
+    pub fn from_text(text: &str) -> Option<Self> {
+        let mut fields = text.lines().nth(1)?.split(' ');
+        let mut next = || fields.next().and_then(|field| field.parse::<i64>().ok());
+        let (gaps_end, clean_end, goal_end, horizon_ms) = (next()?, next()?, next()?, next()?);
+        let progress = Self { gaps_end, clean_end, goal_end, horizon_ms: Some(horizon_ms).filter(|ms| *ms >= 0) };
+        (progress.to_text() == text).then_some(progress)
+    }
+}

@@ -1,0 +1,157 @@
+//! Decides what a pass keeps of each batch.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::KeyMap;
+use crate::engine::batch::recompress::Recompressed;
+use crate::engine::batch::thin::{Survivors, each_record, header_only, thin};
+use crate::engine::batch::{Header, RecordsError};
+use crate::engine::{Epoch, Offset};
+
+/// A rewritten batch may be this much larger than twice the original, whose producer may have compressed it better.
+const MAX_GROWTH_BYTES: usize = 16 << 20;
+
+/// The last write of a producer that the partition remembers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LastWrite {
+    /// The data batch that ends at this offset.
+    Batch(Offset),
+    /// A marker that raised the producer's epoch to this one.
+    Marker(Epoch),
+}
+
+/// What holds for a whole pass.
+pub struct SieveRules {
+    /// The latest offset of each key among the dirty records below `map_end`, without aborted ones (T-551).
+    pub map: KeyMap,
+    pub map_end: Offset,
+    pub producers: BTreeMap<i64, LastWrite>,
+    pub now_ms: i64,
+    pub delete_retention_ms: i64,
+}
+
+/// What the log says about a batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the two facts are independent")]
+pub struct Place {
+    /// Whether a transaction index lists the batch's transaction as aborted.
+    pub is_aborted: bool,
+    /// Whether the batch is the last of the segment that is being written. It always stays, at least as a header. Each
+    /// segment thus ends where the next begins, and a consumer always gets a batch that moves it on (T-556).
+    pub ends_segment: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fate {
+    Kept,
+    Rewritten(Vec<u8>),
+    Dropped,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum SieveError {
+    #[error("the records cannot be read ({0:?})")]
+    Records(RecordsError),
+    #[error("the batch would grow too much if it were compressed again")]
+    TooLarge,
+}
+
+/// The state that a pass carries from batch to batch, across all segments (T-557).
+#[derive(Debug, Clone, Default)]
+pub struct Sieve {
+    /// The producers with a kept batch that no marker has followed yet.
+    unended: BTreeSet<i64>,
+    /// The earliest delete horizon at which a later pass can remove something.
+    pub horizon_ms: Option<i64>,
+}
+
+impl Sieve {
+    /// Decides on the next batch of the log. All transactions that it belongs to must be complete.
+    pub fn sift(
+        &mut self,
+        batch: &[u8],
+        header: &Header,
+        place: Place,
+        rules: &SieveRules,
+    ) -> Result<Fate, SieveError> {
+        if header.is_control() {
+            return self.marker(batch, header, place, rules);
+        }
+        let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Batch(header.last_offset()));
+        let fate = match if place.is_aborted { Fate::Dropped } else { self.records(batch, header, rules)? } {
+            Fate::Dropped if !place.ends_segment && !is_last_write => return Ok(Fate::Dropped),
+            Fate::Dropped if header.count == 0 => Fate::Kept,
+            Fate::Dropped => Fate::Rewritten(header_only(batch, header)),
+            fate @ (Fate::Kept | Fate::Rewritten(_)) => fate,
+        };
+        if header.is_transactional() {
+            self.unended.insert(header.producer_id);
+        }
+        Ok(fate)
+    }
+
+    /// A record without a key stays. It was written before the topic was compacted, and nothing can replace it (C-78).
+    fn records(&mut self, batch: &[u8], header: &Header, rules: &SieveRules) -> Result<Fate, SieveError> {
+        let has_expired = header.has_delete_horizon() && header.base_timestamp <= rules.now_ms;
+        let (mut survivors, mut has_tombstone) = (Survivors::default(), false);
+        each_record(batch, header, |record| {
+            let is_tombstone = record.key.is_some() && !record.has_value;
+            let latest = record.key.and_then(|key| rules.map.get(&key));
+            let stays = latest.is_none_or(|latest| latest <= record.offset) && !(is_tombstone && has_expired);
+            has_tombstone |= stays && is_tombstone;
+            survivors.push(record, stays);
+        })
+        .map_err(SieveError::Records)?;
+        // A tombstone beyond the map has not removed the earlier records of its key yet, so its time must not run.
+        let expires = has_tombstone && header.last_offset() < rules.map_end;
+        let horizon_ms = if expires { self.schedule(header, rules) } else { None };
+        match survivors.count() {
+            0 => Ok(Fate::Dropped),
+            count if count == header.count && horizon_ms.is_none() => Ok(Fate::Kept),
+            _ => rewritten(batch, header, &survivors, horizon_ms),
+        }
+    }
+
+    /// A marker outlives all batches of its transaction by `delete.retention.ms` (T-552). Its key means nothing (T-553).
+    fn marker(&mut self, batch: &[u8], header: &Header, place: Place, rules: &SieveRules) -> Result<Fate, SieveError> {
+        let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Marker(header.producer_epoch));
+        if self.unended.remove(&header.producer_id) {
+            return Ok(Fate::Kept);
+        }
+        if header.has_delete_horizon() && header.base_timestamp <= rules.now_ms {
+            if place.ends_segment || is_last_write {
+                return Ok(Fate::Kept);
+            }
+            // A crash can leave the old transaction index beside the new segment. An entry without its marker would
+            // hide the producer's later transactions, so the entry goes one pass earlier.
+            if !place.is_aborted {
+                return Ok(Fate::Dropped);
+            }
+        }
+        let Some(horizon_ms) = self.schedule(header, rules) else { return Ok(Fate::Kept) };
+        let mut survivors = Survivors::default();
+        each_record(batch, header, |record| survivors.push(record, true)).map_err(SieveError::Records)?;
+        rewritten(batch, header, &survivors, Some(horizon_ms))
+    }
+
+    /// Notes when the batch expires. Returns its delete horizon if it has none yet.
+    fn schedule(&mut self, header: &Header, rules: &SieveRules) -> Option<i64> {
+        let new = (!header.has_delete_horizon()).then(|| rules.now_ms.saturating_add(rules.delete_retention_ms));
+        let horizon_ms = new.unwrap_or(header.base_timestamp);
+        self.horizon_ms = Some(self.horizon_ms.map_or(horizon_ms, |earliest| earliest.min(horizon_ms)));
+        new
+    }
+}
+
+fn rewritten(
+    batch: &[u8],
+    header: &Header,
+    survivors: &Survivors,
+    horizon_ms: Option<i64>,
+) -> Result<Fate, SieveError> {
+    let max_bytes = batch.len().saturating_mul(2).saturating_add(MAX_GROWTH_BYTES);
+    match thin(batch, header, survivors, horizon_ms, max_bytes).map_err(SieveError::Records)? {
+        Recompressed::Batch(bytes) => Ok(Fate::Rewritten(bytes)),
+        Recompressed::TooLarge => Err(SieveError::TooLarge),
+    }
+}

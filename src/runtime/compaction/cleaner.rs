@@ -1,0 +1,237 @@
+//! The cleaner's thread. It periodically looks for partitions that are due, and compacts one at a time, dirtiest first.
+//!
+//! Like retention, it examines a partition that is not open by its file names and sizes, and opens it only if it is due.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::Duration;
+
+use super::{Job, JobStep};
+use crate::clock::Clock;
+use crate::engine::catalog::BrokerLevels;
+use crate::engine::compaction::{Compaction, Need};
+use crate::engine::{PartitionId, TopicId};
+use crate::runtime::messages::Outgoing;
+use crate::runtime::partition::published::Availability;
+use crate::runtime::retention::SweepMessage;
+use crate::runtime::router::Router;
+use crate::store::StoreError;
+use crate::store::log::{PassLimits, estimate_need};
+
+/// Where the processor is scarce, the cleaner gets about a tenth of what a thread that serves clients gets.
+const NICENESS: i32 = 10;
+
+const STEP_BYTES: u64 = 256 << 10;
+
+/// The longest wait between two checks for shutdown.
+const PATIENCE: Duration = Duration::from_millis(50);
+
+/// The pause after a failure. Each attempt may read the whole log before it fails again.
+const FIRST_RETRY_MS: i64 = 15_000;
+const MAX_RETRY_MS: i64 = 3_600_000;
+
+#[derive(Debug, Clone)]
+pub struct CleanerSettings {
+    pub levels: BrokerLevels,
+    pub interval_ms: i64,
+    pub map_bytes: usize,
+    /// The limit on reading. 0 means none.
+    pub bytes_per_second: u64,
+}
+
+pub struct Cleaner {
+    settings: CleanerSettings,
+    clock: Clock,
+    router: Arc<Router>,
+    messages: Receiver<SweepMessage>,
+    /// The partitions whose last attempt failed.
+    failed: BTreeMap<PartitionId, Retry>,
+}
+
+#[derive(Clone, Copy)]
+struct Retry {
+    at_mono_ms: i64,
+    pause_ms: i64,
+}
+
+struct Candidate {
+    topic: TopicId,
+    part: PartitionId,
+    /// The name of the partition's directory.
+    name: String,
+    settings: Compaction,
+    need: Need,
+}
+
+/// The broker is shutting down.
+struct Stopped;
+
+impl Cleaner {
+    #[must_use]
+    pub fn new(settings: CleanerSettings, clock: Clock, router: Arc<Router>, messages: Receiver<SweepMessage>) -> Self {
+        Self { settings, clock, router, messages, failed: BTreeMap::new() }
+    }
+
+    /// Runs until it receives `Stop`. The first sweep is one interval after `began_mono_ms`.
+    pub fn run(mut self, began_mono_ms: i64) {
+        // On Linux this changes the calling thread only.
+        if let Err(error) = rustix::process::nice(NICENESS) {
+            tracing::debug!("compaction runs at normal priority: {error}");
+        }
+        let mut due_mono_ms = began_mono_ms.saturating_add(self.settings.interval_ms);
+        while self.sleep_until(due_mono_ms).is_ok() {
+            let now_ms = self.clock.now().mono_ms;
+            match self.sweep() {
+                Ok(true) => {}
+                Ok(false) => due_mono_ms = now_ms.saturating_add(self.settings.interval_ms),
+                Err(Stopped) => return,
+            }
+        }
+    }
+
+    fn sleep_until(&self, mono_ms: i64) -> Result<(), Stopped> {
+        self.pause(Some(Duration::ZERO))?;
+        while self.clock.now().mono_ms < mono_ms {
+            self.pause(self.clock.sleep_until(mono_ms))?;
+        }
+        Ok(())
+    }
+
+    /// Waits for a message, for at most `wait` if that is given.
+    fn pause(&self, wait: Option<Duration>) -> Result<(), Stopped> {
+        let message = match wait {
+            Some(wait) => self.messages.recv_timeout(wait),
+            None => self.messages.recv().map_err(RecvTimeoutError::from),
+        };
+        match message {
+            Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => Err(Stopped),
+            Ok(SweepMessage::Wake | SweepMessage::Now) | Err(RecvTimeoutError::Timeout) => Ok(()),
+        }
+    }
+
+    /// Gives each partition that is due one pass. Returns whether any was completed, in which case more may be due.
+    fn sweep(&mut self) -> Result<bool, Stopped> {
+        let mut has_worked = false;
+        let mut candidates = self.survey();
+        candidates.sort_by(|one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
+        for candidate in &candidates {
+            match self.compact(candidate)? {
+                Ok(is_complete) => {
+                    has_worked |= is_complete;
+                    self.failed.remove(&candidate.part);
+                }
+                Err(error) => self.record_failure(candidate.part, &candidate.name, &error),
+            }
+            self.router.metrics().set_uncleanable_partitions(self.failed.len());
+        }
+        Ok(has_worked)
+    }
+
+    /// Returns the partitions that have work, and updates the gauges.
+    fn survey(&mut self) -> Vec<Candidate> {
+        let (catalog, now) = (self.router.catalog(), self.clock.now());
+        let (mut candidates, mut dirty_bytes) = (Vec::new(), 0_u64);
+        let failed_before = std::mem::take(&mut self.failed);
+        for topic in catalog.iter() {
+            let Some(settings) = Compaction::of(&topic.settings.in_effect(&self.settings.levels)) else { continue };
+            for (index, part) in topic.parts.iter().copied().enumerate() {
+                let retry = failed_before.get(&part).copied();
+                self.failed.extend(retry.map(|retry| (part, retry)));
+                let (name, need) = (format!("{}-{index}", topic.name), self.need(part, &settings, now.wall_ms));
+                dirty_bytes = dirty_bytes.saturating_add(need.as_ref().map_or(0, |need| need.dirty_bytes));
+                match need {
+                    _ if retry.is_some_and(|retry| now.mono_ms < retry.at_mono_ms) => {}
+                    Ok(need) if need.is_due || need.wants_roll => {
+                        candidates.push(Candidate { topic: topic.id, part, name, settings, need });
+                    }
+                    Ok(_) => drop(self.failed.remove(&part)),
+                    Err(error) => self.record_failure(part, &name, &error),
+                }
+            }
+        }
+        self.router.metrics().set_dirty_bytes(dirty_bytes);
+        self.router.metrics().set_uncleanable_partitions(self.failed.len());
+        candidates
+    }
+
+    fn need(&self, part: PartitionId, settings: &Compaction, now_ms: i64) -> Result<Need, StoreError> {
+        let partitions = &self.router.partitions;
+        let Some(slot) = partitions.slot(part) else { return Ok(Need::default()) };
+        let view = slot.shared.published();
+        let need = match view.availability {
+            Availability::Open => {
+                slot.shared.reader().map(|log| log.compaction_need(settings, view.last_stable, now_ms))
+            }
+            Availability::Unloaded => {
+                partitions.unopened(&slot).map(|source| estimate_need(&source.disk, &source.dir, settings, now_ms))
+            }
+            Availability::Damaged | Availability::Gone => None,
+        };
+        // Retention or the topic's deletion may have removed a file meanwhile.
+        let after = slot.shared.published();
+        let is_steady = (after.availability, after.log_start) == (view.availability, view.log_start);
+        need.filter(|need| need.is_ok() || is_steady).unwrap_or(Ok(Need::default()))
+    }
+
+    /// Runs one job. Returns whether it completed a pass.
+    fn compact(&self, candidate: &Candidate) -> Result<Result<bool, StoreError>, Stopped> {
+        let (router, part, began) = (&self.router, candidate.part, self.clock.exact());
+        let limits = PassLimits {
+            map_bytes: self.settings.map_bytes,
+            seed: RandomState::new().hash_one(part.0),
+            step_bytes: STEP_BYTES,
+            low_free_bytes: router.partitions.space().thresholds().low,
+        };
+        let mut job = Job::new(candidate.settings, limits, candidate.need.wants_roll);
+        let (began_mono_ms, mut read_bytes, mut bytes_before, mut bytes_after) = (self.clock.now().mono_ms, 0, 0, 0);
+        loop {
+            let step = job.step(self.clock.now(), PATIENCE);
+            let may_change = matches!(step, Ok(JobStep::Send(_)) | Err(_));
+            if router.failure().is_some() || may_change && !self.is_current(candidate, &job) {
+                return Ok(Ok(false));
+            }
+            match step {
+                Ok(JobStep::Send(message)) => router.deliver(Outgoing::Partition(part, message)),
+                Ok(JobStep::Read(bytes)) => {
+                    router.metrics().compaction_read(bytes);
+                    read_bytes = bytes.saturating_add(read_bytes);
+                }
+                Ok(JobStep::Waiting) => {}
+                Ok(JobStep::Postponed) => self.pause(Some(PATIENCE))?,
+                Ok(JobStep::Swapped(before, after)) => {
+                    router.metrics().segments_compacted(before, after);
+                    (bytes_before, bytes_after) =
+                        (before.saturating_add(bytes_before), after.saturating_add(bytes_after));
+                }
+                Ok(JobStep::Finished) => break,
+                Ok(JobStep::Abandoned) => return Ok(Ok(false)),
+                Err(error) => return Ok(Err(error)),
+            }
+            let earned_ms = read_bytes.saturating_mul(1_000).checked_div(self.settings.bytes_per_second).unwrap_or(0);
+            self.sleep_until(began_mono_ms.saturating_add_unsigned(earned_ms))?;
+        }
+        router.metrics().compaction_finished();
+        let (dir, took) = (&candidate.name, self.clock.exact().saturating_sub(began));
+        tracing::info!(part = part.0, %dir, read_bytes, bytes_before, bytes_after, ?took, "log compacted");
+        Ok(Ok(true))
+    }
+
+    /// Whether the partition still has the settings and the files that the job began with.
+    fn is_current(&self, candidate: &Candidate, job: &Job) -> bool {
+        let catalog = self.router.catalog();
+        let topic = catalog.topic_by_id(candidate.topic);
+        let settings = topic.and_then(|topic| Compaction::of(&topic.settings.in_effect(&self.settings.levels)));
+        let Some(slot) = self.router.partitions.slot(candidate.part) else { return false };
+        settings == Some(candidate.settings) && !slot.shared.reader().is_some_and(|reader| job.is_stale(&reader))
+    }
+
+    fn record_failure(&mut self, part: PartitionId, dir: &str, error: &StoreError) {
+        let doubled = |retry: &Retry| retry.pause_ms.saturating_mul(2).min(MAX_RETRY_MS);
+        let pause_ms = self.failed.get(&part).map_or(FIRST_RETRY_MS, doubled);
+        self.failed.insert(part, Retry { at_mono_ms: self.clock.now().mono_ms.saturating_add(pause_ms), pause_ms });
+        let what = "a partition cannot be compacted; it is served as before";
+        tracing::warn!(part = part.0, %dir, %error, retry_in_ms = pause_ms, "{what}");
+    }
+}

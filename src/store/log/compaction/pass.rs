@@ -1,0 +1,288 @@
+//! One pass over a log, in steps that are short enough to stop or to pause between any two.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::output::Output;
+use super::source::{AbortedLookup, Batches};
+use super::swap::{Change, Replacement};
+use crate::engine::Offset;
+use crate::engine::batch::Header;
+use crate::engine::batch::thin::each_record;
+use crate::engine::compaction::{Compaction, Fate, KeyMap, LastWrite, Place, Progress, Sieve, SieveError, SieveRules};
+use crate::engine::log::segments::relative;
+use crate::store::StoreError;
+use crate::store::disk::File;
+use crate::store::log::LogReader;
+use crate::store::log::segment::Segment;
+use crate::store::log::window::as_u64;
+
+/// At most this many segments become one in a pass. That bounds the open files, and the owner's work in a swap.
+const MAX_MERGED: usize = 32;
+
+/// The resources of a pass.
+#[derive(Debug, Clone, Copy)]
+pub struct PassLimits {
+    /// The memory for keys.
+    pub map_bytes: usize,
+    /// A random number for the hash of keys.
+    pub seed: u64,
+    /// A step ends once it has read this much.
+    pub step_bytes: u64,
+    /// The free disk space below which records are refused.
+    pub low_free_bytes: u64,
+}
+
+#[derive(Debug)]
+pub enum Step {
+    /// The step has read this many bytes.
+    Read(u64),
+    /// The owner must apply this change before the next step. If it does not, the pass must be dropped, because it
+    /// removes tombstones and markers only after the records that they refer to.
+    Change(Box<Change>),
+    Done,
+}
+
+pub struct Pass {
+    reader: LogReader,
+    settings: Compaction,
+    limits: PassLimits,
+    /// The log's segments when the pass began.
+    segments: Arc<Vec<Arc<Segment>>>,
+    before: Progress,
+    /// The segment boundary below which the pass may work.
+    end: Offset,
+    /// The end of the last segment that is known to have gaps.
+    gaps_end: Offset,
+    rules: SieveRules,
+    aborted: AbortedLookup,
+    sieve: Sieve,
+    phase: Phase,
+    /// The position in `segments` of the segment that is being read, or that is next.
+    at: usize,
+    batches: Option<Batches>,
+    /// The files of the last replaced segments. Closing a deleted file frees its blocks, which the owner must not wait for.
+    replaced: Vec<Arc<dyn File>>,
+}
+
+enum Phase {
+    Mapping,
+    /// Holds the group that is being read, if one is begun.
+    Sifting(Option<Box<Group>>),
+    /// Holds a change for the next step, and the phase after it.
+    Changing(Box<Change>, Box<Phase>),
+    Done,
+}
+
+/// Consecutive segments that become one.
+struct Group {
+    first: usize,
+    /// The sieve as it was before the group.
+    sieve: Sieve,
+    /// Most segments of a compacted log do not change. So nothing is written until a change shows, and the group is then
+    /// read again from its start.
+    output: Option<Output>,
+    files: Vec<Arc<dyn File>>,
+}
+
+impl Pass {
+    /// Begins a pass up to the segment boundary `end`. Below it, all transactions must be complete, their markers and a
+    /// recovery point must be durable, and `producers` must be current.
+    #[must_use]
+    pub fn new(
+        reader: LogReader,
+        settings: Compaction,
+        end: Offset,
+        producers: BTreeMap<i64, LastWrite>,
+        limits: PassLimits,
+        now_ms: i64,
+    ) -> Self {
+        let (segments, before) = (reader.shared.segments(), *reader.shared.progress.lock());
+        let (map, delete_retention_ms) = (KeyMap::new(limits.map_bytes, limits.seed), settings.delete_retention_ms);
+        Self {
+            at: segments.partition_point(|segment| segment.base <= before.clean_end).saturating_sub(1),
+            rules: SieveRules { map, map_end: end, producers, now_ms, delete_retention_ms },
+            reader,
+            settings,
+            limits,
+            segments,
+            before,
+            gaps_end: before.gaps_end,
+            end,
+            aborted: AbortedLookup::default(),
+            sieve: Sieve::default(),
+            phase: Phase::Mapping,
+            batches: None,
+            replaced: Vec::new(),
+        }
+    }
+
+    /// Does the next piece of work. It only reads the log's own files, so an error of any kind leaves them intact. The
+    /// pass must be dropped after one.
+    pub fn step(&mut self) -> Result<Step, StoreError> {
+        if !matches!(self.phase, Phase::Changing(..)) {
+            self.replaced.clear();
+        }
+        let mut read = 0_u64;
+        while read < self.limits.step_bytes {
+            let step = match std::mem::replace(&mut self.phase, Phase::Done) {
+                Phase::Mapping => self.map_batch()?,
+                Phase::Sifting(Some(group)) => self.sift_batch(group)?,
+                Phase::Sifting(None) => self.begin_group(),
+                Phase::Changing(change, next) => {
+                    self.phase = *next;
+                    return Ok(Step::Change(change));
+                }
+                Phase::Done => Step::Done,
+            };
+            match step {
+                Step::Read(bytes) => read = read.saturating_add(bytes),
+                Step::Change(change) => {
+                    let next = std::mem::replace(&mut self.phase, Phase::Done);
+                    self.phase = Phase::Changing(change, Box::new(next));
+                    break;
+                }
+                Step::Done => return Ok(Step::Done),
+            }
+        }
+        Ok(Step::Read(read))
+    }
+
+    /// Whether retention has removed a segment that the pass has yet to finish. An error then does not mean damage.
+    #[must_use]
+    pub fn is_overtaken(&self) -> bool {
+        self.segments.get(self.at).is_some_and(|segment| segment.base < self.reader.first_base())
+    }
+
+    /// Returns the segment at position `at` and its end, if it is below `limit` and the end of the pass.
+    fn segment(&self, at: usize, limit: Offset) -> Option<(&Arc<Segment>, Offset)> {
+        let (segment, next) = (self.segments.get(at)?, self.segments.get(at.saturating_add(1))?);
+        (segment.base < limit && next.base <= self.end).then_some((segment, next.base))
+    }
+
+    /// Takes the reader of the current segment, and opens it if necessary.
+    fn take_batches(&mut self) -> Result<Option<Batches>, StoreError> {
+        if let Some(batches) = self.batches.take() {
+            return Ok(Some(batches));
+        }
+        self.segment(self.at, self.end).map(|(segment, end)| Batches::new(segment, end)).transpose()
+    }
+
+    fn put_back(&mut self, batches: Batches) {
+        if batches.has_gaps {
+            self.gaps_end = self.gaps_end.max(batches.end);
+        }
+        if batches.is_done() {
+            self.at = self.at.saturating_add(1);
+        } else {
+            self.batches = Some(batches);
+        }
+    }
+
+    fn map_batch(&mut self) -> Result<Step, StoreError> {
+        let Some(mut batches) = self.take_batches()? else { return Ok(self.end_mapping(self.end)) };
+        let header = batches.advance()?;
+        let (dirty_from, mut full_at) = (self.before.clean_end, None);
+        if header.last_offset() >= dirty_from && !header.is_control() && !self.aborted.holds(&self.reader, &header)? {
+            let map = &mut self.rules.map;
+            let mapped = each_record(batches.bytes()?, &header, |record| {
+                let is_wanted = full_at.is_none() && record.offset >= dirty_from;
+                if is_wanted && record.key.is_some_and(|key| !map.insert(&key, record.offset)) {
+                    full_at = Some(record.offset);
+                }
+            });
+            mapped.map_err(|error| batches.segment.damaged(batches.pos, &SieveError::Records(error).to_string()))?;
+        }
+        if let Some(offset) = full_at {
+            return Ok(self.end_mapping(offset));
+        }
+        self.put_back(batches);
+        self.phase = Phase::Mapping;
+        Ok(read_of(&header))
+    }
+
+    fn end_mapping(&mut self, map_end: Offset) -> Step {
+        (self.rules.map_end, self.at, self.phase) = (map_end, 0, Phase::Sifting(None));
+        Step::Read(0)
+    }
+
+    /// Begins the next group, or returns the pass's last change if there is none.
+    fn begin_group(&mut self) -> Step {
+        if self.segment(self.at, self.rules.map_end).is_some() {
+            let group = Group { first: self.at, sieve: self.sieve.clone(), output: None, files: Vec::new() };
+            self.phase = Phase::Sifting(Some(Box::new(group)));
+            return Step::Read(0);
+        }
+        let clean_end = self.rules.map_end.max(self.before.clean_end);
+        let progress = Progress { clean_end, horizon_ms: self.sieve.horizon_ms, ..self.progress() };
+        Step::Change(Box::new(Change::new(&self.reader, progress, None)))
+    }
+
+    /// Returns the progress to store while the pass is under way. Its goal makes an interrupted pass start again.
+    fn progress(&self) -> Progress {
+        Progress { goal_end: self.end, gaps_end: self.gaps_end, ..self.before }
+    }
+
+    fn sift_batch(&mut self, mut group: Box<Group>) -> Result<Step, StoreError> {
+        let Some(mut batches) = self.take_batches()? else { return Ok(Step::Done) };
+        let header = batches.advance()?;
+        let merges = batches.is_done() && self.merges_next(&group, &batches, &header)?;
+        let is_aborted = self.aborted.holds(&self.reader, &header)?;
+        let place = Place { is_aborted, ends_segment: batches.is_done() && !merges };
+        let fate = self.sieve.sift(batches.bytes()?, &header, place, &self.rules);
+        let fate = fate.map_err(|error| batches.segment.damaged(batches.pos, &error.to_string()))?;
+        // A rewritten segment has no transaction index, because no aborted record is left below its end (T-554).
+        let has_index_entry = is_aborted && header.is_control();
+        match (&mut group.output, fate) {
+            (None, Fate::Kept) if !merges && !has_index_entry => {}
+            (None, _) => {
+                let (location, base) = (&batches.segment.location, batches.segment.base);
+                group.output = Some(Output::create(location, base, self.limits.low_free_bytes)?);
+                self.sieve = group.sieve.clone();
+                self.phase = Phase::Sifting(Some(group));
+                return Ok(read_of(&header));
+            }
+            (Some(output), Fate::Kept) => output.append(batches.bytes()?)?,
+            (Some(output), Fate::Rewritten(bytes)) => output.append(&bytes)?,
+            (Some(_), Fate::Dropped) => {}
+        }
+        group.files.extend(batches.is_done().then(|| Arc::clone(&batches.file)));
+        let end = batches.end;
+        self.put_back(batches);
+        if place.ends_segment {
+            return Ok(self.end_group(*group, end)?.unwrap_or(read_of(&header)));
+        }
+        self.phase = Phase::Sifting(Some(group));
+        Ok(read_of(&header))
+    }
+
+    /// Whether the next segment joins the group. `last` is the last batch of the current one.
+    fn merges_next(&self, group: &Group, batches: &Batches, last: &Header) -> Result<bool, StoreError> {
+        let next = self.segment(self.at.saturating_add(1), self.rules.map_end);
+        let (Some(first), Some((next, end))) = (self.segments.get(group.first), next) else { return Ok(false) };
+        let so_far = group.output.as_ref().map_or(batches.pos, Output::bytes);
+        let bytes = so_far.saturating_add(last.size().map_or(0, as_u64)).saturating_add(next.bytes());
+        if bytes > self.settings.segment_bytes
+            || group.files.len().saturating_add(2) > MAX_MERGED
+            || relative(end, first.base).is_none()
+        {
+            return Ok(false);
+        }
+        let (Some(span_ms), now_ms) = (self.settings.merge_span_ms, self.rules.now_ms) else { return Ok(true) };
+        Ok(next.written_ms(now_ms)?.saturating_sub(first.first_ms(now_ms)?) <= span_ms)
+    }
+
+    fn end_group(&mut self, group: Group, end: Offset) -> Result<Option<Step>, StoreError> {
+        self.phase = Phase::Sifting(None);
+        let Some(output) = group.output else { return Ok(None) };
+        let old = self.segments.get(group.first..self.at).unwrap_or_default().to_vec();
+        let replacement = Replacement { old, end, stats: output.finish()? };
+        self.replaced = group.files;
+        self.gaps_end = self.gaps_end.max(end);
+        Ok(Some(Step::Change(Box::new(Change::new(&self.reader, self.progress(), Some(replacement))))))
+    }
+}
+
+fn read_of(header: &Header) -> Step {
+    Step::Read(header.size().map_or(0, as_u64))
+}
