@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from checks import CheckFailed, free_port, until
 from clients import BUSY, HELD, PARTITIONS, TIMEOUT_S, Held, Logs, Writer, expect, owner, read, settings
+from compacted import Table
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -44,8 +45,10 @@ class Broker:
             "topics.segment_bytes=1048576",
         ]
         command = [str(program), *(word for setting in own for word in ("--set", setting))]
+        # The old broker would refuse the setting under its own name, and ignores Kafka's.
+        variables = ENVIRONMENT | {"KAFKA_LOG_CLEANER_BACKOFF_MS": "100"}
         with self.log.open("ab") as out:
-            child = self.child = subprocess.Popen(command, cwd=self.folder, stdout=out, stderr=out, env=ENVIRONMENT)
+            child = self.child = subprocess.Popen(command, cwd=self.folder, stdout=out, stderr=out, env=variables)
         until("a broker that is ready or has ended", lambda: child.poll() is not None or self.is_ready(), TIMEOUT_S)
         return child.returncode
 
@@ -130,6 +133,35 @@ class Run:
         expect("exit code after SIGTERM", self.broker.stop(signal.SIGTERM), 0)
         self.opens_whole(old, "new killed, started and stopped at once, old opens")
 
+    def restart(self, program: pathlib.Path) -> None:
+        expect("exit code after SIGTERM", self.broker.stop(signal.SIGTERM), 0)
+        self.broker.opens(program)
+
+    def compaction(self, old: pathlib.Path, new: pathlib.Path) -> None:
+        """Begins while the old broker runs."""
+        table = Table(self.address, self.broker.folder / "data")
+        table.write()
+        self.restart(new)
+        table.wait_until_compacted()
+        self.restart(old)
+        table.check()
+        table.write()
+        table.check()
+        print("pass new compacted, old reads and appends", flush=True)
+        before = table.segments()
+        self.restart(new)
+        table.wait_until_compacted()
+        expect("exit code after SIGTERM", self.broker.stop(signal.SIGTERM), 0)
+        table.interrupt_swap(before)
+        interrupted, logged = table.segments(), self.broker.log.stat().st_size
+        self.broker.start(old)
+        table.touch()
+        until("a report of damage", lambda: b"partition damaged" in self.broker.log.read_bytes()[logged:], TIMEOUT_S)
+        expect("the old broker left the segments alone", table.segments() == interrupted, True)
+        self.restart(new)
+        table.check()
+        print("pass swap interrupted, old reports damage, new opens", flush=True)
+
 
 def main() -> int:
     words = argparse.ArgumentParser(prog="conformance/run upgrade")
@@ -147,6 +179,7 @@ def main() -> int:
         run.create_topics()
         for _ in range(given.rounds):
             run.round(given.old.resolve(), given.new.resolve())
+        run.compaction(given.old.resolve(), given.new.resolve())
     except (CheckFailed, KafkaException, OSError, subprocess.SubprocessError) as error:
         print(f"upgrade FAILED: {error}; kept: {broker.folder}")
         return 1
