@@ -1,9 +1,8 @@
 """Two workers copy two growing files into topics. After every fault, each line must be there once and in order."""
 
 from frameworks.broker import Broker
-from frameworks.connect import Worker
-from frameworks.process import Process
-from frameworks.scenarios import WORK, check, each_once, jar_version, play, until
+from frameworks.connect import INTERNAL_TOPICS, Worker
+from frameworks.scenarios import WORK, check, each_once, jar_version, play, same, until
 
 # Each is the name of a connector, its file and its topic.
 SOURCES = ("left", "right")
@@ -21,9 +20,9 @@ def feed() -> None:
             file.write(b"\n".join(added) + b"\n")
 
 
-def configure(source: str) -> None:
+def configure(source: str, batch_size: int = 2000) -> None:
     settings = {"connector.class": "FileStreamSource", "file": str(WORK / source), "topic": source}
-    workers[0].configure(source, settings)
+    workers[0].configure(source, {**settings, "batch.size": str(batch_size)})
 
 
 def await_shared_work() -> None:
@@ -95,15 +94,33 @@ def kill_all() -> str:
     """The connectors and their positions come back from the internal topics."""
     aborted = broker.aborted("left")
     pause_owner()
-    everything: list[Process] = [broker, *workers]
-    for process in everything:
+    for process in (broker, *workers):
         process.kill()
-    for process in everything:
+    for process in (broker, *workers):
         process.start()
     return verify_interrupted(aborted)
 
 
+def compacted() -> str:
+    """The same from compacted internal topics, in which new connector settings have replaced the first ones."""
+    await_shared_work()
+    for name in SOURCES:
+        configure(name, batch_size=100)
+    verify()
+    await_shared_work()
+    for worker in workers:
+        worker.kill()
+    compaction = broker.compact(INTERNAL_TOPICS.values())
+    broker.kill()
+    for process in (broker, *workers):
+        process.start()
+    await_shared_work()
+    for name in SOURCES:
+        same(f"batch size of {name}", "100", workers[0].settings(name)["batch.size"])
+    return f"{verify()}, {compaction}"
+
+
 play(
     f"connect-runtime {jar_version('connect-runtime')}",
-    {"source": source, "kill": kill, "zombie": zombie, "kill-all": kill_all},
+    {"source": source, "kill": kill, "zombie": zombie, "kill-all": kill_all, "compacted": compacted},
 )

@@ -109,6 +109,10 @@ def embedded() -> str:
     return orders.verify(engine)
 
 
+def embedded_compacted() -> str:
+    return f"{broker.compact(['engine-positions'])}, {orders.interrupt(engine, broker)}"
+
+
 def connect() -> str:
     engine.kill()
     invoices.create()
@@ -124,6 +128,7 @@ play(
         "embedded": embedded,
         "embedded-kill-restart": lambda: orders.interrupt(engine),
         "embedded-kill-all": lambda: orders.interrupt(engine, broker),
+        "embedded-compacted": embedded_compacted,
         "connect": connect,
         "connect-kill-all": lambda: invoices.interrupt(worker, broker),
     },

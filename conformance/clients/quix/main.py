@@ -9,7 +9,7 @@ from pathlib import Path
 
 from frameworks.broker import Broker, Record
 from frameworks.process import Process
-from frameworks.scenarios import WORK, check, each_once, play, same
+from frameworks.scenarios import WAIT_S, WORK, check, each_once, play, same
 
 STATE = WORK / "state"
 
@@ -65,11 +65,17 @@ def interrupt(*processes: Process, wipe: bool) -> str:
     return f"{figures}, {aborted} aborted"
 
 
+def compacted() -> str:
+    (changelog,) = (topic for topic in broker.admin.list_topics(timeout=WAIT_S).topics if topic.startswith("changelog"))
+    return f"{broker.compact([changelog])}, {interrupt(application, wipe=True)}"
+
+
 play(
     f"quixstreams {version('quixstreams')}",
     {
         "totals": totals,
         "kill-restart": lambda: interrupt(application, wipe=False),
         "kill-all": lambda: interrupt(broker, application, wipe=True),
+        "compacted": compacted,
     },
 )

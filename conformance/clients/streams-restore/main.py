@@ -128,7 +128,18 @@ def restored() -> int:
     return counts.total()
 
 
+def compacted() -> str:
+    """Compaction goes on while the instances work and restore. The broker is killed with them."""
+    compaction = broker.compact(CHANGELOGS)
+    orders_before = len(broker.read("orders"))
+    figures = wipe(broker)
+    # Each order since then has added a record to at most two changelogs.
+    at_most = compaction.after + 2 * (len(broker.read("orders")) - orders_before)
+    check(restored() <= at_most, f"{restored()} records were restored, but the changelogs had at most {at_most}")
+    return f"{compaction}, {figures}"
+
+
 play(
     f"kafka-streams {jar_version('kafka-streams')}",
-    {"windows-and-joins": windows_and_joins, "wipe": wipe},
+    {"windows-and-joins": windows_and_joins, "wipe": wipe, "compacted": compacted},
 )

@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 
 from frameworks.process import Process
 from frameworks.rest import call
-from frameworks.scenarios import WAIT_S, WORK, same, until
+from frameworks.scenarios import WAIT_S, WORK, check, each_once, same, until
 
 
 class Record(NamedTuple):
@@ -26,10 +26,14 @@ class Record(NamedTuple):
     offset: int = -1
 
 
-def latest(records: Iterable[Record]) -> dict[bytes | None, bytes]:
-    """The table that a changelog stands for."""
-    last = {record.key: record.value for record in records}
-    return {key: value for key, value in last.items() if value is not None}
+class Compaction(NamedTuple):
+    """Numbers of committed records."""
+
+    before: int
+    after: int
+
+    def __str__(self) -> str:
+        return f"{self.before} records compacted to {self.after}"
 
 
 def _record_of(message: Any) -> Record:
@@ -43,14 +47,14 @@ class Broker(Process):
     def __init__(self, name: str = "broker") -> None:
         self.address = f"127.0.0.1:{free_port()}"
         self._admin_address = f"127.0.0.1:{free_port()}"
-        self.data = WORK / name
         settings = {
             "ONCELOG_LISTENERS__EXTERNAL__BIND": self.address,
             "ONCELOG_LISTENERS__EXTERNAL__ADVERTISED": self.address,
             "ONCELOG_ADMIN__BIND": self._admin_address,
             "ONCELOG_CONSOLE__BIND": f"127.0.0.1:{free_port()}",
+            "ONCELOG_TOPICS__COMPACTION_CHECK_INTERVAL_MS": "500",
         }
-        super().__init__(name, [os.environ["BROKER_BIN"], "--data-dir", self.data], settings)
+        super().__init__(name, [os.environ["BROKER_BIN"], "--data-dir", WORK / name], settings)
         self._client: dict[str, Any] = {"bootstrap.servers": self.address}
 
     def start(self) -> None:
@@ -130,6 +134,22 @@ class Broker(Process):
     def aborted(self, topic: str) -> int:
         """The number of aborted records, if no transaction is open."""
         return len(self.read(topic, "read_uncommitted")) - len(self.read(topic))
+
+    def compact(self, topics: Iterable[str]) -> Compaction:
+        """Has idle topics compacted from now on. Each must shrink to exactly the last committed record of each key."""
+        counts = [self._compact(topic) for topic in topics]
+        return Compaction(sum(count.before for count in counts), sum(count.after for count in counts))
+
+    def _compact(self, topic: str) -> Compaction:
+        before = self.read_at_least(topic, 1)
+        last = {(record.partition, record.key): record for record in before}
+        check(len(last) < len(before), f"{topic} has nothing to compact")
+        self.configure(topic, {"max.compaction.lag.ms": "1000"})
+        until(f"{topic} is compacted", lambda: len(self.read(topic, "read_uncommitted")) <= len(last))
+        each_once(
+            topic, (record for record in before if last[record.partition, record.key] is record), self.read(topic)
+        )
+        return Compaction(len(before), len(last))
 
     def _ends(self, topic: str, isolation: str) -> list[int]:
         with self.consumer(isolation) as consumer:

@@ -61,6 +61,11 @@ class Worker(Process):
 
         until(f"{connector} is accepted", is_accepted)
 
+    def settings(self, connector: str) -> dict[str, str]:
+        response = call("GET", f"http://{self.id}/connectors/{connector}/config")
+        check(response.status == 200, f"{connector} is unknown: {response}")
+        return dict(response.body)
+
     def owner(self, connector: str) -> str | None:
         """The id of the worker that runs the connector's only task."""
         response = call("GET", f"http://{self.id}/connectors/{connector}/status")

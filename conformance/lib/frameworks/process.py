@@ -4,10 +4,14 @@ import atexit
 import os
 import signal
 import subprocess
+import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from frameworks.scenarios import CACHE, WORK, check
+
+# Python would otherwise end without its exit handlers when the suite's time limit stops it.
+signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
 
 
 class Process:
