@@ -53,6 +53,7 @@ impl Bench {
         running.broker.create_topics(vec![topic]).await.unwrap();
         let ctx = Ctx { broker: Arc::clone(&running.broker), config: Arc::new(config), advertised: Vec::new() };
         let peer = Peer {
+            state: Arc::default(),
             address: "127.0.0.1:1".parse().unwrap(),
             listener: ListenerName::External,
             connection: 1,

@@ -14,6 +14,7 @@ use super::ctx::{Call, Codes, Ctx};
 use super::join::first;
 use super::rights::{Rights, Verdict};
 use super::service::{Piece, Reply};
+use super::throttle::FetchQuota;
 use super::topic_keys::Named;
 use crate::engine::access::Operation;
 use crate::engine::catalog::Catalog;
@@ -46,14 +47,19 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         cached.apply(std::mem::take(&mut named), forgotten_partitions(call, &request));
     }
     drop(request);
+    let quota = FetchQuota::of(ctx, call);
+    if let Some(throttle_ms) = quota.held_back() {
+        return held_back(call, session, throttle_ms);
+    }
     let requested: Vec<&PartitionFetch> =
         session.session().map_or_else(|| named.iter().collect(), |cached| cached.partitions().collect());
     let found = match isolation {
-        Ok(isolation) => fetch(ctx, call, &requested, isolation, &limits).await,
+        Ok(isolation) => fetch(ctx, call, &requested, isolation, &limits.at_most(quota.max_bytes())).await,
         Err(refusal) => {
             requested.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect()
         }
     };
+    let throttle_ms = quota.served(|| found.iter().map(|entry| entry.served.bytes()).sum());
     let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
     let outcomes: Vec<FetchOutcome> = found.iter().map(FetchEntry::outcome).collect();
     let changes = session.session().map(|cached| cached.changed(&outcomes));
@@ -66,7 +72,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         session.decline();
     }
     let id = session.end(|| new_session(named, &outcomes));
-    let mut writer = Writer::begin(call.version, NONE, id, topics.len());
+    let mut writer = Writer::begin(call.version, NONE, id, topics.len()).throttled(throttle_ms);
     for (topic, partitions) in topics {
         writer.topic(&topic, partitions.into_iter());
     }
@@ -83,6 +89,13 @@ fn session<'a>(ctx: &'a Ctx, call: &'a Call, request: &FetchRequest) -> Result<F
 fn trace_partitions(ctx: &Ctx, call: &Call, named: &[PartitionFetch]) {
     let catalog = ctx.broker.catalog();
     call.trace_partitions(named.iter().map(|one| (Named::from(&one.topic).name(&catalog), one.index)));
+}
+
+/// Answers without partitions. An existing session continues, and no new one is created (V-162).
+fn held_back(call: &Call, mut session: FetchSession<'_>, throttle_ms: i32) -> Reply {
+    session.decline();
+    let id = session.end(|| SessionPartitions::of(Vec::new()));
+    Reply::Response(Writer::begin(call.version, NONE, id, 0).throttled(throttle_ms).end())
 }
 
 /// Creates a session that remembers this response. If a partition was listed twice, nothing counts as reported.
@@ -136,6 +149,10 @@ impl FetchLimits {
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),
             max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
         }
+    }
+
+    fn at_most(self, bytes: usize) -> Self {
+        Self { max_bytes: self.max_bytes.min(bytes), min_bytes: self.min_bytes.min(bytes), ..self }
     }
 }
 

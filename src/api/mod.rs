@@ -60,6 +60,7 @@ mod sasl;
 mod scram_credentials;
 pub mod service;
 mod sync_group;
+mod throttle;
 mod topic_keys;
 pub mod traces;
 mod txn_offset_commit;
@@ -180,7 +181,7 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
         Api::DescribeUserScramCredentials => scram_credentials::describe(ctx, call),
         Api::AlterUserScramCredentials => scram_credentials::alter(ctx, call).await,
         Api::DescribeClientQuotas => client_quotas::describe(ctx, call),
-        Api::AlterClientQuotas => client_quotas::alter(ctx, call),
+        Api::AlterClientQuotas => client_quotas::alter(ctx, call).await,
         Api::ConsumerGroupHeartbeat => consumer_group_heartbeat::handle(ctx, call).await,
         Api::ConsumerGroupDescribe => consumer_group_describe::handle(ctx, call).await,
         Api::ElectLeaders => elect_leaders::handle(ctx, call),

@@ -30,6 +30,7 @@ use super::ctx::{Call, Codes, Ctx};
 use super::join::join_all;
 use super::rights::{Rights, Verdict};
 use super::service::Reply;
+use super::throttle;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
 use crate::engine::access::Operation;
@@ -54,6 +55,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
+    let throttle_ms = throttle::produce(ctx, call);
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
     let takes_long = validated.iter().any(|validated| matches!(validated, Validated::Unfinished(_)));
     let adds = implicit_add::is_needed(ctx, call, &request, &validated);
@@ -89,7 +91,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     if request.acks == 0 {
         return reply_without_acks(ctx, call, &stored);
     }
-    call.encode(&response(ctx, call, request, stored))
+    call.encode(&response(ctx, call, request, stored).with_throttle_time_ms(throttle_ms))
 }
 
 /// From version 11 on, a batch for a partition that was not added gets TRANSACTION_ABORTABLE (T-373). That refusal comes

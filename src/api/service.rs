@@ -1,5 +1,6 @@
 //! The interface between `net` and the handlers, which turn one request into one reply.
 
+use super::throttle::Mute;
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
 use crate::runtime::reading::Transfer;
@@ -35,6 +36,13 @@ pub struct Peer {
     pub local_port: u16,
     /// The authenticated principal. Re-authentication cannot change it (S-816).
     pub principal: Principal,
+    pub state: Arc<ConnectionState>,
+}
+
+/// What the requests of one connection leave behind for later ones.
+#[derive(Debug, Default)]
+pub struct ConnectionState {
+    pub mute: Mute,
 }
 
 impl Peer {

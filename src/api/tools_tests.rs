@@ -82,7 +82,7 @@ async fn quotas_and_credentials() {
     };
     for (components, expected) in [
         (vec![], 0),
-        (vec![component("user", 0, Some("a")), component("ip", 2, None)], 0),
+        (vec![component("user", 0, Some("a")), component("client-id", 2, None)], 0),
         (vec![component("group", 2, None)], 35),
         (vec![component("user", 2, None), component("user", 1, None)], 42),
         (vec![component("user", 0, None)], 42),
@@ -107,7 +107,7 @@ async fn quotas_and_credentials() {
     ];
     let codes = |a: AlterClientQuotasResponse| a.entries.iter().map(|one| one.error_code).collect::<Vec<_>>();
     let request = AlterClientQuotasRequest::default().with_entries(entries);
-    every(bench, Api::AlterClientQuotas, request, codes, vec![0, 35, 42, 42, 42, 42]).await;
+    every(bench, Api::AlterClientQuotas, request, codes, vec![0, 42, 42, 42, 42, 42]).await;
 
     let codes = |a: DescribeUserScramCredentialsResponse| {
         a.results.iter().map(|one| (one.user.to_string(), one.error_code)).collect::<Vec<_>>()

@@ -14,6 +14,7 @@
 //! | Which offsets may a consumer read? | `fetch.rs` |
 //! | Why does this group rebalance? | `group/` |
 //! | Is this batch well-formed, this topic valid, this operation allowed? | `batch/`, `catalog/`, `access/` |
+//! | Which quota applies to this client, and how long must it pause? | `quota/` |
 //! | How is a log divided into segments, indexed and scanned? | `log/` |
 //! | When is a log compacted, and which records stay? | `compaction/` |
 
@@ -30,6 +31,7 @@ pub mod ids;
 pub mod layered;
 pub mod log;
 pub mod partition;
+pub mod quota;
 pub mod refusal;
 mod shared_map;
 pub mod txn;

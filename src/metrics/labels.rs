@@ -48,6 +48,12 @@ labels! {
         Failed = "failed",
     }
 
+    /// The quota that a client exceeded.
+    Quota {
+        Produce = "producer_byte_rate",
+        Fetch = "consumer_byte_rate",
+    }
+
     /// Why a connection was refused.
     ConnectionRefusal {
         /// The TLS handshake failed.

@@ -46,8 +46,8 @@ use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEnco
 pub use groups::{GroupGauges, GroupLag};
 pub use labels::{
     AuthenticationResult, ConnectionRefusal, Credential, DeniedResource, EndReason, FaultKind, FencingReason,
-    GroupState, Invariant, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, SequenceError,
-    SyncedFile, TransactionState, Verified,
+    GroupState, Invariant, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota,
+    SequenceError, SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
 pub use storage::{DiskGauges, LogSizes};
@@ -84,7 +84,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// The broker's metrics, shared by the whole process. Each file has the metrics of one subject and their methods:
 ///
 /// - `transactions.rs`: transactions, markers, producers and fencing
-/// - `requests.rs`: request counts, latency and errors
+/// - `requests.rs`: request counts, latency, errors and throttling
 /// - `storage.rs`: logs, the journal, fsync and disk space
 /// - `compaction.rs`: log compaction
 /// - `groups.rs`: consumer groups and their lag

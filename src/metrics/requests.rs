@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 
-use super::series::{Counters, Registrar};
-use super::{BUCKETS, DeniedResource, Metrics};
+use super::series::{Counters, Histograms, Registrar};
+use super::{BUCKETS, DeniedResource, LONG_BUCKETS, Metrics, Quota, seconds};
 use crate::engine::Refusal;
 
 /// The `api` label for an unsupported API key.
@@ -27,6 +27,7 @@ pub(super) struct Requests {
     errors: IntCounterVec,
     queue: Histogram,
     denials: Counters<DeniedResource>,
+    throttled: Histograms<Quota>,
 }
 
 impl Requests {
@@ -49,7 +50,9 @@ impl Requests {
         let queue = registrar.histogram("request_queue_seconds", queue, BUCKETS)?;
         let denials = "Requests that ACLs denied as a whole or in part, by the type of the first resource denied";
         let denials = registrar.counters("authorization_denials_total", denials, "resource_type")?;
-        Ok(Self { apis: known, unknown: api(UNKNOWN)?, errors, queue, denials })
+        let throttled = "Throttle times imposed on clients that exceeded a quota";
+        let throttled = registrar.histograms("throttle_seconds", throttled, "quota", LONG_BUCKETS)?;
+        Ok(Self { apis: known, unknown: api(UNKNOWN)?, errors, queue, denials, throttled })
     }
 
     fn api(&self, key: i16) -> &Api {
@@ -92,6 +95,11 @@ impl Metrics {
         if let Ok(series) = self.requests.errors.get_metric_with_label_values(&[api, &snake(refusal)]) {
             series.inc();
         }
+    }
+
+    /// Records a throttle time that was imposed on a client.
+    pub fn throttled(&self, quota: Quota, throttle_ms: i32) {
+        self.requests.throttled.observe(quota, seconds(throttle_ms.into()));
     }
 
     /// Records how long a request waited for memory.

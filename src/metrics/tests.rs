@@ -103,6 +103,7 @@ fn moved(table: &[(Update, &str)]) {
 fn each_event_updates_its_series() {
     let table: &[(Update, &str)] = &[
         (|m| m.fenced(FencingReason::InitProducerId), "oncelog_fencing_events_total{reason=\"init_producer_id\"}"),
+        (|m| m.throttled(Quota::Fetch, 1), "oncelog_throttle_seconds_count{quota=\"consumer_byte_rate\"}"),
         (Metrics::duplicate_batch, "oncelog_producer_duplicate_batches_total"),
         (
             |m| m.sequence_error(SequenceError::Concurrent),

@@ -143,7 +143,14 @@ mod tests {
         let enter = async |host, connection| {
             let (address, principal) = (([192, 0, 2, host], 1).into(), Principal::anonymous());
             slots
-                .acquire(&Peer { address, listener: ListenerName::External, connection, local_port: 0, principal })
+                .acquire(&Peer {
+                    address,
+                    listener: ListenerName::External,
+                    connection,
+                    local_port: 0,
+                    principal,
+                    state: Arc::default(),
+                })
                 .await
         };
         let (mut oldest, mut crowd, younger) = (enter(1, 0).await, enter(2, 1).await, enter(2, 2).await);

@@ -60,6 +60,7 @@ impl Network {
             connection,
             local_port,
             principal: Principal::anonymous(),
+            state: Arc::default(),
         })
     }
 
@@ -86,7 +87,7 @@ impl Network {
         principal: Principal,
     ) {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
-        let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal });
+        let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal, state: Arc::default() });
         let (_never, shutdown) = watch::channel(false);
         let (read, stream) = tokio::io::split(stream);
         let reason = connection::run(read, ResponseWriter { stream, socket: None }, None, &peer, self, shutdown).await;

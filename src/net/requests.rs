@@ -5,7 +5,7 @@ use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::{Network, stopped};
 use super::session::SaslSession;
-use crate::api::service::Incoming;
+use crate::api::service::{Incoming, Peer};
 use crate::wire::frame::{self, FrameKind, LENGTH_BYTES};
 use crate::wire::skim::{KEPT_BYTES, Skim};
 use crate::wire::{Api, Malformed, Order, guard, header};
@@ -52,6 +52,7 @@ pub(super) enum FrameAction {
 pub(super) async fn read<R: AsyncRead + Unpin>(
     mut reader: FrameReader<'_, R>,
     mut session: Option<&mut SaslSession<'_>>,
+    peer: &Peer,
     net: &Network,
     ready: mpsc::Sender<ReadyRequest>,
     mut shutdown: watch::Receiver<bool>,
@@ -61,7 +62,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
         let next = tokio::select! {
             biased;
             () = stopped(&mut shutdown) => return CloseReason::Stopping,
-            next = next_frame(&mut reader, net, &permits) => next,
+            next = next_frame(&mut reader, peer, net, &permits) => next,
         };
         let served = async {
             let (length, kind, permit) = next?;
@@ -89,9 +90,11 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     }
 }
 
-/// Classifies the next frame and waits for its permits.
+/// Classifies the next frame, and waits for its permits and for the end of a throttle time. The frame has no memory of
+/// the budget yet, and shutdown ends the wait.
 async fn next_frame<R: AsyncRead + Unpin>(
     reader: &mut FrameReader<'_, R>,
+    peer: &Peer,
     net: &Network,
     permits: &Arc<Semaphore>,
 ) -> Result<(usize, FrameKind, OwnedSemaphorePermit), CloseReason> {
@@ -104,6 +107,9 @@ async fn next_frame<R: AsyncRead + Unpin>(
         Order::Exclusive => net.limits.max_ahead.max(1),
     };
     let permit = reader.while_connected(Arc::clone(permits).acquire_many_owned(count)).await?;
+    while let Some(until) = peer.state.mute.take() {
+        reader.stay_muted(until).await?;
+    }
     // The semaphore is never closed.
     permit.map(|permit| (length, kind, permit)).map_err(|_| CloseReason::ClientClosed)
 }
@@ -224,6 +230,15 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
             return Err(reason);
         }
         tokio::time::timeout(self.linger, wait).await.map_err(|_| reason)
+    }
+
+    /// Waits out a throttle time (V-161). A clean close ends the wait, so that the last requests of a producer with
+    /// acks=0 are not lost. They are all in the read-ahead buffer then.
+    async fn stay_muted(&mut self, until: tokio::time::Instant) -> Result<(), CloseReason> {
+        match tokio::time::timeout_at(until, self.disconnected()).await {
+            Err(_) | Ok(CloseReason::ClientClosed) => Ok(()),
+            Ok(reason) => Err(reason),
+        }
     }
 
     /// Resolves when the client disconnects. A disconnect is not detected while the read-ahead buffer is full.

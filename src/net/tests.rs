@@ -475,6 +475,7 @@ mod in_paused_time {
         let net = Network::new(service, Arc::new(NoopObserver), NetLimits::default());
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
         let peer = Arc::new(Peer {
+            state: Arc::default(),
             address,
             listener: ListenerName::External,
             connection: 0,

@@ -12,6 +12,7 @@ use crate::engine::Refusal;
 use crate::engine::access::{
     Access, AccessError, Acl, AclFilter, CredentialChange, Permissions, Policy, Principal, SaltSecret,
 };
+use crate::engine::quota::QuotaChange;
 use crate::runtime::broker::{Broker, unexpected_reply};
 use crate::runtime::messages::{Command, Reply};
 
@@ -21,6 +22,10 @@ pub enum AccessChange {
     DeleteAcls(Vec<AclFilter>),
     /// AlterUserScramCredentials, with the secret to store if there is none yet.
     AlterCredentials(Vec<CredentialChange>, SaltSecret),
+    AlterQuotas {
+        changes: Vec<QuotaChange>,
+        validate_only: bool,
+    },
 }
 
 /// The result for each user, sorted by name.
@@ -82,7 +87,7 @@ impl Broker {
     }
 
     /// Admin clients do not expect a coordinator's error from these requests.
-    async fn change_access(&self, by: &Principal, change: AccessChange) -> Result<Reply, Refusal> {
+    pub(super) async fn change_access(&self, by: &Principal, change: AccessChange) -> Result<Reply, Refusal> {
         let reply = self.request(Command::ChangeAccess(by.clone(), change)).await;
         reply.map_err(|refusal| if refusal == Refusal::NotCoordinator { Refusal::RequestTimedOut } else { refusal })
     }

@@ -31,6 +31,7 @@ use crate::runtime::fetch_sessions::FetchSessions;
 use crate::runtime::messages::{
     Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Produced, Reply, StageOffsets,
 };
+use crate::runtime::quotas::Throttling;
 use crate::runtime::reading::Reads;
 use crate::runtime::router::{PendingReply, Router};
 use crate::store::space::SpaceLevel;
@@ -45,6 +46,7 @@ pub use crate::runtime::readable::Readable;
 /// - Groups of the consumer protocol: `consumer_groups.rs`.
 /// - Admin requests for topics, groups and transactions: `administration.rs`.
 /// - ACLs and credentials: `access.rs`, and `denials.rs` for the log of denied requests.
+/// - Quotas: `quotas.rs`.
 /// - Monitoring and the console: `log_ends.rs`, `disk_use.rs`, `inspect.rs`.
 /// - Backups and fault injection: `backup.rs`, `faults/mod.rs`.
 ///
@@ -57,6 +59,7 @@ pub struct Broker {
     pub(super) reads: Reads,
     pub(super) fetches: FetchSessions,
     pub(super) denials: Denials,
+    pub(super) throttling: Throttling,
     connected: Arc<ConnectedClients>,
     codec_pool: CodecPool,
     settings: SettingsCache,
@@ -108,6 +111,7 @@ impl Broker {
             reads: Reads::of(memory.answer_bytes),
             fetches: FetchSessions::of(memory.session_bytes),
             denials: Denials::default(),
+            throttling: Throttling::default(),
             connected: Arc::default(),
             codec_pool: CodecPool::of(memory.unpacking_bytes),
             settings: SettingsCache::default(),

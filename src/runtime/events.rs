@@ -86,7 +86,7 @@ pub enum Event<'a> {
     IdExpired { id: TransactionalId },
     /// A member left its group or was removed from it.
     MemberLost { group: GroupId, departure: Departure },
-    /// An ACL or a credential was changed. `change` is escaped and contains no secrets.
+    /// An ACL, a credential or a quota was changed. `change` is escaped and contains no secrets.
     AccessChanged { by: Principal, change: String },
 }
 

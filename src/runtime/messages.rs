@@ -17,6 +17,7 @@ use crate::engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use crate::engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
 use crate::engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use crate::engine::partition::{AdminMarker, ProducerState, TxnProtocol};
+use crate::engine::quota::QuotaError;
 use crate::engine::txn::{Addition, ConsumerOffset};
 use crate::engine::{
     GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
@@ -308,6 +309,8 @@ pub enum Reply {
     AclsDeleted(Vec<Vec<Acl>>),
     /// AlterUserScramCredentials.
     UsersAltered(AlteredUsers),
+    /// AlterClientQuotas, in request order.
+    QuotasAltered(Vec<Result<(), QuotaError>>),
     Gauges(Box<CoordinatorGauges>),
     /// Produce.
     Produced(Produced),

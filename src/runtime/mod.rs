@@ -38,6 +38,7 @@ pub mod log_ends;
 pub mod messages;
 pub mod partition;
 pub mod partitions;
+pub mod quotas;
 pub mod readable;
 pub mod reading;
 pub mod recovery;

@@ -1,7 +1,7 @@
 //! Delivers messages to the coordinator and the partitions, and hands their replies to the waiting requests.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
@@ -29,6 +29,8 @@ pub struct Router {
     pub partitions: Arc<Partitions>,
     catalog: watch::Sender<Arc<Catalog>>,
     access: RwLock<Arc<Access>>,
+    /// Whether `access` has a quota. It spares every Produce and Fetch the lock while there is none.
+    has_quotas: AtomicBool,
     metrics: Arc<Metrics>,
     add_partitions: AddPartitions,
     on_broken: OnBroken,
@@ -56,6 +58,7 @@ impl Router {
             coordinator,
             partitions,
             catalog,
+            has_quotas: AtomicBool::new(!access.quotas.is_empty()),
             access: RwLock::new(access),
             metrics,
             add_partitions,
@@ -74,7 +77,10 @@ impl Router {
             Outgoing::Reply(to, reply) => self.pending_replies.deliver(to, reply),
             Outgoing::Coordinator(message) => self.to_coordinator(message),
             Outgoing::Partition(part, message) => self.partitions.send(part, message, self),
-            Outgoing::Access(access) => *self.access.write() = access,
+            Outgoing::Access(access) => {
+                self.has_quotas.store(!access.quotas.is_empty(), Ordering::Release);
+                *self.access.write() = access;
+            }
             Outgoing::Catalog(update) => {
                 (self.add_partitions)(&update, &self.partitions);
                 self.partitions.remove(&update.deleted);
@@ -115,6 +121,11 @@ impl Router {
     #[must_use]
     pub fn access(&self) -> Arc<Access> {
         Arc::clone(&self.access.read())
+    }
+
+    #[must_use]
+    pub fn has_quotas(&self) -> bool {
+        self.has_quotas.load(Ordering::Acquire)
     }
 
     #[must_use]

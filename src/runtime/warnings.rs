@@ -56,7 +56,7 @@ impl WarningLog {
     }
 
     /// If the warning may be logged now, returns how many were suppressed since the last one.
-    fn admits(&self, what: &'static str, now: Now) -> Option<u64> {
+    pub(super) fn admits(&self, what: &'static str, now: Now) -> Option<u64> {
         let mut logged = self.0.lock();
         let last = logged.entry(what).or_insert(LastLogged { mono_ms: i64::MIN, silenced: 0 });
         if now.mono_ms.saturating_sub(last.mono_ms) < SILENCE_MS {

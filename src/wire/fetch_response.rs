@@ -85,6 +85,15 @@ impl<P: Payload> Writer<P> {
         writer
     }
 
+    /// Sets the throttle time, which is the first field. Call it before the first topic.
+    #[must_use]
+    pub fn throttled(mut self, throttle_ms: i32) -> Self {
+        if let Some(field) = self.head.first_chunk_mut() {
+            *field = throttle_ms.to_be_bytes();
+        }
+        self
+    }
+
     /// Builds a complete response with only a top-level error code (v7+).
     #[must_use]
     pub fn refusal(version: i16, error_code: i16) -> Vec<P> {

@@ -71,7 +71,14 @@ impl Broker {
         let (api, version) = (request.api, request.version);
         let principal = Principal::user(if request.correlation_id % 2 == 0 { "guest" } else { "admin" });
         let address = ([127, 0, 0, 1], 1).into();
-        let peer = Peer { address, listener: ListenerName::External, connection: 1, local_port: 1, principal };
+        let peer = Peer {
+            address,
+            listener: ListenerName::External,
+            connection: 1,
+            local_port: 1,
+            principal,
+            state: Arc::default(),
+        };
         let pending = self.handlers.call(&Arc::new(peer), request);
         // These wait for other clients. Any other request that is not answered counts as a hang.
         let reply = if matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup) {

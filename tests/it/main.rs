@@ -37,6 +37,7 @@ mod listeners;
 mod operators;
 mod oracle;
 mod process;
+mod quotas;
 mod recovery;
 mod released;
 mod retention;

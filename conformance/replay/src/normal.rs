@@ -41,6 +41,7 @@ const KEYS: &[&str] = &[
     "MemberId",
     "User",
     "EntityType",
+    "Entity",
 ];
 
 /// This list is ordered by precedence and must not be sorted.

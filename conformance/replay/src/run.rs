@@ -132,6 +132,9 @@ fn scripts(options: &Options) -> Result<Vec<Script>, String> {
 
 type Played = BTreeMap<String, Result<Vec<Exchange>, String>>;
 
+/// These scripts change what others would see of the whole broker.
+const ALONE: [&str; 2] = ["quotas", "client-metrics"];
+
 /// Runs the scripts, several at a time. A script that delays markers may have to run alone or be skipped.
 fn play(options: &Options, setup: Setup, scripts: &[&Script]) -> Result<Played, String> {
     let schema = Schema::built_in().map_err(|wrong| wrong.to_string())?;
@@ -149,6 +152,8 @@ fn play(options: &Options, setup: Setup, scripts: &[&Script]) -> Result<Played, 
     player(&schema, address, None, "warm-up").play(&warm_up)?;
     let gate = options.hold.map(|(from, to)| MarkerGate::between(from, to)).transpose().map_err(failed)?;
     let (holding, plain): (Vec<&Script>, Vec<&Script>) = scripts.iter().copied().partition(|script| script.holds());
+    let (alone, plain): (Vec<&Script>, Vec<&Script>) =
+        plain.into_iter().partition(|script| ALONE.contains(&script.name.as_str()));
     let played = Mutex::new(BTreeMap::new());
     let rest = Mutex::new(plain.into_iter());
     std::thread::scope(|scope| {
@@ -163,6 +168,9 @@ fn play(options: &Options, setup: Setup, scripts: &[&Script]) -> Result<Played, 
         }
     });
     let mut played = played.into_inner();
+    for script in alone {
+        played.insert(script.name.clone(), player(&schema, address, None, &script.name).play(script));
+    }
     for script in holding {
         let exchanges = match (&gate, &process) {
             (Some(gate), _) => player(&schema, address, Some(gate), &script.name).play(script),

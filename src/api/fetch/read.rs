@@ -134,7 +134,7 @@ fn no_aborted(isolation: Isolation) -> Option<Vec<(i64, Offset)>> {
 }
 
 impl FetchData {
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Refused(_) | Self::Diverged { .. } => 0,
             Self::Records { records, .. } => records.size(),

@@ -19,6 +19,7 @@ pub use permissions::{Permissions, Policy};
 pub use principal::Principal;
 
 use crate::engine::Refusal;
+use crate::engine::quota::Quotas;
 use crate::engine::shared_map::SharedMap;
 use host::Host;
 
@@ -37,7 +38,7 @@ pub type AccessError = (Refusal, String);
 /// The resources that an ACL is about.
 type Resource<'a> = (ResourceType, PatternType, &'a str);
 
-/// A snapshot of all ACLs and credentials.
+/// A snapshot of all ACLs and credentials, and of the other rules that operators set for clients.
 #[derive(Debug, Clone, Default)]
 pub struct Access {
     /// Sorted by resource, then by principal.
@@ -47,6 +48,7 @@ pub struct Access {
     /// Every user in here has at least one credential.
     users: SharedMap<Arc<str>, Arc<[(ScramMechanism, ScramCredential)]>>,
     secret: Option<SaltSecret>,
+    pub quotas: Quotas,
 }
 
 impl Access {

@@ -20,7 +20,7 @@ impl CoordinatorState {
         self.next_access.as_ref().unwrap_or(&self.access)
     }
 
-    fn access_mut(&mut self) -> &mut Access {
+    pub(super) fn access_mut(&mut self) -> &mut Access {
         Arc::make_mut(self.next_access.get_or_insert_with(|| Arc::clone(&self.access)))
     }
 

@@ -10,6 +10,7 @@ mod consumer_groups;
 pub mod describe;
 pub mod groups;
 pub mod offsets;
+mod quotas;
 pub mod recover;
 pub mod reset;
 pub mod rows;
@@ -50,6 +51,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Committed offsets | [`offsets`] |
 /// | Topics and partition rows | [`topics`] |
 /// | ACLs and users | `access` |
+/// | Quotas | `quotas` |
 /// | WriteTxnMarkers | [`admin_markers`] |
 /// | Wiping the broker between tests | [`reset`] |
 /// | Views for operators | [`describe`] |

@@ -10,6 +10,7 @@ use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMecha
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::group::consumer::MemberRow;
 use crate::engine::group::{GroupConfig, GroupRow};
+use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::end::{MarkerState, PendingMarkers};
 use crate::engine::txn::{Ongoing, StagedOffset, Txn, TxnState};
 use crate::engine::{Epoch, GroupId, Now, PartitionId, Producer, TransactionalId};
@@ -34,6 +35,7 @@ pub struct LoadedRows {
     pub credentials: Vec<(String, ScramMechanism, ScramCredential)>,
     /// The secret that was stored with the first credential.
     pub salt_secret: Option<SaltSecret>,
+    pub quotas: Vec<(Entity, Rates)>,
 }
 
 /// How a transaction that is open in a partition's log relates to the coordinator's state.
@@ -55,6 +57,7 @@ impl CoordinatorState {
         let mut coordinator = Self { catalog: Arc::new(Catalog::of(loaded.topics)), ..Self::default() };
         let mut access = Access::of(loaded.acls, loaded.credentials);
         access.set_secret(loaded.salt_secret);
+        loaded.quotas.into_iter().for_each(|(entity, rates)| access.quotas.set(entity, rates));
         coordinator.access = Arc::new(access);
         let counters = IdCounters { next_producer_id: loaded.id_counters.producer_ids_end, ..loaded.id_counters };
         coordinator.id_counters.put((), counters);

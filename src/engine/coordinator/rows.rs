@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::clients::LastClient;
 use super::offsets::StoredOffset;
 use crate::engine::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
+use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{StagedOffset, Txn};
 use crate::engine::{GroupId, MemberId, Offset, PartitionId, TopicId, TransactionalId};
@@ -60,6 +61,7 @@ pub enum RowKey {
     Acl(Arc<Acl>),
     Credential(String, ScramMechanism),
     SaltSecret,
+    Quota(Entity),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,6 +86,7 @@ pub enum RowValue {
     Credential(ScramCredential),
     /// The secret behind the salts of unknown users.
     SaltSecret(SaltSecret),
+    Quota(Rates),
 }
 
 /// The changes of one turn.

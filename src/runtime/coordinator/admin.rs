@@ -9,6 +9,7 @@ use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::group::STATE_NAMES;
+use crate::engine::quota::QuotaChange;
 use crate::engine::txn::LAST_EPOCH;
 use crate::engine::txn::end::MarkerState;
 use crate::engine::{Now, PartitionId, Refusal, ReplyTo, TopicId, TopicName, TransactionalId};
@@ -170,7 +171,7 @@ fn not_in_request() -> (Refusal, String) {
     (Refusal::InvalidRequest, "The topic is not in the request.".to_owned())
 }
 
-// ---- ACLs and credentials ----
+// ---- ACLs, credentials and quotas ----
 
 impl Coordinator {
     /// The coordinator writes the audit lines, so a client cannot avoid them by disconnecting before the response.
@@ -185,6 +186,7 @@ impl Coordinator {
                 matched.map_or_else(Reply::Refused, Reply::AclsDeleted)
             }
             AccessChange::AlterCredentials(changes, secret) => self.alter_users(changes, *secret, audit),
+            AccessChange::AlterQuotas { changes, validate_only } => self.alter_quotas(changes, *validate_only, audit),
         };
         effects.reply(to, reply);
     }
@@ -206,6 +208,17 @@ impl Coordinator {
             Ok(())
         });
         Reply::AclsCreated(results.collect())
+    }
+
+    fn alter_quotas(&mut self, changes: &[QuotaChange], validate_only: bool, mut audit: impl FnMut(String)) -> Reply {
+        let results = self.state.alter_quotas(changes, validate_only).into_iter().map(|altered| {
+            if let Some((entity, rates)) = altered? {
+                let values: Vec<_> = rates.values().map(|(key, rate)| format!("{key}={rate}")).collect();
+                audit(format!("quotas changed: {entity} now has [{}]", values.join(", ")));
+            }
+            Ok(())
+        });
+        Reply::QuotasAltered(results.collect())
     }
 
     fn alter_users(

@@ -211,6 +211,7 @@ impl Harness {
             | Reply::AclsCreated(_)
             | Reply::AclsDeleted(_)
             | Reply::UsersAltered(_)
+            | Reply::QuotasAltered(_)
             | Reply::Gauges(_)
             | Reply::FoundTxns(..)
             | Reply::VisibleOffsets(_)

@@ -126,6 +126,7 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         (RowKey::Credential(user, mechanism), RowValue::Credential(row)) => {
             loaded.credentials.push((user, mechanism, row))
         }
+        (RowKey::Quota(entity), RowValue::Quota(rates)) => loaded.quotas.push((entity, rates)),
         (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => loaded.salt_secret = Some(secret),
         (key, _) => panic!("{key:?} holds another kind of row"),
     }

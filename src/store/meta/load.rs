@@ -55,6 +55,7 @@ impl Meta {
                 Ok(body::pending_markers(row.get_ref(1)?.as_blob()?)
                     .map(|markers| (decision_id.cast_unsigned(), markers)))
             })?,
+            quotas: self.load_quotas()?,
             ..self.load_access()?
         })
     }

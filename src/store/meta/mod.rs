@@ -13,6 +13,7 @@ mod failure;
 mod inspect;
 mod journal;
 mod load;
+mod quotas;
 mod redo;
 mod schema;
 
@@ -129,7 +130,7 @@ impl Meta {
         let number = self.written.saturating_add(1);
         let commit = redo::encode(number, rows)?;
         self.db.prepare_cached("BEGIN")?.raw_execute()?;
-        let has_access = access::write(&self.db, &*self.disk, rows)?;
+        let has_access = access::write(&self.db, &*self.disk, rows)? | quotas::write(&self.db, rows)?;
         redo::execute(&self.db, &commit)?;
         if self.is_journaled {
             set_applied(&self.db, number)?;
@@ -248,6 +249,8 @@ fn may_use_reserve(rows: &Rows) -> bool {
         RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Part(_) => true,
         // A Deny or a new password revokes access, which has to work on a full disk too.
         RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
+        // A quota slows down the client that is filling the disk.
+        RowKey::Quota(_) => true,
         RowKey::IdCounters
         | RowKey::Topic(_)
         | RowKey::Group(_)

@@ -59,7 +59,7 @@ const SQL: [&str; 20] = [
     "DELETE FROM member WHERE grp = ?1 AND id = ?2",
 ];
 
-/// Encodes all rows but ACLs and credentials, which never leave `meta.db`.
+/// Encodes all rows but those of the access snapshot, which never leave `meta.db`.
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
     let mut out = BodyWriter::new(VERSION);
     out.ulong(number);
@@ -151,6 +151,7 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
         ),
         (RowKey::Acl(_), RowValue::Acl)
         | (RowKey::Credential(..), RowValue::Credential(_))
+        | (RowKey::Quota(_), RowValue::Quota(_))
         | (RowKey::SaltSecret, RowValue::SaltSecret(_)) => {}
         (key, _) => return Err(Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
     }
@@ -184,6 +185,6 @@ fn remove(out: &mut BodyWriter, key: &RowKey) {
             add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
         }
         RowKey::PendingMarkers(decision_id) => add(out, Statement::DropMarkers, &[Integer(decision_id.cast_signed())]),
-        RowKey::IdCounters | RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => {}
+        RowKey::IdCounters | RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret | RowKey::Quota(_) => {}
     }
 }

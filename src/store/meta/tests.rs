@@ -140,7 +140,7 @@ fn every_row() -> BTreeMap<RowKey, RowValue> {
             RowValue::PendingMarkers(markers(&[(i64::MIN, i64::MAX), (4, -1)], Outcome::Commit)),
         ),
     ];
-    rows.into_iter().chain(access_rows()).collect()
+    rows.into_iter().chain(access_rows()).chain(client_rows()).collect()
 }
 
 fn settings() -> crate::engine::group::GroupConfig {
@@ -189,6 +189,7 @@ fn rows_of(loaded: LoadedRows) -> BTreeMap<RowKey, RowValue> {
     rows.extend(
         credentials.map(|(user, mechanism, row)| (RowKey::Credential(user, mechanism), RowValue::Credential(row))),
     );
+    rows.extend(loaded.quotas.into_iter().map(|(entity, rates)| (RowKey::Quota(entity), RowValue::Quota(rates))));
     rows.extend(loaded.salt_secret.map(|secret| (RowKey::SaltSecret, RowValue::SaltSecret(secret))));
     rows
 }
@@ -501,6 +502,19 @@ fn bodies_cut_short_anywhere_are_refused() {
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
 }
 
+/// Quotas with each kind of name.
+fn client_rows() -> Vec<(RowKey, RowValue)> {
+    use crate::engine::quota::{Entity, Name, Rates};
+    let quota = |user, client_id, produce, fetch| {
+        (RowKey::Quota(Entity { user, client_id }), RowValue::Quota(Rates { produce, fetch }))
+    };
+    vec![
+        quota(Name::Default, Name::Absent, Some(1), None),
+        quota(Name::Absent, Name::Default, None, Some(i64::MAX)),
+        quota(Name::Exactly("007".into()), Name::Exactly("a\0ü".into()), Some(2), Some(3)),
+    ]
+}
+
 /// An ACL, a credential and the secret.
 fn access_rows() -> [(RowKey, RowValue); 3] {
     let mechanism = ScramMechanism::Sha512;
@@ -598,7 +612,7 @@ fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
         settings: TopicSettings::default(),
     };
     let mut rows = every_row();
-    rows.retain(|key, _| access_rows().iter().all(|(access, _)| access != key));
+    rows.retain(|key, _| access_rows().into_iter().chain(client_rows()).all(|(access, _)| access != *key));
     rows.insert(RowKey::Topic(topic.id), RowValue::Topic(topic.encode()));
     let (mut removed, mut unstaged) = (Rows::default(), Rows::default());
     rows.keys().for_each(|key| removed.put(key.clone(), None));

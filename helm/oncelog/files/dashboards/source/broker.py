@@ -246,6 +246,13 @@ REQUEST = [
         [(quantile(q, "oncelog_request_queue_seconds"), name) for q, name in ((0.5, "p50"), (0.99, "p99"))],
         unit="s",
     ),
+    series(
+        "Throttling",
+        "Seconds of throttle time imposed each second, which is about the number of connections that wait because "
+        "they exceed a quota. The log names the clients.",
+        [("sum by (quota) (rate(oncelog_throttle_seconds_sum{@}[~]))", "{{quota}}")],
+        width=24,
+    ),
 ]
 
 STORAGE = [

@@ -1,0 +1,174 @@
+//! Quotas on the bytes that clients produce and fetch.
+//!
+//! [`Quotas`] is what operators have set, and part of the published access snapshot. `requests` validates
+//! AlterClientQuotas and DescribeClientQuotas, and `usage` measures clients against their quotas.
+
+mod requests;
+mod usage;
+
+use std::fmt;
+use std::sync::Arc;
+
+pub use requests::{EntityFilter, QuotaChange, QuotaError};
+pub use usage::Usage;
+
+use crate::engine::shared_map::SharedMap;
+
+/// The most entities that can have quotas.
+pub const MAX_ENTITIES: usize = 10_000;
+
+/// What a quota limits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Direction {
+    Produce,
+    Fetch,
+}
+
+impl Direction {
+    pub const ALL: [Self; 2] = [Self::Produce, Self::Fetch];
+
+    /// Returns Kafka's name of the quota.
+    #[must_use]
+    pub const fn key(self) -> &'static str {
+        match self {
+            Self::Produce => "producer_byte_rate",
+            Self::Fetch => "consumer_byte_rate",
+        }
+    }
+}
+
+/// What an entity says about the user, or about the client id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Name<S = Arc<str>> {
+    /// Nothing. Clients that differ only in this respect share the quota.
+    Absent,
+    /// Any name that has no quota of its own.
+    Default,
+    Exactly(S),
+}
+
+impl Name {
+    fn borrowed(&self) -> Name<&str> {
+        match self {
+            Self::Absent => Name::Absent,
+            Self::Default => Name::Default,
+            Self::Exactly(name) => Name::Exactly(name),
+        }
+    }
+}
+
+/// Whom a quota is for. At least one part is not `Absent`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Entity {
+    pub user: Name,
+    pub client_id: Name,
+}
+
+impl Entity {
+    /// Returns the type and name of each part, as Kafka's messages list them. A default has no name.
+    pub fn parts(&self) -> impl Iterator<Item = (&'static str, Option<&str>)> {
+        let parts = [(requests::USER, &self.user), (requests::CLIENT_ID, &self.client_id)];
+        parts.into_iter().filter_map(|(kind, name)| match name.borrowed() {
+            Name::Absent => None,
+            Name::Default => Some((kind, None)),
+            Name::Exactly(name) => Some((kind, Some(name))),
+        })
+    }
+}
+
+/// Names are escaped, so the text is safe to log.
+impl fmt::Display for Entity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let part = |(kind, name): (&str, Option<&str>)| match name {
+            Some(name) => format!("{kind} {name:?}"),
+            None => format!("the default {kind}"),
+        };
+        f.write_str(&self.parts().map(part).collect::<Vec<_>>().join(" with "))
+    }
+}
+
+/// The quotas of one entity in bytes per second. A rate is positive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Rates {
+    pub produce: Option<i64>,
+    pub fetch: Option<i64>,
+}
+
+impl Rates {
+    #[must_use]
+    pub const fn of(self, direction: Direction) -> Option<i64> {
+        match direction {
+            Direction::Produce => self.produce,
+            Direction::Fetch => self.fetch,
+        }
+    }
+
+    const fn with(self, direction: Direction, rate: Option<i64>) -> Self {
+        match direction {
+            Direction::Produce => Self { produce: rate, ..self },
+            Direction::Fetch => Self { fetch: rate, ..self },
+        }
+    }
+
+    /// Returns Kafka's name and the value of each quota that is set.
+    pub fn values(self) -> impl Iterator<Item = (&'static str, i64)> {
+        Direction::ALL.into_iter().filter_map(move |direction| Some((direction.key(), self.of(direction)?)))
+    }
+}
+
+/// The quota that applies to a client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Applied<'a> {
+    pub bytes_per_second: i64,
+    /// The user and the client id, each if the quota's entity has that part. Clients with equal values share the rate.
+    pub shared_by: (Option<&'a str>, Option<&'a str>),
+}
+
+/// A snapshot of all quotas. Every entity in it has at least one rate.
+#[derive(Debug, Clone, Default)]
+pub struct Quotas(SharedMap<Entity, Rates>);
+
+impl Quotas {
+    pub fn iter(&self) -> impl Iterator<Item = (&Entity, &Rates)> {
+        self.0.iter()
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.iter().next().is_none()
+    }
+
+    #[must_use]
+    pub fn rates(&self, entity: &Entity) -> Rates {
+        self.0.get(entity).copied().unwrap_or_default()
+    }
+
+    /// Finds the most specific quota for a client. Each direction is looked up on its own.
+    #[must_use]
+    pub fn applied<'a>(&self, direction: Direction, user: &'a str, client_id: &'a str) -> Option<Applied<'a>> {
+        let by_precedence = |name| [Name::Exactly(name), Name::Default, Name::Absent].into_iter();
+        let mut candidates = by_precedence(user).flat_map(|user| by_precedence(client_id).map(move |id| (user, id)));
+        candidates.find_map(|wanted| {
+            let order = |entity: &Entity| (entity.user.borrowed(), entity.client_id.borrowed()).cmp(&wanted);
+            let bytes_per_second = self.0.equal_range(order).next()?.1.of(direction)?;
+            let shared_by =
+                ((wanted.0 != Name::Absent).then_some(user), (wanted.1 != Name::Absent).then_some(client_id));
+            Some(Applied { bytes_per_second, shared_by })
+        })
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn set(&mut self, entity: Entity, rates: Rates) {
+        if rates == Rates::default() {
+            self.0.remove(&entity);
+        } else {
+            self.0.insert(entity, rates);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
