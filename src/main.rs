@@ -102,6 +102,10 @@ fn run() -> Result<(), Failure> {
             let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
             print(fault::run(&args, &admin, &operator))
         }
+        Command::ClientMetrics(args) => {
+            let (admin, _) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
+            print(cli::client_metrics::run(&args, &admin))
+        }
         Command::Backup(args) => back_up(&args, &flags),
         Command::Restore(args) => {
             let data_dir = args.data_dir.map_or_else(|| Ok(load(&flags)?.config.data_dir), Ok::<_, Failure>)?;

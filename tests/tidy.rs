@@ -153,6 +153,8 @@ const SHARED_FILES: &[(&str, &str)] = &[
     ("DescribeDelegationToken", "delegation_tokens"),
     ("DescribeClientQuotas", "client_quotas"),
     ("AlterClientQuotas", "client_quotas"),
+    ("GetTelemetrySubscriptions", "client_metrics"),
+    ("PushTelemetry", "client_metrics"),
     ("DescribeUserScramCredentials", "scram_credentials"),
     ("AlterUserScramCredentials", "scram_credentials"),
 ];

@@ -18,6 +18,9 @@ mod tests;
 /// The first version with the client's software name and version (KIP-511).
 const NAMES_SOFTWARE_SINCE: i16 = 3;
 
+/// How much of that name and version a connection remembers.
+const SOFTWARE_CHARS: usize = 128;
+
 /// The first version that lists features with a minimum level of 0. Older clients treat those as an error (V-125).
 const FEATURES_FROM_0_SINCE: i16 = 4;
 
@@ -47,11 +50,20 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         let code = codes.of(Some(Refusal::InvalidRequest));
         return call.encode(&ApiVersionsResponse::default().with_error_code(code));
     }
-    let response =
+    let mut response =
         ApiVersionsResponse::default().with_api_keys(offered(offer(&ctx.config, &request.client_software_name)));
+    if ctx.broker.access().subscriptions.is_empty() {
+        // A client that sees these APIs keeps polling for a subscription (V-124).
+        response.api_keys.retain(|row| !Api::from_key(row.api_key).is_some_and(Api::is_telemetry));
+    }
     if call.version < NAMES_SOFTWARE_SINCE {
         return call.encode(&response);
     }
+    let kept = |text: &str| text.chars().take(SOFTWARE_CHARS).collect();
+    call.peer
+        .state
+        .software
+        .get_or_init(|| (kept(&request.client_software_name), kept(&request.client_software_version)));
     // Feature levels change only across a restart.
     let epoch = i64::from(ctx.broker.identity().incarnation);
     let features = features(&ctx.config);

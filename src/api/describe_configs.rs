@@ -36,7 +36,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
                 let allowed = call.rights(ctx).configs(Operation::DescribeConfigs, resource.resource_type, name);
                 allowed.map_err(|refusal| (refusal, DENIED.to_owned())).and_then(|()| {
                     let described = catalog.describe(kind, name, keys.as_deref(), ctx.broker.defaults());
-                    described.map_err(|refused| (refused.refusal, refused.message))
+                    let entries = described.map_err(|refused| (refused.refusal, refused.message))?;
+                    if kind == ResourceKind::ClientMetrics {
+                        return Ok(ctx.broker.access().subscriptions.get(name).describe(&keys.unwrap_or_default()));
+                    }
+                    Ok(entries)
                 })
             }
         };

@@ -14,7 +14,7 @@ use crate::engine::catalog::ResourceKind;
 const CLIENT_METRICS: i8 = 16;
 const ALL: [i8; 5] = [2, 4, 8, CLIENT_METRICS, 32];
 
-/// Version 0 lists only client metrics resources, and this broker has none.
+/// Version 0 lists only client metrics resources.
 pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ListConfigResourcesRequest = match call.decode() {
         Ok(request) => request,
@@ -34,7 +34,10 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
                 resources.extend(ctx.broker.catalog().iter().map(|topic| named(topic.name.as_str(), code)));
             }
             ResourceKind::Broker | ResourceKind::BrokerLogger => resources.push(named(&node, code)),
-            ResourceKind::ClientMetrics | ResourceKind::Group => {}
+            ResourceKind::ClientMetrics => {
+                resources.extend(ctx.broker.access().subscriptions.names().map(|name| named(name, code)));
+            }
+            ResourceKind::Group => {}
         }
     }
     call.encode(&ListConfigResourcesResponse::default().with_config_resources(resources))

@@ -11,6 +11,7 @@ mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
 mod api_versions;
+mod client_metrics;
 mod client_quotas;
 mod commit_entries;
 mod consumer_group_describe;
@@ -184,6 +185,8 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
         Api::AlterClientQuotas => client_quotas::alter(ctx, call).await,
         Api::ConsumerGroupHeartbeat => consumer_group_heartbeat::handle(ctx, call).await,
         Api::ConsumerGroupDescribe => consumer_group_describe::handle(ctx, call).await,
+        Api::GetTelemetrySubscriptions => client_metrics::subscriptions(ctx, call),
+        Api::PushTelemetry => client_metrics::push(ctx, call),
         Api::ElectLeaders => elect_leaders::handle(ctx, call),
         Api::AlterPartitionReassignments => alter_partition_reassignments::handle(ctx, call),
         Api::ListPartitionReassignments => list_partition_reassignments::handle(ctx, call),

@@ -105,6 +105,8 @@ fn builder(api: Api) -> Option<BuildResponse> {
         | Api::AlterUserScramCredentials
         | Api::DescribeClientQuotas
         | Api::AlterClientQuotas
+        | Api::GetTelemetrySubscriptions
+        | Api::PushTelemetry
         | Api::ElectLeaders
         | Api::AlterPartitionReassignments
         | Api::ListPartitionReassignments

@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// A request in a supported version, whose body has passed [`crate::wire::guard`].
 #[derive(Debug)]
@@ -43,6 +43,8 @@ pub struct Peer {
 #[derive(Debug, Default)]
 pub struct ConnectionState {
     pub mute: Mute,
+    /// The name and version of the client's software, from its first ApiVersions request that has them.
+    pub software: OnceLock<(String, String)>,
 }
 
 impl Peer {

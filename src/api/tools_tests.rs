@@ -94,7 +94,7 @@ async fn quotas_and_credentials() {
         every(bench, Api::DescribeClientQuotas, request, read, (expected, (expected == 0).then_some(0))).await;
     }
     let entry = |kinds: &[&str], remove| {
-        let entity = kinds.iter().map(|kind| EntityData::default().with_entity_type(text(kind)));
+        let entity = kinds.iter().map(|kind| EntityData::default().with_entity_type(text(kind)).with_entity_name(None));
         EntryData::default().with_entity(entity.collect()).with_ops(vec![OpData::default().with_remove(remove)])
     };
     let entries = vec![

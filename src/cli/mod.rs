@@ -6,6 +6,7 @@
 mod acl;
 mod backup;
 mod broker;
+pub mod client_metrics;
 mod completions;
 mod credentials;
 mod demo;
@@ -32,6 +33,7 @@ use crate::config::{ConfigError, Flags};
 
 pub use acl::{AclCommand, Acls, Rule};
 pub use backup::{Backup, Restore};
+pub use client_metrics::ClientMetrics;
 pub use completions::Completions;
 pub use credentials::Credentials;
 pub use demo::Demo;
@@ -77,6 +79,8 @@ pub enum Command {
     DevCerts(DevCerts),
     /// List transactions, find those that block consumers, abort them and fence producers
     Txn(Txn),
+    /// Show the metrics that clients have pushed
+    ClientMetrics(ClientMetrics),
     /// Write a consistent backup of a running broker to a new directory
     Backup(Backup),
     /// Restore a backup into an empty data directory

@@ -71,6 +71,7 @@ fn read(words: &[&str]) -> Result<String, String> {
             let damaged = if args.even_damaged { " damaged" } else { "" };
             format!("verify {:?}{accepts}{damaged}{}", args.dir, json(args.json))
         }
+        Command::ClientMetrics(args) => format!("client-metrics {}", args.instance.unwrap_or_default()),
         Command::Fault(args) => {
             let admin = args.admin.iter().map(|admin| format!(" admin={admin}")).collect::<String>();
             format!(
@@ -165,6 +166,7 @@ const VALID: &[(&[&str], &str)] = &[
     (&["group", "--json", "list"], "group localhost:9092 json Some(List)"),
     (&["group", "show", "g"], "group localhost:9092 Some(Show { name: \"g\" })"),
     (&["group", "delete", "g"], "group localhost:9092 Some(Delete { name: \"g\" })"),
+    (&["client-metrics", "a_b"], "client-metrics a_b"),
     // Faults.
     (&["fault"], "fault "),
     (&["fault", "list", "--json"], "fault  json"),

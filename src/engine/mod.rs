@@ -15,6 +15,7 @@
 //! | Why does this group rebalance? | `group/` |
 //! | Is this batch well-formed, this topic valid, this operation allowed? | `batch/`, `catalog/`, `access/` |
 //! | Which quota applies to this client, and how long must it pause? | `quota/` |
+//! | Which metrics should this client push, and how long are they kept? | `client_metrics/` |
 //! | How is a log divided into segments, indexed and scanned? | `log/` |
 //! | When is a log compacted, and which records stay? | `compaction/` |
 
@@ -23,6 +24,7 @@
 pub mod access;
 pub mod batch;
 pub mod catalog;
+pub mod client_metrics;
 pub mod compaction;
 pub mod coordinator;
 pub mod fetch;

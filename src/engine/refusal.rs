@@ -72,6 +72,7 @@ pub enum Refusal {
     GroupSubscribedToTopic,
     InvalidRecord,
     UnstableOffsetCommit,
+    ThrottlingQuotaExceeded,
     ProducerFenced,
     ResourceNotFound,
     DuplicateResource,
@@ -87,6 +88,8 @@ pub enum Refusal {
     StaleMemberEpoch,
     MismatchedEndpointType,
     UnsupportedEndpointType,
+    UnknownSubscriptionId,
+    TelemetryTooLarge,
     TransactionAbortable,
     InvalidRegularExpression,
 }

@@ -7,6 +7,7 @@ pub mod admin_client;
 mod attempts;
 pub mod backup;
 pub(crate) mod caller;
+pub mod client_metrics;
 mod connections;
 pub(crate) mod console;
 pub mod faults;
@@ -31,6 +32,7 @@ use tokio::sync::watch;
 pub use caller::Caller;
 pub use gate::Gate;
 
+use crate::engine::client_metrics::Report;
 use crate::metrics::Metrics;
 use backup::{BackupResponse, BackupStep};
 use faults::{FaultRequest, FaultResponse, FaultView};
@@ -56,6 +58,11 @@ pub trait Admin: Send + Sync {
     fn blocked(&self, caller: Caller) -> Pending<'_, Result<Page<BlockedPartition>, OpsError>>;
 
     fn listeners(&self) -> Vec<ListenerView>;
+
+    /// Returns the last push of each client that has pushed its metrics recently. A broker that serves no clients has none.
+    fn client_reports(&self) -> Vec<Arc<Report>> {
+        Vec::new()
+    }
 
     /// Aborts a transaction or fences its producer, if the caller has the right to.
     fn act(

@@ -8,10 +8,11 @@ use hyper::header::{ALLOW, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Method, Request, Response, StatusCode};
 
 use super::backup::BackupStep;
+use super::client_metrics::{ClientReport, ReportingClient};
 use super::connections::Remote;
 use super::console::ApiError;
 use super::faults::{self, FaultRequest, FaultResponse};
-use super::v1::{Action, Filter, Requester, SHUTTING_DOWN, acted, decoded, error_response, json, problem};
+use super::v1::{Action, Filter, Page, Requester, SHUTTING_DOWN, acted, decoded, error_response, json, problem};
 use super::{Admin, Caller, Gate, build_response, health, text};
 use crate::engine::access::{Operation, ResourceType};
 use crate::metrics;
@@ -28,6 +29,8 @@ enum Route<'a> {
     Act(&'a str, Action),
     Blocked,
     Listeners,
+    ReportingClients,
+    ClientReport(&'a str),
     Faults,
     Fault(&'a str),
     Backup(&'a str),
@@ -43,10 +46,14 @@ impl<'a> Route<'a> {
             "/v1/partitions/blocked" => Self::Blocked,
             "/v1/listeners" => Self::Listeners,
             "/v1/faults" => Self::Faults,
+            "/v1/client-metrics" => Self::ReportingClients,
             _ => match (path.strip_prefix("/v1/faults/"), path.strip_prefix("/v1/backup/")) {
                 (Some(fault), _) => Self::Fault(fault),
                 (None, Some(step)) => Self::Backup(step),
-                (None, None) => return Self::of_transaction(path.strip_prefix("/v1/transactions/")?),
+                (None, None) => match path.strip_prefix("/v1/client-metrics/") {
+                    Some(id) => Self::ClientReport(id),
+                    None => return Self::of_transaction(path.strip_prefix("/v1/transactions/")?),
+                },
             },
         })
     }
@@ -72,7 +79,9 @@ impl<'a> Route<'a> {
                 ResourceType::TransactionalId,
                 &decoded(id).map_err(ApiError::invalid)?,
             ),
-            Self::Metrics => caller.needs_on_cluster(Operation::Describe),
+            Self::Metrics | Self::ReportingClients | Self::ClientReport(_) => {
+                caller.needs_on_cluster(Operation::Describe)
+            }
             Self::Listeners => caller.needs_on_cluster(Operation::DescribeConfigs),
             Self::Faults | Self::Fault(_) | Self::Backup(_) => caller.needs_on_cluster(Operation::Alter),
         }
@@ -162,6 +171,12 @@ async fn serve<B: Sync>(
             Err(why) => error_response(why),
         },
         Route::Listeners => json(StatusCode::OK, &admin.listeners()),
+        Route::ReportingClients => {
+            let mut items: Vec<_> = admin.client_reports().iter().map(|report| ReportingClient::of(report)).collect();
+            items.sort_by(|a, b| a.client_id.cmp(&b.client_id));
+            json(StatusCode::OK, &Page { total: items.len(), items })
+        }
+        Route::ClientReport(id) => client_report(admin, &decoded(id).map_err(ApiError::invalid)?),
         Route::Act(id, action) => act(shared, id, action, request, caller).await?,
         Route::Faults => match admin.faults() {
             Some(page) => json(StatusCode::OK, &page),
@@ -172,8 +187,8 @@ async fn serve<B: Sync>(
     })
 }
 
-const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked and /v1/listeners \
-                         are here\n";
+const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners \
+                         and /v1/client-metrics are here\n";
 
 async fn scrape(admin: &dyn Admin) -> Response<Full<Bytes>> {
     admin.before_scrape().await;
@@ -200,6 +215,16 @@ async fn transaction(admin: &dyn Admin, id: &str, caller: &Caller) -> RouteResul
         }
         Err(why) => error_response(why),
     })
+}
+
+fn client_report(admin: &dyn Admin, id: &str) -> Response<Full<Bytes>> {
+    // librdkafka logs its instance id in the other alphabet of base64.
+    let id = id.replace('+', "-").replace('/', "_");
+    match admin.client_reports().iter().find(|report| report.client.id == id).map(|report| ClientReport::of(report)) {
+        Some(Ok(report)) => json(StatusCode::OK, &report),
+        Some(Err(why)) => problem(StatusCode::INTERNAL_SERVER_ERROR, format!("the metrics cannot be read: {why}")),
+        None => problem(StatusCode::NOT_FOUND, "no client with this instance id has pushed metrics recently"),
+    }
 }
 
 /// Identifies the sender of a change for the audit log. Browsers and requests without an operator name are refused.

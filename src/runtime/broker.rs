@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::watch;
 
 use crate::clock::Clock;
@@ -13,6 +13,7 @@ use crate::engine::access::Policy;
 use crate::engine::batch::Header;
 use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic};
+use crate::engine::client_metrics::Reports;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
@@ -60,6 +61,7 @@ pub struct Broker {
     pub(super) fetches: FetchSessions,
     pub(super) denials: Denials,
     pub(super) throttling: Throttling,
+    client_reports: Mutex<Reports>,
     connected: Arc<ConnectedClients>,
     codec_pool: CodecPool,
     settings: SettingsCache,
@@ -112,6 +114,7 @@ impl Broker {
             fetches: FetchSessions::of(memory.session_bytes),
             denials: Denials::default(),
             throttling: Throttling::default(),
+            client_reports: Mutex::default(),
             connected: Arc::default(),
             codec_pool: CodecPool::of(memory.unpacking_bytes),
             settings: SettingsCache::default(),
@@ -135,6 +138,11 @@ impl Broker {
     #[must_use]
     pub fn connected(&self) -> &ConnectedClients {
         &self.connected
+    }
+
+    /// Locks the metrics that clients have pushed. They are kept in memory only, so no owner is involved.
+    pub fn client_reports(&self) -> MutexGuard<'_, Reports> {
+        self.client_reports.lock()
     }
 
     /// Wakes all tasks that wait in [`stopping`](Self::stopping).

@@ -152,6 +152,8 @@ apis! {
     ListTransactions = 66: listed 0, served 0..=2, flexible 0, Exclusive;
     ConsumerGroupHeartbeat = 68: listed 0, served 0..=1, flexible 0, Exclusive;
     ConsumerGroupDescribe = 69: listed 0, served 0..=1, flexible 0, Exclusive;
+    GetTelemetrySubscriptions = 71: listed 0, served 0..=0, flexible 0, Exclusive;
+    PushTelemetry = 72: listed 0, served 0..=0, flexible 0, Exclusive;
     ListConfigResources = 74: listed 0, served 0..=1, flexible 0, Exclusive;
     DescribeTopicPartitions = 75: listed 0, served 0..=0, flexible 0, Exclusive;
 }
@@ -186,6 +188,12 @@ impl Api {
         matches!(self, Self::Produce | Self::Fetch) && version > LAST_WITH_NAMES
     }
 
+    /// Whether ApiVersions lists the API only while a subscription to client metrics exists (V-124).
+    #[must_use]
+    pub const fn is_telemetry(self) -> bool {
+        matches!(self, Self::GetTelemetrySubscriptions | Self::PushTelemetry)
+    }
+
     /// Returns the transaction protocol that a request of this version follows (T-242, T-252, T-371).
     #[must_use]
     pub const fn txn_protocol(self, version: i16) -> TxnProtocol {
@@ -211,6 +219,7 @@ impl Api {
     /// Whether this version supports PRODUCER_FENCED (KIP-588). Older versions, and all versions of Produce and
     /// TxnOffsetCommit, get INVALID_PRODUCER_EPOCH instead (T-116, T-243, T-251, T-361).
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
     pub const fn knows_producer_fenced(self, version: i16) -> bool {
         match self {
             Self::InitProducerId => version >= 4,
@@ -257,6 +266,8 @@ impl Api {
             | Self::OffsetDelete
             | Self::DescribeClientQuotas
             | Self::AlterClientQuotas
+            | Self::GetTelemetrySubscriptions
+            | Self::PushTelemetry
             | Self::DescribeUserScramCredentials
             | Self::AlterUserScramCredentials
             | Self::DescribeQuorum

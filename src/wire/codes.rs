@@ -94,6 +94,7 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::GroupSubscribedToTopic => 86,
         Refusal::InvalidRecord => 87,
         Refusal::UnstableOffsetCommit => 88,
+        Refusal::ThrottlingQuotaExceeded => 89,
         Refusal::ProducerFenced => 90,
         Refusal::ResourceNotFound => 91,
         Refusal::DuplicateResource => 92,
@@ -109,6 +110,8 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::StaleMemberEpoch => 113,
         Refusal::MismatchedEndpointType => 114,
         Refusal::UnsupportedEndpointType => 115,
+        Refusal::UnknownSubscriptionId => 117,
+        Refusal::TelemetryTooLarge => 118,
         Refusal::TransactionAbortable => 120,
         Refusal::InvalidRegularExpression => 128,
     }

@@ -10,6 +10,7 @@ pub mod fetch_response;
 pub mod frame;
 pub mod guard;
 pub mod header;
+pub mod otlp;
 pub mod sasl;
 pub mod skim;
 

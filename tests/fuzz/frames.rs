@@ -104,6 +104,7 @@ pub(crate) fn codec(api: Api) -> Codec {
         AlterPartitionReassignments AlterPartitionReassignmentsRequest,
         ListPartitionReassignments ListPartitionReassignmentsRequest, OffsetDelete OffsetDeleteRequest,
         DescribeClientQuotas DescribeClientQuotasRequest, AlterClientQuotas AlterClientQuotasRequest,
+        GetTelemetrySubscriptions GetTelemetrySubscriptionsRequest, PushTelemetry PushTelemetryRequest,
         DescribeUserScramCredentials DescribeUserScramCredentialsRequest,
         AlterUserScramCredentials AlterUserScramCredentialsRequest, DescribeQuorum DescribeQuorumRequest,
         UpdateFeatures UpdateFeaturesRequest, DescribeCluster DescribeClusterRequest,

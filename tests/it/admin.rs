@@ -36,8 +36,9 @@ fn api_versions_lists_what_is_served() {
         let listed: Vec<_> =
             answer.api_keys.iter().map(|row| (row.api_key, row.min_version, row.max_version)).collect();
         let classic = oncelog::api::offer(&oncelog::config::Config::builtin(), "");
-        let expected: Vec<_> =
-            (Api::ALL.iter()).map(|api| (api.key(), api.versions().listed, api.highest_listed(classic))).collect();
+        let expected: Vec<_> = (Api::ALL.iter().filter(|api| !api.is_telemetry()))
+            .map(|api| (api.key(), api.versions().listed, api.highest_listed(classic)))
+            .collect();
         assert_eq!(listed, expected, "version {version}");
     }
 }

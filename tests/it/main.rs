@@ -12,6 +12,7 @@ mod admin;
 mod backup;
 mod bad_batches;
 mod cases;
+mod client_metrics;
 mod commands;
 mod compaction;
 mod compression;

@@ -35,7 +35,7 @@ pub(crate) fn check(program: &Path, macros: &str) -> Result<bool, String> {
     empty.names = full.names.clone();
     let mut players = [empty, full];
 
-    let (everything, inventory) = (script("everything(c, )")?, script("inventory(c)")?);
+    let (everything, inventory) = (script("everything(c, )\ntelemetry()")?, script("inventory(c)")?);
     let before = [players[0].play(&inventory)?, players[1].play(&inventory)?];
     let (frames, mut found) = compare_answers(&mut players, &everything)?;
     let mut ratios = Vec::new();

@@ -111,6 +111,8 @@ fn the_schema_is_what_another_codec_says() {
         "CreatePartitions", CreatePartitionsRequest, CreatePartitionsResponse;
         "DeleteGroups", DeleteGroupsRequest, DeleteGroupsResponse;
         "IncrementalAlterConfigs", IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse;
+        "GetTelemetrySubscriptions", GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse;
+        "PushTelemetry", PushTelemetryRequest, PushTelemetryResponse;
         "AlterClientQuotas", AlterClientQuotasRequest, AlterClientQuotasResponse;
         "AlterPartitionReassignments", AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse;
         "AlterReplicaLogDirs", AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse;

@@ -216,6 +216,7 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         Api::AlterUserScramCredentials => whole(|may| Ok(may.cluster(Alter)), denied::alter_user_scram_credentials),
         Api::DescribeClientQuotas => whole(|may| Ok(may.cluster(DescribeConfigs)), denied::describe_client_quotas),
         Api::AlterClientQuotas => whole(|may| Ok(may.cluster(AlterConfigs)), denied::alter_client_quotas),
+        Api::GetTelemetrySubscriptions | Api::PushTelemetry => NOTHING,
         Api::ListConfigResources => whole(|may| Ok(may.cluster(DescribeConfigs)), denied::list_config_resources),
         Api::DescribeLogDirs => whole(|may| Ok(may.cluster(Describe)), denied::describe_log_dirs),
         Api::AlterReplicaLogDirs => whole(|may| Ok(may.cluster(Alter)), denied::alter_replica_log_dirs),

@@ -19,6 +19,7 @@ pub use permissions::{Permissions, Policy};
 pub use principal::Principal;
 
 use crate::engine::Refusal;
+use crate::engine::client_metrics::Subscriptions;
 use crate::engine::quota::Quotas;
 use crate::engine::shared_map::SharedMap;
 use host::Host;
@@ -49,6 +50,7 @@ pub struct Access {
     users: SharedMap<Arc<str>, Arc<[(ScramMechanism, ScramCredential)]>>,
     secret: Option<SaltSecret>,
     pub quotas: Quotas,
+    pub subscriptions: Subscriptions,
 }
 
 impl Access {

@@ -239,6 +239,19 @@ impl ByteSource for Decompressed<'_> {
     }
 }
 
+/// Decompresses a payload that is compressed like the records of a batch, into at most `max_bytes`.
+pub fn decompress_whole(codec: i16, bytes: &[u8], max_bytes: usize) -> Result<Vec<u8>, RecordsError> {
+    let mut source = Decompressed::new(codec, bytes, CodecBudget { output_bytes: max_bytes, ..CodecBudget::INLINE })?;
+    let mut whole = Vec::new();
+    while let Some(piece) = source.piece()? {
+        if whole.len().saturating_add(piece.len()) > max_bytes {
+            return Err(RecordsError::OverBudget);
+        }
+        whole.extend_from_slice(piece);
+    }
+    Ok(whole)
+}
+
 fn zstd_decoder(bytes: &[u8], window_log: u32) -> Result<zstd::Decoder<'static, &[u8]>, RecordsError> {
     let mut decoder = zstd::Decoder::with_buffer(bytes).map_err(|_| RecordsError::Compression)?;
     decoder.window_log_max(window_log).map_err(|_| RecordsError::Compression)?;

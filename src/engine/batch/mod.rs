@@ -23,7 +23,7 @@ pub(crate) mod samples;
 pub mod thin;
 
 pub use assigned::{AssignedBatch, Pieces};
-pub use decompress::{CodecBudget, RecordsError};
+pub use decompress::{CodecBudget, RecordsError, decompress_whole};
 
 use crate::engine::{Offset, Producer};
 

@@ -1,4 +1,4 @@
-//! Validates AlterConfigs and IncrementalAlterConfigs. Only topic configs can change at run time.
+//! Validates AlterConfigs and IncrementalAlterConfigs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -75,9 +75,8 @@ impl Catalog {
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
                 Err(refused("The resource has no name."))
             }
-            ResourceKind::ClientMetrics => {
-                check_settingless(&change.alterations()?, Refusal::InvalidRequest).map(|()| None)
-            }
+            // Subscriptions are not in the catalog. `CoordinatorState::alter_subscription` checks the rest.
+            ResourceKind::ClientMetrics => Ok(None),
             ResourceKind::Group => check_settingless(&change.alterations()?, Refusal::InvalidConfig).map(|()| None),
         }
     }
@@ -108,7 +107,7 @@ impl Catalog {
 
 impl Change {
     /// Decodes the operations. Each AlterConfigs entry becomes a SET.
-    fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
+    pub(in crate::engine) fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
         let mut requested = Vec::new();
         let mut named = BTreeSet::new();
         for (key, code, value) in self.entries() {
@@ -160,7 +159,7 @@ fn check_logger(change: &Change) -> Result<(), CatalogError> {
     }
 }
 
-/// Groups and client metrics subscriptions have no configs in oncelog. DELETE succeeds, as for a topic.
+/// Groups have no configs in oncelog. DELETE succeeds, as for a topic.
 fn check_settingless(requested: &[Alteration], unknown: Refusal) -> Result<(), CatalogError> {
     match requested.iter().find(|requested| requested.op != AlterOp::Delete) {
         None => Ok(()),

@@ -55,6 +55,8 @@ pub enum ConfigSource {
     DynamicDefaultBroker,
     /// Set in the broker's configuration.
     StaticBroker,
+    /// Set in a subscription to client metrics.
+    ClientMetrics,
     /// Not set anywhere.
     Default,
 }
@@ -70,6 +72,7 @@ impl ConfigSource {
             Self::DynamicDefaultBroker => 3,
             Self::StaticBroker => 4,
             Self::Default => 5,
+            Self::ClientMetrics => 7,
         }
     }
 }
@@ -176,7 +179,7 @@ impl Catalog {
             }
             // There are no loggers to report, because clients cannot read or set the log level.
             ResourceKind::BrokerLogger => check_own_id(name, defaults.node_id).map(|()| Vec::new()),
-            // These resources have no configs in oncelog. As in Kafka, any non-empty name is accepted.
+            // The catalog has no configs of these resources. As in Kafka, any non-empty name is accepted.
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
                 Err(CatalogError::new(Refusal::InvalidRequest, "The resource has no name."))
             }

@@ -14,6 +14,7 @@ mod quotas;
 pub mod recover;
 pub mod reset;
 pub mod rows;
+mod subscriptions;
 pub mod topics;
 pub mod transactions;
 
@@ -51,7 +52,7 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Committed offsets | [`offsets`] |
 /// | Topics and partition rows | [`topics`] |
 /// | ACLs and users | `access` |
-/// | Quotas | `quotas` |
+/// | Quotas, and subscriptions to client metrics | `quotas`, `subscriptions` |
 /// | WriteTxnMarkers | [`admin_markers`] |
 /// | Wiping the broker between tests | [`reset`] |
 /// | Views for operators | [`describe`] |

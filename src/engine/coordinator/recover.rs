@@ -8,6 +8,7 @@ use super::rows::{IdCounters, PartitionRow, RowKey};
 use super::{CoordinatorState, Timer};
 use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::catalog::{Catalog, Topic};
+use crate::engine::client_metrics::Subscription;
 use crate::engine::group::consumer::MemberRow;
 use crate::engine::group::{GroupConfig, GroupRow};
 use crate::engine::quota::{Entity, Rates};
@@ -36,6 +37,7 @@ pub struct LoadedRows {
     /// The secret that was stored with the first credential.
     pub salt_secret: Option<SaltSecret>,
     pub quotas: Vec<(Entity, Rates)>,
+    pub subscriptions: Vec<(String, Arc<Subscription>)>,
 }
 
 /// How a transaction that is open in a partition's log relates to the coordinator's state.
@@ -58,6 +60,7 @@ impl CoordinatorState {
         let mut access = Access::of(loaded.acls, loaded.credentials);
         access.set_secret(loaded.salt_secret);
         loaded.quotas.into_iter().for_each(|(entity, rates)| access.quotas.set(entity, rates));
+        loaded.subscriptions.into_iter().for_each(|(name, subscription)| access.subscriptions.set(name, subscription));
         coordinator.access = Arc::new(access);
         let counters = IdCounters { next_producer_id: loaded.id_counters.producer_ids_end, ..loaded.id_counters };
         coordinator.id_counters.put((), counters);

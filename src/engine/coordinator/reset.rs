@@ -28,7 +28,7 @@ impl CoordinatorState {
     /// which can begin a transaction at once. An id with an open transaction is removed as if it had expired, because
     /// its producer must not commit a transaction that has lost records.
     ///
-    /// Users, ACLs and quotas stay, so a reset neither locks clients out nor lifts a Deny.
+    /// Users, ACLs, quotas and subscriptions stay, so a reset neither locks clients out nor lifts a Deny.
     pub fn reset(&mut self) -> ResetSummary {
         let topics: Vec<Arc<Topic>> = self.catalog().iter().map(Arc::clone).collect();
         let parts: Vec<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::clients::LastClient;
 use super::offsets::StoredOffset;
 use crate::engine::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
+use crate::engine::client_metrics::Subscription;
 use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{StagedOffset, Txn};
@@ -62,6 +63,8 @@ pub enum RowKey {
     Credential(String, ScramMechanism),
     SaltSecret,
     Quota(Entity),
+    /// A subscription to client metrics, by name.
+    Subscription(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -87,6 +90,7 @@ pub enum RowValue {
     /// The secret behind the salts of unknown users.
     SaltSecret(SaltSecret),
     Quota(Rates),
+    Subscription(Arc<Subscription>),
 }
 
 /// The changes of one turn.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel};
 use crate::engine::access::{Access, Acl, CredentialChange, Principal, SaltSecret};
-use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic, Topic, TopicPlan};
+use crate::engine::catalog::{CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicPlan};
 use crate::engine::coordinator::describe::KafkaTxnState;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::group::STATE_NAMES;
@@ -108,7 +108,12 @@ impl Coordinator {
         validate_only: bool,
         effects: &mut Effects,
     ) {
-        let planned = self.state.catalog().plan_change(resources, &self.settings.topics);
+        let mut planned = self.state.catalog().plan_change(resources, &self.settings.topics);
+        for (planned, ChangeConfigs { kind, name, change }) in planned.iter_mut().zip(resources) {
+            if planned.is_ok() && ResourceKind::from_code(*kind) == Some(ResourceKind::ClientMetrics) {
+                *planned = self.state.alter_subscription(name, change, validate_only).map(|()| None);
+            }
+        }
         let mut changed = Vec::new();
         let results = planned.into_iter().map(|planned| {
             planned.map(|change| {

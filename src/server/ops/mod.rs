@@ -22,6 +22,7 @@ pub(super) use watchdog::watch_open_transactions;
 use lags::EndsCache;
 
 use crate::config::{Config, ListenerName};
+use crate::engine::client_metrics::Report;
 use crate::engine::{Offset, PartitionId};
 use crate::http::backup::{BackupResponse, BackupStep};
 use crate::http::faults::{FaultRequest, FaultResponse, FaultView};
@@ -139,6 +140,10 @@ impl Admin for Ops {
             })
         };
         self.bound.iter().filter_map(view).collect()
+    }
+
+    fn client_reports(&self) -> Vec<Arc<Report>> {
+        self.broker.client_reports().current(self.broker.clock().now())
     }
 
     fn act(

@@ -56,6 +56,7 @@ impl Meta {
                     .map(|markers| (decision_id.cast_unsigned(), markers)))
             })?,
             quotas: self.load_quotas()?,
+            subscriptions: self.load_subscriptions()?,
             ..self.load_access()?
         })
     }

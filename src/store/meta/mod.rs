@@ -16,6 +16,7 @@ mod load;
 mod quotas;
 mod redo;
 mod schema;
+mod subscriptions;
 
 pub use boot::{Boot, CacheTrust, DirContents, read_cluster_id};
 pub use copied::{STOPPED, accept_copy};
@@ -130,7 +131,9 @@ impl Meta {
         let number = self.written.saturating_add(1);
         let commit = redo::encode(number, rows)?;
         self.db.prepare_cached("BEGIN")?.raw_execute()?;
-        let has_access = access::write(&self.db, &*self.disk, rows)? | quotas::write(&self.db, rows)?;
+        let has_access = access::write(&self.db, &*self.disk, rows)?
+            | quotas::write(&self.db, rows)?
+            | subscriptions::write(&self.db, rows)?;
         redo::execute(&self.db, &commit)?;
         if self.is_journaled {
             set_applied(&self.db, number)?;
@@ -257,6 +260,7 @@ fn may_use_reserve(rows: &Rows) -> bool {
         | RowKey::Member(..)
         | RowKey::Offset(..)
         | RowKey::Client(_)
+        | RowKey::Subscription(_)
         | RowKey::Pending(..) => false,
     };
     rows.unstaged().next().is_some() || rows.changes().any(|(key, row)| row.is_none() || is_essential(key))

@@ -152,6 +152,7 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
         (RowKey::Acl(_), RowValue::Acl)
         | (RowKey::Credential(..), RowValue::Credential(_))
         | (RowKey::Quota(_), RowValue::Quota(_))
+        | (RowKey::Subscription(_), RowValue::Subscription(_))
         | (RowKey::SaltSecret, RowValue::SaltSecret(_)) => {}
         (key, _) => return Err(Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
     }
@@ -185,6 +186,11 @@ fn remove(out: &mut BodyWriter, key: &RowKey) {
             add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
         }
         RowKey::PendingMarkers(decision_id) => add(out, Statement::DropMarkers, &[Integer(decision_id.cast_signed())]),
-        RowKey::IdCounters | RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret | RowKey::Quota(_) => {}
+        RowKey::IdCounters
+        | RowKey::Acl(_)
+        | RowKey::Credential(..)
+        | RowKey::SaltSecret
+        | RowKey::Quota(_)
+        | RowKey::Subscription(_) => {}
     }
 }

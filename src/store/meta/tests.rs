@@ -190,6 +190,8 @@ fn rows_of(loaded: LoadedRows) -> BTreeMap<RowKey, RowValue> {
         credentials.map(|(user, mechanism, row)| (RowKey::Credential(user, mechanism), RowValue::Credential(row))),
     );
     rows.extend(loaded.quotas.into_iter().map(|(entity, rates)| (RowKey::Quota(entity), RowValue::Quota(rates))));
+    let subscriptions = loaded.subscriptions.into_iter();
+    rows.extend(subscriptions.map(|(name, row)| (RowKey::Subscription(name), RowValue::Subscription(row))));
     rows.extend(loaded.salt_secret.map(|secret| (RowKey::SaltSecret, RowValue::SaltSecret(secret))));
     rows
 }
@@ -502,13 +504,16 @@ fn bodies_cut_short_anywhere_are_refused() {
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
 }
 
-/// Quotas with each kind of name.
+/// Quotas with each kind of name, and a subscription.
 fn client_rows() -> Vec<(RowKey, RowValue)> {
     use crate::engine::quota::{Entity, Name, Rates};
     let quota = |user, client_id, produce, fetch| {
         (RowKey::Quota(Entity { user, client_id }), RowValue::Quota(Rates { produce, fetch }))
     };
+    let configs = [("metrics", ""), ("interval.ms", "0100")].map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let subscription = crate::engine::client_metrics::Subscription::of(configs.into()).unwrap();
     vec![
+        (RowKey::Subscription("1e3".into()), RowValue::Subscription(Arc::new(subscription))),
         quota(Name::Default, Name::Absent, Some(1), None),
         quota(Name::Absent, Name::Default, None, Some(i64::MAX)),
         quota(Name::Exactly("007".into()), Name::Exactly("a\0ü".into()), Some(2), Some(3)),

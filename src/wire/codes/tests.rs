@@ -112,6 +112,7 @@ const ALL: &[Refusal] = &{
         GroupSubscribedToTopic,
         InvalidRecord,
         UnstableOffsetCommit,
+        ThrottlingQuotaExceeded,
         ProducerFenced,
         ResourceNotFound,
         DuplicateResource,
@@ -127,6 +128,8 @@ const ALL: &[Refusal] = &{
         StaleMemberEpoch,
         MismatchedEndpointType,
         UnsupportedEndpointType,
+        UnknownSubscriptionId,
+        TelemetryTooLarge,
         TransactionAbortable,
         InvalidRegularExpression,
     ]

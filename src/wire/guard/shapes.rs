@@ -161,6 +161,8 @@ pub(super) const fn of(api: Api) -> &'static Shape {
         Api::ListPartitionReassignments => &tools::LIST_PARTITION_REASSIGNMENTS,
         Api::DescribeClientQuotas => &tools::DESCRIBE_CLIENT_QUOTAS,
         Api::AlterClientQuotas => &tools::ALTER_CLIENT_QUOTAS,
+        Api::GetTelemetrySubscriptions => &tools::GET_TELEMETRY_SUBSCRIPTIONS,
+        Api::PushTelemetry => &tools::PUSH_TELEMETRY,
         Api::DescribeUserScramCredentials => &tools::DESCRIBE_USER_SCRAM_CREDENTIALS,
         Api::AlterUserScramCredentials => &tools::ALTER_USER_SCRAM_CREDENTIALS,
         Api::DescribeQuorum => &tools::DESCRIBE_QUORUM,

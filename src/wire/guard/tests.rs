@@ -70,6 +70,8 @@ fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
         Api::ListPartitionReassignments => decode_as::<ListPartitionReassignmentsRequest>(version, body),
         Api::OffsetDelete => decode_as::<OffsetDeleteRequest>(version, body),
         Api::DescribeClientQuotas => decode_as::<DescribeClientQuotasRequest>(version, body),
+        Api::GetTelemetrySubscriptions => decode_as::<GetTelemetrySubscriptionsRequest>(version, body),
+        Api::PushTelemetry => decode_as::<PushTelemetryRequest>(version, body),
         Api::AlterClientQuotas => decode_as::<AlterClientQuotasRequest>(version, body),
         Api::DescribeUserScramCredentials => decode_as::<DescribeUserScramCredentialsRequest>(version, body),
         Api::AlterUserScramCredentials => decode_as::<AlterUserScramCredentialsRequest>(version, body),

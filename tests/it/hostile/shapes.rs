@@ -80,6 +80,10 @@ pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
         Api::ListPartitionReassignments => encoded::<ListPartitionReassignmentsRequest>(version),
         Api::OffsetDelete => encoded::<OffsetDeleteRequest>(version),
         Api::DescribeClientQuotas => encoded::<DescribeClientQuotasRequest>(version),
+        Api::GetTelemetrySubscriptions => {
+            encoded::<kafka_protocol::messages::GetTelemetrySubscriptionsRequest>(version)
+        }
+        Api::PushTelemetry => encoded::<kafka_protocol::messages::PushTelemetryRequest>(version),
         Api::AlterClientQuotas => encoded::<AlterClientQuotasRequest>(version),
         Api::DescribeUserScramCredentials => encoded::<DescribeUserScramCredentialsRequest>(version),
         Api::AlterUserScramCredentials => encoded::<AlterUserScramCredentialsRequest>(version),
@@ -173,6 +177,8 @@ pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
         Api::ListGroups | Api::DescribeCluster | Api::UnregisterBroker | Api::ListConfigResources => {
             return Weak::Nowhere;
         }
+        Api::GetTelemetrySubscriptions => return Weak::Nowhere,
+        Api::PushTelemetry => vec![&[0; 22]],
         Api::DescribeAcls => return Weak::Text(vec![0]),
         Api::FindCoordinator
         | Api::LeaveGroup

@@ -50,6 +50,11 @@ const QUOTA_ENTITY: Shape = shape(&[TEXT, TEXT.nullable()]);
 // Key, value, remove.
 const QUOTA_OPERATION: Shape = shape(&[TEXT, LONG, BYTE]);
 
+// Client instance id.
+pub(super) const GET_TELEMETRY_SUBSCRIPTIONS: Shape = shape(&[UUID]);
+// Client instance id, subscription id, terminating, codec, metrics.
+pub(super) const PUSH_TELEMETRY: Shape = shape(&[UUID, INT, BYTE, BYTE, BLOB]);
+
 pub(super) const DESCRIBE_USER_SCRAM_CREDENTIALS: Shape = shape(&[list(&USER).nullable()]);
 const USER: Shape = shape(&[TEXT]);
 // Deletions, upsertions.

@@ -56,6 +56,8 @@ const CONSOLE: &[Route] = &[
 const ADMIN: &[Route] = &[
     ("GET /metrics", "", "Describe cluster", 200),
     ("GET /v1/listeners", "", "DescribeConfigs cluster", 200),
+    ("GET /v1/client-metrics", "", "Describe cluster", 200),
+    ("GET /v1/client-metrics/none", "", "Describe cluster", 404),
     ("GET /v1/transactions", "", "", 200),
     ("GET /v1/transactions/mine", "", "Describe txn mine", 200),
     ("GET /v1/partitions/blocked", "", "", 200),

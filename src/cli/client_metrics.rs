@@ -1,0 +1,72 @@
+//! `oncelog client-metrics`: shows what clients have pushed, from `/v1/client-metrics`.
+
+use clap::Args;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::table::{escape, with_header};
+use super::{Credentials, values};
+use crate::config::HostPort;
+use crate::http::admin_client::{AdminPort, AdminRequest, AdminResponse, RESPONSE_TIMEOUT, call_admin};
+use crate::http::client_metrics::{ClientReport, DataPoint, ReportingClient};
+use crate::http::v1::{Page, Problem};
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct ClientMetrics {
+    /// Show the metrics of this client (default: list the clients)
+    #[arg(value_name = "INSTANCE_ID")]
+    pub instance: Option<String>,
+    /// The broker's admin port (default: admin.bind)
+    #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
+    pub admin: Option<HostPort>,
+    /// Print the broker's JSON response
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub credentials: Credentials,
+}
+
+/// Runs the command and returns its output.
+pub fn run(args: &ClientMetrics, admin: &AdminPort) -> Result<String, String> {
+    let instance = args.instance.as_ref().map(|id| format!("/{}", utf8_percent_encode(id, NON_ALPHANUMERIC)));
+    let path = format!("/v1/client-metrics{}", instance.unwrap_or_default());
+    let request = AdminRequest { method: "GET", path: &path, operator: None };
+    let AdminResponse { status, body } =
+        call_admin(admin, &request, RESPONSE_TIMEOUT).map_err(|why| why.to_string())?;
+    if status != 200 {
+        let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
+        return Err(problem.unwrap_or_else(|_| format!("the broker answered {status}: {}", body.trim_end())));
+    }
+    let text = match args.instance {
+        _ if args.json => return Ok(body),
+        None => serde_json::from_str(&body).map(|page| clients(&page)),
+        Some(_) => serde_json::from_str(&body).map(|report| metrics(&report)),
+    };
+    text.map_err(|error| format!("cannot parse the broker's response: {error}"))
+}
+
+fn clients(page: &Page<ReportingClient>) -> String {
+    if page.items.is_empty() {
+        return "No client has pushed metrics recently. Clients push only what a subscription asks for; create one \
+                with kafka-client-metrics.sh.\n"
+            .to_owned();
+    }
+    let row = |client: &ReportingClient| {
+        let software = format!("{} {}", client.software_name, client.software_version);
+        let closed = if client.terminating { "yes" } else { "no" };
+        let (id, points) = (&client.client_instance_id, client.data_points.to_string());
+        [id.as_str(), &client.client_id, &client.principal, &client.address, &software, &points, closed]
+            .map(escape)
+            .to_vec()
+    };
+    let names = ["INSTANCE ID", "CLIENT ID", "PRINCIPAL", "ADDRESS", "SOFTWARE", "POINTS", "CLOSED"];
+    with_header(&names, page.items.iter().map(row))
+}
+
+fn metrics(report: &ClientReport) -> String {
+    let row = |point: &DataPoint| {
+        let labels: Vec<_> = point.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let value = point.value.map_or_else(|| "-".to_owned(), |value| value.to_string());
+        vec![escape(&point.name), escape(&point.kind), value, escape(&labels.join(","))]
+    };
+    with_header(&["NAME", "KIND", "VALUE", "LABELS"], report.metrics.iter().map(row))
+}
