@@ -23,6 +23,7 @@ pub mod runtime;
 pub mod store;
 
 pub mod checks;
+pub mod compaction;
 pub mod dice;
 pub mod edge;
 pub mod history;

@@ -59,7 +59,7 @@ pub struct Run {
 }
 
 /// Mounts the disk for SQLite. Each thread has one harness at a time.
-fn mount(disk: &MemDisk) -> PathBuf {
+pub(crate) fn mount(disk: &MemDisk) -> PathBuf {
     static THREADS: AtomicU64 = AtomicU64::new(0);
     thread_local! {
         static NAME: String = format!("run{}", THREADS.fetch_add(1, Ordering::Relaxed));

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::{available_parallelism, scope};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use oncelog_sim::compaction;
 use oncelog_sim::known_bugs::ALL;
 use oncelog_sim::points::{self, Breadth};
 use oncelog_sim::seeds::{KEPT, Verdict, run};
@@ -91,6 +92,21 @@ fn a_seed_repeats_itself() {
         let differs = once.trace.iter().zip(&again.trace).find(|(one, two)| one != two);
         assert_eq!((once.trace.len(), differs), (again.trace.len(), None), "seed {seed}");
     }
+}
+
+/// Runs `SIM_COMPACTION_SEEDS` seeds from `SIM_COMPACTION_FROM` on, or a few fresh ones.
+#[test]
+fn compaction_survives_crashes() {
+    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let fresh = SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs()) << 20;
+    let (first, seeds) = (number("SIM_COMPACTION_FROM").unwrap_or(fresh), number("SIM_COMPACTION_SEEDS").unwrap_or(40));
+    let mut totals = compaction::Totals::default();
+    for seed in first..first + seeds {
+        println!("SIM_COMPACTION_FROM={seed} SIM_COMPACTION_SEEDS=1");
+        compaction::run(seed, &mut totals);
+    }
+    say(&format!("compaction, {seeds} seeds from {first}: {totals:?}"));
+    assert!(seeds < 40 || totals.crashes_in_swaps > 0 && totals.removed_records > 0, "{totals:?}");
 }
 
 /// Injects a full disk, an I/O error, a kill and a power cut at every disk change of a transaction.

@@ -1,0 +1,278 @@
+//! Compacts one partition under transactions, retention, disk faults and crashes.
+//!
+//! A consumer follows the log and is never behind the cleaner, so it sees every committed record. What it has seen is the
+//! *truth*, with which the compacted log is compared.
+
+mod writer;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::dice::Dice;
+use crate::engine::batch::contents::Contents;
+use crate::engine::batch::samples::assemble;
+use crate::engine::compaction::Compaction;
+use crate::engine::log::Retention;
+use crate::engine::{Offset, PartitionId};
+use crate::runtime::compaction::{Job, JobStep};
+use crate::runtime::harness::build::HarnessOptions;
+use crate::runtime::harness::flushes::is_journal_full;
+use crate::runtime::harness::{Db, Harness, invariants};
+use crate::runtime::messages::{Outgoing, PartitionMessage};
+use crate::runtime::partition::published::Availability;
+use crate::store::disk::Disk;
+use crate::store::faults::{DiskFault, Operation, Rule};
+use crate::store::log::{PassLimits, is_swap_file};
+use crate::store::mem_disk::PowerCut;
+use crate::swarm::JOURNAL_BYTES;
+use crate::{run::mount, vfs};
+use writer::{ABORTED, Writer};
+
+const STEPS: usize = 6_000;
+
+/// What the runs have exercised.
+#[derive(Debug, Default)]
+pub struct Totals {
+    pub swaps: u64,
+    pub crashes: u64,
+    pub crashes_in_swaps: u64,
+    pub removed_records: usize,
+}
+
+/// The key and value at each offset.
+type Records = BTreeMap<Offset, (Vec<u8>, Option<Vec<u8>>)>;
+
+struct World<'a> {
+    harness: Harness,
+    dice: Dice,
+    part: PartitionId,
+    settings: Compaction,
+    job: Option<Job>,
+    writers: Vec<Writer>,
+    truth: Records,
+    /// The offset that the following consumer has reached.
+    followed: Offset,
+    /// The offsets of acknowledged, committed records.
+    promised: Vec<Offset>,
+    /// Whether a fault that ends the process may have struck since the start.
+    fatal: bool,
+    totals: &'a mut Totals,
+}
+
+/// Runs one seed, and panics on a violation.
+pub fn run(seed: u64, totals: &mut Totals) {
+    vfs::begin_again();
+    let mut dice = Dice::new(seed);
+    let options = HarnessOptions {
+        journal_bytes: dice.pick(&JOURNAL_BYTES),
+        segment_bytes: dice.pick(&[300, 800]),
+        checkpoint_bytes: dice.pick(&[500, 64 << 20]),
+        ..HarnessOptions::default()
+    };
+    let mut harness = Harness::on(options, Db::Simulated { mount, wal: None });
+    harness.tracing = false;
+    let part = harness.topic("table", 1)[0];
+    let settings = Compaction {
+        min_dirty_ratio: dice.pick(&[0.0, 0.4]),
+        min_lag_ms: 0,
+        max_lag_ms: None,
+        delete_retention_ms: dice.pick(&[0, 300]),
+        segment_bytes: dice.pick(&[300, 2_000]),
+        segment_ms: i64::MAX,
+        merge_span_ms: None,
+    };
+    let writers = vec![Writer::new(Some("a")), Writer::new(Some("b")), Writer::new(None)];
+    let (truth, promised) = (Records::new(), Vec::new());
+    let mut world =
+        World { harness, dice, part, settings, job: None, writers, truth, followed: 0, promised, fatal: false, totals };
+    let trims = world.dice.pick(&[0, 0, 300]);
+    for _ in 0..STEPS {
+        world.step(trims);
+        world.trouble();
+    }
+    world.finish();
+}
+
+impl World<'_> {
+    fn step(&mut self, trims: u64) {
+        let (harness, part) = (&mut self.harness, self.part);
+        match self.dice.roll(12) {
+            0 | 1 if !harness.inbox.is_empty() || harness.is_due() => harness.turn_coordinator(),
+            2 | 3 if !harness.parts[&part].mailbox.is_empty() => harness.turn_part(part),
+            4 if harness.parts[&part].sync.is_some() => harness.sync_part(part),
+            5 | 6 if harness.is_group_due() => harness.write_group(),
+            7 | 8 => {
+                let chosen = self.dice.index(self.writers.len());
+                self.promised.extend(self.writers[chosen].act(harness, part, &mut self.dice));
+            }
+            9 | 10 => self.clean(),
+            11 if self.dice.once_in(60) => harness.settle(),
+            11 if self.dice.once_in(trims / 12) => self.trim(),
+            _ => harness.advance(self.dice.ms(4)),
+        }
+    }
+
+    fn trim(&mut self) {
+        if self.dice.once_in(2) {
+            return self.harness.retain(self.part, Retention { bytes: Some(1_500), age_ms: None });
+        }
+        let offset = self.dice.ms(self.followed + 1);
+        let message = PartitionMessage::DeleteRecords { offset, to: self.harness.next_reply_to() };
+        self.harness.deliver(Outgoing::Partition(self.part, message));
+    }
+
+    /// Takes one step of the cleaner.
+    fn clean(&mut self) {
+        self.follow();
+        let Some(job) = &mut self.job else {
+            let map_bytes = self.dice.pick(&[64, 4_096]);
+            let limits = PassLimits { map_bytes, seed: self.dice.draw(), step_bytes: 600, low_free_bytes: 0 };
+            self.job = self.dice.once_in(15).then(|| Job::new(self.settings, limits, self.dice.once_in(3)));
+            return;
+        };
+        let step = job.step(self.harness.now, Duration::ZERO);
+        if self.harness.lost_power() {
+            return;
+        }
+        match step {
+            Ok(JobStep::Send(message)) => {
+                self.harness.deliver(Outgoing::Partition(self.part, message));
+                if self.dice.once_in(12) {
+                    self.harness.disk.power().off_after(1 + self.dice.roll(24));
+                }
+            }
+            Ok(JobStep::Read(_) | JobStep::Waiting | JobStep::Postponed) => {}
+            Ok(JobStep::Swapped(before, _)) => {
+                self.totals.swaps += u64::from(before > 0);
+                self.check();
+            }
+            Ok(JobStep::Finished | JobStep::Abandoned) | Err(_) => self.job = None,
+        }
+    }
+
+    /// Returns what a read_committed consumer gets from `from` on, and where it stops.
+    fn consume(&self, from: Offset) -> Option<(Records, Offset)> {
+        let view = self.harness.published(self.part);
+        assert_ne!(
+            view.availability,
+            Availability::Damaged,
+            "{:?}",
+            self.harness.parts[&self.part].lifecycle.why_damaged()
+        );
+        if view.availability != Availability::Open {
+            return None;
+        }
+        let (from, mut records) = (from.max(view.log_start), Records::new());
+        for batch in self.harness.committed_span(self.part, from, view.last_stable) {
+            let bytes = assemble(&batch.header, &batch.payload);
+            let contents = Contents::of(&bytes, usize::MAX).unwrap();
+            for record in contents.records().map(Result::unwrap).filter(|record| record.offset >= from) {
+                assert_ne!(record.value, Some(ABORTED), "P3: an aborted record at {} is shown", record.offset);
+                records.insert(record.offset, (record.key.unwrap().to_vec(), record.value.map(<[u8]>::to_vec)));
+            }
+        }
+        Some((records, view.last_stable))
+    }
+
+    fn follow(&mut self) {
+        if let Some((records, end)) = self.consume(self.followed) {
+            assert!(end >= self.followed, "P7: the last stable offset went back from {} to {end}", self.followed);
+            self.truth.extend(records);
+            self.followed = end;
+        }
+    }
+
+    /// Compares the log with the truth, and returns its records.
+    fn check(&mut self) -> Records {
+        self.follow();
+        let Some((records, _)) = self.consume(0) else { return Records::new() };
+        for (offset, record) in &records {
+            assert_eq!(self.truth.get(offset), Some(record), "the record at {offset}");
+        }
+        let start = self.harness.published(self.part).log_start;
+        let table = |records: &Records| {
+            let latest: BTreeMap<_, _> =
+                records.range(start..).map(|(at, (key, value))| (key.clone(), (*at, value.is_some()))).collect();
+            latest.into_iter().filter(|(_, (_, has_value))| *has_value).collect::<Vec<_>>()
+        };
+        assert_eq!(table(&records), table(&self.truth), "the latest offset of each key");
+        records
+    }
+
+    fn trouble(&mut self) {
+        let path = self.dice.pick(&["", "table-0/", ".cleaned", "checkpoint"]).to_owned();
+        if self.dice.once_in(500) {
+            let operation = self.dice.pick(&[Operation::Write, Operation::Create]);
+            self.harness.disk.faults().add(Rule::once(operation, &path, DiskFault::NoSpace));
+        } else if self.dice.once_in(4_000) {
+            self.fatal = true;
+            self.harness.disk.faults().add(Rule::once(Operation::Sync, &path, DiskFault::Io));
+        }
+        if let Some(why) = &self.harness.broken {
+            assert!(self.harness.disk.power().is_off() || self.fatal || is_journal_full(why), "P8: {why}");
+        } else if !self.dice.once_in(1_500) {
+            return;
+        }
+        self.crash();
+    }
+
+    /// Kills the process or cuts the power, and restarts until that succeeds.
+    fn crash(&mut self) {
+        loop {
+            let cut = [PowerCut::LoseAll, PowerCut::Seed(self.dice.draw()), PowerCut::Seed(self.dice.draw())];
+            let disk = match cut.get(self.dice.index(4)) {
+                Some(cut) => self.harness.disk.crash(*cut),
+                None => self.harness.disk.killed(),
+            };
+            let names = disk.list(&self.harness.log_dir(self.part)).unwrap_or_default();
+            self.totals.crashes += 1;
+            self.totals.crashes_in_swaps += u64::from(names.iter().any(|name| is_swap_file(name)));
+            if self.dice.once_in(3) {
+                disk.power().off_after(1 + self.dice.roll(60));
+            }
+            self.job = None;
+            self.harness.restart(disk, usize::MAX);
+            if self.harness.broken.is_none() {
+                self.harness.load(self.part);
+            }
+            let Some(why) = &self.harness.broken else { break };
+            assert!(self.harness.disk.power().is_off(), "P8: a start fails: {why}");
+        }
+        self.fatal = false;
+        self.writers.iter_mut().for_each(Writer::disconnect);
+        invariants::nothing_hangs(&self.harness);
+        self.check();
+    }
+
+    /// Ends all transactions and compacts without faults. No key may then be left twice.
+    fn finish(mut self) {
+        self.crash();
+        self.harness.disk.power().on();
+        self.harness.run_for(2 * i64::from(writer::TIMEOUT_MS));
+        self.follow();
+        for rolls in (0..500).map(|round| round == 0) {
+            let limits = PassLimits { map_bytes: 4_096, seed: 0, step_bytes: u64::MAX, low_free_bytes: 0 };
+            let mut job = Job::new(Compaction { min_dirty_ratio: 0.0, ..self.settings }, limits, rolls);
+            let last = loop {
+                match job.step(self.harness.now, Duration::ZERO).unwrap() {
+                    JobStep::Send(message) => self.harness.deliver(Outgoing::Partition(self.part, message)),
+                    last @ (JobStep::Finished | JobStep::Abandoned) => break last,
+                    JobStep::Waiting => panic!("P6: the owner does not answer"),
+                    JobStep::Read(_) | JobStep::Postponed | JobStep::Swapped(..) => {}
+                }
+                self.harness.run_until_idle();
+            };
+            if matches!(last, JobStep::Abandoned) {
+                break;
+            }
+        }
+        let (records, view) = (self.check(), self.harness.published(self.part));
+        assert_eq!(view.last_stable, view.high_watermark, "P6: a transaction stays open");
+        let by_key: BTreeMap<_, _> = records.values().cloned().collect();
+        assert_eq!(by_key.len(), records.len(), "a replaced record is left: {records:?}");
+        for offset in self.promised.iter().filter(|offset| **offset >= view.log_start) {
+            assert!(self.truth.contains_key(offset), "P1: the record at {offset} was never shown");
+        }
+        self.totals.removed_records += self.truth.range(view.log_start..).count() - records.len();
+    }
+}
