@@ -12,6 +12,7 @@
 //!        bench abuse [--seconds N] [--connections N] [PROGRAM]   memory and commits while other clients misbehave
 //!        bench scale [--partitions N] [--groups N] [--connections N] [--seconds S] [PROGRAM]
 //!                                        latency, memory and startup with very many of each
+//!        bench compaction [--gigabytes N] [--seconds S] [PROGRAM]   compacts a topic with 1 % live keys beside transactions
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //!
 //! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker. The default is the one that
@@ -24,6 +25,7 @@ mod abuse;
 #[path = "../../tests/it/process/child.rs"]
 #[allow(dead_code, reason = "all that can be done with a broker's process, whichever of it is done")]
 mod child;
+mod compaction;
 mod console;
 mod costs;
 mod figures;
@@ -50,12 +52,14 @@ fn main() {
     let data = (words.len() == 3 && words[0].as_os_str() == "--fill").then(|| words.remove(1));
     let mode = words.first().and_then(|word| word.to_str()).and_then(Mode::of);
     let (partitions, connections) = if matches!(mode, Some(Mode::Scale)) { (10_000, 5_000) } else { (100, 10_000) };
+    let gigabytes = number(&mut words, "--gigabytes", 10.0);
     let fill = recovery::Fill {
-        gigabytes: number(&mut words, "--gigabytes", 10),
+        gigabytes,
         partitions: number(&mut words, "--partitions", partitions),
         transactional_percent: number(&mut words, "--transactional", 25),
     };
     let (rounds, seconds) = if matches!(mode, Some(Mode::Costs)) { (2, 2.0) } else { (20, 75.0) };
+    let seconds = if matches!(mode, Some(Mode::Compaction)) { 10.0 } else { seconds };
     let rounds = number(&mut words, "--rounds", rounds);
     let only = option::<String>(&mut words, "--only");
     let ids = number(&mut words, "--ids", 100_000);
@@ -78,6 +82,7 @@ fn main() {
         Some(Mode::RecoveryIds) => return recovery_ids::run(&program, ids),
         Some(Mode::Console) => return console::run(&program, rounds),
         Some(Mode::Security) => return security::run(&program, before.as_deref(), time),
+        Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
         Some(Mode::Scale) => return scale::run(&program, scale, time),
         None => {}
@@ -99,6 +104,7 @@ enum Mode {
     Console,
     Security,
     Abuse,
+    Compaction,
     Scale,
 }
 
@@ -110,6 +116,7 @@ impl Mode {
             "recovery-ids" => Some(Self::RecoveryIds),
             "console" => Some(Self::Console),
             "security" => Some(Self::Security),
+            "compaction" => Some(Self::Compaction),
             "abuse" => Some(Self::Abuse),
             "scale" => Some(Self::Scale),
             _ => None,

@@ -21,7 +21,7 @@ use crate::restart::{Broker, TOPIC};
 /// The amount of data, the number of partitions, and the percentage of partitions written in transactions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fill {
-    pub(crate) gigabytes: u64,
+    pub(crate) gigabytes: f64,
     pub(crate) partitions: i32,
     pub(crate) transactional_percent: i32,
 }
@@ -87,7 +87,7 @@ fn fill_and_kill(broker: &mut Broker, fill: Fill) -> Vec<i64> {
                 assert!(load.over.load(Ordering::Relaxed) || ended.is_ok(), "{ended:?}");
             });
         }
-        while load.bytes.load(Ordering::Relaxed) < fill.gigabytes * 1_000_000_000 && began.elapsed() < LIMIT {
+        while (load.bytes.load(Ordering::Relaxed) as f64) < fill.gigabytes * 1e9 && began.elapsed() < LIMIT {
             std::thread::sleep(Duration::from_millis(5));
         }
         load.over.store(true, Ordering::Relaxed);
