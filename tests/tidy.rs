@@ -441,7 +441,7 @@ fn the_word_check_sees_what_it_should() {
 /// Tests of other people's suites that do not pass: a list that may only get shorter.
 #[test]
 fn the_list_of_failing_client_tests_does_not_grow() {
-    const LISTED: usize = 10;
+    const LISTED: usize = 9;
     let text = read_to_string("conformance/clients/kgo-suite/not-passed.txt").unwrap();
     let listed = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
     assert_eq!(listed, LISTED, "one that passes by now is taken off here as well; none is added");
