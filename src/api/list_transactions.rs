@@ -1,5 +1,7 @@
 //! ListTransactions (T-811 to T-814).
 
+use std::sync::Arc;
+
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -44,16 +46,31 @@ async fn list(ctx: &Ctx, call: &Call, filter: &Filter, pattern: Option<&str>) ->
     }
     let mut listed = ctx.broker.list_txns().await?;
     listed.retain(|one| filter.keeps(one) && rights.may_describe(ResourceType::TransactionalId, one.id.as_str()));
-    let Some(pattern) = pattern else { return Ok(listed) };
-    let mut matching = Vec::new();
-    for one in listed {
-        if pattern.is_match(one.id.as_str()) {
-            matching.push(one);
-        }
-        // A long pattern and many long ids take a while, and other connections share this thread.
-        tokio::task::yield_now().await;
+    match pattern {
+        Some(pattern) => matching(ctx, pattern, listed).await,
+        None => Ok(listed),
     }
-    Ok(matching)
+}
+
+/// The bytes of ids that are matched before other work gets the codec slot.
+const ID_BYTES_AT_ONCE: usize = 16 << 10;
+
+/// One long id can take a tenth of a second to match, which is too long for a network thread.
+async fn matching(ctx: &Ctx, pattern: Regex, listed: Vec<TxnDescription>) -> Result<Vec<TxnDescription>, Refusal> {
+    let (pattern, mut rest, mut found) = (Arc::new(pattern), listed.into_iter(), Vec::new());
+    while rest.len() > 0 {
+        let (mut some, mut bytes) = (Vec::new(), 0);
+        while bytes < ID_BYTES_AT_ONCE
+            && let Some(one) = rest.next()
+        {
+            bytes += one.id.as_str().len();
+            some.push(one);
+        }
+        let pattern = Arc::clone(&pattern);
+        let work = move |_| Some(Vec::from_iter(some.iter().filter(|one| pattern.is_match(one.id.as_str())).cloned()));
+        found.extend(ctx.broker.codec_pool().work(work).await.ok_or(Refusal::CoordinatorNotAvailable)?);
+    }
+    Ok(found)
 }
 
 /// The maximum size of a compiled pattern. It bounds the time that matching takes for each byte of an id.
