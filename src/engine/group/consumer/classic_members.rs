@@ -3,7 +3,7 @@
 //! JoinGroup stands for a heartbeat with the member's subscription and partitions, and SyncGroup fetches the result.
 //! The member's generation is its member epoch. REBALANCE_IN_PROGRESS calls it back for its next step.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use crate::engine::group::{
     CONSUMER, DepartureReason, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, LeaveReply, LeavingMember,
     SyncReply, SyncRequest,
 };
-use crate::engine::{MemberClaim, MemberId, Refusal, ReplyTo};
+use crate::engine::{InstanceId, MemberClaim, MemberId, Refusal, ReplyTo};
 
 impl ConsumerGroup {
     /// Handles JoinGroup. The member is never the leader, so it goes on to SyncGroup at once.
@@ -61,14 +61,16 @@ impl ConsumerGroup {
     pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, around: Surroundings<'_>) -> ConsumerStep {
         let mut draft = self.draft(around);
         let mut left = Vec::new();
+        // A request may list very many instance ids, so the members are not searched for each.
+        let holders: BTreeMap<&InstanceId, &MemberId> =
+            self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect();
         for entry in leaving {
-            let found = match &entry.instance {
-                Some(instance) if entry.member.is_empty() => {
-                    draft.group.holder(instance).ok_or(Refusal::UnknownMemberId)
-                }
-                instance => draft.group.member(&entry.member, instance.as_ref()),
+            let id = entry.instance.as_ref().map_or(Some(&entry.member), |instance| holders.get(instance).copied());
+            let found = match id.filter(|id| draft.group.members.contains_key(*id)) {
+                None => Err(Refusal::UnknownMemberId),
+                Some(id) if entry.member.is_empty() || *id == entry.member => Ok(id.clone()),
+                Some(_) => Err(Refusal::FencedInstanceId),
             };
-            let found = found.map(|member| member.id.clone());
             if let Ok(id) = &found {
                 draft.remove(id, DepartureReason::Left(entry.reason.clone()));
             }

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::TopicParts;
+use super::{MAX_NAMES, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::{PartitionId, TopicName};
 
 /// The newest version of both formats.
 const NEWEST: i16 = 3;
+
+const STANDARD_ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-sticky"];
 
 pub(super) struct EmbeddedSubscription {
     pub(super) names: BTreeSet<TopicName>,
@@ -23,7 +25,8 @@ pub(super) struct EmbeddedSubscription {
 pub(super) fn subscription(protocols: &[(String, Bytes)], catalog: &Catalog) -> Option<EmbeddedSubscription> {
     let mut reader = Reader(&protocols.first()?.1);
     let version = reader.i16().filter(|version| *version >= 0)?;
-    let names = (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?;
+    let count = reader.count().filter(|count| *count <= MAX_NAMES)?;
+    let names = (0..count).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?;
     reader.user_data()?;
     let has_owned = version >= 1 && !reader.0.is_empty();
     let owned = if has_owned { reader.parts(catalog)? } else { BTreeSet::new() };
@@ -31,15 +34,21 @@ pub(super) fn subscription(protocols: &[(String, Bytes)], catalog: &Catalog) -> 
     Some(EmbeddedSubscription { names, owned, rack: rack.filter(|rack| !rack.is_empty()).map(str::to_owned) })
 }
 
-/// Parses an assignment. Returns `None` also if it has user data, which only the client's own assignor can produce.
-pub(super) fn assignment(bytes: &[u8], catalog: &Catalog) -> Option<BTreeSet<PartitionId>> {
+/// Parses a member's assignment. Returns `None` also if it has user data that the member's own assignor may need, which
+/// the broker cannot produce. The standard assignors need none, although librdkafka's sticky one sends some.
+pub(super) fn assignment(
+    bytes: &[u8],
+    protocols: &[(String, Bytes)],
+    catalog: &Catalog,
+) -> Option<BTreeSet<PartitionId>> {
     if bytes.is_empty() {
         return Some(BTreeSet::new());
     }
     let mut reader = Reader(bytes);
     reader.i16()?;
     let parts = reader.parts(catalog)?;
-    reader.user_data()?.is_empty().then_some(parts)
+    let is_standard = protocols.iter().all(|(name, _)| STANDARD_ASSIGNORS.contains(&name.as_str()));
+    (reader.user_data()?.is_empty() || is_standard).then_some(parts)
 }
 
 /// Encodes an assignment in the version of the member's own metadata.

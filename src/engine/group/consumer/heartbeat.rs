@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::member::{AWAY, ConsumerMember, MemberProtocol, Subscribed, by_topic};
-use super::{Assignor, ConsumerGroup, ConsumerStep, Draft, Surroundings, TopicParts};
+use super::{Assignor, ConsumerGroup, ConsumerStep, Draft, MAX_NAMES, Surroundings, TopicParts};
 use crate::engine::catalog::Catalog;
 use crate::engine::group::{AnyGroup, DepartureReason, GroupConfig};
 use crate::engine::{InstanceId, MemberId, PartitionId, Refusal, TopicId, TopicName};
@@ -105,6 +105,7 @@ impl HeartbeatRequest {
             (joins && !self.owned.as_ref().is_some_and(Vec::is_empty), "A join needs an empty list of partitions."),
             (joins && self.names.is_none() && self.pattern.is_none(), "A join needs topic names or a pattern."),
             (self.epoch == AWAY && self.instance.is_none(), "Member epoch -2 needs an instance id."),
+            (self.names.as_ref().is_some_and(|names| names.len() > MAX_NAMES), "There are too many topic names."),
             (self.epoch < AWAY, "The member epoch is below -2."),
         ];
         if let Some((_, fault)) = faults.into_iter().find(|(applies, _)| *applies) {

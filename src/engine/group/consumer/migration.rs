@@ -48,7 +48,7 @@ fn converted(classic: &Group, around: Surroundings<'_>) -> Option<Vec<ConsumerMe
     let mut taken: BTreeSet<PartitionId> = BTreeSet::new();
     for member in classic.roster.iter() {
         let subscription = embedded::subscription(&member.protocols, around.catalog)?;
-        let mut target = embedded::assignment(&member.assignment, around.catalog)?;
+        let mut target = embedded::assignment(&member.assignment, &member.protocols, around.catalog)?;
         target.retain(|part| taken.insert(*part));
         claims.push(subscription.owned);
         members.push(ConsumerMember {

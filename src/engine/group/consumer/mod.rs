@@ -47,6 +47,9 @@ pub use rows::MemberRow;
 use liveness::Presence;
 use member::ConsumerMember;
 
+/// The most topics that a member may name. The coordinator looks all of them up for each assignment.
+const MAX_NAMES: usize = 10_000;
+
 /// A group of the consumer protocol. It is cheap to clone, because members are shared and copied when they change.
 ///
 /// Its methods, and those of the `Draft` that makes the changes, are grouped by job:

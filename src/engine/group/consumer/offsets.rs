@@ -12,14 +12,16 @@ impl ConsumerGroup {
     /// Checks the member of an OffsetCommit or TxnOffsetCommit.
     ///
     /// A member's epoch can rise at any heartbeat, so a commit may carry an older one. That is accepted for partitions
-    /// that the member has held ever since, because no other member can have consumed them meanwhile.
+    /// that the member has held ever since, because no other member can have consumed them meanwhile. The same
+    /// limit applies while it is revoking, because it may have released other partitions without getting a new epoch.
     pub fn may_commit(&self, claim: &MemberClaim, mut parts: impl Iterator<Item = PartitionId>) -> Result<(), Refusal> {
         if claim.generation < 0 && self.is_empty() {
             return Ok(());
         }
         let member = self.member(&claim.member, None)?;
         let has_kept = |part| member.held_since(part).is_some_and(|since| since <= claim.generation);
-        let is_current = claim.generation == member.epoch || (claim.generation < member.epoch && parts.all(has_kept));
+        let is_settled = claim.generation == member.epoch && member.revoking.is_empty();
+        let is_current = is_settled || (claim.generation <= member.epoch && parts.all(has_kept));
         if claim.generation >= 0 && is_current { Ok(()) } else { Err(stale(member)) }
     }
 

@@ -33,6 +33,7 @@ fn by_pattern(member: &str, pattern: &str) -> HeartbeatRequest {
 #[test]
 fn bad_heartbeats_are_refused() {
     let new = || joining("c", "t");
+    let too_many = (0..=super::super::MAX_NAMES).map(|number| format!("t{number}")).collect::<Vec<_>>().join(" ");
     for (request, expected, rule) in [
         (joining("", "t"), "InvalidRequest", "G-512"),
         (HeartbeatRequest { instance: Some("".into()), ..new() }, "InvalidRequest", "G-512"),
@@ -41,6 +42,7 @@ fn bad_heartbeats_are_refused() {
         (HeartbeatRequest { owned: None, ..new() }, "InvalidRequest", "G-512"),
         (HeartbeatRequest { owned: Some(vec![(TopicId([1; 16]), vec![0])]), ..new() }, "InvalidRequest", "G-512"),
         (HeartbeatRequest { names: None, ..new() }, "InvalidRequest", "G-512"),
+        (joining("c", &too_many), "InvalidRequest", "G-512"),
         (beat("a", -2), "InvalidRequest", "G-512"),
         (beat("a", -3), "InvalidRequest", "G-512"),
         (HeartbeatRequest { assignor: Some("sticky".to_owned()), ..new() }, "UnsupportedAssignor", "G-512"),
@@ -222,6 +224,20 @@ fn only_a_member_that_kept_a_partition_commits_with_an_old_epoch() {
     assert_eq!(bench.state.may_commit_without_epochs(&group(), &claim("a", 3)), Err(Refusal::UnsupportedVersion));
     for (member, epoch, expected) in [("a", 3, Ok(())), ("a", 2, stale), ("c", 3, Err(Refusal::UnknownMemberId))] {
         assert_eq!(bench.state.may_fetch_offsets(&group(), &claim(member, epoch)), expected, "O-627");
+    }
+}
+
+#[test]
+fn a_member_that_revokes_twice_in_one_epoch_cannot_commit_what_it_has_released() {
+    let mut bench = Bench::new(6);
+    assert_eq!(bench.says(joining("a", "t")), "2: t0 t1 t2 t3 t4 t5");
+    bench.says(joining("b", "t"));
+    assert_eq!(bench.says(beat("a", 2)), "2: t0 t1 t2");
+    bench.says(joining("c", "t"));
+    assert_eq!(bench.acks("a", 2, "t0 t1 t2"), "2: t0 t1");
+    assert_eq!(bench.says(beat("b", 3)), "4: t3 t4");
+    for (parts, expected) in [("t0 t1 t2", Ok(())), ("t3", Err(Refusal::StaleMemberEpoch))] {
+        assert_eq!(bench.may_stage(&claim("a", 2), &bench.parts(parts)), expected, "T-245, O-610 {parts}");
     }
 }
 

@@ -13,7 +13,7 @@ impl Bench {
             }
             Some(GroupReply::Joined(joined)) => (joined.refusal, joined.generation.to_string()),
             Some(GroupReply::Synced(synced)) => {
-                let parts = super::super::embedded::assignment(&synced.assignment, self.state.catalog()).unwrap();
+                let parts = super::super::embedded::assignment(&synced.assignment, &[], self.state.catalog()).unwrap();
                 (synced.refusal, words(&self.by_topic(&parts)))
             }
             Some(GroupReply::Heartbeat(result)) => (result.err(), "ok".to_owned()),
@@ -71,15 +71,21 @@ fn mixed() -> Bench {
     bench
 }
 
+fn with_user_data(assignor: &str, join: &mut JoinRequest, assignment: &mut Vec<u8>) {
+    assignor.clone_into(&mut join.protocols[0].0);
+    *assignment = vec![0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7];
+}
+
 #[test]
 fn only_plain_consumers_are_converted() {
     type Change = fn(&mut JoinRequest, &mut Vec<u8>);
-    let rows: [(Change, &str); 5] = [
+    let rows: [(Change, &str); 6] = [
         (|_, assignment| assignment.clear(), "2: t0"),
         (|join, _| "connect".clone_into(&mut join.protocol_type), "GroupIdNotFound"),
         (|join, _| join.protocols[0].1.truncate(7), "GroupIdNotFound"),
         (|_, assignment| assignment.truncate(9), "GroupIdNotFound"),
-        (|_, assignment| *assignment = vec![0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7], "GroupIdNotFound"),
+        (|join, assignment| with_user_data("stream", join, assignment), "GroupIdNotFound"),
+        (|join, assignment| with_user_data("cooperative-sticky", join, assignment), "2: t0"),
     ];
     for (row, (change, expected)) in rows.into_iter().enumerate() {
         assert_eq!(classic(change).says(joining("new", "t")), expected, "G-561, row {row}");

@@ -135,7 +135,7 @@ impl Client {
             }
             GroupReply::Synced(synced) => {
                 synced.refusal.map_or(Ok(()), Err)?;
-                let assigned = embedded::assignment(&synced.assignment, bench.state.catalog()).unwrap();
+                let assigned = embedded::assignment(&synced.assignment, &[], bench.state.catalog()).unwrap();
                 self.phase = if self.consuming.is_subset(&assigned) { Phase::Heartbeat } else { Phase::Join };
                 self.consuming = assigned;
             }
