@@ -230,3 +230,16 @@ fn the_console_pages_across_gaps_in_both_directions() {
         assert_eq!(offsets, wanted);
     }
 }
+
+#[test]
+fn a_fetch_skips_segments_that_have_no_records_left() {
+    let (broker, clock) = by_hand();
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic_with("t", 1, &[COMPACT, SMALL]), 0);
+    let text = format!("a={}", "x".repeat(250));
+    (0..14).for_each(|_| put(&mut client, &[&text]));
+    clock.advance(CHECK_MS);
+    eventually("a pass", || (metric(&broker, "oncelog_compaction_passes_total") > 0.0).then_some(()));
+    assert_eq!(names(&broker, "t-0", ".log").len(), 14);
+    assert_eq!(client.fetch("t", 0, 0, COMMITTED).shown(COMMITTED), [(12, text)]);
+}

@@ -81,11 +81,18 @@ impl Cleaner {
             tracing::debug!("compaction runs at normal priority: {error}");
         }
         let mut due_mono_ms = began_mono_ms.saturating_add(self.settings.interval_ms);
+        // Segments are sealed at most once in an interval. A log that gets records with old timestamps is always
+        // overdue, and would otherwise be read again without a pause.
+        let mut roll_mono_ms = due_mono_ms;
         while self.sleep_until(due_mono_ms).is_ok() {
             let now_ms = self.clock.now().mono_ms;
-            match self.sweep() {
+            let may_roll = now_ms >= roll_mono_ms;
+            if may_roll {
+                roll_mono_ms = now_ms.saturating_add(self.settings.interval_ms);
+            }
+            match self.sweep(may_roll) {
                 Ok(true) => {}
-                Ok(false) => due_mono_ms = now_ms.saturating_add(self.settings.interval_ms),
+                Ok(false) => due_mono_ms = roll_mono_ms,
                 Err(Stopped) => return,
             }
         }
@@ -112,9 +119,9 @@ impl Cleaner {
     }
 
     /// Gives each partition that is due one pass. Returns whether any was completed, in which case more may be due.
-    fn sweep(&mut self) -> Result<bool, Stopped> {
+    fn sweep(&mut self, may_roll: bool) -> Result<bool, Stopped> {
         let mut has_worked = false;
-        let mut candidates = self.survey();
+        let mut candidates = self.survey(may_roll);
         candidates.sort_by(|one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
         for candidate in &candidates {
             match self.compact(candidate)? {
@@ -130,7 +137,7 @@ impl Cleaner {
     }
 
     /// Returns the partitions that have work, and updates the gauges.
-    fn survey(&mut self) -> Vec<Candidate> {
+    fn survey(&mut self, may_roll: bool) -> Vec<Candidate> {
         let (catalog, now) = (self.router.catalog(), self.clock.now());
         let (mut candidates, mut dirty_bytes) = (Vec::new(), 0_u64);
         let failed_before = std::mem::take(&mut self.failed);
@@ -141,7 +148,7 @@ impl Cleaner {
                 self.failed.extend(retry.map(|retry| (part, retry)));
                 let (name, need) = (format!("{}-{index}", topic.name), self.need(part, &settings, now.wall_ms));
                 dirty_bytes = dirty_bytes.saturating_add(need.as_ref().map_or(0, |need| need.dirty_bytes));
-                match need {
+                match need.map(|need| Need { wants_roll: need.wants_roll && may_roll, ..need }) {
                     _ if retry.is_some_and(|retry| now.mono_ms < retry.at_mono_ms) => {}
                     Ok(need) if need.is_due || need.wants_roll => {
                         candidates.push(Candidate { topic: topic.id, part, name, settings, need });

@@ -146,10 +146,36 @@ impl LogReader {
                 Located::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
                 Located::BadPosition(pos) => return Err(segment.damaged(pos, "not a batch")),
             };
+            if segments.get(at.saturating_add(1)).is_some_and(|next| next.base < request.limit) {
+                match self.is_emptied(segment, pos, request.mode)? {
+                    Lookup::Found(true) => continue,
+                    Lookup::Found(false) => {}
+                    Lookup::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
+                }
+            }
             return take(segment, pos);
         }
         let gone = segments.get(first).is_some_and(|segment| self.is_removed(segment));
         Ok(T::from(if gone { ReadOutcome::Gone } else { empty_read(request.from) }))
+    }
+
+    /// Whether compaction has left only empty batches from `pos` on. They are skipped if more follows, because librdkafka
+    /// takes a response without records for a sign that its buffer is too small, and fails after ten of them.
+    fn is_emptied(&self, segment: &Segment, mut pos: u64, mode: ReadMode) -> Result<Lookup<bool>, StoreError> {
+        if segment.base >= self.shared.progress.lock().gaps_end {
+            return Ok(Lookup::Found(false));
+        }
+        // The read that follows reports a missing file, a flawed batch, or a file that is not open yet.
+        let Handle::File(file) = segment.handle(mode)? else { return Ok(Lookup::Found(false)) };
+        let mut window = Window::new(file, segment.path(), segment.bytes(), HEADS_BYTES).mode(mode);
+        loop {
+            match window.walk(pos)? {
+                Walked::Batch(header, size) if header.count == 0 => pos = pos.saturating_add(as_u64(size)),
+                Walked::Batch(..) | Walked::Flawed(_) => return Ok(Lookup::Found(false)),
+                Walked::End => return Ok(Lookup::Found(true)),
+                Walked::WouldBlock => return Ok(Lookup::WouldBlock),
+            }
+        }
     }
 
     /// Returns the producer id and first offset of each aborted transaction that overlaps `from..upper`, sorted by

@@ -202,7 +202,10 @@ impl Pass {
     }
 
     fn end_mapping(&mut self, map_end: Offset) -> Step {
-        (self.rules.map_end, self.at, self.phase) = (map_end, 0, Phase::Sifting(None));
+        // Retention may have deleted the oldest segments meanwhile, and could do so during every attempt.
+        let first_base = self.reader.first_base();
+        let at = self.segments.partition_point(|segment| segment.base < first_base);
+        (self.rules.map_end, self.at, self.phase) = (map_end, at, Phase::Sifting(None));
         Step::Read(0)
     }
 
