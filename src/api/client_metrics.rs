@@ -53,16 +53,17 @@ fn new_instance_id() -> Uuid {
     }
 }
 
-pub(super) fn push(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn push(ctx: &Ctx, call: &Call) -> Reply {
     let request: PushTelemetryRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
-    let code = Codes::new(ctx, call).of(accept(ctx, call, &request).err());
+    let refusal = accept(ctx, call, request).await.err();
+    let code = Codes::new(ctx, call).of(refusal);
     call.encode(&PushTelemetryResponse::default().with_error_code(code))
 }
 
-fn accept(ctx: &Ctx, call: &Call, request: &PushTelemetryRequest) -> Result<(), Refusal> {
+async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result<(), Refusal> {
     if request.client_instance_id.is_nil() {
         return Err(Refusal::InvalidRequest);
     }
@@ -75,15 +76,22 @@ fn accept(ctx: &Ctx, call: &Call, request: &PushTelemetryRequest) -> Result<(), 
     if requested.metrics.is_empty() {
         return Ok(());
     }
-    let (payload, mut data_points) = (payload(request)?, 0);
-    otlp::read(&payload, |_| data_points += 1)?;
+    let is_terminating = request.terminating;
+    // A small compressed push can take too long to decode for a network thread.
+    let read = move |_| {
+        let mut data_points = 0;
+        Some(
+            payload(&request).and_then(|bytes| otlp::read(&bytes, |_| data_points += 1).map(|()| (bytes, data_points))),
+        )
+    };
+    let (payload, data_points) = ctx.broker.codec_pool().work(read).await.unwrap_or(Err(Refusal::InvalidRecord))?;
     ctx.broker.client_reports().insert(Report {
         client: ClientInstance { client_id: client.client_id.chars().take(CLIENT_ID_CHARS).collect(), ..client },
         principal: principal.clone(),
         subscription_id: requested.subscription_id,
         interval_ms: requested.interval_ms,
         received: now,
-        is_terminating: request.terminating,
+        is_terminating,
         payload,
         data_points,
     });

@@ -186,7 +186,7 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
         Api::ConsumerGroupHeartbeat => consumer_group_heartbeat::handle(ctx, call).await,
         Api::ConsumerGroupDescribe => consumer_group_describe::handle(ctx, call).await,
         Api::GetTelemetrySubscriptions => client_metrics::subscriptions(ctx, call),
-        Api::PushTelemetry => client_metrics::push(ctx, call),
+        Api::PushTelemetry => client_metrics::push(ctx, call).await,
         Api::ElectLeaders => elect_leaders::handle(ctx, call),
         Api::AlterPartitionReassignments => alter_partition_reassignments::handle(ctx, call),
         Api::ListPartitionReassignments => list_partition_reassignments::handle(ctx, call),

@@ -108,7 +108,7 @@ async fn next_frame<R: AsyncRead + Unpin>(
     };
     let permit = reader.while_connected(Arc::clone(permits).acquire_many_owned(count)).await?;
     while let Some(until) = peer.state.mute.take() {
-        reader.stay_muted(until).await?;
+        reader.stay_muted(until, kind.api()).await?;
     }
     // The semaphore is never closed.
     permit.map(|permit| (length, kind, permit)).map_err(|_| CloseReason::ClientClosed)
@@ -232,11 +232,13 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         tokio::time::timeout(self.linger, wait).await.map_err(|_| reason)
     }
 
-    /// Waits out a throttle time (V-161). A clean close ends the wait, so that the last requests of a producer with
-    /// acks=0 are not lost. They are all in the read-ahead buffer then.
-    async fn stay_muted(&mut self, until: tokio::time::Instant) -> Result<(), CloseReason> {
+    /// Waits out a throttle time (V-161). A clean close lets a Produce through, so that the last requests of a producer
+    /// with acks=0 are not lost. They are all in the read-ahead buffer then. Any other request is dropped, or a consumer
+    /// could escape its quota by closing its sending side.
+    async fn stay_muted(&mut self, until: tokio::time::Instant, next: Api) -> Result<(), CloseReason> {
         match tokio::time::timeout_at(until, self.disconnected()).await {
-            Err(_) | Ok(CloseReason::ClientClosed) => Ok(()),
+            Err(_) => Ok(()),
+            Ok(CloseReason::ClientClosed) if next == Api::Produce => Ok(()),
             Ok(reason) => Err(reason),
         }
     }

@@ -144,6 +144,18 @@ fn a_muted_producer_without_acks_can_close_without_losing_records() {
     assert_eq!(broker.connect().produce("t", 0, None, &Batch::plain(1)).base_offset, 200);
 }
 
+#[test]
+fn a_muted_consumer_gains_nothing_by_closing_its_sending_side() {
+    let (broker, _) = start();
+    assert_eq!(throttle_of(&broker, "writer"), 0);
+    alter(&broker, None, FETCH, Some(1));
+    let (mut client, fetch) = (broker.connect(), fetch_request("t", 0, 0, Isolation::ReadUncommitted));
+    assert!(client.call(12, &fetch).throttle_time_ms > 600_000);
+    client.send(12, &fetch);
+    client.shut();
+    assert!(client.ended().received.is_empty());
+}
+
 /// Returns the throttle time, and the number of batches if the response has the partition.
 fn outcome(response: &FetchResponse) -> (i32, Option<usize>) {
     let records = response.responses.first().map(|topic| topic.partitions[0].records.as_ref().unwrap());
