@@ -8,7 +8,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from frameworks.scenarios import CACHE, WORK, check
+from frameworks.scenarios import CACHE, WAIT_S, WORK, check
 
 # Python would otherwise end without its exit handlers when the suite's time limit stops it.
 signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
@@ -23,12 +23,17 @@ class Process:
         self._command = command
         self._environment = {**os.environ, **(environment or {})}
         self._child: subprocess.Popen[bytes] | None = None
-        atexit.register(self._end)
+        atexit.register(self.end)
 
     def start(self) -> None:
         check(self._child is None, f"{self.name} is started twice")
         with self.log.open("ab") as log:
             self._child = subprocess.Popen(self._command, env=self._environment, cwd=WORK, stdout=log, stderr=log)
+
+    @property
+    def pid(self) -> int:
+        assert self._child, f"{self.name} does not run"
+        return self._child.pid
 
     def check_alive(self) -> None:
         """Fails if the process was started and has ended without being killed."""
@@ -43,14 +48,22 @@ class Process:
     def kill(self) -> None:
         """Sends SIGKILL, so the process neither commits nor leaves its group."""
         self._signal(signal.SIGKILL)
-        self._end()
+        self.end()
+
+    def stop(self) -> None:
+        """Sends SIGTERM and waits for the process to end."""
+        self._signal(signal.SIGTERM)
+        assert self._child
+        self._child.wait(WAIT_S)
+        self.end()
 
     def _signal(self, number: signal.Signals) -> None:
         assert self._child, f"{self.name} does not run"
         self.check_alive()
         self._child.send_signal(number)
 
-    def _end(self) -> None:
+    def end(self) -> None:
+        """Like `kill`, but the process may have ended already."""
         if self._child:
             self._child.kill()
             self._child.wait()
