@@ -12,7 +12,8 @@ use crate::engine::{PartitionId, TopicName};
 /// The newest version of both formats.
 const NEWEST: i16 = 3;
 
-const STANDARD_ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-sticky"];
+/// This assignor needs no user data in its assignments, but librdkafka's version of it sends some.
+const COOPERATIVE_STICKY: &str = "cooperative-sticky";
 
 pub(super) struct EmbeddedSubscription {
     pub(super) names: BTreeSet<TopicName>,
@@ -35,7 +36,7 @@ pub(super) fn subscription(protocols: &[(String, Bytes)], catalog: &Catalog) -> 
 }
 
 /// Parses a member's assignment. Returns `None` also if it has user data that the member's own assignor may need, which
-/// the broker cannot produce. The standard assignors need none, although librdkafka's sticky one sends some.
+/// the broker cannot produce.
 pub(super) fn assignment(
     bytes: &[u8],
     protocols: &[(String, Bytes)],
@@ -47,8 +48,8 @@ pub(super) fn assignment(
     let mut reader = Reader(bytes);
     reader.i16()?;
     let parts = reader.parts(catalog)?;
-    let is_standard = protocols.iter().all(|(name, _)| STANDARD_ASSIGNORS.contains(&name.as_str()));
-    (reader.user_data()?.is_empty() || is_standard).then_some(parts)
+    let needs_no_data = protocols.iter().all(|(name, _)| name == COOPERATIVE_STICKY);
+    (reader.user_data()?.is_empty() || needs_no_data).then_some(parts)
 }
 
 /// Encodes an assignment in the version of the member's own metadata.
