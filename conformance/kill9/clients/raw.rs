@@ -34,7 +34,7 @@ enum Stopped {
     Refused(i16),
 }
 
-/// The transaction protocol, which the client chooses anew with every InitProducerId.
+/// The transaction protocol, which the client chooses again with every InitProducerId.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Protocol {
     Classic,
