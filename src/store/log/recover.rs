@@ -64,6 +64,8 @@ pub(super) fn recover(
         recovered.scanned_bytes = recovered.scanned_bytes.saturating_add(end.pos.saturating_sub(pos));
         if let Some(next) = segments.get(at.saturating_add(1)) {
             check_contiguous(segment, &end, flaw, next.base)?;
+            // A later startup reads the largest timestamp from this entry, and retention goes by it.
+            end.stats.closing_entry().into_iter().for_each(|entry| segment.times.push(entry));
         } else {
             recovered.torn = resolve_tail(segment, &mut window, &end, flaw, facts.proven_end)?;
         }

@@ -281,6 +281,18 @@ pub(super) fn history(rounds: u8) -> Vec<Act> {
     acts
 }
 
+/// The kill loses the entry that the roll added to the time index, and the second startup does not scan the segment.
+#[test]
+fn a_segment_that_recovery_has_indexed_keeps_its_largest_timestamp() {
+    let write = || Act::Write(None, 0, vec![(0, true)]);
+    let mut log = Compacted::after(&[write(), write(), write(), write(), Act::Roll, Act::Restart(true)]);
+    log.rig.checkpoint();
+    log.play(&Act::Restart(true));
+    let sealed = log.rig.log.shared.segments().first().cloned().unwrap();
+    assert_eq!(sealed.times.last(sealed.disk()).unwrap().1.map(|entry| entry.relative_offset), Some(3));
+    log.check();
+}
+
 fn act() -> impl Strategy<Value = Act> {
     let records = prop::collection::vec((0..12_u8, prop::bool::weighted(0.75)), 1..6);
     let outcome = prop::sample::select(vec![Outcome::Commit, Outcome::Abort]);
