@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::{FetchRequest, HeartbeatRequest};
+use oncelog::clock::Clock;
 
 use crate::abuse::allow_all_files;
 use crate::child::now;
@@ -38,7 +39,8 @@ pub(crate) fn run(program: &Path, scale: Scale, time: Duration) {
     let began = now();
     let mut admin = broker.server.connect();
     assert_eq!(admin.create_topic(TOPIC, partitions), 0, "CreateTopics");
-    (0..partitions).for_each(|part| assert_eq!(admin.produce(TOPIC, part, None, &Batch::plain(1)).code, 0, "Produce"));
+    (0..partitions)
+        .for_each(|part| assert_eq!(admin.produce(TOPIC, part, None, &recent(Batch::plain(1))).code, 0, "Produce"));
     drop(admin);
     figure("creating the partitions, and a record in each", &ms(began.elapsed()));
     load(&broker, scale, time);
@@ -74,6 +76,11 @@ fn load(broker: &Broker, scale: Scale, time: Duration) {
     figure("resident memory, and its peak", &[resident_kib(pid), peak_kib(pid)].map(|kib| mib(kib << 10)).join(", "));
 }
 
+/// With an old timestamp, the first marker of each partition would start a new segment.
+fn recent(batch: Batch) -> Batch {
+    Batch { timestamp: Clock::system().now().wall_ms, ..batch }
+}
+
 /// Visits every client once in each interval, evenly spread, or as fast as it can if that is slower.
 fn in_rounds<C, T>(clients: &mut [C], interval: Duration, end: Instant, visit: impl Fn(&mut C) -> T) -> Vec<T> {
     let step = interval / u32::try_from(clients.len().max(1)).unwrap();
@@ -96,7 +103,7 @@ fn transact(mut client: Client, number: u8, partitions: i32, end: Instant) -> Ve
         let part = noise.below(partitions);
         let (at, began) = (usize::try_from(part).unwrap(), now());
         assert_eq!(client.add_partitions(&id, owner, &[(TOPIC, part)]), [0], "AddPartitionsToTxn");
-        let batch = Batch::transactional(owner, sequences[at], 1);
+        let batch = recent(Batch::transactional(owner, sequences[at], 1));
         assert_eq!(client.produce(TOPIC, part, Some(&id), &batch).code, 0, "Produce");
         client.end_txn_surely(&id, owner, true);
         sequences[at] += 1;

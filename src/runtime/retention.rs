@@ -2,6 +2,8 @@
 //!
 //! The sweep uses the published view of a loaded partition, and file names and sizes otherwise, so it neither loads nor
 //! wakes idle partitions. The owner decides what to delete when it handles the message.
+//!
+//! The thread also closes the sealed segments that readers have opened.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
@@ -14,6 +16,10 @@ use crate::runtime::partition::published::Availability;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::log::may_expire;
+
+/// How long a sealed segment stays open at most after its last read. Without this, a broker with many segments would
+/// reach its limit of open files and stay there, unable to write a marker that needs a new file.
+const CLOSE_INTERVAL_MS: i64 = 5_000;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum SweepMessage {
@@ -73,7 +79,7 @@ pub fn drive(
 ) {
     let mut due_mono_ms = clock.now().mono_ms.saturating_add(interval_ms);
     loop {
-        let message = match clock.sleep_until(due_mono_ms) {
+        let message = match clock.sleep_until(due_mono_ms.min(clock.now().mono_ms.saturating_add(CLOSE_INTERVAL_MS))) {
             Some(wait) => messages.recv_timeout(wait),
             None => messages.recv().map_err(RecvTimeoutError::from),
         };
@@ -82,6 +88,8 @@ pub fn drive(
             Ok(SweepMessage::Now) => due_mono_ms = clock.now().mono_ms,
             Ok(SweepMessage::Wake) | Err(RecvTimeoutError::Timeout) => {}
         }
+        let readers = router.partitions.all().into_iter().filter_map(|(_, slot)| slot.shared.reader());
+        readers.for_each(|reader| reader.close_sealed_files());
         let now = clock.now();
         if now.mono_ms < due_mono_ms {
             continue;

@@ -209,6 +209,7 @@ impl Log {
         for run in plan.runs {
             if run.starts.is_some() {
                 self.close_time_index();
+                self.active.close_file();
                 self.active = created.next().unwrap_or_else(|| Arc::clone(&self.active));
             }
             written = written.saturating_add(run.stats.bytes.saturating_sub(run.position));
@@ -279,10 +280,7 @@ impl SyncJob {
     /// Flushes the segment, and the directory if needed. A flush of the whole file system can replace this call. A
     /// failure is `Broken` and must never be retried.
     pub fn run(&self) -> Result<(), StoreError> {
-        // A closed segment is already durable, and retention may have removed it since.
-        if self.segment.is_open() {
-            self.segment.sync()?;
-        }
+        self.segment.sync_if_open()?;
         self.dir.as_ref().filter(|_| !is_in(Bug::HalfReusedBeforeNames)).map_or(Ok(()), LogDir::sync_dir)
     }
 

@@ -97,6 +97,12 @@ impl LogReader {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
 
+    /// Closes the files of all segments but the active one. A read in progress keeps its file, and the next one opens it
+    /// again.
+    pub fn close_sealed_files(&self) {
+        self.shared.segments().iter().rev().skip(1).for_each(|segment| segment.close_file());
+    }
+
     /// The base offset of the oldest segment. The log start may be higher.
     #[must_use]
     pub fn first_base(&self) -> Offset {

@@ -129,6 +129,7 @@ impl Log {
         let segments = self.shared.segments();
         let list: Vec<_> = segments.iter().cloned().chain([Arc::clone(&next)]).collect();
         *self.shared.segments.write() = Arc::new(list);
+        self.active.close_file();
         self.active = next;
         self.stats = Some(SegmentStats::empty(self.next_offset, now_ms));
         self.dir = FileState::Durable;

@@ -207,7 +207,8 @@ impl Segment {
 
     /// Closes the file of a sealed segment, all of which is on disk.
     pub(super) fn close_file(&self) {
-        *self.file.lock() = None;
+        let file = self.file.lock().take();
+        drop(file);
     }
 
     pub(super) fn window(&self, end: u64, capacity: usize) -> Result<Window, StoreError> {
@@ -217,7 +218,16 @@ impl Segment {
     /// Flushes the segment. The kernel reports an error to only one caller, so flushes are serialized and all calls
     /// after a failure fail too.
     pub(super) fn sync(&self) -> Result<(), StoreError> {
-        let file = self.file()?;
+        self.sync_file(&*self.file()?)
+    }
+
+    /// Like [`sync`](Self::sync), but skips a closed segment, which is durable and may have been removed.
+    pub(super) fn sync_if_open(&self) -> Result<(), StoreError> {
+        let file = self.file.lock().clone();
+        file.map_or(Ok(()), |file| self.sync_file(&*file))
+    }
+
+    fn sync_file(&self, file: &dyn File) -> Result<(), StoreError> {
         let mut state = self.synced.lock();
         if *state == SyncState::Failed {
             return Err(StoreError::Broken(format!("{}: an earlier sync failed", path_text(&self.path()))));

@@ -34,7 +34,13 @@ fn every_offset_with_and_without_indexes() {
     let mut rig = Rig::new();
     busy(&mut rig, 200, 1);
     assert!(rig.log.extents().len() > 3);
-    assert_eq!(check_every_offset(&rig.log, &rig.batches, ReadMode::NoWait), 0, "all indexes are in memory");
+    let blocked = |mode| check_every_offset(&rig.log, &rig.batches, mode);
+    assert!(blocked(ReadMode::NoWait) > 0, "a roll closes the old segment");
+    blocked(ReadMode::Block);
+    assert_eq!(blocked(ReadMode::NoWait), 0, "all files are open, and all indexes are in memory");
+    rig.log.reader().close_sealed_files();
+    let still_open: Vec<_> = rig.log.shared.segments().iter().filter(|it| it.is_open()).map(|it| it.base).collect();
+    assert_eq!(still_open, [rig.log.active.base]);
     rig.checkpoint();
     check_every_offset(&rig.log, &rig.batches, ReadMode::Block);
     let (disk, batches, aborted, point) = rig.close();
