@@ -202,6 +202,7 @@ pub struct Topics {
     pub max_compaction_lag_ms: i64,
     pub compaction_check_interval_ms: i64,
     pub compaction_bytes_per_second: i64,
+    pub compaction_busy_percent: u32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

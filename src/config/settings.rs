@@ -182,6 +182,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     row("topics.max_compaction_lag_ms", ms(1, i64::MAX), "age at which a record makes its log due for compaction"),
     row("topics.compaction_check_interval_ms", ms(1, YEARS), "interval between checks for logs to compact"),
     row("topics.compaction_bytes_per_second", bytes(0, i64::MAX), "how fast compaction may read; 0 for no limit"),
+    row(
+        "topics.compaction_busy_percent",
+        count("percent", 1, 100),
+        "share of the time that compaction may work while transactions are open",
+    ),
     row("create_topics", Accepts::Topics, "topics that are created or updated at every startup"),
     row("transactions.version", count("versions", 1, 2), "2 also offers the transaction protocol of KIP-890"),
     row("transactions.max_timeout_ms", ms(1, INT), "maximum transaction.timeout.ms that a producer may request"),
@@ -431,5 +436,6 @@ fn builtin_topics() -> Topics {
         max_compaction_lag_ms: i64::MAX,
         compaction_check_interval_ms: 15_000,
         compaction_bytes_per_second: 0,
+        compaction_busy_percent: 15,
     }
 }

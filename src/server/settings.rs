@@ -115,6 +115,7 @@ pub(super) fn cleaner_settings(config: &Config) -> CleanerSettings {
         interval_ms: config.topics.compaction_check_interval_ms,
         map_bytes: config.memory.compaction_bytes,
         bytes_per_second: config.topics.compaction_bytes_per_second.unsigned_abs(),
+        busy_percent: config.topics.compaction_busy_percent,
     }
 }
 

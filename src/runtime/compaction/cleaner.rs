@@ -19,6 +19,7 @@ use crate::runtime::retention::SweepMessage;
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::log::{PassLimits, estimate_need};
+use crate::store::space::SpaceLevel;
 
 /// Where the processor is scarce, the cleaner gets about a tenth of what a thread that serves clients gets.
 const NICENESS: i32 = 10;
@@ -39,6 +40,8 @@ pub struct CleanerSettings {
     pub map_bytes: usize,
     /// The limit on reading. 0 means none.
     pub bytes_per_second: u64,
+    /// The share of the time that it works while transactions are open.
+    pub busy_percent: u32,
 }
 
 pub struct Cleaner {
@@ -194,6 +197,7 @@ impl Cleaner {
         let mut job = Job::new(candidate.settings, limits, candidate.need.wants_roll);
         let (began_mono_ms, mut read_bytes, mut bytes_before, mut bytes_after) = (self.clock.now().mono_ms, 0, 0, 0);
         loop {
+            let step_began = self.clock.exact();
             let step = job.step(self.clock.now(), PATIENCE);
             let may_change = matches!(step, Ok(JobStep::Send(_)) | Err(_));
             if router.failure().is_some() || may_change && !self.is_current(candidate, &job) {
@@ -204,6 +208,7 @@ impl Cleaner {
                 Ok(JobStep::Read(bytes)) => {
                     router.metrics().compaction_read(bytes);
                     read_bytes = bytes.saturating_add(read_bytes);
+                    self.rest(self.clock.exact().saturating_sub(step_began))?;
                 }
                 Ok(JobStep::Waiting) => {}
                 Ok(JobStep::Postponed) => self.pause(Some(PATIENCE))?,
@@ -225,6 +230,16 @@ impl Cleaner {
         Ok(Ok(true))
     }
 
+    /// Makes way for transactions after a step. A low priority is not enough for that, because they also wait for the
+    /// disk and the page cache. On a full disk, freeing space is what helps them.
+    fn rest(&self, worked: Duration) -> Result<(), Stopped> {
+        let partitions = &self.router.partitions;
+        if partitions.commits().transactions() == 0 || partitions.space().level() == SpaceLevel::Low {
+            return Ok(());
+        }
+        self.pause(Some(rest_after(worked, self.settings.busy_percent)))
+    }
+
     /// Whether the partition still has the settings and the files that the job began with.
     fn is_current(&self, candidate: &Candidate, job: &Job) -> bool {
         let catalog = self.router.catalog();
@@ -240,5 +255,22 @@ impl Cleaner {
         self.failed.insert(part, Retry { at_mono_ms: self.clock.now().mono_ms.saturating_add(pause_ms), pause_ms });
         let what = "a partition cannot be compacted; it is served as before";
         tracing::warn!(part = part.0, %dir, %error, retry_in_ms = pause_ms, "{what}");
+    }
+}
+
+/// Returns the pause that makes `worked` the given share of the time.
+fn rest_after(worked: Duration, percent: u32) -> Duration {
+    worked.saturating_mul(100_u32.saturating_sub(percent)).checked_div(percent).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rest_leaves_the_cleaner_its_share() {
+        for (percent, rest_ms) in [(100, 0), (50, 30), (15, 170), (1, 2_970)] {
+            assert_eq!(rest_after(Duration::from_millis(30), percent), Duration::from_millis(rest_ms), "{percent} %");
+        }
     }
 }
