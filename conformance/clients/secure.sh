@@ -8,7 +8,7 @@ needs_security() {
 # application_acls USER PATTERN: for an application that also manages its own topics and groups.
 application_acls() {
     echo "allow $1 Read,Write,Create,Delete,Alter,AlterConfigs topic $2"
-    echo "allow $1 Read,Delete group $2"
+    echo "allow $1 Read,Delete,AlterConfigs group $2"
     echo "allow $1 Write transactional-id $2"
 }
 

@@ -52,7 +52,7 @@ fn authorized(rights: Rights<'_>, group: ConsumerDescription) -> Result<Consumer
 fn message(id: &GroupId, refusal: Refusal) -> Option<StrBytes> {
     let text = if refusal == Refusal::GroupIdNotFound {
         // A longer message could exceed the limit for strings.
-        format!("Group {:.255} not found, or it is a classic group.", id.as_str())
+        format!("Group {:.255} not found, or it is of another type.", id.as_str())
     } else if refusal == Refusal::TopicAuthorizationFailed {
         "The group reads a topic that you may not describe.".to_owned()
     } else {
@@ -85,7 +85,7 @@ fn member(member: ConsumerMemberDescription) -> Member {
         .with_target_assignment(assignment(member.target))
         .with_member_type(match member.protocol {
             GroupType::Classic => 0,
-            GroupType::Consumer => 1,
+            GroupType::Consumer | GroupType::Share => 1,
         })
 }
 

@@ -73,8 +73,13 @@ impl Call {
 
     /// Decodes the body, which has passed the guard. The error is a reply that closes the connection.
     pub fn decode<M: Decodable>(&self) -> Result<M, Reply> {
-        let mut body = self.body.clone();
-        M::decode(&mut body, self.version).map_err(|error| Reply::Close(format!("cannot be decoded: {error}").into()))
+        self.decode_as(self.version)
+    }
+
+    /// Decodes the body as an earlier version that has the same fields.
+    pub(super) fn decode_as<M: Decodable>(&self, version: i16) -> Result<M, Reply> {
+        M::decode(&mut self.body.clone(), version)
+            .map_err(|error| Reply::Close(format!("cannot be decoded: {error}").into()))
     }
 
     #[must_use]

@@ -19,30 +19,24 @@ use crate::engine::catalog::{ConfigEntry, ConfigValue, ResourceKind, Synonym};
 #[cfg(test)]
 mod tests;
 
+/// The most groups and subscriptions in a request. Any name gets their defaults, which take a hundred times its size.
+const MAX_NAMED_FREELY: usize = 1_000;
+
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: DescribeConfigsRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
     let all_known = request.resources.iter().all(|one| ResourceKind::from_code(one.resource_type).is_some());
-    let catalog = ctx.broker.catalog();
     let mut codes = Codes::new(ctx, call);
-    let mut results = Vec::new();
+    let (mut results, mut named_freely) = (Vec::new(), 0..MAX_NAMED_FREELY);
     for resource in distinct(&request.resources) {
         let described = match ResourceKind::from_code(resource.resource_type).filter(|_| all_known) {
             None => Err((Refusal::InvalidRequest, "The request has an unknown resource type.".to_owned())),
-            Some(kind) => {
-                let (keys, name) = (keys(resource), &resource.resource_name);
-                let allowed = call.rights(ctx).configs(Operation::DescribeConfigs, resource.resource_type, name);
-                allowed.map_err(|refusal| (refusal, DENIED.to_owned())).and_then(|()| {
-                    let described = catalog.describe(kind, name, keys.as_deref(), ctx.broker.defaults());
-                    let entries = described.map_err(|refused| (refused.refusal, refused.message))?;
-                    if kind == ResourceKind::ClientMetrics {
-                        return Ok(ctx.broker.access().subscriptions.get(name).describe(&keys.unwrap_or_default()));
-                    }
-                    Ok(entries)
-                })
+            Some(ResourceKind::Group | ResourceKind::ClientMetrics) if named_freely.next().is_none() => {
+                Err((Refusal::InvalidRequest, format!("At most {MAX_NAMED_FREELY} of these fit in a request.")))
             }
+            Some(kind) => describe(ctx, call, kind, resource).await,
         };
         results.push(match described {
             Ok(entries) => success(resource, entries, &request),
@@ -50,6 +44,27 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         });
     }
     call.encode(&DescribeConfigsResponse::default().with_results(results))
+}
+
+async fn describe(
+    ctx: &Ctx,
+    call: &Call,
+    kind: ResourceKind,
+    resource: &DescribeConfigsResource,
+) -> Result<Vec<ConfigEntry>, (Refusal, String)> {
+    let (keys, name) = (keys(resource), resource.resource_name.as_str());
+    let allowed = call.rights(ctx).configs(Operation::DescribeConfigs, resource.resource_type, name);
+    allowed.map_err(|refusal| (refusal, DENIED.to_owned()))?;
+    let described = ctx.broker.catalog().describe(kind, name, keys.as_deref(), ctx.broker.defaults());
+    let entries = described.map_err(|refused| (refused.refusal, refused.message))?;
+    match kind {
+        ResourceKind::Topic | ResourceKind::Broker | ResourceKind::BrokerLogger => Ok(entries),
+        ResourceKind::ClientMetrics => {
+            Ok(ctx.broker.access().subscriptions.get(name).describe(&keys.unwrap_or_default()))
+        }
+        ResourceKind::Group => (ctx.broker.group_configs(name.into(), keys.unwrap_or_default()).await)
+            .map_err(|_stopping| (Refusal::RequestTimedOut, "The broker is stopping.".to_owned())),
+    }
 }
 
 /// Removes duplicates and keeps the order, because an entry of a few bytes produces kilobytes of response.

@@ -11,15 +11,17 @@ pub(super) struct Feature {
     pub(super) level: i16,
 }
 
-/// The features that apply to this broker. Unsupported protocols (`share.version`, `streams.version`)
+/// The features that apply to this broker. An unsupported protocol (`streams.version`)
 /// and multi-node features (`kraft.version`, `eligible.leader.replicas.version`) are omitted.
-pub(super) fn features(config: &Config) -> [Feature; 3] {
+pub(super) fn features(config: &Config) -> [Feature; 4] {
     let level = config.transactions.version;
     [
         // Level 1 stands for the consumer protocol of KIP-848.
         Feature { name: "group.version", lowest: 0, highest: 1, level: 1 },
         // Tools infer the Kafka release from this level, and hide functions that it lacks. Level 30 is Kafka 4.3.
         Feature { name: "metadata.version", lowest: 7, highest: 30, level: 30 },
+        // Level 1 stands for the share groups of KIP-932.
+        Feature { name: "share.version", lowest: 0, highest: 1, level: 1 },
         // At level 2, clients that know KIP-890 use it.
         Feature { name: "transaction.version", lowest: 0, highest: level, level },
     ]

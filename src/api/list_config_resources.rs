@@ -15,14 +15,16 @@ const CLIENT_METRICS: i8 = 16;
 const ALL: [i8; 5] = [2, 4, 8, CLIENT_METRICS, 32];
 
 /// Version 0 lists only client metrics resources.
-pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
+pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: ListConfigResourcesRequest = match call.decode() {
         Ok(request) => request,
         Err(close) => return close,
     };
+    let refused = |refusal| {
+        call.encode(&ListConfigResourcesResponse::default().with_error_code(Codes::new(ctx, call).of(Some(refusal))))
+    };
     let Some(kinds) = requested(&request.resource_types, call.version) else {
-        let code = Codes::new(ctx, call).of(Some(Refusal::UnsupportedVersion));
-        return call.encode(&ListConfigResourcesResponse::default().with_error_code(code));
+        return refused(Refusal::UnsupportedVersion);
     };
     let named =
         |name: &str, kind: i8| ConfigResource::default().with_resource_name(text(name)).with_resource_type(kind);
@@ -37,7 +39,10 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> Reply {
             ResourceKind::ClientMetrics => {
                 resources.extend(ctx.broker.access().subscriptions.names().map(|name| named(name, code)));
             }
-            ResourceKind::Group => {}
+            ResourceKind::Group => match ctx.broker.configured_groups().await {
+                Ok(ids) => resources.extend(ids.iter().map(|id| named(id.as_str(), code))),
+                Err(_stopping) => return refused(Refusal::RequestTimedOut),
+            },
         }
     }
     call.encode(&ListConfigResourcesResponse::default().with_config_resources(resources))

@@ -60,6 +60,9 @@ mod rights;
 mod sasl;
 mod scram_credentials;
 pub mod service;
+mod share_fetch;
+mod share_groups;
+mod share_offsets;
 mod sync_group;
 mod throttle;
 mod topic_keys;
@@ -194,8 +197,14 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> Reply {
         Api::DescribeQuorum => describe_quorum::handle(ctx, call),
         Api::UpdateFeatures => update_features::handle(ctx, call),
         Api::UnregisterBroker => unregister_broker::handle(ctx, call),
-        Api::ListConfigResources => list_config_resources::handle(ctx, call),
+        Api::ListConfigResources => list_config_resources::handle(ctx, call).await,
         Api::DescribeTopicPartitions => describe_topic_partitions::handle(ctx, call),
+        Api::ShareGroupHeartbeat => share_groups::heartbeat(ctx, call).await,
+        Api::ShareGroupDescribe => share_groups::describe(ctx, call).await,
+        Api::ShareFetch | Api::ShareAcknowledge => Box::pin(share_fetch::handle(ctx, call)).await,
+        Api::DescribeShareGroupOffsets => share_offsets::describe(ctx, call).await,
+        Api::AlterShareGroupOffsets => share_offsets::alter(ctx, call).await,
+        Api::DeleteShareGroupOffsets => share_offsets::delete(ctx, call).await,
     }
 }
 

@@ -8,15 +8,17 @@ mod records;
 mod tests;
 
 use kafka_protocol::messages::{
-    AddOffsetsToTxnResponse, ApiVersionsResponse, ConsumerGroupHeartbeatResponse, DescribeClusterResponse,
-    EndTxnResponse, HeartbeatResponse, InitProducerIdResponse, ListGroupsResponse, ListTransactionsResponse,
-    OffsetDeleteResponse, SyncGroupResponse,
+    AddOffsetsToTxnResponse, AlterShareGroupOffsetsResponse, ApiVersionsResponse, ConsumerGroupHeartbeatResponse,
+    DeleteShareGroupOffsetsResponse, DescribeClusterResponse, EndTxnResponse, HeartbeatResponse,
+    InitProducerIdResponse, ListGroupsResponse, ListTransactionsResponse, OffsetDeleteResponse,
+    ShareGroupHeartbeatResponse, SyncGroupResponse,
 };
 use kafka_protocol::protocol::Encodable;
 
 use super::service::Reply;
 use super::{Call, Ctx};
 use crate::wire::Api;
+use crate::wire::share::ShareResponse;
 
 /// A response, or `None` if the request has no entry that could carry a code. `Err` closes the connection, because the
 /// request cannot be decoded or has acks=0.
@@ -63,6 +65,19 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::ConsumerGroupDescribe => |_, call, code| groups::consumer_group_describe(call, code),
         Api::ConsumerGroupHeartbeat => {
             |_, call, code| top_level(call, &ConsumerGroupHeartbeatResponse::default().with_error_code(code))
+        }
+        Api::ShareGroupHeartbeat => {
+            |_, call, code| top_level(call, &ShareGroupHeartbeatResponse::default().with_error_code(code))
+        }
+        Api::ShareFetch | Api::ShareAcknowledge => |_, call, error_code| {
+            let response = ShareResponse { error_code, ..ShareResponse::default() };
+            Ok(Some(Reply::Response(response.write(call.api, call.version))))
+        },
+        Api::AlterShareGroupOffsets => {
+            |_, call, code| top_level(call, &AlterShareGroupOffsetsResponse::default().with_error_code(code))
+        }
+        Api::DeleteShareGroupOffsets => {
+            |_, call, code| top_level(call, &DeleteShareGroupOffsetsResponse::default().with_error_code(code))
         }
         Api::DeleteGroups => |_, call, code| groups::delete_groups(call, code),
         Api::OffsetDelete => |_, call, code| top_level(call, &OffsetDeleteResponse::default().with_error_code(code)),
@@ -115,6 +130,8 @@ fn builder(api: Api) -> Option<BuildResponse> {
         | Api::UpdateFeatures
         | Api::UnregisterBroker
         | Api::ListConfigResources
+        | Api::ShareGroupDescribe
+        | Api::DescribeShareGroupOffsets
         | Api::DescribeTopicPartitions => return None,
     };
     Some(build)

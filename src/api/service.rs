@@ -4,6 +4,7 @@ use super::throttle::Mute;
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
 use crate::runtime::reading::Transfer;
+use crate::runtime::share_groups::SessionsGuard;
 use crate::wire::Api;
 use crate::wire::fetch_response::Payload;
 use bytes::Bytes;
@@ -45,6 +46,8 @@ pub struct ConnectionState {
     pub mute: Mute,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
+    /// Set once the connection has opened a share session.
+    pub share_sessions: OnceLock<SessionsGuard>,
 }
 
 impl Peer {

@@ -204,7 +204,8 @@ async fn quorum_and_features() {
         ("metadata.version", 0, 95),
         ("group.version", 1, 0),
         ("group.version", 0, 95),
-        ("share.version", 1, 95),
+        ("share.version", 1, 0),
+        ("streams.version", 1, 95),
         ("", -1, 95),
     ] {
         let update = FeatureUpdateKey::default().with_feature(text(feature)).with_max_version_level(level);

@@ -113,7 +113,7 @@ fn cell(text: &str) -> String {
 
 async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, ClientError> {
     let group = cluster.group(name).await?;
-    let committed = cluster.all_committed(name).await?;
+    let committed = if group.is_share { cluster.start_offsets(name).await } else { cluster.all_committed(name).await }?;
     let assigned = group.members.iter().flat_map(|member| member.assigned.iter().cloned());
     let parts: BTreeSet<PartitionName> = committed.keys().cloned().chain(assigned).collect();
     let found = existing(cluster, &parts).await?;

@@ -68,6 +68,10 @@ impl Reset {
     pub(super) async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
         let wrong = |failure: ClientError| explain("group", &self.name, &failure);
         let is_active = match cluster.group(&self.name).await {
+            Ok(group) if group.is_share => {
+                let name = escape(&self.name);
+                return Err(format!("{name} is a share group: reset it in the console or with kafka-share-groups"));
+            }
             Ok(group) => !group.members.is_empty(),
             // A group may be given its first offsets before it has ever had a member.
             Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) && !self.topics.is_empty() => false,

@@ -11,8 +11,8 @@ use super::cluster::{Recipient, text};
 use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
 
-const UNSUPPORTED_VERSION: i16 = 35;
-const GROUP_ID_NOT_FOUND: i16 = 69;
+pub(super) const UNSUPPORTED_VERSION: i16 = 35;
+pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
 
 /// One entry of a ListGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub struct GroupDetails {
     pub state: String,
     pub assignor: String,
     pub members: Vec<MemberDetails>,
+    /// Whether it is a share group, which has start offsets instead of committed ones.
+    pub is_share: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,13 +62,18 @@ impl Cluster {
         Ok(groups)
     }
 
-    /// Describes a group of either protocol. Fails with GROUP_ID_NOT_FOUND if it does not exist.
+    /// Describes a group of any type. Fails with GROUP_ID_NOT_FOUND if it does not exist.
     pub async fn group(&mut self, name: &str) -> Result<GroupDetails, ClientError> {
         let request = DescribeGroupsRequest::default().with_groups(vec![text(name).into()]);
         let code = |response: &DescribeGroupsResponse| response.groups.first().map_or(-1, |group| group.error_code);
         let response = self.call_with_retry(&Recipient::Group(name.to_owned()), 0..=5, &request, code).await?;
         let Some(group) = response.groups.first().filter(|group| group.group_state.as_str() != "Dead") else {
-            return self.describe_consumer_group(name).await;
+            return match self.describe_consumer_group(name).await {
+                Err(not_found) if not_found.code() == Some(GROUP_ID_NOT_FOUND) => {
+                    self.describe_share_group(name).await?.ok_or(not_found)
+                }
+                described => described,
+            };
         };
         let mut members = Vec::new();
         for member in &group.members {
@@ -78,7 +85,12 @@ impl Cluster {
                 assigned: assigned(member.member_assignment.clone()).unwrap_or_default(),
             });
         }
-        Ok(GroupDetails { state: group.group_state.to_string(), assignor: group.protocol_data.to_string(), members })
+        Ok(GroupDetails {
+            state: group.group_state.to_string(),
+            assignor: group.protocol_data.to_string(),
+            members,
+            is_share: false,
+        })
     }
 
     /// Describes a group of the KIP-848 protocol, which needs a different request.
@@ -102,7 +114,12 @@ impl Cluster {
             assigned: parts(&member.assignment),
         };
         let members = group.members.iter().map(describe).collect();
-        Ok(GroupDetails { state: group.group_state.to_string(), assignor: group.assignor_name.to_string(), members })
+        Ok(GroupDetails {
+            state: group.group_state.to_string(),
+            assignor: group.assignor_name.to_string(),
+            members,
+            is_share: false,
+        })
     }
 
     /// Returns all committed offsets of a group, without those pending in open transactions.

@@ -16,6 +16,7 @@ mod producer;
 mod reader;
 mod records;
 mod security;
+mod share_groups;
 mod topics;
 
 pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};

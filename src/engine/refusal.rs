@@ -91,7 +91,11 @@ pub enum Refusal {
     UnknownSubscriptionId,
     TelemetryTooLarge,
     TransactionAbortable,
+    InvalidRecordState,
+    ShareSessionNotFound,
+    InvalidShareSessionEpoch,
     InvalidRegularExpression,
+    ShareSessionLimitReached,
 }
 
 impl fmt::Display for Refusal {

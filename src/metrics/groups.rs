@@ -6,11 +6,12 @@ use std::iter::Sum;
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 
-use super::labels::Label;
-use super::series::{Gauges, Registrar};
+use super::labels::{Delivery, Label};
+use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
 use crate::engine::GroupId;
+use crate::engine::group::share::Tally;
 
 /// A group's lag in records, summed over its partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -55,6 +56,7 @@ pub(super) struct Groups {
     members: IntGauge,
     lag: GaugeVec,
     active: GaugeVec,
+    deliveries: Counters<Delivery>,
     dropped: IntCounter,
     /// The groups that have their own series. The lock also keeps a scrape from seeing a partial update.
     labeled: Mutex<BTreeSet<GroupId>>,
@@ -73,11 +75,14 @@ impl Groups {
         let lag = "Consumer group lag in records, counted from the log start offset in assigned partitions without a \
                    committed offset; absent after a restart until all end offsets are known";
         let active = "1 while a consumer group has members or has committed offsets in the last ten minutes";
+        let deliveries = "Deliveries of records to share groups by outcome; abandoned means that the lock or the session \
+                          ended, and exhausted that the record reached the delivery limit";
         let groups = Self {
             states: registrar.gauges("groups", "Consumer groups by state", "state")?,
             members: registrar.int_gauge("group_members", "Members of all consumer groups")?,
             lag: registrar.open_gauges("group_lag_records", lag, &["group", "to"])?,
             active: registrar.open_gauges("group_active", active, &["group"])?,
+            deliveries: registrar.counters("share_deliveries_total", deliveries, "outcome")?,
             dropped,
             labeled: Mutex::default(),
         };
@@ -137,6 +142,18 @@ impl Groups {
 }
 
 impl Metrics {
+    pub fn deliveries_ended(&self, Tally { accepted, released, rejected, abandoned, exhausted }: Tally) {
+        for (outcome, records) in [
+            (Delivery::Accepted, accepted),
+            (Delivery::Released, released),
+            (Delivery::Rejected, rejected),
+            (Delivery::Abandoned, abandoned),
+            (Delivery::Exhausted, exhausted),
+        ] {
+            self.groups.deliveries.add(outcome, records);
+        }
+    }
+
     pub fn set_groups(&self, states: &[(GroupState, u64)], members: u64) {
         self.groups.set(states, members);
     }

@@ -48,6 +48,15 @@ labels! {
         Failed = "failed",
     }
 
+    /// How the delivery of a record to a share group ended.
+    Delivery {
+        Accepted = "accepted",
+        Released = "released",
+        Rejected = "rejected",
+        Abandoned = "abandoned",
+        Exhausted = "exhausted",
+    }
+
     /// The quota that a client exceeded.
     Quota {
         Produce = "producer_byte_rate",

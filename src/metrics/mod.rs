@@ -45,7 +45,7 @@ use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEnco
 
 pub use groups::{GroupGauges, GroupLag};
 pub use labels::{
-    AuthenticationResult, ConnectionRefusal, Credential, DeniedResource, EndReason, FaultKind, FencingReason,
+    AuthenticationResult, ConnectionRefusal, Credential, Delivery, DeniedResource, EndReason, FaultKind, FencingReason,
     GroupState, Invariant, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota,
     SequenceError, SyncedFile, TransactionState, Verified,
 };

@@ -152,6 +152,10 @@ impl<L: Ord> Counters<L> {
             series.inc();
         }
     }
+
+    pub(super) fn add(&self, label: L, count: u64) {
+        self.0.get(&label).into_iter().for_each(|series| series.inc_by(count));
+    }
 }
 
 /// One gauge for each value of a closed label set.

@@ -2,6 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::topics::{CAP, OTHER};
 use super::*;
+use crate::engine::group::share::Tally;
 use crate::engine::{GroupId, Now, Outcome, Refusal, TopicName};
 
 const APIS: &[(i16, &str)] = &[(0, "Produce"), (26, "EndTxn")];
@@ -104,6 +105,10 @@ fn each_event_updates_its_series() {
     let table: &[(Update, &str)] = &[
         (|m| m.fenced(FencingReason::InitProducerId), "oncelog_fencing_events_total{reason=\"init_producer_id\"}"),
         (|m| m.throttled(Quota::Fetch, 1), "oncelog_throttle_seconds_count{quota=\"consumer_byte_rate\"}"),
+        (
+            |m| m.deliveries_ended(Tally { exhausted: 1, ..Tally::default() }),
+            "oncelog_share_deliveries_total{outcome=\"exhausted\"}",
+        ),
         (Metrics::duplicate_batch, "oncelog_producer_duplicate_batches_total"),
         (
             |m| m.sequence_error(SequenceError::Concurrent),

@@ -45,6 +45,7 @@ pub use crate::runtime::readable::Readable;
 ///
 /// - Fetch and ListOffsets: `fetch_sessions.rs`, then `readable.rs` to open a partition, then `reading.rs`.
 /// - Groups of the consumer protocol: `consumer_groups.rs`.
+/// - Share groups and the configs of groups: `share_groups.rs`.
 /// - Admin requests for topics, groups and transactions: `administration.rs`.
 /// - ACLs and credentials: `access.rs`, and `denials.rs` for the log of denied requests.
 /// - Quotas: `quotas.rs`.

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use crate::config::Durability;
 use crate::engine::access::Principal;
 use crate::engine::batch::Header;
+use crate::engine::group::share::Tally;
 use crate::engine::group::{Departure, DepartureReason};
 use crate::engine::txn::end::{EndCause, PendingMarkers};
 use crate::engine::txn::{Addition, Ongoing};
@@ -86,6 +87,8 @@ pub enum Event<'a> {
     IdExpired { id: TransactionalId },
     /// A member left its group or was removed from it.
     MemberLost { group: GroupId, departure: Departure },
+    /// Records of a share group were acknowledged or taken back.
+    DeliveriesEnded { group: GroupId, topic: TopicName, partition: i32, tally: Tally, now: Now },
     /// An ACL, a credential or a quota was changed. `change` is escaped and contains no secrets.
     AccessChanged { by: Principal, change: String },
 }
@@ -253,6 +256,13 @@ impl Events {
                 tracing::info!(transactional_id = ?id.as_str(), "idle transactional id expired");
             }
             Event::MemberLost { group, departure } => log_member_lost(group, departure),
+            Event::DeliveriesEnded { group, topic, partition, tally, now } if tally.exhausted > 0 => {
+                let what = "a share group gave up on records that were delivered share.delivery.count.limit times";
+                if let Some(silenced) = self.warnings.admits(what, *now) {
+                    let (group, topic, records) = (group.as_str(), topic.as_str(), tally.exhausted);
+                    tracing::warn!(?group, topic, partition, records, silenced, "{what}");
+                }
+            }
             Event::AccessChanged { by, change } => {
                 tracing::info!(target: "oncelog::audit", by = ?by.as_str(), "{change}")
             }

@@ -1,14 +1,16 @@
 //! The messages that owners receive, and the replies that they send to waiting requests.
 
 mod partition;
+mod share;
 
 use std::sync::Arc;
 
 pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
+pub use share::{ShareCommand, ShareReply};
 
 pub use crate::engine::TopicKey;
 use crate::engine::access::{self, Access, Acl, Principal};
-use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, CreateTopic, GrowTopic};
+use crate::engine::catalog::{Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic};
 use crate::engine::coordinator::clients::TxnClient;
 use crate::engine::coordinator::describe::{TxnDescription, TxnFilter};
 use crate::engine::coordinator::groups::GroupTopics;
@@ -181,6 +183,7 @@ pub enum Command {
     Leave(GroupId, Vec<LeavingMember>),
     /// ConsumerGroupHeartbeat.
     ConsumerHeartbeat(GroupId, Arc<HeartbeatRequest>),
+    Share(Box<ShareCommand>),
     /// OffsetCommit.
     CommitOffsets(CommitOffsets),
     /// OffsetFetch for one group.
@@ -238,6 +241,10 @@ pub enum StateQuery {
     Progress(Vec<GroupId>),
     /// ListGroups, unfiltered.
     AllGroups,
+    /// These configs of a group, or all.
+    GroupConfigs(GroupId, Vec<String>),
+    /// The groups that have configs.
+    ConfiguredGroups,
     Gauges,
 }
 
@@ -286,6 +293,9 @@ pub enum Reply {
     ConsumerHeartbeat(Box<HeartbeatOutcome>),
     /// ConsumerGroupDescribe, in request order.
     ConsumerGroups(Vec<Result<ConsumerDescription, Refusal>>),
+    Share(Box<ShareReply>),
+    Configs(Vec<ConfigEntry>),
+    GroupIds(Vec<GroupId>),
     /// OffsetFetch.
     Offsets(Vec<(PartitionId, OffsetLookup)>),
     /// DescribeGroups, in request order, with `None` unless it is a classic group.

@@ -44,5 +44,6 @@ pub mod reading;
 pub mod recovery;
 pub mod retention;
 pub mod router;
+pub mod share_groups;
 pub mod warnings;
 pub mod work_queue;

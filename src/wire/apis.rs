@@ -156,6 +156,13 @@ apis! {
     PushTelemetry = 72: listed 0, served 0..=0, flexible 0, Exclusive;
     ListConfigResources = 74: listed 0, served 0..=1, flexible 0, Exclusive;
     DescribeTopicPartitions = 75: listed 0, served 0..=0, flexible 0, Exclusive;
+    ShareGroupHeartbeat = 76: listed 1, served 1..=1, flexible 0, Exclusive;
+    ShareGroupDescribe = 77: listed 1, served 1..=1, flexible 0, Exclusive;
+    ShareFetch = 78: listed 1, served 1..=2, flexible 0, Exclusive;
+    ShareAcknowledge = 79: listed 1, served 1..=2, flexible 0, Exclusive;
+    DescribeShareGroupOffsets = 90: listed 0, served 0..=1, flexible 0, Exclusive;
+    AlterShareGroupOffsets = 91: listed 0, served 0..=0, flexible 0, Exclusive;
+    DeleteShareGroupOffsets = 92: listed 0, served 0..=0, flexible 0, Exclusive;
 }
 
 impl Api {
@@ -280,7 +287,14 @@ impl Api {
             | Self::ConsumerGroupHeartbeat
             | Self::ConsumerGroupDescribe
             | Self::ListConfigResources
-            | Self::DescribeTopicPartitions => false,
+            | Self::DescribeTopicPartitions
+            | Self::ShareGroupHeartbeat
+            | Self::ShareGroupDescribe
+            | Self::ShareFetch
+            | Self::ShareAcknowledge
+            | Self::DescribeShareGroupOffsets
+            | Self::AlterShareGroupOffsets
+            | Self::DeleteShareGroupOffsets => false,
         }
     }
 }

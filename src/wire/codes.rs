@@ -113,7 +113,11 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::UnknownSubscriptionId => 117,
         Refusal::TelemetryTooLarge => 118,
         Refusal::TransactionAbortable => 120,
+        Refusal::InvalidRecordState => 121,
+        Refusal::ShareSessionNotFound => 122,
+        Refusal::InvalidShareSessionEpoch => 123,
         Refusal::InvalidRegularExpression => 128,
+        Refusal::ShareSessionLimitReached => 133,
     }
 }
 

@@ -67,7 +67,7 @@ pub struct Writer<P> {
     version: i16,
     flexible: bool,
     pieces: Vec<P>,
-    head: BytesMut,
+    pub(super) head: BytesMut,
 }
 
 impl<P: Payload> Writer<P> {
@@ -83,6 +83,11 @@ impl<P: Payload> Writer<P> {
         }
         writer.count(Some(topics));
         writer
+    }
+
+    /// Begins the response of another API, which has compact lengths and tagged fields.
+    pub(super) fn flexible() -> Self {
+        Self { version: 0, flexible: true, pieces: Vec::new(), head: BytesMut::with_capacity(256) }
     }
 
     /// Sets the throttle time, which is the first field. Call it before the first topic.
@@ -113,7 +118,7 @@ impl<P: Payload> Writer<P> {
         self.tags();
     }
 
-    fn name(&mut self, name: &str) {
+    pub(super) fn name(&mut self, name: &str) {
         if self.flexible {
             self.count(Some(name.len()));
         } else {
@@ -157,7 +162,7 @@ impl<P: Payload> Writer<P> {
         }
     }
 
-    fn records(&mut self, records: P) {
+    pub(super) fn records(&mut self, records: P) {
         if let Some(bytes) = records.in_memory().filter(|bytes| bytes.len() <= INLINE_BYTES) {
             self.head.put_slice(bytes);
             return;
@@ -167,7 +172,7 @@ impl<P: Payload> Writer<P> {
     }
 
     /// Writes a count or length, or null for `None`. The counts of a response always fit in 32 bits.
-    fn count(&mut self, count: Option<usize>) {
+    pub(super) fn count(&mut self, count: Option<usize>) {
         let count = count.map(|count| u32::try_from(count).unwrap_or(u32::MAX));
         if !self.flexible {
             self.head.put_i32(count.map_or(-1, |count| i32::try_from(count).unwrap_or(i32::MAX)));
@@ -181,7 +186,7 @@ impl<P: Payload> Writer<P> {
         self.head.put_u8(u8::try_from(rest).unwrap_or(0));
     }
 
-    fn tags(&mut self) {
+    pub(super) fn tags(&mut self) {
         if self.flexible {
             self.head.put_u8(0);
         }

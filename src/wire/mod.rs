@@ -12,6 +12,7 @@ pub mod guard;
 pub mod header;
 pub mod otlp;
 pub mod sasl;
+pub mod share;
 pub mod skim;
 
 pub use apis::{Api, Order};

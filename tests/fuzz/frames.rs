@@ -2,9 +2,11 @@
 
 use bytes::Bytes;
 use kafka_protocol::messages::{self, ProduceRequest};
-use kafka_protocol::protocol::{Decodable, Request};
+use kafka_protocol::protocol::{Decodable, Message, Request};
 use oncelog::api::service::Incoming;
+use oncelog::wire::Malformed;
 use oncelog::wire::frame::{self, FrameKind, FrameLimits};
+use oncelog::wire::share::ShareRequest;
 use oncelog::wire::skim::Skim;
 use oncelog::wire::{Api, guard, header};
 
@@ -25,9 +27,14 @@ pub(crate) fn check(input: &[u8]) {
     // If the guard lets a false count pass, this exceeds the memory limit of the run.
     match (codec(api).request)(version, body.clone()) {
         Ok(consumed) => assert_eq!(consumed, passed.consumed, "{api} {version}: guard and codec disagree"),
+        Err(_) if version > codec(api).highest => {}
         Err(why) => {
             assert!(why.contains("utf-8") || why.contains("is not valid for version"), "{api} {version}: {why}")
         }
+    }
+    if matches!(api, Api::ShareFetch | Api::ShareAcknowledge) {
+        let read = ShareRequest::read(api, version, &body).map(drop);
+        assert!(matches!(read, Ok(()) | Err(Malformed::NotUtf8)), "{api} {version}: {read:?}");
     }
     if let Some(shorter) = passed.consumed.checked_sub(1) {
         assert!(guard::check(api, version, &body[..shorter]).is_err(), "{api} {version}: a truncated body passes");
@@ -64,6 +71,8 @@ fn check_skim(version: i16, frame: &[u8]) {
 type Decode = fn(i16, Bytes) -> Result<usize, String>;
 
 pub(crate) struct Codec {
+    /// The broker reads and writes later versions itself.
+    pub(crate) highest: i16,
     request: Decode,
     pub(crate) response: Decode,
 }
@@ -78,6 +87,7 @@ pub(crate) fn codec(api: Api) -> Codec {
         ($($api:ident $message:ident,)+) => {
             match api {
                 $(Api::$api => Codec {
+                    highest: <messages::$message as Message>::VERSIONS.max,
                     request: decode::<messages::$message>,
                     response: decode::<<messages::$message as Request>::Response>,
                 },)+
@@ -112,6 +122,10 @@ pub(crate) fn codec(api: Api) -> Codec {
         DescribeTransactions DescribeTransactionsRequest, ListTransactions ListTransactionsRequest,
         ConsumerGroupHeartbeat ConsumerGroupHeartbeatRequest, ConsumerGroupDescribe ConsumerGroupDescribeRequest,
         ListConfigResources ListConfigResourcesRequest, DescribeTopicPartitions DescribeTopicPartitionsRequest,
+        ShareGroupHeartbeat ShareGroupHeartbeatRequest, ShareGroupDescribe ShareGroupDescribeRequest,
+        ShareFetch ShareFetchRequest, ShareAcknowledge ShareAcknowledgeRequest,
+        DescribeShareGroupOffsets DescribeShareGroupOffsetsRequest,
+        AlterShareGroupOffsets AlterShareGroupOffsetsRequest, DeleteShareGroupOffsets DeleteShareGroupOffsetsRequest,
     }
 }
 

@@ -88,6 +88,7 @@ impl Broker {
             pending.await
         };
         match reply {
+            Reply::Response(_) if version > frames::codec(api).highest => {}
             Reply::Response(pieces) => {
                 let body = pieces.concat();
                 assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body.into()), "{api} {version}");

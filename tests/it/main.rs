@@ -44,6 +44,7 @@ mod released;
 mod retention;
 mod security;
 mod sessions;
+mod share_groups;
 mod smoke;
 mod tool_markers;
 mod tracing;

@@ -28,6 +28,7 @@ const KINDS: &[(&str, &[&str])] = &[
 const KEYS: &[&str] = &[
     "Name",
     "Topic",
+    "TopicName",
     "GroupId",
     "TransactionalId",
     "ResourceName",

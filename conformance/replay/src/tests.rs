@@ -135,6 +135,13 @@ fn the_schema_is_what_another_codec_says() {
         "RenewDelegationToken", RenewDelegationTokenRequest, RenewDelegationTokenResponse;
         "SaslAuthenticate", SaslAuthenticateRequest, SaslAuthenticateResponse;
         "SaslHandshake", SaslHandshakeRequest, SaslHandshakeResponse;
+        "ShareGroupHeartbeat", ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse;
+        "ShareGroupDescribe", ShareGroupDescribeRequest, ShareGroupDescribeResponse;
+        "ShareFetch", ShareFetchRequest, ShareFetchResponse;
+        "ShareAcknowledge", ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+        "DescribeShareGroupOffsets", DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse;
+        "AlterShareGroupOffsets", AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse;
+        "DeleteShareGroupOffsets", DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse;
         "UnregisterBroker", UnregisterBrokerRequest, UnregisterBrokerResponse;
         "UpdateFeatures", UpdateFeaturesRequest, UpdateFeaturesResponse;
         "OffsetDelete", OffsetDeleteRequest, OffsetDeleteResponse;

@@ -13,14 +13,14 @@ use crate::wire::guard::tests::sample;
 /// A value that occurs nowhere else in a response.
 const CODE: i16 = 77;
 
-/// Checks in each version that the response carries the code, for a request with one element in every array.
+/// Checks in each version of the codec that the response carries the code, for a request with one element in every array.
 fn check<R: Request>(bench: &Bench, checked: &mut BTreeSet<Api>)
 where
     R::Response: Debug + Decodable,
 {
     let api = Api::from_key(R::KEY).unwrap();
     checked.insert(api);
-    for version in api.versions().lowest..=api.versions().highest {
+    for version in api.versions().lowest..=api.versions().highest.min(R::VERSIONS.max) {
         let call = bench.call(api, version, sample(api, version));
         let reply = refused(&bench.ctx(), &call, CODE);
         let Ok(Some(Reply::Response(pieces))) = reply else { panic!("{api} {version}: {reply:?}") };
@@ -51,7 +51,9 @@ async fn every_api_carries_the_code_in_every_version() {
         AddOffsetsToTxnRequest EndTxnRequest WriteTxnMarkersRequest TxnOffsetCommitRequest DescribeConfigsRequest
         AlterConfigsRequest DescribeLogDirsRequest CreatePartitionsRequest DeleteGroupsRequest
         IncrementalAlterConfigsRequest OffsetDeleteRequest DescribeClusterRequest DescribeProducersRequest
-        DescribeTransactionsRequest ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest);
+        DescribeTransactionsRequest ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest
+        ShareGroupHeartbeatRequest ShareFetchRequest ShareAcknowledgeRequest AlterShareGroupOffsetsRequest
+        DeleteShareGroupOffsetsRequest);
     let refused: BTreeSet<Api> = Api::ALL.iter().copied().filter(|api| can_be_refused(*api)).collect();
     assert_eq!(checked, refused, "all that can be refused, and no others");
 }

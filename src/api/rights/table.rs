@@ -7,7 +7,7 @@ use crate::api::service::Reply;
 use crate::api::topic_keys::Named;
 use crate::api::{
     Call, Ctx, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch, offset_for_leader_epoch, produce,
-    sync_group,
+    share_fetch, share_offsets, sync_group,
 };
 use crate::engine::Refusal;
 use crate::engine::access::Operation::{
@@ -161,6 +161,41 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         .and_each(all!(OffsetDeleteRequest.topics, |may, topic| may.topic(Read, &topic.name))),
         Api::DescribeGroups => each(all!(DescribeGroupsRequest.groups, |may, group| may.group(Describe, group))),
         Api::DeleteGroups => each(all!(DeleteGroupsRequest.groups_names, |may, group| may.group(Delete, group))),
+
+        Api::ShareGroupHeartbeat => whole(
+            of!(ShareGroupHeartbeatRequest, |may, request| {
+                may.group(Read, &request.group_id)?;
+                request.subscribed_topic_names.iter().flatten().try_for_each(|name| may.topic(Describe, name))
+            }),
+            denied::as_usual::<kafka::ShareGroupHeartbeatResponse>,
+        ),
+        Api::ShareGroupDescribe => {
+            each(all!(ShareGroupDescribeRequest.group_ids, |may, group| may.group(Describe, group)))
+        }
+        Api::ShareFetch | Api::ShareAcknowledge => whole(
+            |may| share_fetch::decode(may.call).map(|request| may.group(Read, &request.group)),
+            denied::as_usual::<kafka::ShareFetchResponse>,
+        )
+        .and_each(|may| {
+            let (topics, catalog) = (share_fetch::decode(may.call)?.topics, may.ctx.broker.catalog());
+            Ok(topics.iter().try_for_each(|(id, _)| Named::ById(*id).authorize(&catalog, may, Read)))
+        }),
+        Api::DescribeShareGroupOffsets => each(|may| {
+            Ok(share_offsets::decode_describe(may.call)?.groups.iter().try_for_each(|group| {
+                may.group(Describe, &group.group_id)?;
+                group.topics.iter().flatten().try_for_each(|topic| may.topic(Describe, &topic.topic_name))
+            }))
+        }),
+        Api::AlterShareGroupOffsets => whole(
+            of!(AlterShareGroupOffsetsRequest, |may, request| may.group(Read, &request.group_id)),
+            denied::as_usual::<kafka::AlterShareGroupOffsetsResponse>,
+        )
+        .and_each(all!(AlterShareGroupOffsetsRequest.topics, |may, topic| may.topic(Read, &topic.topic_name))),
+        Api::DeleteShareGroupOffsets => whole(
+            of!(DeleteShareGroupOffsetsRequest, |may, request| may.group(Delete, &request.group_id)),
+            denied::as_usual::<kafka::DeleteShareGroupOffsetsResponse>,
+        )
+        .and_each(all!(DeleteShareGroupOffsetsRequest.topics, |may, topic| may.topic(Read, &topic.topic_name))),
 
         Api::InitProducerId => whole(
             of!(InitProducerIdRequest, |may, request| match &request.transactional_id {

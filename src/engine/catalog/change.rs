@@ -75,9 +75,8 @@ impl Catalog {
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
                 Err(refused("The resource has no name."))
             }
-            // Subscriptions are not in the catalog. `CoordinatorState::alter_subscription` checks the rest.
-            ResourceKind::ClientMetrics => Ok(None),
-            ResourceKind::Group => check_settingless(&change.alterations()?, Refusal::InvalidConfig).map(|()| None),
+            // These are not in the catalog, so `CoordinatorState` checks the rest.
+            ResourceKind::ClientMetrics | ResourceKind::Group => Ok(None),
         }
     }
 
@@ -156,16 +155,6 @@ fn check_logger(change: &Change) -> Result<(), CatalogError> {
                 Err(invalid(format!("Logger {} does not exist!", excerpt(key))))
             }
         },
-    }
-}
-
-/// Groups have no configs in oncelog. DELETE succeeds, as for a topic.
-fn check_settingless(requested: &[Alteration], unknown: Refusal) -> Result<(), CatalogError> {
-    match requested.iter().find(|requested| requested.op != AlterOp::Delete) {
-        None => Ok(()),
-        Some(Alteration { key, .. }) => {
-            Err(CatalogError::new(unknown, format!("Unknown config name: {}", excerpt(key))))
-        }
     }
 }
 

@@ -57,6 +57,8 @@ pub enum ConfigSource {
     StaticBroker,
     /// Set in a subscription to client metrics.
     ClientMetrics,
+    /// Set for a group.
+    Group,
     /// Not set anywhere.
     Default,
 }
@@ -73,6 +75,7 @@ impl ConfigSource {
             Self::StaticBroker => 4,
             Self::Default => 5,
             Self::ClientMetrics => 7,
+            Self::Group => 8,
         }
     }
 }

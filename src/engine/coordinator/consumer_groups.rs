@@ -9,7 +9,7 @@ use crate::engine::group::consumer::{
     ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
     Surroundings,
 };
-use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupStep};
+use crate::engine::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep};
 use crate::engine::{GroupId, MemberClaim, Now, Refusal};
 
 impl CoordinatorState {
@@ -27,7 +27,10 @@ impl CoordinatorState {
         if id.is_empty() {
             return refused(Refusal::InvalidRequest, "The group id is empty.");
         }
-        let (outcome, step) = ConsumerGroup::heartbeat(self.groups.get(id), request, config, self.surroundings(now));
+        let GroupSettings { consumer_session_timeout_ms, consumer_heartbeat_interval_ms, .. } =
+            self.group_settings(id, config);
+        let config = GroupConfig { consumer_session_timeout_ms, consumer_heartbeat_interval_ms, ..*config };
+        let (outcome, step) = ConsumerGroup::heartbeat(self.groups.get(id), request, &config, self.surroundings(now));
         let Some(step) = step else { return (outcome, GroupEffects::default()) };
         if self.groups.get(id).is_none()
             && let Err(refusal) = self.check_limit(LimitKind::Groups, id.as_str())
@@ -71,6 +74,7 @@ impl CoordinatorState {
             AnyGroup::Consumer(group) => {
                 Some(group.row()).filter(|row| self.consumer_group(id).is_none_or(|before| before.row() != *row))
             }
+            AnyGroup::Share(_) => None,
         };
         if let Some(row) = row {
             self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(row.encode())));

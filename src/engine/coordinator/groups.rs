@@ -41,8 +41,8 @@ impl GroupTopics {
             Subscription::Topics(topics) => topics,
             Subscription::Unknown => BTreeSet::new(),
         };
-        let assigned =
-            if group.protocol_type() == CONSUMER { AssignmentMode::ByGroup } else { AssignmentMode::ByMember };
+        let reads_all = group.protocol_type() == CONSUMER || group.share().is_some();
+        let assigned = if reads_all { AssignmentMode::ByGroup } else { AssignmentMode::ByMember };
         Self { topics, has_members: !group.is_empty(), assigned }
     }
 }
@@ -75,6 +75,9 @@ impl CoordinatorState {
                 Some(classic) => self.join_vacated(id, classic.join(join, reply, config, now)),
                 None => self.apply_consumer_step(id, group.join(join, reply, config, self.surroundings(now))),
             },
+            Some(AnyGroup::Share(_)) => {
+                GroupEffects::reply(reply, JoinReply::refused(Refusal::InconsistentGroupProtocol, "".into()))
+            }
             None => match join_unknown(join, reply, config, now) {
                 Ok(step) => match self.check_limit(LimitKind::Groups, id.as_str()) {
                     Ok(()) => self.apply_step(id, step),
@@ -92,7 +95,7 @@ impl CoordinatorState {
             Some(AnyGroup::Consumer(group)) => {
                 self.apply_consumer_step(id, group.sync(sync, reply, self.surroundings(now)))
             }
-            None => GroupEffects::reply(reply, SyncReply::refused(unknown)),
+            Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, SyncReply::refused(unknown)),
         }
     }
 
@@ -103,7 +106,7 @@ impl CoordinatorState {
             Some(AnyGroup::Consumer(group)) => {
                 self.apply_consumer_step(id, group.classic_heartbeat(claim, reply, self.surroundings(now)))
             }
-            None => GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown))),
+            Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown))),
         }
     }
 
@@ -114,7 +117,7 @@ impl CoordinatorState {
             Some(AnyGroup::Consumer(group)) => {
                 self.apply_consumer_step(id, group.leave(leaving, reply, self.surroundings(now)))
             }
-            None => {
+            Some(AnyGroup::Share(_)) | None => {
                 let unknown = |entry: &LeavingMember| LeaveReply {
                     leaving: entry.clone(),
                     refusal: Some(Refusal::UnknownMemberId),
@@ -131,6 +134,7 @@ impl CoordinatorState {
             Some(AnyGroup::Consumer(group)) => {
                 group.expire(self.surroundings(now)).map(|step| self.apply_consumer_step(id, step))
             }
+            Some(AnyGroup::Share(group)) => Some(self.apply_share_step(id, group.expire(now))),
             None => None,
         };
         effects.unwrap_or_default()
@@ -174,6 +178,9 @@ impl CoordinatorState {
 
     pub(super) fn remove_group(&mut self, id: &GroupId) {
         self.put_member_rows(id, None);
+        for part in self.windows_of(id).map(|(part, _)| part).collect::<Vec<_>>() {
+            self.remove_window((id.clone(), part));
+        }
         self.groups.remove(id.clone());
         self.rows.put(RowKey::Group(id.clone()), None);
     }

@@ -8,12 +8,15 @@ pub mod admin_markers;
 pub mod clients;
 mod consumer_groups;
 pub mod describe;
+mod group_configs;
 pub mod groups;
 pub mod offsets;
 mod quotas;
 pub mod recover;
 pub mod reset;
 pub mod rows;
+pub mod share_fetches;
+pub mod share_groups;
 mod subscriptions;
 pub mod topics;
 pub mod transactions;
@@ -23,7 +26,8 @@ use std::sync::Arc;
 
 use crate::engine::access::Access;
 use crate::engine::catalog::Catalog;
-use crate::engine::group::AnyGroup;
+use crate::engine::group::share::{SessionKey, ShareSession, Window};
+use crate::engine::group::{AnyGroup, GroupOverrides};
 use crate::engine::layered::Layered;
 use crate::engine::txn::Txn;
 use crate::engine::txn::end::PendingMarkers;
@@ -49,6 +53,8 @@ pub const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
 /// | Group membership | [`groups`], `consumer_groups` |
+/// | Share groups | [`share_groups`], [`share_fetches`] |
+/// | Configs of groups | `group_configs` |
 /// | Committed offsets | [`offsets`] |
 /// | Topics and partition rows | [`topics`] |
 /// | ACLs and users | `access` |
@@ -75,6 +81,11 @@ pub struct CoordinatorState {
     pending: Layered<OffsetKey, u32>,
     masks: Layered<OffsetKey, OffsetMask>,
     pub(crate) groups: Layered<GroupId, AnyGroup>,
+    group_configs: Layered<GroupId, Arc<GroupOverrides>>,
+    windows: Layered<OffsetKey, Window>,
+    /// The sum of [`Window::fragments`].
+    fragments: Layered<(), usize>,
+    share_sessions: Layered<SessionKey, ShareSession>,
     parts: Layered<PartitionId, PartitionRow>,
     id_counters: Layered<(), IdCounters>,
     catalog: Arc<Catalog>,
@@ -99,6 +110,8 @@ pub enum Timer {
     Markers(u64),
     /// The earliest deadline of a group.
     Group(GroupId),
+    /// The earliest record lock of a share group in a partition.
+    Locks(OffsetKey),
 }
 
 /// Limits on what clients can make the coordinator store. 0 means no limit.
@@ -170,6 +183,13 @@ impl CoordinatorState {
             let at = self.groups.get(&change.key).and_then(AnyGroup::deadline);
             self.set_deadline(Timer::Group(change.key), at);
         }
+        for change in self.windows.commit() {
+            let at = self.windows.get(&change.key).and_then(Window::deadline);
+            self.set_deadline(Timer::Locks(change.key), at);
+        }
+        self.group_configs.commit();
+        self.fragments.commit();
+        self.share_sessions.commit();
         self.owners.commit();
         self.clients.commit();
         self.completing.commit();
@@ -195,6 +215,10 @@ impl CoordinatorState {
         self.txns.discard();
         self.pending_markers.discard();
         self.groups.discard();
+        self.windows.discard();
+        self.group_configs.discard();
+        self.fragments.discard();
+        self.share_sessions.discard();
         self.owners.discard();
         self.clients.discard();
         self.completing.discard();

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::CoordinatorState;
 use super::groups::GroupTopics;
 use super::rows::{RowKey, RowValue};
+use crate::engine::group::share::Window;
 use crate::engine::group::{AnyGroup, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, TransactionalId};
@@ -80,6 +81,10 @@ pub struct OffsetReset {
     pub offset: Offset,
 }
 
+fn start_of(window: &Window) -> VisibleOffset {
+    VisibleOffset { offset: window.start(), at_wall_ms: window.stored_wall_ms() }
+}
+
 /// Writing offsets.
 impl CoordinatorState {
     /// Handles OffsetCommit: checks the member and stores the offsets in one step.
@@ -101,6 +106,7 @@ impl CoordinatorState {
                 let step = group.record_commit(claim, now);
                 self.apply_step(id, step);
             }
+            Some(AnyGroup::Share(_)) => return Err(Refusal::GroupIdNotFound),
             None => {
                 let group = commit_to_unknown(claim, false, now)?;
                 self.create_group(id, group)?;
@@ -126,6 +132,10 @@ impl CoordinatorState {
             if self.committed(id, reset.part) != reset.before {
                 return Err(Refusal::UnstableOffsetCommit);
             }
+        }
+        if self.share_group(id).is_ok() {
+            let starts: Vec<_> = resets.iter().map(|reset| (reset.part, reset.offset)).collect();
+            return self.set_start_offsets(id, &starts, now);
         }
         for reset in resets {
             let position = ConsumerOffset { offset: reset.offset, leader_epoch: -1, metadata: String::new() };
@@ -165,7 +175,7 @@ impl CoordinatorState {
         committed.map_or(OffsetLookup::Absent, |committed| OffsetLookup::At(committed.position.clone()))
     }
 
-    /// Returns up to `limit` visible offsets, starting at `from`.
+    /// Returns up to `limit` visible offsets, starting at `from`. The start offsets of share groups are among them.
     #[must_use]
     pub fn visible_offsets(&self, from: Option<&OffsetKey>, limit: usize) -> Vec<(OffsetKey, VisibleOffset)> {
         let first = || (GroupId::from(""), PartitionId(i64::MIN));
@@ -176,13 +186,21 @@ impl CoordinatorState {
             };
             (key.clone(), VisibleOffset { offset, at_wall_ms: stored.at_wall_ms })
         };
-        self.offsets.range(from.cloned().unwrap_or_else(first), |_| true).take(limit).map(visible).collect()
+        let from = from.cloned().unwrap_or_else(first);
+        let committed = self.offsets.range(from.clone(), |_| true).take(limit).map(visible);
+        let starts =
+            self.windows.range(from, |_| true).take(limit).map(|(key, window)| (key.clone(), start_of(window)));
+        let mut all: Vec<_> = committed.chain(starts).collect();
+        all.sort_by(|(one, _), (other, _)| one.cmp(other));
+        all.truncate(limit);
+        all
     }
 
     fn committed(&self, id: &GroupId, part: PartitionId) -> Option<Offset> {
-        match self.visible_offset(&(id.clone(), part), false) {
+        let key = (id.clone(), part);
+        match self.visible_offset(&key, false) {
             OffsetLookup::At(position) => (position.offset >= 0).then_some(position.offset),
-            OffsetLookup::Absent | OffsetLookup::Unstable => None,
+            OffsetLookup::Absent | OffsetLookup::Unstable => self.windows.get(&key).map(Window::start),
         }
     }
 
@@ -207,7 +225,7 @@ impl CoordinatorState {
                 generation: group.generation(),
                 keeps_rebalancing: group.keeps_rebalancing(now),
                 reads: GroupTopics::of(group),
-                offsets: offsets.collect(),
+                offsets: offsets.chain(self.windows_of(id).map(|(part, window)| (part, start_of(window)))).collect(),
                 pending: pending.remove(id).unwrap_or_default(),
             })
         };
@@ -281,7 +299,8 @@ impl CoordinatorState {
             for part in self.expired_offsets(&id, retention_ms, now) {
                 self.remove_offset(&(id.clone(), part));
             }
-            let empty = self.parts_with_offsets(&id).is_empty();
+            self.expire_windows(&id, retention_ms, now);
+            let empty = self.parts_with_offsets(&id).is_empty() && self.windows_of(&id).next().is_none();
             if empty && self.groups.get(&id).is_some_and(AnyGroup::is_removable) {
                 self.remove_group(&id);
             }

@@ -10,7 +10,8 @@ use crate::engine::access::{Access, Acl, SaltSecret, ScramCredential, ScramMecha
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::client_metrics::Subscription;
 use crate::engine::group::consumer::MemberRow;
-use crate::engine::group::{GroupConfig, GroupRow};
+use crate::engine::group::share::WindowRow;
+use crate::engine::group::{GroupConfig, GroupOverrides, GroupRow};
 use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::end::{MarkerState, PendingMarkers};
 use crate::engine::txn::{Ongoing, StagedOffset, Txn, TxnState};
@@ -26,6 +27,8 @@ pub struct LoadedRows {
     /// The members of the groups of the consumer protocol.
     pub members: Vec<(GroupId, MemberRow)>,
     pub offsets: Vec<(OffsetKey, StoredOffset)>,
+    pub group_configs: Vec<(GroupId, Arc<GroupOverrides>)>,
+    pub windows: Vec<(OffsetKey, WindowRow)>,
     pub txns: Vec<(TransactionalId, Txn)>,
     pub clients: Vec<(TransactionalId, LastClient)>,
     /// Staged offsets.
@@ -68,6 +71,8 @@ impl CoordinatorState {
             coordinator.parts.put(part, row);
         }
         coordinator.load_groups(loaded.groups, loaded.members, groups, now);
+        coordinator.group_configs = loaded.group_configs.into_iter().collect();
+        coordinator.load_windows(loaded.windows, now);
         for (key, committed) in loaded.offsets {
             coordinator.advance_order_past(committed.order);
             coordinator.offsets.put(key, committed);

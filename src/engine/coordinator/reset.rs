@@ -61,6 +61,7 @@ impl CoordinatorState {
         for id in &groups {
             self.remove_group(id);
         }
+        self.configured_groups().iter().for_each(|id| self.put_group_configs(id, None));
         groups.len()
     }
 

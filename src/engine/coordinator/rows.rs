@@ -7,6 +7,8 @@ use super::clients::LastClient;
 use super::offsets::StoredOffset;
 use crate::engine::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::engine::client_metrics::Subscription;
+use crate::engine::group::GroupOverrides;
+use crate::engine::group::share::WindowRow;
 use crate::engine::quota::{Entity, Rates};
 use crate::engine::txn::end::PendingMarkers;
 use crate::engine::txn::{StagedOffset, Txn};
@@ -54,7 +56,10 @@ pub enum RowKey {
     Part(PartitionId),
     Group(GroupId),
     Member(GroupId, MemberId),
+    GroupConfigs(GroupId),
     Offset(GroupId, PartitionId),
+    /// The progress of a share group in a partition.
+    Window(GroupId, PartitionId),
     Txn(TransactionalId),
     Client(TransactionalId),
     Pending(TransactionalId, GroupId, PartitionId),
@@ -77,7 +82,9 @@ pub enum RowValue {
     Group(Vec<u8>),
     /// A member of a group of the consumer protocol, encoded by the group engine.
     Member(Vec<u8>),
+    GroupConfigs(Arc<GroupOverrides>),
     Offset(StoredOffset),
+    Window(WindowRow),
     /// A transactional id. Its staged offsets are separate rows.
     Txn(Txn),
     Client(LastClient),

@@ -63,6 +63,9 @@ impl CoordinatorState {
         for key in offsets {
             self.remove_offset(&key);
         }
+        let windows: Vec<OffsetKey> =
+            self.windows.iter().map(|(key, _)| key).filter(|key| gone(&key.1)).cloned().collect();
+        windows.into_iter().for_each(|key| self.remove_window(key));
         let staging: Vec<(TransactionalId, OffsetKey)> = (self.txns.iter())
             .filter_map(|(id, txn)| match &txn.state {
                 TxnState::Ongoing(ongoing) => Some((id, ongoing)),

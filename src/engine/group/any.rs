@@ -1,7 +1,8 @@
-//! A group of either protocol, for the code that need not know which.
+//! A group of any type, for the code that need not know which.
 
 use super::consumer::ConsumerGroup;
 use super::offsets::claims_nothing;
+use super::share::{SHARE, ShareGroup};
 use super::{CONSUMER, Group, GroupDescription, GroupListing, OffsetAge, Subscription};
 use crate::engine::catalog::Catalog;
 use crate::engine::{MemberClaim, Now, PartitionId, Refusal, TopicName};
@@ -10,13 +11,15 @@ use crate::engine::{MemberClaim, Now, PartitionId, Refusal, TopicName};
 pub enum AnyGroup {
     Classic(Group),
     Consumer(ConsumerGroup),
+    Share(ShareGroup),
 }
 
-/// The values of a client's `group.protocol`.
+/// The types that ListGroups reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GroupType {
     Classic,
     Consumer,
+    Share,
 }
 
 impl GroupType {
@@ -25,16 +28,18 @@ impl GroupType {
         match self {
             Self::Classic => "classic",
             Self::Consumer => "consumer",
+            Self::Share => "share",
         }
     }
 }
 
-/// Calls a method that both types of group have.
-macro_rules! either {
+/// Calls a method that all types of group have.
+macro_rules! of_any {
     ($any:expr, $group:ident => $call:expr) => {
         match $any {
             AnyGroup::Classic($group) => $call,
             AnyGroup::Consumer($group) => $call,
+            AnyGroup::Share($group) => $call,
         }
     };
 }
@@ -45,15 +50,23 @@ impl AnyGroup {
     pub fn classic(&self) -> Option<&Group> {
         match self {
             Self::Classic(group) => Some(group),
-            Self::Consumer(_) => None,
+            Self::Consumer(_) | Self::Share(_) => None,
         }
     }
 
     #[must_use]
     pub fn consumer(&self) -> Option<&ConsumerGroup> {
         match self {
-            Self::Classic(_) => None,
+            Self::Classic(_) | Self::Share(_) => None,
             Self::Consumer(group) => Some(group),
+        }
+    }
+
+    #[must_use]
+    pub fn share(&self) -> Option<&ShareGroup> {
+        match self {
+            Self::Classic(_) | Self::Consumer(_) => None,
+            Self::Share(group) => Some(group),
         }
     }
 
@@ -62,33 +75,38 @@ impl AnyGroup {
         match self {
             Self::Classic(_) => GroupType::Classic,
             Self::Consumer(_) => GroupType::Consumer,
+            Self::Share(_) => GroupType::Share,
         }
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        either!(self, group => group.is_empty())
+        of_any!(self, group => group.is_empty())
     }
 
     #[must_use]
     pub fn member_count(&self) -> usize {
-        either!(self, group => group.member_count())
+        of_any!(self, group => group.member_count())
     }
 
     #[must_use]
     pub fn state_name(&self) -> &'static str {
-        either!(self, group => group.state_name())
+        of_any!(self, group => group.state_name())
     }
 
     #[must_use]
     pub fn keeps_rebalancing(&self, now: Now) -> bool {
-        either!(self, group => group.keeps_rebalancing(now))
+        match self {
+            Self::Classic(group) => group.keeps_rebalancing(now),
+            Self::Consumer(group) => group.keeps_rebalancing(now),
+            Self::Share(_) => false,
+        }
     }
 
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     #[must_use]
     pub fn deadline(&self) -> Option<i64> {
-        either!(self, group => group.deadline())
+        of_any!(self, group => group.deadline())
     }
 
     /// Returns the generation or the group epoch.
@@ -97,12 +115,17 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.generation(),
             Self::Consumer(group) => group.epoch(),
+            Self::Share(group) => group.epoch(),
         }
     }
 
     #[must_use]
     pub fn protocol_type(&self) -> &str {
-        self.classic().map_or(CONSUMER, Group::protocol_type)
+        match self {
+            Self::Classic(group) => group.protocol_type(),
+            Self::Consumer(_) => CONSUMER,
+            Self::Share(_) => SHARE,
+        }
     }
 
     #[must_use]
@@ -116,6 +139,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.describe(),
             Self::Consumer(group) => group.describe_as_classic(catalog),
+            Self::Share(group) => group.describe_as_classic(),
         }
     }
 
@@ -124,6 +148,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.subscription(),
             Self::Consumer(group) => Subscription::Topics(group.subscribed_topics()),
+            Self::Share(group) => Subscription::Topics(group.subscribed_topics()),
         }
     }
 }
@@ -136,6 +161,7 @@ impl AnyGroup {
             Self::Classic(group) => group.may_stage(claim),
             Self::Consumer(_) if claims_nothing(claim) => Ok(()),
             Self::Consumer(group) => group.may_commit(claim, parts),
+            Self::Share(_) => Err(Refusal::GroupIdNotFound),
         }
     }
 
@@ -148,7 +174,11 @@ impl AnyGroup {
 
     #[must_use]
     pub fn is_offset_expired(&self, topic: &TopicName, offset: OffsetAge, retention_ms: i64, now: Now) -> bool {
-        either!(self, group => group.is_offset_expired(topic, offset, retention_ms, now))
+        match self {
+            Self::Classic(group) => group.is_offset_expired(topic, offset, retention_ms, now),
+            Self::Consumer(group) => group.is_offset_expired(topic, offset, retention_ms, now),
+            Self::Share(_) => false,
+        }
     }
 
     /// Whether the group may be removed once it has no committed or pending offsets.
@@ -163,6 +193,10 @@ impl AnyGroup {
     }
 
     pub fn may_delete_offsets(&self) -> Result<(), Refusal> {
-        self.classic().map_or(Ok(()), Group::may_delete_offsets)
+        match self {
+            Self::Classic(group) => group.may_delete_offsets(),
+            Self::Consumer(_) => Ok(()),
+            Self::Share(_) => Err(Refusal::GroupIdNotFound),
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! Classic consumer groups: members, generations and assignments. [`consumer`] has the groups of KIP-848, and
-//! [`AnyGroup`] is either.
+//! Classic consumer groups: members, generations and assignments. [`consumer`] has the groups of KIP-848,
+//! [`share`] those of KIP-932, and [`AnyGroup`] is any of the three.
 //!
 //! ```text
 //!             a member joins                        all joined, or time is up
@@ -30,6 +30,8 @@ mod offsets;
 mod rebalance;
 mod roster;
 mod row;
+mod settings;
+pub mod share;
 mod sync;
 #[cfg(test)]
 mod tests;
@@ -50,6 +52,7 @@ pub use messages::{
 pub use offsets::{OffsetAge, Subscription, commit_to_unknown};
 pub use roster::Member;
 pub use row::{GroupRow, RowState};
+pub use settings::{GroupOverrides, GroupSettings, OffsetReset};
 
 use roster::Roster;
 

@@ -110,9 +110,14 @@ impl Coordinator {
     ) {
         let mut planned = self.state.catalog().plan_change(resources, &self.settings.topics);
         for (planned, ChangeConfigs { kind, name, change }) in planned.iter_mut().zip(resources) {
-            if planned.is_ok() && ResourceKind::from_code(*kind) == Some(ResourceKind::ClientMetrics) {
-                *planned = self.state.alter_subscription(name, change, validate_only).map(|()| None);
-            }
+            let altered = match ResourceKind::from_code(*kind).filter(|_| planned.is_ok()) {
+                Some(ResourceKind::ClientMetrics) => self.state.alter_subscription(name, change, validate_only),
+                Some(ResourceKind::Group) => {
+                    self.state.alter_group_configs(&name.as_str().into(), change, &self.settings.groups, validate_only)
+                }
+                Some(ResourceKind::Topic | ResourceKind::Broker | ResourceKind::BrokerLogger) | None => continue,
+            };
+            *planned = altered.map(|()| None);
         }
         let mut changed = Vec::new();
         let results = planned.into_iter().map(|planned| {
@@ -278,6 +283,10 @@ impl Coordinator {
             }
             StateQuery::Progress(ids) => Reply::Progress(self.state.group_progress(ids, now)),
             StateQuery::AllGroups => self.list_groups(),
+            StateQuery::GroupConfigs(id, keys) => {
+                Reply::Configs(self.state.group_configs(id).describe(keys, &self.settings.groups))
+            }
+            StateQuery::ConfiguredGroups => Reply::GroupIds(self.state.configured_groups()),
             StateQuery::Gauges => Reply::Gauges(Box::new(self.gauges(now))),
         }
     }

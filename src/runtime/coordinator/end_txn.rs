@@ -501,7 +501,7 @@ impl Coordinator {
 fn decision_of(timer: Timer) -> Option<u64> {
     match timer {
         Timer::Markers(decision_id) => Some(decision_id),
-        Timer::Txn(_) | Timer::Group(_) => None,
+        Timer::Txn(_) | Timer::Group(_) | Timer::Locks(_) => None,
     }
 }
 

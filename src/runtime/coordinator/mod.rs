@@ -22,6 +22,7 @@ mod groups;
 pub mod inbox;
 mod open_txn;
 mod operator;
+mod share;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -77,6 +78,7 @@ pub struct CoordinatorSettings {
 /// - `end_txn.rs`: the end of a transaction, from the request through seals, decision and markers to the reply.
 /// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
 /// - `groups.rs`: group membership and committed offsets.
+/// - `share.rs`: share groups.
 /// - `admin.rs`: topics, log starts, ACLs, credentials and read-only queries.
 pub struct Coordinator {
     pub(crate) state: CoordinatorState,
@@ -138,6 +140,8 @@ enum Step {
     Decide(TransactionalId),
     TimeOut(TransactionalId),
     GroupTimer(GroupId),
+    /// A record lock of a share group has timed out.
+    LockTimer((GroupId, PartitionId)),
     /// Removes the row of a decision whose markers are all on disk.
     RemoveCompleted(u64),
     /// Stores a partition's recovery point and log start.
@@ -155,7 +159,12 @@ impl Step {
         match self {
             Self::Decide(_) | Self::Checkpoint(..) | Self::MoveLogStart(_) => true,
             Self::Request(_, command) => matches!(command, Command::Add { .. } | Command::StageOffsets(_)),
-            Self::TimeOut(_) | Self::GroupTimer(_) | Self::RemoveCompleted(_) | Self::Upkeep | Self::Stop => false,
+            Self::TimeOut(_)
+            | Self::GroupTimer(_)
+            | Self::LockTimer(_)
+            | Self::RemoveCompleted(_)
+            | Self::Upkeep
+            | Self::Stop => false,
         }
     }
 }
@@ -374,6 +383,7 @@ impl Coordinator {
                 Timer::Txn(id) => steps.push(Step::TimeOut(id)),
                 Timer::Markers(_) => {}
                 Timer::Group(id) => steps.push(Step::GroupTimer(id)),
+                Timer::Locks(key) => steps.push(Step::LockTimer(key)),
             }
         }
         let retries: Vec<TransactionalId> = (self.endings.iter())
@@ -456,6 +466,7 @@ impl Coordinator {
             Step::Decide(id) => self.decide(id, now, &mut effects),
             Step::TimeOut(id) => self.time_out(id, &mut effects),
             Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
+            Step::LockTimer(key) => self.expire_locks(key, now, &mut effects),
             Step::RemoveCompleted(decision_id) => self.state.remove_pending_markers(*decision_id),
             Step::Checkpoint(part, point, log_start) => {
                 if let Some(stored) = self.state.part(*part).copied() {
@@ -510,6 +521,7 @@ impl Coordinator {
             Command::Heartbeat(id, claim) => effects.reply_group(self.state.heartbeat(id, claim, to, now)),
             Command::Leave(id, leaving) => effects.reply_group(self.state.leave(id, leaving, to, now)),
             Command::ConsumerHeartbeat(id, request) => self.consumer_heartbeat(to, id, request, now, effects),
+            Command::Share(command) => self.share(to, command, now, effects),
             Command::CommitOffsets(commit) => effects.reply_result(to, self.commit_offsets(commit, now)),
             Command::FetchOffsets { group, member, parts, require_stable } => {
                 effects.reply(to, self.fetch_offsets(group, member.as_ref(), parts.as_deref(), *require_stable));
@@ -542,6 +554,9 @@ impl Coordinator {
             }
             Step::GroupTimer(id) => {
                 self.state.postpone(Timer::Group(id.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));
+            }
+            Step::LockTimer(key) => {
+                self.state.postpone(Timer::Locks(key.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));
             }
             Step::MoveLogStart(MoveLogStart { part, to, .. }) => {
                 effects.held.push(Outgoing::Partition(*part, PartitionMessage::LogStartRefused { to: *to }));

@@ -264,6 +264,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::Heartbeat(..)
         | Command::Leave(..)
         | Command::ConsumerHeartbeat(..)
+        | Command::Share(_)
         | Command::CommitOffsets(_)
         | Command::FetchOffsets { .. }
         | Command::DeleteGroups(_)

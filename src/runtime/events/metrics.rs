@@ -61,6 +61,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         Event::MarkerReported { part, result, pending: Some(pending), .. } => {
             count_marker(metrics, pending, part, result)
         }
+        Event::DeliveriesEnded { tally, .. } => metrics.deliveries_ended(tally),
         Event::Completed { decision_id, now } => {
             if let Some(timer) = timers.lock().get_mut(&decision_id) {
                 timer.complete(metrics, now);

@@ -114,6 +114,8 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
             loaded.members.push((group, MemberRow::decode(id, &body).expect("a member")));
         }
         (RowKey::Offset(group, part), RowValue::Offset(committed)) => loaded.offsets.push(((group, part), committed)),
+        (RowKey::Window(group, part), RowValue::Window(row)) => loaded.windows.push(((group, part), row)),
+        (RowKey::GroupConfigs(group), RowValue::GroupConfigs(row)) => loaded.group_configs.push((group, row)),
         (RowKey::Txn(id), RowValue::Txn(txn)) => loaded.txns.push((id, bare(txn))),
         (RowKey::Client(id), RowValue::Client(client)) => loaded.clients.push((id, client)),
         (RowKey::Pending(txn, group, part), RowValue::Pending(staged)) => {

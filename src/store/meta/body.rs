@@ -6,6 +6,8 @@ use std::sync::Arc;
 use super::bytes::{BodyReader, BodyWriter};
 use crate::engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
 use crate::engine::coordinator::offsets::StoredOffset;
+use crate::engine::group::GroupOverrides;
+use crate::engine::group::share::WindowRow;
 use crate::engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use crate::engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
 use crate::engine::{GroupId, Outcome, PartitionId, Producer, TransactionalId};
@@ -15,6 +17,8 @@ const STAGED: u8 = 1;
 const COMMITTED: u8 = 1;
 const PENDING_MARKERS: u8 = 1;
 const CLIENT: u8 = 1;
+const WINDOW: u8 = 1;
+const GROUP_CONFIGS: u8 = 1;
 
 fn outcome_byte(outcome: Outcome) -> u8 {
     match outcome {
@@ -29,6 +33,42 @@ fn outcome(byte: u8) -> Option<Outcome> {
         1 => Some(Outcome::Commit),
         _ => None,
     }
+}
+
+/// Encodes a share group's progress in a partition. A run that is done has -1 deliveries.
+pub(super) fn window_bytes(window: &WindowRow) -> Vec<u8> {
+    let mut out = BodyWriter::new(WINDOW);
+    out.long(window.at_wall_ms).long(window.end).count(window.runs.len());
+    for (first, deliveries) in &window.runs {
+        out.long(*first).short(deliveries.unwrap_or(-1));
+    }
+    out.finish()
+}
+
+pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
+    let mut from = BodyReader::new(body, WINDOW)?;
+    let (at_wall_ms, end, count) = (from.long()?, from.long()?, from.count()?);
+    let run = |_| Some((from.long()?, Some(from.short()?).filter(|deliveries| *deliveries >= 0)));
+    let runs: Vec<_> = (0..count).map(run).collect::<Option<_>>()?;
+    let bounds = [-1].into_iter().chain(runs.iter().map(|(first, _)| *first)).chain([end]);
+    bounds.is_sorted_by(|one, next| one < next).then_some(WindowRow { runs, end, at_wall_ms })
+}
+
+pub(super) fn group_configs_bytes(configs: &GroupOverrides) -> Vec<u8> {
+    let mut out = BodyWriter::new(GROUP_CONFIGS);
+    out.count(configs.configs().len());
+    for (key, value) in configs.configs() {
+        out.text(key).text(value);
+    }
+    out.finish()
+}
+
+pub(super) fn group_configs(body: &[u8]) -> Option<GroupOverrides> {
+    let mut from = BodyReader::new(body, GROUP_CONFIGS)?;
+    (0..from.count()?)
+        .map(|_| Some((from.text()?, from.text()?)))
+        .collect::<Option<_>>()
+        .map(GroupOverrides::from_stored)
 }
 
 /// Encodes the state of a transactional id. Its staged offsets are separate rows.

@@ -23,6 +23,10 @@ const CLIENTS: &str = "CREATE TABLE IF NOT EXISTS client (txn TEXT PRIMARY KEY, 
 /// The members of the groups of the consumer protocol. Older releases ignore it, and see those groups as empty.
 const MEMBERS: &str =
     "CREATE TABLE IF NOT EXISTS member (grp TEXT, id TEXT, body BLOB NOT NULL, PRIMARY KEY (grp, id)) WITHOUT ROWID";
+/// The progress of share groups, and the configs of groups. Older releases ignore these too.
+const SHARES: &str = "
+    CREATE TABLE IF NOT EXISTS share (grp TEXT, part INTEGER, body BLOB NOT NULL, PRIMARY KEY (grp, part)) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS grp_config (grp TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID";
 
 /// What startup learned from opening `meta.db`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -186,6 +190,7 @@ fn begin(db: &mut Connection, fresh_cluster_id: &str, wall_ms: i64, disk: &dyn D
     transaction.execute_batch(STARTS).map_err(failed)?;
     transaction.execute_batch(CLIENTS).map_err(failed)?;
     transaction.execute_batch(MEMBERS).map_err(failed)?;
+    transaction.execute_batch(SHARES).map_err(failed)?;
     let starts = Incarnations::begin(ranges(&transaction).map_err(failed)?, before, wall_ms);
     store(&transaction, &starts, &cluster_id).map_err(failed)?;
     copied::record_birth(&transaction, starts.current(), disk).map_err(failed)?;

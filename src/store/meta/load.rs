@@ -37,6 +37,14 @@ impl Meta {
                 let key = (GroupId::from(row.get_ref(0)?.as_str()?), PartitionId(row.get(1)?));
                 Ok(body::committed(row.get_ref(2)?.as_blob()?).map(|committed| (key, committed)))
             })?,
+            group_configs: self.rows("grp_config", "SELECT grp, body FROM grp_config", |row| {
+                let id = GroupId::from(row.get_ref(0)?.as_str()?);
+                Ok(body::group_configs(row.get_ref(1)?.as_blob()?).map(|configs| (id, configs.into())))
+            })?,
+            windows: self.rows("share", "SELECT grp, part, body FROM share", |row| {
+                let key = (GroupId::from(row.get_ref(0)?.as_str()?), PartitionId(row.get(1)?));
+                Ok(body::window(row.get_ref(2)?.as_blob()?).map(|window| (key, window)))
+            })?,
             txns: self.rows("txn", "SELECT id, body FROM txn", |row| {
                 let id = TransactionalId::from(row.get_ref(0)?.as_str()?);
                 Ok(body::txn(row.get_ref(1)?.as_blob()?).map(|txn| (id, txn)))

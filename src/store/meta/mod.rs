@@ -258,7 +258,9 @@ fn may_use_reserve(rows: &Rows) -> bool {
         | RowKey::Topic(_)
         | RowKey::Group(_)
         | RowKey::Member(..)
+        | RowKey::GroupConfigs(_)
         | RowKey::Offset(..)
+        | RowKey::Window(..)
         | RowKey::Client(_)
         | RowKey::Subscription(_)
         | RowKey::Pending(..) => false,

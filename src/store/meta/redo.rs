@@ -34,9 +34,13 @@ enum Statement {
     DropMarkers,
     PutMember,
     DropMember,
+    PutWindow,
+    DropWindow,
+    PutGroupConfigs,
+    DropGroupConfigs,
 }
 
-const SQL: [&str; 20] = [
+const SQL: [&str; 24] = [
     "UPDATE mark SET producer_ids_end = ?1, next_part = ?2",
     "DELETE FROM pending WHERE txn = ?1",
     "INSERT OR REPLACE INTO topic VALUES (?1, ?2)",
@@ -57,6 +61,10 @@ const SQL: [&str; 20] = [
     "DELETE FROM owed WHERE seq = ?1",
     "INSERT OR REPLACE INTO member VALUES (?1, ?2, ?3)",
     "DELETE FROM member WHERE grp = ?1 AND id = ?2",
+    "INSERT OR REPLACE INTO share VALUES (?1, ?2, ?3)",
+    "DELETE FROM share WHERE grp = ?1 AND part = ?2",
+    "INSERT OR REPLACE INTO grp_config VALUES (?1, ?2)",
+    "DELETE FROM grp_config WHERE grp = ?1",
 ];
 
 /// Encodes all rows but those of the access snapshot, which never leave `meta.db`.
@@ -130,6 +138,12 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
             let body = body::committed_bytes(committed);
             add(out, Statement::PutOffset, &[group.as_str().into(), Integer(part.0), Blob(&body)]);
         }
+        (RowKey::Window(group, part), RowValue::Window(row)) => {
+            add(out, Statement::PutWindow, &[group.as_str().into(), Integer(part.0), Blob(&body::window_bytes(row))]);
+        }
+        (RowKey::GroupConfigs(group), RowValue::GroupConfigs(configs)) => {
+            add(out, Statement::PutGroupConfigs, &[group.as_str().into(), Blob(&body::group_configs_bytes(configs))]);
+        }
         (RowKey::Txn(id), RowValue::Txn(txn)) => {
             add(out, Statement::PutTxn, &[id.as_str().into(), Blob(&body::txn_bytes(txn))])
         }
@@ -180,6 +194,8 @@ fn remove(out: &mut BodyWriter, key: &RowKey) {
         RowKey::Group(id) => add(out, Statement::DropGroup, &[id.as_str().into()]),
         RowKey::Member(group, id) => add(out, Statement::DropMember, &[group.as_str().into(), id.as_str().into()]),
         RowKey::Offset(group, part) => add(out, Statement::DropOffset, &[group.as_str().into(), Integer(part.0)]),
+        RowKey::Window(group, part) => add(out, Statement::DropWindow, &[group.as_str().into(), Integer(part.0)]),
+        RowKey::GroupConfigs(group) => add(out, Statement::DropGroupConfigs, &[group.as_str().into()]),
         RowKey::Txn(id) => add(out, Statement::DropTxn, &[id.as_str().into()]),
         RowKey::Client(id) => add(out, Statement::DropClient, &[id.as_str().into()]),
         RowKey::Pending(txn, group, part) => {

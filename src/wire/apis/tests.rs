@@ -9,7 +9,9 @@ fn the_table_agrees_with_the_codec() {
         assert_eq!(format!("{key:?}"), api.name());
         assert_eq!(Api::from_key(api.key()), Some(api));
         let (range, ours) = (key.valid_versions(), api.versions());
-        assert!(range.min <= ours.lowest && ours.highest <= range.max, "{api}: the codec decodes {range}");
+        // `wire::share` has the last version of these.
+        let own = i16::from([Api::ShareFetch, Api::ShareAcknowledge, Api::DescribeShareGroupOffsets].contains(&api));
+        assert!(range.min <= ours.lowest && ours.highest - own <= range.max, "{api}: the codec decodes {range}");
         for version in ours.lowest..=ours.highest {
             let (request, response) = (key.request_header_version(version), key.response_header_version(version));
             assert_eq!(request == 2, api.is_flexible(version), "{api} {version}: request header");

@@ -1,5 +1,6 @@
 //! The shapes of request bodies: every field in its order, with the versions that have it.
 
+mod share;
 mod tools;
 
 use crate::wire::apis::Api;
@@ -172,6 +173,13 @@ pub(super) const fn of(api: Api) -> &'static Shape {
         Api::ConsumerGroupDescribe => &tools::CONSUMER_GROUP_DESCRIBE,
         Api::ListConfigResources => &tools::LIST_CONFIG_RESOURCES,
         Api::DescribeTopicPartitions => &tools::DESCRIBE_TOPIC_PARTITIONS,
+        Api::ShareGroupHeartbeat => &share::SHARE_GROUP_HEARTBEAT,
+        Api::ShareGroupDescribe => &share::SHARE_GROUP_DESCRIBE,
+        Api::ShareFetch => &share::SHARE_FETCH,
+        Api::ShareAcknowledge => &share::SHARE_ACKNOWLEDGE,
+        Api::DescribeShareGroupOffsets => &share::DESCRIBE_SHARE_GROUP_OFFSETS,
+        Api::AlterShareGroupOffsets => &share::ALTER_SHARE_GROUP_OFFSETS,
+        Api::DeleteShareGroupOffsets => &share::DELETE_SHARE_GROUP_OFFSETS,
     }
 }
 

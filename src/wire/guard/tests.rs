@@ -1,6 +1,7 @@
 use super::shapes::{Field, Kind, Shape, of};
 use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check};
 use crate::wire::Api;
+use crate::wire::cursor::{Cursor, Width};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
@@ -86,7 +87,30 @@ fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
         Api::ConsumerGroupDescribe => decode_as::<ConsumerGroupDescribeRequest>(version, body),
         Api::ListConfigResources => decode_as::<ListConfigResourcesRequest>(version, body),
         Api::DescribeTopicPartitions => decode_as::<DescribeTopicPartitionsRequest>(version, body),
+        Api::ShareGroupHeartbeat => decode_as::<ShareGroupHeartbeatRequest>(version, body),
+        Api::ShareGroupDescribe => decode_as::<ShareGroupDescribeRequest>(version, body),
+        Api::ShareFetch => decode_share::<ShareFetchRequest>(body, 24, if version == 2 { 2 } else { 0 }),
+        Api::ShareAcknowledge => decode_share::<ShareAcknowledgeRequest>(body, 4, usize::from(version == 2)),
+        Api::DescribeShareGroupOffsets => decode_as::<DescribeShareGroupOffsetsRequest>(0, body),
+        Api::AlterShareGroupOffsets => decode_as::<AlterShareGroupOffsetsRequest>(version, body),
+        Api::DeleteShareGroupOffsets => decode_as::<DeleteShareGroupOffsetsRequest>(version, body),
     }
+}
+
+/// The codec has only version 1. Version 2 has `added` more bytes after the two ids and `fixed` bytes of numbers.
+fn decode_share<T: Decodable + Encodable>(body: &Bytes, fixed: usize, added: usize) -> Result<Decoded, String> {
+    let position = |bytes: &[u8]| {
+        let mut cursor = Cursor::new(bytes);
+        for _ in 0..2 {
+            let length = cursor.length(Width::Compact)?;
+            cursor.take(length.unwrap_or(0))?;
+        }
+        cursor.take(fixed).map(|_| bytes.len() - cursor.remaining())
+    };
+    let at = position(body).map_err(|error| error.to_string())?;
+    let new = body.get(at..at + added).ok_or("it ends early")?;
+    let Decoded { consumed, again } = decode_as::<T>(1, &replace(body, at, added, &[]))?;
+    Ok(Decoded { consumed: consumed + added, again: replace(&again, position(&again).unwrap(), 0, new) })
 }
 
 fn every_version() -> impl Iterator<Item = (Api, i16)> {

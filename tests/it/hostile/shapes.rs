@@ -3,20 +3,21 @@
 use bytes::{BufMut, BytesMut};
 use kafka_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AlterClientQuotasRequest, AlterConfigsRequest,
-    AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, AlterUserScramCredentialsRequest,
-    ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CreateAclsRequest,
-    CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest,
-    DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest, DescribeClientQuotasRequest,
-    DescribeClusterRequest, DescribeConfigsRequest, DescribeDelegationTokenRequest, DescribeGroupsRequest,
-    DescribeLogDirsRequest, DescribeProducersRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest,
+    AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, AlterShareGroupOffsetsRequest,
+    AlterUserScramCredentialsRequest, ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest,
+    CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest,
+    DeleteGroupsRequest, DeleteRecordsRequest, DeleteShareGroupOffsetsRequest, DeleteTopicsRequest,
+    DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest,
+    DescribeDelegationTokenRequest, DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest,
+    DescribeQuorumRequest, DescribeShareGroupOffsetsRequest, DescribeTopicPartitionsRequest,
     DescribeTransactionsRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest, EndTxnRequest,
     ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest, HeartbeatRequest,
     IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
     ListConfigResourcesRequest, ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest,
     ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
     OffsetForLeaderEpochRequest, ProduceRequest, RenewDelegationTokenRequest, SaslAuthenticateRequest,
-    SaslHandshakeRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest,
-    WriteTxnMarkersRequest,
+    SaslHandshakeRequest, ShareGroupDescribeRequest, ShareGroupHeartbeatRequest, SyncGroupRequest,
+    TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use kafka_protocol::protocol::Encodable;
 use oncelog::wire::Api;
@@ -98,6 +99,23 @@ pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
         Api::ConsumerGroupDescribe => encoded::<ConsumerGroupDescribeRequest>(version),
         Api::ListConfigResources => encoded::<ListConfigResourcesRequest>(version),
         Api::DescribeTopicPartitions => encoded::<DescribeTopicPartitionsRequest>(version),
+        Api::ShareGroupHeartbeat => encoded::<ShareGroupHeartbeatRequest>(version),
+        Api::ShareGroupDescribe => encoded::<ShareGroupDescribeRequest>(version),
+        Api::ShareFetch => [share_front(api, version), &[1, 1, 0]].concat(),
+        Api::ShareAcknowledge => [share_front(api, version), &[1, 0]].concat(),
+        Api::DescribeShareGroupOffsets => encoded::<DescribeShareGroupOffsetsRequest>(0),
+        Api::AlterShareGroupOffsets => encoded::<AlterShareGroupOffsetsRequest>(version),
+        Api::DeleteShareGroupOffsets => encoded::<DeleteShareGroupOffsetsRequest>(version),
+    }
+}
+
+/// The fields before the topics of a ShareFetch or ShareAcknowledge, all null or zero. The codec lacks version 2.
+fn share_front(api: Api, version: i16) -> &'static [u8] {
+    match (api == Api::ShareFetch, version) {
+        (true, 1) => &[0; 26],
+        (true, _) => &[0; 28],
+        (false, 1) => &[0; 6],
+        (false, _) => &[0; 7],
     }
 }
 
@@ -147,7 +165,11 @@ pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
         | Api::AlterUserScramCredentials
         | Api::DescribeQuorum
         | Api::ConsumerGroupDescribe
+        | Api::ShareGroupDescribe
+        | Api::DescribeShareGroupOffsets
         | Api::DescribeTopicPartitions => vec![],
+        Api::ShareGroupHeartbeat => vec![text, text, &[0; 4], null],
+        Api::ShareFetch | Api::ShareAcknowledge => vec![share_front(api, version)],
         Api::ListConfigResources if version >= 1 => vec![],
         Api::CreateDelegationToken => vec![null_since(3), null_since(3)],
         Api::ElectLeaders => vec![since(1, &[0])],
@@ -164,7 +186,7 @@ pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
         Api::JoinGroup => vec![text, &[0; 4], since(1, &[0; 4]), text, null_since(5), text],
         Api::LeaveGroup if version >= 3 => vec![text],
         Api::ListGroups if version >= 4 => vec![],
-        Api::OffsetDelete => vec![text],
+        Api::OffsetDelete | Api::AlterShareGroupOffsets | Api::DeleteShareGroupOffsets => vec![text],
         Api::SyncGroup => vec![text, &[0; 4], text, null_since(3), null_since(5), null_since(5)],
         Api::OffsetForLeaderEpoch => vec![since(3, &[0xff; 4])],
         Api::AddPartitionsToTxn if version >= 4 => vec![],

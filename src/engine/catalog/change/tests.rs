@@ -95,10 +95,6 @@ fn other_resource_types() {
     check("A-302", keys(16, "", &[]), REQUEST);
     check("A-302", keys(32, "", &[]), REQUEST);
     check("A-302", keys(32, "x", &[]), Ok(""));
-    check("A-317", keys(32, "x", &[("no.such", DELETE, None)]), Ok(""));
-    check("A-315", keys(32, "x", &[("no.such", SET, Some("1"))]), CONFIG);
-    check("A-315", all(32, "x", &[("no.such", Some("1"))]), CONFIG);
-    check("A-312", keys(32, "x", &[("no.such", SET, None)]), REQUEST);
     for kind in [0, 1, 3, 127, -1] {
         check("A-312", keys(kind, "t", &[]), REQUEST);
     }

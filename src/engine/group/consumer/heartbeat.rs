@@ -83,7 +83,7 @@ impl HeartbeatError {
 impl From<Refusal> for HeartbeatError {
     fn from(refusal: Refusal) -> Self {
         let messages = [
-            (Refusal::GroupIdNotFound, "There is no such group, or it is a classic group."),
+            (Refusal::GroupIdNotFound, "There is no such group, or it is of another type."),
             (Refusal::UnknownMemberId, "The member is not in the group. It must join again."),
             (Refusal::FencedMemberEpoch, "This is not the member's epoch. It must drop its partitions and join again."),
             (Refusal::FencedInstanceId, "Another member has taken over this instance id."),
@@ -142,6 +142,7 @@ impl ConsumerGroup {
             (Some(AnyGroup::Consumer(group)), _) => Ok(group.draft(around)),
             (Some(AnyGroup::Classic(group)), JOIN) => Draft::upgrading(group, config, around),
             (None, JOIN) => Ok(Self::new(FIRST_EPOCH, around.now).draft(around)),
+            (Some(AnyGroup::Share(_)), _) => Err(Refusal::GroupIdNotFound.into()),
             // Kafka's GROUP_ID_NOT_FOUND would end the client. With this code it joins again.
             (Some(AnyGroup::Classic(_)) | None, 1..) => Err(Refusal::UnknownMemberId.into()),
             (Some(AnyGroup::Classic(_)) | None, _) => Err(Refusal::GroupIdNotFound.into()),

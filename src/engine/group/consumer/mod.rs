@@ -48,7 +48,7 @@ use liveness::Presence;
 use member::ConsumerMember;
 
 /// The most topics that a member may name. The coordinator looks all of them up for each assignment.
-const MAX_NAMES: usize = 10_000;
+pub(super) const MAX_NAMES: usize = 10_000;
 
 /// A group of the consumer protocol. It is cheap to clone, because members are shared and copied when they change.
 ///

@@ -124,6 +124,13 @@ GROUPS = [
         ],
         width=6,
     ),
+    series(
+        "Deliveries to share groups",
+        "Records per second by how their delivery ended. abandoned: the lock timed out, or the member went away. "
+        "exhausted: the record reached the delivery limit, and is not delivered again.",
+        [("sum by (outcome) (rate(oncelog_share_deliveries_total{@}[~]))", "{{outcome}}")],
+        width=24,
+    ),
 ]
 
 READING = [

@@ -1,0 +1,60 @@
+//! Changes of the configs of groups, and the rows that store them. As in Kafka, a group need not exist to have configs,
+//! and deleting it leaves them.
+
+use std::sync::Arc;
+
+use super::CoordinatorState;
+use super::rows::{RowKey, RowValue};
+use crate::engine::catalog::{CatalogError, Change};
+use crate::engine::group::{GroupConfig, GroupOverrides, GroupSettings};
+use crate::engine::{GroupId, Refusal};
+
+impl CoordinatorState {
+    /// Applies or only validates a change.
+    pub fn alter_group_configs(
+        &mut self,
+        id: &GroupId,
+        change: &Change,
+        broker: &GroupConfig,
+        validate_only: bool,
+    ) -> Result<(), CatalogError> {
+        let before = self.group_configs(id);
+        let base = match change {
+            Change::Keys(_) => Arc::clone(&before),
+            Change::All(_) => Arc::default(),
+        };
+        let after = Arc::new(base.altered(change.alterations()?, broker)?);
+        let (limit, is_empty) = (self.limits.groups, after.configs().is_empty());
+        if before.configs().is_empty() && !is_empty && limit > 0 && self.group_configs.has_at_least(limit) {
+            let message = "As many groups have configs as groups.max_groups allows.".to_owned();
+            return Err(CatalogError { refusal: Refusal::PolicyViolation, message });
+        }
+        if !validate_only && after != before {
+            self.put_group_configs(id, (!is_empty).then_some(after));
+        }
+        Ok(())
+    }
+
+    pub(super) fn put_group_configs(&mut self, id: &GroupId, configs: Option<Arc<GroupOverrides>>) {
+        self.rows.put(RowKey::GroupConfigs(id.clone()), configs.clone().map(RowValue::GroupConfigs));
+        match configs {
+            Some(configs) => self.group_configs.put(id.clone(), configs),
+            None => self.group_configs.remove(id.clone()),
+        }
+    }
+
+    #[must_use]
+    pub fn group_configs(&self, id: &GroupId) -> Arc<GroupOverrides> {
+        self.group_configs.get(id).cloned().unwrap_or_default()
+    }
+
+    #[must_use]
+    pub fn group_settings(&self, id: &GroupId, broker: &GroupConfig) -> GroupSettings {
+        self.group_configs.get(id).map_or_else(|| GroupSettings::defaults(broker), |configs| configs.in_effect(broker))
+    }
+
+    #[must_use]
+    pub fn configured_groups(&self) -> Vec<GroupId> {
+        self.group_configs.iter().map(|(id, _)| id.clone()).collect()
+    }
+}

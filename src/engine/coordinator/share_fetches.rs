@@ -1,0 +1,245 @@
+//! The coordinator's part of ShareFetch and ShareAcknowledge: sessions, acknowledgments and locks (G-703 to G-707).
+//!
+//! The coordinator reads no log. A ShareFetch asks for its session's positions, reads there, and then offers the batches
+//! that it found. It may send only the records that [`CoordinatorState::acquire`] has locked for it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::CoordinatorState;
+use super::offsets::OffsetKey;
+use crate::engine::group::share::{
+    AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, ShareSession, Tally, Ticket, Window,
+};
+use crate::engine::group::{GroupConfig, GroupSettings};
+use crate::engine::{Now, PartitionId, Refusal, ReplyTo};
+
+/// Kafka's default of `group.share.max.share.sessions`.
+const MAX_SESSIONS: usize = 2_000;
+/// The partitions of all sessions together, which take 8 MB at this limit.
+const MAX_SESSION_PARTS: usize = 1 << 20;
+
+/// What a ShareFetch or ShareAcknowledge does before any record is read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SessionRequest {
+    pub key: SessionKey,
+    pub epoch: SessionEpoch,
+    pub connection: u64,
+    pub added: Vec<PartitionId>,
+    pub forgotten: Vec<PartitionId>,
+    /// The batches have passed [`AckBatch::check`].
+    pub acks: Vec<(PartitionId, Vec<AckBatch>)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Begun {
+    /// A result for each partition with acknowledgments, in request order.
+    pub acks: Vec<Result<(), Refusal>>,
+    pub ticket: Ticket,
+    pub view: SessionView,
+}
+
+/// Where a session can look for records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SessionView {
+    pub settings: GroupSettings,
+    pub positions: Vec<(PartitionId, Position)>,
+}
+
+/// What is to be done once a step is stored.
+#[derive(Debug, Default)]
+pub struct ShareEffects {
+    /// The parked requests that must look at their session again.
+    pub woken: Vec<ReplyTo>,
+    pub tallies: Vec<(OffsetKey, Tally)>,
+}
+
+/// The surroundings and the effects of one step.
+pub struct ShareTurn<'a> {
+    pub broker: &'a GroupConfig,
+    pub now: Now,
+    pub effects: ShareEffects,
+}
+
+impl CoordinatorState {
+    /// Checks and updates the session, and applies the acknowledgments. Each partition's are applied entirely or not at
+    /// all, and have one result.
+    pub fn share_request(&mut self, request: &SessionRequest, turn: &mut ShareTurn<'_>) -> Result<Begun, Refusal> {
+        let ticket = self.next_order();
+        let SessionRequest { key, epoch, connection, acks, .. } = request;
+        let next = match (*epoch, self.share_sessions.get(key)) {
+            (SessionEpoch::Open, _) => Some(ShareSession {
+                connection: *connection,
+                next_epoch: 1,
+                ticket,
+                parts: Arc::default(),
+                parked: None,
+            }),
+            (_, None) => return Err(Refusal::ShareSessionNotFound),
+            (SessionEpoch::Close, Some(_)) => None,
+            (SessionEpoch::Continue(epoch), Some(session)) if epoch == session.next_epoch => {
+                Some(ShareSession { next_epoch: epoch.checked_add(1).unwrap_or(1), ticket, ..session.clone() })
+            }
+            (SessionEpoch::Continue(_), Some(_)) => return Err(Refusal::InvalidShareSessionEpoch),
+        };
+        let next = next.map(|session| self.with_parts(session, request)).transpose()?;
+        let acks = acks.iter().map(|(part, batches)| self.acknowledge(key, *part, batches, turn)).collect();
+        if !matches!(epoch, SessionEpoch::Continue(_)) {
+            self.end_session(key, turn);
+        }
+        if let Some(mut next) = next {
+            turn.effects.woken.extend(next.parked.take());
+            self.share_sessions.put(key.clone(), next);
+        }
+        let ticket = Ticket { key: key.clone(), number: ticket };
+        Ok(Begun { acks, view: self.session_view(&ticket, turn.broker), ticket })
+    }
+
+    fn with_parts(&self, session: ShareSession, request: &SessionRequest) -> Result<ShareSession, Refusal> {
+        let has = |part: &PartitionId| session.parts.binary_search(part).is_ok();
+        if request.epoch != SessionEpoch::Open && request.forgotten.is_empty() && request.added.iter().all(has) {
+            return Ok(session);
+        }
+        let mut parts: BTreeSet<PartitionId> = session.parts.iter().chain(&request.added).copied().collect();
+        for part in &request.forgotten {
+            parts.remove(part);
+        }
+        parts.retain(|part| self.parts.get(part).is_some());
+        let others = || self.share_sessions.iter().filter(|(key, _)| **key != request.key);
+        let all_parts = others().map(|(_, other)| other.parts.len()).sum::<usize>().saturating_add(parts.len());
+        if others().count() >= MAX_SESSIONS || all_parts > MAX_SESSION_PARTS {
+            return Err(Refusal::ShareSessionLimitReached);
+        }
+        Ok(ShareSession { parts: parts.into_iter().collect(), ..session })
+    }
+
+    fn acknowledge(
+        &mut self,
+        (group, member): &SessionKey,
+        part: PartitionId,
+        batches: &[AckBatch],
+        turn: &mut ShareTurn<'_>,
+    ) -> Result<(), Refusal> {
+        let key = (group.clone(), part);
+        let mut window = self.windows.get(&key).ok_or(Refusal::InvalidRecordState)?.clone();
+        let tally = window.acknowledge(batches, member, &self.group_settings(group, turn.broker), turn.now)?;
+        if !self.has_room_for(&key, &window) {
+            return Err(Refusal::KafkaStorageError);
+        }
+        self.finish_deliveries(key, window, tally, turn);
+        Ok(())
+    }
+
+    /// Takes back the records whose lock has timed out.
+    pub fn expire_locks(&mut self, key: &OffsetKey, turn: &mut ShareTurn<'_>) {
+        let Some(mut window) = self.windows.get(key).cloned() else { return };
+        let tally = window.expire(&self.group_settings(&key.0, turn.broker), turn.now);
+        if tally != Tally::default() {
+            self.finish_deliveries(key.clone(), window, tally, turn);
+        }
+    }
+
+    fn finish_deliveries(&mut self, key: OffsetKey, window: Window, tally: Tally, turn: &mut ShareTurn<'_>) {
+        let settings = self.group_settings(&key.0, turn.broker);
+        let before = self.position(&key, &settings);
+        if window.position(&settings) != before {
+            self.wake_sessions(&key, turn);
+        }
+        turn.effects.tallies.push((key.clone(), tally));
+        self.store_window(key, window, turn.now);
+    }
+
+    fn wake_sessions(&mut self, (group, part): &OffsetKey, turn: &mut ShareTurn<'_>) {
+        let sessions = self.share_sessions.range((group.clone(), "".into()), |key| key.0 == *group);
+        let waiting = sessions.filter(|(_, it)| it.parked.is_some() && it.parts.binary_search(part).is_ok());
+        let waiting: Vec<_> = waiting.map(|(key, session)| (key.clone(), session.clone())).collect();
+        for (key, mut session) in waiting {
+            turn.effects.woken.extend(session.parked.take());
+            self.share_sessions.put(key, session);
+        }
+    }
+
+    /// Ends the sessions that a closed connection had opened. It writes no row, so it cannot be refused.
+    pub fn end_sessions_of(&mut self, connection: u64, turn: &mut ShareTurn<'_>) {
+        let opened = self.share_sessions.iter().filter(|(_, session)| session.connection == connection);
+        for key in opened.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.end_session(&key, turn);
+        }
+    }
+
+    /// The session's locks become due, and their timer takes the records back.
+    fn end_session(&mut self, key: &SessionKey, turn: &mut ShareTurn<'_>) {
+        let Some(session) = self.share_sessions.get(key) else { return };
+        turn.effects.woken.extend(session.parked);
+        self.share_sessions.remove(key.clone());
+        let (group, member) = key;
+        let locked = self.windows_of(group).filter(|(_, window)| window.has_locks_of(member));
+        for (part, mut window) in locked.map(|(part, window)| (part, window.clone())).collect::<Vec<_>>() {
+            window.end_locks_of(member, turn.now);
+            self.put_window((group.clone(), part), Some(window));
+        }
+    }
+
+    fn session_of(&self, ticket: &Ticket) -> Option<&ShareSession> {
+        self.share_sessions.get(&ticket.key).filter(|session| session.ticket == ticket.number)
+    }
+
+    /// A request that has lost its session gets no positions.
+    #[must_use]
+    pub fn session_view(&self, ticket: &Ticket, broker: &GroupConfig) -> SessionView {
+        let key = &ticket.key;
+        let settings = self.group_settings(&key.0, broker);
+        let parts = self.session_of(ticket).into_iter().flat_map(|session| session.parts.iter());
+        let existing = parts.filter(|part| self.parts.get(part).is_some());
+        let positions = existing.map(|part| (*part, self.position(&(key.0.clone(), *part), &settings))).collect();
+        SessionView { settings, positions }
+    }
+
+    pub(super) fn position(&self, key: &OffsetKey, settings: &GroupSettings) -> Position {
+        match self.windows.get(key) {
+            Some(window) => window.position(settings),
+            None if self.share_group(&key.0).is_ok() => Position::Unstarted,
+            None => Position::Blocked,
+        }
+    }
+
+    /// Parks a ShareFetch until acknowledgments or timeouts change one of its positions. It is woken at once if the view
+    /// is no longer the one that it has `seen`.
+    pub fn park_share_fetch(&mut self, ticket: &Ticket, seen: &SessionView, to: ReplyTo, turn: &mut ShareTurn<'_>) {
+        match self.session_of(ticket).filter(|_| self.session_view(ticket, turn.broker) == *seen).cloned() {
+            Some(mut session) => {
+                turn.effects.woken.extend(session.parked.replace(to));
+                self.share_sessions.put(ticket.key.clone(), session);
+            }
+            None => turn.effects.woken.push(to),
+        }
+    }
+
+    /// Locks what is still available of each offer. The results keep the order of the offers.
+    pub fn acquire(
+        &mut self,
+        ticket: &Ticket,
+        offers: &[(PartitionId, Offer)],
+        mut allowance: Allowance,
+        turn: &mut ShareTurn<'_>,
+    ) -> Vec<Vec<Acquired>> {
+        let (group, member) = &ticket.key;
+        let (settings, has_session) = (self.group_settings(group, turn.broker), self.session_of(ticket).is_some());
+        let acquire = |(part, offer): &(PartitionId, Offer)| {
+            let key = (group.clone(), *part);
+            let Some(mut window) = self.windows.get(&key).filter(|_| has_session).cloned() else { return Vec::new() };
+            let start = window.start();
+            let acquired = window.acquire(offer, member, &mut allowance, &settings, turn.now);
+            if !self.has_room_for(&key, &window) {
+                return Vec::new();
+            }
+            if window.start() == start {
+                self.put_window(key, Some(window));
+            } else {
+                self.finish_deliveries(key, window, Tally::default(), turn);
+            }
+            acquired
+        };
+        offers.iter().map(acquire).collect()
+    }
+}

@@ -1,0 +1,190 @@
+//! The members and start offsets of share groups (KIP-932). `share_fetches` moves their records.
+//!
+//! A share group has no row of its own. It exists while it has members or a window, and so after a restart only then.
+
+use super::groups::GroupEffects;
+use super::offsets::OffsetKey;
+use super::rows::{RowKey, RowValue};
+use super::{CoordinatorState, LimitKind};
+use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
+use crate::engine::group::share::{
+    Position, ShareGroup, ShareHeartbeat, ShareStep, ShareSurroundings, Window, WindowRow, is_valid_id,
+};
+use crate::engine::group::{AnyGroup, GroupConfig};
+use crate::engine::{GroupId, Now, Offset, PartitionId, Refusal};
+
+/// The limit on the [fragments](Window::fragments) of all windows, which then take about 25 MB.
+const MAX_FRAGMENTS: usize = 1 << 18;
+
+/// How far a share group has come in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ShareProgress {
+    pub start: Offset,
+    /// The number of offsets above `start` that are done.
+    pub done: i64,
+}
+
+/// A start offset for a partition that has none, or the end of a log that the group's position is beyond.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Placement {
+    pub part: PartitionId,
+    pub seen: Position,
+    pub offset: Offset,
+}
+
+impl CoordinatorState {
+    /// Handles ShareGroupHeartbeat.
+    pub fn share_heartbeat(
+        &mut self,
+        id: &GroupId,
+        request: &ShareHeartbeat,
+        broker: &GroupConfig,
+        now: Now,
+    ) -> Result<(HeartbeatReply, GroupEffects), HeartbeatError> {
+        request.check(id.as_str())?;
+        let settings = self.group_settings(id, broker);
+        let around = ShareSurroundings { catalog: &self.catalog, settings, max_size: broker.max_size, now };
+        // A member of a group that a restart has forgotten is told to join again.
+        let (reply, step) = match self.groups.get(id) {
+            Some(AnyGroup::Share(group)) => group.heartbeat(request, around)?,
+            Some(AnyGroup::Classic(_) | AnyGroup::Consumer(_)) => {
+                return Err(HeartbeatError::new(Refusal::GroupIdNotFound, "A group of another type has this id."));
+            }
+            None => {
+                let answered = ShareGroup::new(now).heartbeat(request, around)?;
+                let full = "The broker has as many groups as groups.max_groups allows.";
+                self.check_limit(LimitKind::Groups, id.as_str())
+                    .map_err(|refusal| HeartbeatError::new(refusal, full))?;
+                answered
+            }
+        };
+        Ok((reply, self.apply_share_step(id, step)))
+    }
+
+    pub(super) fn apply_share_step(&mut self, id: &GroupId, step: ShareStep) -> GroupEffects {
+        self.groups.put(id.clone(), AnyGroup::Share(step.next));
+        let departures = step.departures.into_iter().map(|departure| (id.clone(), departure)).collect();
+        GroupEffects { replies: Vec::new(), departures }
+    }
+
+    /// # Errors
+    /// `GroupIdNotFound` if the id belongs to no group or to one of another type.
+    pub fn share_group(&self, id: &GroupId) -> Result<&ShareGroup, Refusal> {
+        self.groups.get(id).and_then(AnyGroup::share).ok_or(Refusal::GroupIdNotFound)
+    }
+
+    /// Handles DescribeShareGroupOffsets. An unknown group has no offsets.
+    #[must_use]
+    pub fn share_progress(&self, id: &GroupId) -> Vec<(PartitionId, ShareProgress)> {
+        let progress = |window: &Window| ShareProgress { start: window.start(), done: window.done() };
+        self.windows_of(id).map(|(part, window)| (part, progress(window))).collect()
+    }
+
+    /// Handles AlterShareGroupOffsets, which creates the group if necessary and forgets the records in flight (G-708).
+    pub fn set_start_offsets(
+        &mut self,
+        id: &GroupId,
+        starts: &[(PartitionId, Offset)],
+        now: Now,
+    ) -> Result<(), Refusal> {
+        if self.groups.get(id).is_none() {
+            if !is_valid_id(id.as_str()) {
+                return Err(Refusal::InvalidGroupId);
+            }
+            self.check_limit(LimitKind::Groups, id.as_str())?;
+            self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::new(now)));
+        }
+        self.check_vacant(id)?;
+        for (part, start) in starts {
+            self.store_window((id.clone(), *part), Window::starting_at(*start), now);
+        }
+        Ok(())
+    }
+
+    /// Moves the group to where a ShareFetch has found that it must continue, unless another one has come first.
+    pub fn place_windows(&mut self, id: &GroupId, placements: &[Placement], broker: &GroupConfig, now: Now) {
+        let settings = self.group_settings(id, broker);
+        for Placement { part, seen, offset } in placements {
+            let key = (id.clone(), *part);
+            if self.position(&key, &settings) == *seen {
+                let known = self.windows.get(&key).map(|window| window.cut_at(*offset));
+                self.store_window(key, known.unwrap_or_else(|| Window::starting_at(*offset)), now);
+            }
+        }
+    }
+
+    /// Handles DeleteShareGroupOffsets.
+    pub fn delete_start_offsets(&mut self, id: &GroupId, parts: &[PartitionId]) -> Result<(), Refusal> {
+        self.check_vacant(id)?;
+        parts.iter().for_each(|part| self.remove_window((id.clone(), *part)));
+        Ok(())
+    }
+
+    fn check_vacant(&self, id: &GroupId) -> Result<(), Refusal> {
+        if self.share_group(id)?.is_empty() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
+    }
+
+    pub(super) fn windows_of<'a>(&'a self, id: &'a GroupId) -> impl Iterator<Item = (PartitionId, &'a Window)> {
+        let windows = self.windows.range((id.clone(), PartitionId(i64::MIN)), move |key| key.0 == *id);
+        windows.map(|(key, window)| (key.1, window))
+    }
+
+    /// A partition that was deleted since the request looked it up gets no window.
+    pub(super) fn store_window(&mut self, key: OffsetKey, mut window: Window, now: Now) {
+        if self.parts.get(&key.1).is_some() {
+            self.rows.put(RowKey::Window(key.0.clone(), key.1), Some(RowValue::Window(window.store(now))));
+            self.put_window(key, Some(window));
+        }
+    }
+
+    pub(super) fn remove_window(&mut self, key: OffsetKey) {
+        if self.windows.get(&key).is_some() {
+            self.rows.put(RowKey::Window(key.0.clone(), key.1), None);
+            self.put_window(key, None);
+        }
+    }
+
+    /// Replaces or removes a window in memory.
+    pub(super) fn put_window(&mut self, key: OffsetKey, window: Option<Window>) {
+        let others = self.fragments_beside(&key);
+        self.fragments.put((), others.saturating_add(window.as_ref().map_or(0, Window::fragments)));
+        match window {
+            Some(window) => self.windows.put(key, window),
+            None => self.windows.remove(key),
+        }
+    }
+
+    /// Whether `next` may replace the window. One that does not grow always may, so that the limit clears by itself.
+    pub(super) fn has_room_for(&self, key: &OffsetKey, next: &Window) -> bool {
+        let all = self.fragments.get(&()).copied().unwrap_or(0);
+        self.fragments_beside(key).saturating_add(next.fragments()) <= all.max(MAX_FRAGMENTS)
+    }
+
+    fn fragments_beside(&self, key: &OffsetKey) -> usize {
+        let own = self.windows.get(key).map_or(0, Window::fragments);
+        self.fragments.get(&()).map_or(0, |all| all.saturating_sub(own))
+    }
+
+    /// Removes the windows of a group that has had no members and no progress for the retention of offsets (G-708).
+    pub(super) fn expire_windows(&mut self, id: &GroupId, retention_ms: i64, now: Now) {
+        let Some(empty_since_ms) = self.share_group(id).ok().and_then(ShareGroup::empty_since_ms) else { return };
+        let is_old = |wall_ms: i64| now.wall_ms >= wall_ms.max(empty_since_ms).saturating_add(retention_ms);
+        let old = self.windows_of(id).filter(|(_, window)| is_old(window.stored_wall_ms()));
+        for part in old.map(|(part, _)| part).collect::<Vec<_>>() {
+            self.remove_window((id.clone(), part));
+        }
+    }
+
+    /// Restores the share groups. It deletes the windows whose partition an earlier release has deleted, or whose id it
+    /// has given to another group. Partitions and the other groups must be loaded.
+    pub(super) fn load_windows(&mut self, rows: Vec<(OffsetKey, WindowRow)>, now: Now) {
+        for ((id, part), row) in rows {
+            if self.parts.get(&part).is_none() || self.groups.get(&id).is_some_and(|group| group.share().is_none()) {
+                self.rows.put(RowKey::Window(id, part), None);
+                continue;
+            }
+            self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::new(now)));
+            self.put_window((id, part), Some(Window::from_row(row)));
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! The configs of one group, which is a config resource of the type GROUP.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use super::GroupConfig;
+use crate::engine::Refusal;
+use crate::engine::catalog::{
+    AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym,
+};
+use crate::engine::fetch::Isolation;
+
+/// The values in effect for a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GroupSettings {
+    pub consumer_session_timeout_ms: i32,
+    pub consumer_heartbeat_interval_ms: i32,
+    pub share_session_timeout_ms: i32,
+    pub share_heartbeat_interval_ms: i32,
+    pub offset_reset: OffsetReset,
+    pub isolation: Isolation,
+    pub lock_duration_ms: i32,
+    pub delivery_limit: i16,
+    /// The most offsets between a partition's start offset and its last record in flight.
+    pub max_record_locks: i32,
+}
+
+/// Where a share group starts in a partition that it has not read before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OffsetReset {
+    Earliest,
+    Latest,
+    /// At the first record that is at most this old.
+    ByDuration {
+        ms: i64,
+    },
+}
+
+/// The configs that are set for a group, as they were written. All of them are valid.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GroupOverrides(BTreeMap<String, String>);
+
+struct Key {
+    name: &'static str,
+    kind: ConfigType,
+    /// Says what the key does and accepts.
+    doc: &'static str,
+    /// Returns `None` for a value that the key does not accept.
+    set: fn(&mut GroupSettings, &str) -> Option<()>,
+    default: fn(&GroupSettings) -> String,
+}
+
+const SESSION_MS: RangeInclusive<i32> = 1_000..=3_600_000;
+const HEARTBEAT_MS: RangeInclusive<i32> = 100..=1_200_000;
+const MAX_VALUE_BYTES: usize = 64;
+
+const KEYS: [Key; 9] = [
+    Key {
+        name: "consumer.heartbeat.interval.ms",
+        kind: ConfigType::Int,
+        doc: "How often members with group.protocol=consumer send a heartbeat, from 100 to 1200000 ms.",
+        set: |all, text| within(text, HEARTBEAT_MS).map(|ms| all.consumer_heartbeat_interval_ms = ms),
+        default: |all| all.consumer_heartbeat_interval_ms.to_string(),
+    },
+    Key {
+        name: "consumer.session.timeout.ms",
+        kind: ConfigType::Int,
+        doc: "How long a member with group.protocol=consumer may be silent, from 1000 to 3600000 ms.",
+        set: |all, text| within(text, SESSION_MS).map(|ms| all.consumer_session_timeout_ms = ms),
+        default: |all| all.consumer_session_timeout_ms.to_string(),
+    },
+    Key {
+        name: "share.auto.offset.reset",
+        kind: ConfigType::String,
+        doc: "Where a share group starts in a new partition: earliest, latest, or by_duration:PnDTnHnMnS.",
+        set: |all, text| OffsetReset::parse(text).map(|reset| all.offset_reset = reset),
+        default: |_| "latest".to_owned(),
+    },
+    Key {
+        name: "share.delivery.count.limit",
+        kind: ConfigType::Int,
+        doc: "How often a record is delivered at most, from 2 to 25.",
+        set: |all, text| within(text, 2..=25).map(|limit| all.delivery_limit = limit),
+        default: |all| all.delivery_limit.to_string(),
+    },
+    Key {
+        name: "share.heartbeat.interval.ms",
+        kind: ConfigType::Int,
+        doc: "How often the members of a share group send a heartbeat, from 100 to 1200000 ms.",
+        set: |all, text| within(text, HEARTBEAT_MS).map(|ms| all.share_heartbeat_interval_ms = ms),
+        default: |all| all.share_heartbeat_interval_ms.to_string(),
+    },
+    Key {
+        name: "share.isolation.level",
+        kind: ConfigType::String,
+        doc: "Whether a share group gets aborted and undecided records: read_uncommitted or read_committed.",
+        set: |all, text| isolation(text).map(|isolation| all.isolation = isolation),
+        default: |_| "read_uncommitted".to_owned(),
+    },
+    Key {
+        name: "share.partition.max.record.locks",
+        kind: ConfigType::Int,
+        doc: "How far a share group may read beyond its oldest unfinished record, from 100 to 10000 offsets.",
+        set: |all, text| within(text, 100..=10_000).map(|locks| all.max_record_locks = locks),
+        default: |all| all.max_record_locks.to_string(),
+    },
+    Key {
+        name: "share.record.lock.duration.ms",
+        kind: ConfigType::Int,
+        doc: "How long a member has to acknowledge a record, from 1000 to 3600000 ms.",
+        set: |all, text| within(text, SESSION_MS).map(|ms| all.lock_duration_ms = ms),
+        default: |all| all.lock_duration_ms.to_string(),
+    },
+    Key {
+        name: "share.session.timeout.ms",
+        kind: ConfigType::Int,
+        doc: "How long a member of a share group may be silent, from 1000 to 3600000 ms.",
+        set: |all, text| within(text, SESSION_MS).map(|ms| all.share_session_timeout_ms = ms),
+        default: |all| all.share_session_timeout_ms.to_string(),
+    },
+];
+
+impl GroupSettings {
+    /// Returns the values of a group without configs.
+    #[must_use]
+    pub fn defaults(broker: &GroupConfig) -> Self {
+        Self {
+            consumer_session_timeout_ms: broker.consumer_session_timeout_ms,
+            consumer_heartbeat_interval_ms: broker.consumer_heartbeat_interval_ms,
+            share_session_timeout_ms: broker.consumer_session_timeout_ms,
+            share_heartbeat_interval_ms: broker.consumer_heartbeat_interval_ms,
+            offset_reset: OffsetReset::Latest,
+            isolation: Isolation::ReadUncommitted,
+            lock_duration_ms: 30_000,
+            delivery_limit: 5,
+            max_record_locks: 2_000,
+        }
+    }
+}
+
+impl GroupOverrides {
+    /// Takes stored configs. One that this release does not accept is kept, and has no effect.
+    #[must_use]
+    pub fn from_stored(configs: BTreeMap<String, String>) -> Self {
+        Self(configs)
+    }
+
+    #[must_use]
+    pub fn configs(&self) -> &BTreeMap<String, String> {
+        &self.0
+    }
+
+    /// Applies all changes or none.
+    pub fn altered(&self, changes: Vec<Alteration>, broker: &GroupConfig) -> Result<Self, CatalogError> {
+        let invalid = |message| CatalogError { refusal: Refusal::InvalidConfig, message };
+        let mut configs = self.0.clone();
+        for Alteration { key: name, op } in changes {
+            let accepts = |key: &Key, value: &str| {
+                value.len() <= MAX_VALUE_BYTES && (key.set)(&mut GroupSettings::defaults(broker), value).is_some()
+            };
+            match (KEYS.iter().find(|key| key.name == name), op) {
+                (_, AlterOp::Delete) => configs.remove(&name),
+                (None, _) => return Err(invalid(format!("Unknown group config name: {name:.64}"))),
+                (Some(key), AlterOp::Set(value)) if accepts(key, value.trim()) => {
+                    configs.insert(name, value.trim().to_owned())
+                }
+                (Some(key), AlterOp::Set(value)) => {
+                    return Err(invalid(format!("Invalid value {value:.64} for {name}. {}", key.doc)));
+                }
+                (Some(_), AlterOp::Append(_) | AlterOp::Subtract(_)) => {
+                    return Err(invalid(format!("{name} is not a list, so APPEND and SUBTRACT do not apply.")));
+                }
+            };
+        }
+        Ok(Self(configs))
+    }
+
+    /// A heartbeat interval is cut to a third of its session timeout, so that one lost heartbeat removes no member.
+    #[must_use]
+    pub fn in_effect(&self, broker: &GroupConfig) -> GroupSettings {
+        let mut all = GroupSettings::defaults(broker);
+        for key in &KEYS {
+            self.0.get(key.name).and_then(|value| (key.set)(&mut all, value));
+        }
+        let cut = |interval_ms: i32, session_ms: i32| interval_ms.min(session_ms.div_euclid(3).max(1));
+        all.consumer_heartbeat_interval_ms = cut(all.consumer_heartbeat_interval_ms, all.consumer_session_timeout_ms);
+        all.share_heartbeat_interval_ms = cut(all.share_heartbeat_interval_ms, all.share_session_timeout_ms);
+        all
+    }
+
+    /// Returns the entries of a DescribeConfigs response. Without `names` it has all.
+    #[must_use]
+    pub fn describe(&self, names: &[String], broker: &GroupConfig) -> Vec<ConfigEntry> {
+        let entry = |key: &Key| {
+            let set = self.0.get(key.name).cloned();
+            let source = if set.is_some() { ConfigSource::Group } else { ConfigSource::Default };
+            ConfigEntry {
+                name: key.name.to_owned(),
+                synonyms: set
+                    .iter()
+                    .map(|it| Synonym { name: key.name.to_owned(), value: it.clone(), source })
+                    .collect(),
+                value: ConfigValue::Text(set.unwrap_or_else(|| (key.default)(&GroupSettings::defaults(broker)))),
+                source,
+                read_only: false,
+                kind: key.kind,
+                documentation: Some(Cow::Borrowed(key.doc)),
+            }
+        };
+        KEYS.iter().filter(|key| names.is_empty() || names.iter().any(|name| name == key.name)).map(entry).collect()
+    }
+}
+
+impl OffsetReset {
+    fn parse(text: &str) -> Option<Self> {
+        match text {
+            "earliest" => Some(Self::Earliest),
+            "latest" => Some(Self::Latest),
+            _ => {
+                let span: jiff::Span =
+                    text.strip_prefix("by_duration:").filter(|it| it.starts_with('P'))?.parse().ok()?;
+                let duration = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?;
+                Some(Self::ByDuration { ms: i64::try_from(duration.as_millis()).ok()? })
+            }
+        }
+    }
+}
+
+fn isolation(text: &str) -> Option<Isolation> {
+    match text {
+        "read_uncommitted" => Some(Isolation::ReadUncommitted),
+        "read_committed" => Some(Isolation::ReadCommitted),
+        _ => None,
+    }
+}
+
+fn within<T: std::str::FromStr + PartialOrd>(text: &str, range: RangeInclusive<T>) -> Option<T> {
+    text.parse().ok().filter(|number| range.contains(number))
+}

@@ -1,0 +1,64 @@
+//! Tells the records that a share group may get from the rest of what a ShareFetch has read (G-705).
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::Acquired;
+use crate::engine::Offset;
+use crate::engine::batch::Header;
+
+/// The part of a log that a ShareFetch has read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Offer {
+    /// An offset in here that is in none of `batches` is never to be delivered: a marker, an aborted record or a gap.
+    pub covered: Range<Offset>,
+    /// In ascending order.
+    pub batches: Vec<Range<Offset>>,
+}
+
+impl Offer {
+    /// Describes whole batches that were read for `covered`, of which nothing below `from` is to be delivered. `aborted` has the producer id and first offset of each
+    /// transaction to leave out, in the order of the offsets. Clients of share groups do not filter those themselves.
+    #[must_use]
+    pub fn of(covered: Range<Offset>, from: Offset, bytes: &[u8], aborted: &[(i64, Offset)]) -> Self {
+        let (mut ahead, mut aborting) = (aborted.iter().peekable(), BTreeSet::new());
+        let mut batches = Vec::new();
+        for (header, _) in headers(bytes) {
+            while let Some((producer_id, _)) = ahead.next_if(|(_, first)| *first <= header.last_offset()) {
+                aborting.insert(*producer_id);
+            }
+            if header.is_control() {
+                aborting.remove(&header.producer_id);
+            } else if header.count > 0 && !(header.is_transactional() && aborting.contains(&header.producer_id)) {
+                batches.push(header.base_offset.max(from)..header.next_offset());
+            }
+        }
+        Self { covered, batches }
+    }
+
+    /// Counts the offsets that could be acquired.
+    #[must_use]
+    pub fn records(&self) -> i64 {
+        self.batches.iter().map(|batch| batch.end.saturating_sub(batch.start)).sum()
+    }
+}
+
+/// Returns the position of the batches in `bytes` from the first to the last that has an acquired record.
+#[must_use]
+pub fn bytes_to_send(bytes: &[u8], acquired: &[Acquired]) -> Range<usize> {
+    let Some((first, last)) = acquired.first().zip(acquired.last()) else { return 0..0 };
+    let overlaps =
+        |header: &Header| header.next_offset() > first.offsets.start && header.base_offset < last.offsets.end;
+    let within = headers(bytes).filter(|(header, _)| overlaps(header)).map(|(_, place)| place);
+    within.reduce(|all, next| all.start..next.end).unwrap_or_default()
+}
+
+/// Walks whole batches, each with its position.
+fn headers(bytes: &[u8]) -> impl Iterator<Item = (Header, Range<usize>)> {
+    let mut at = 0_usize;
+    std::iter::from_fn(move || {
+        let header = Header::read(bytes.get(at..)?)?;
+        let end = at.checked_add(header.size()?).filter(|end| *end <= bytes.len())?;
+        Some((header, std::mem::replace(&mut at, end)..end))
+    })
+}

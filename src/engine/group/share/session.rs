@@ -1,0 +1,48 @@
+//! Share sessions, which remember the partitions that a member fetches and keep its requests in order (G-703).
+
+use std::sync::Arc;
+
+use crate::engine::{GroupId, MemberId, PartitionId, ReplyTo};
+
+pub type SessionKey = (GroupId, MemberId);
+
+/// One ShareFetch. It loses the session to the member's next request, which may come on another connection.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Ticket {
+    pub key: SessionKey,
+    pub number: u64,
+}
+
+/// What a request does to its session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SessionEpoch {
+    /// Replaces the member's session, if it has one.
+    Open,
+    Continue(i32),
+    Close,
+}
+
+impl SessionEpoch {
+    #[must_use]
+    pub fn of(epoch: i32) -> Self {
+        match epoch {
+            0 => Self::Open,
+            -1 => Self::Close,
+            epoch => Self::Continue(epoch),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShareSession {
+    /// The connection that opened it. The session ends when that closes.
+    pub connection: u64,
+    /// The epoch that the next request must have.
+    pub next_epoch: i32,
+    /// The number of the latest request's [`Ticket`].
+    pub ticket: u64,
+    /// In ascending order.
+    pub parts: Arc<[PartitionId]>,
+    /// The ShareFetch that waits for records to become available.
+    pub parked: Option<ReplyTo>,
+}

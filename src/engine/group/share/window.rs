@@ -1,0 +1,394 @@
+//! The records of one partition that a share group has in flight (G-704 to G-707).
+//!
+//! ```text
+//!              fetched                accepted, rejected, or given back for the last time
+//!   Available ─────────→ Acquired ─────────────────────────────────────────────────────→ Done
+//!       ↑                   │ released, the lock times out, or the session ends
+//!       └───────────────────┘
+//! ```
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::{AckBatch, Offer, Verdict};
+use crate::engine::group::GroupSettings;
+use crate::engine::{MemberId, Now, Offset, Refusal};
+
+/// All records below the window are done, and none above it was ever delivered. Its first record is not done.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Window {
+    /// Consecutive records in the same state, by first offset. Each run ends where the next begins.
+    runs: BTreeMap<Offset, RecordState>,
+    end: Offset,
+    /// When the window was last stored.
+    at_wall_ms: i64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum RecordState {
+    Available {
+        deliveries: i16,
+    },
+    /// `deliveries` includes this one.
+    Acquired {
+        deliveries: i16,
+        member: MemberId,
+        until_mono_ms: i64,
+    },
+    Done,
+}
+
+/// The stored part of a window. Locks are not stored, so a delivery that a restart interrupts does not count.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WindowRow {
+    /// The first offset of each run, with its number of finished deliveries, or `None` if it is done.
+    pub runs: Vec<(Offset, Option<i16>)>,
+    pub end: Offset,
+    pub at_wall_ms: i64,
+}
+
+/// Where a member can look for records in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    /// The group has no start offset yet.
+    Unstarted,
+    At(Offset),
+    /// Nothing can be acquired until records are acknowledged.
+    Blocked,
+}
+
+/// How much more a ShareFetch may acquire.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Allowance {
+    pub records: i64,
+    /// Whether the last batch is acquired to its end, so that it need not be sent twice (KIP-1206).
+    finishes_batch: bool,
+    /// The records acquired so far, in all partitions.
+    used: i64,
+}
+
+impl Allowance {
+    #[must_use]
+    pub fn of(records: i32, finishes_batch: bool) -> Self {
+        Self { records: records.into(), finishes_batch, used: 0 }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Acquired {
+    pub offsets: Range<Offset>,
+    /// Includes this delivery.
+    pub deliveries: i16,
+}
+
+/// Counts records by how their delivery ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Tally {
+    pub accepted: u64,
+    pub released: u64,
+    pub rejected: u64,
+    /// The lock timed out, or the session ended.
+    pub abandoned: u64,
+    /// Released or abandoned at the delivery limit. These records are not counted in those fields.
+    pub exhausted: u64,
+}
+
+/// One ShareFetch at work in a window.
+struct Taking<'a> {
+    member: &'a MemberId,
+    settings: &'a GroupSettings,
+    allowance: &'a mut Allowance,
+    until_mono_ms: i64,
+    acquired: Vec<Acquired>,
+}
+
+/// Views and the stored form.
+impl Window {
+    #[must_use]
+    pub fn starting_at(start: Offset) -> Self {
+        Self { runs: BTreeMap::new(), end: start, at_wall_ms: 0 }
+    }
+
+    #[must_use]
+    pub fn from_row(row: WindowRow) -> Self {
+        let state =
+            |count: Option<i16>| count.map_or(RecordState::Done, |deliveries| RecordState::Available { deliveries });
+        let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect();
+        let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms };
+        window.tidy();
+        window
+    }
+
+    /// Returns the row to store, and remembers the time.
+    pub fn store(&mut self, now: Now) -> WindowRow {
+        self.at_wall_ms = now.wall_ms;
+        let count = |state: &RecordState| match state {
+            RecordState::Available { deliveries } => Some(*deliveries),
+            RecordState::Acquired { deliveries, .. } => Some(deliveries.saturating_sub(1)),
+            RecordState::Done => None,
+        };
+        let mut runs: Vec<_> = self.runs.iter().map(|(first, state)| (*first, count(state))).collect();
+        runs.dedup_by_key(|(_, count)| *count);
+        WindowRow { runs, end: self.end, at_wall_ms: self.at_wall_ms }
+    }
+
+    /// Returns the share-partition start offset.
+    #[must_use]
+    pub fn start(&self) -> Offset {
+        self.runs.keys().next().copied().unwrap_or(self.end)
+    }
+
+    #[must_use]
+    pub fn stored_wall_ms(&self) -> i64 {
+        self.at_wall_ms
+    }
+
+    /// Counts the runs beyond the few that any window may have. Records that are acknowledged out of order add to them.
+    #[must_use]
+    pub fn fragments(&self) -> usize {
+        self.runs.len().saturating_sub(8)
+    }
+
+    /// Returns the window without the offsets from `end` on.
+    #[must_use]
+    pub fn cut_at(&self, end: Offset) -> Self {
+        let runs = self.runs.range(..end).map(|(first, state)| (*first, state.clone())).collect();
+        Self { runs, end: end.min(self.end), ..*self }
+    }
+
+    /// Counts the offsets above the start that are done.
+    #[must_use]
+    pub fn done(&self) -> i64 {
+        let done = self.runs_in(self.start()..self.end).filter(|(_, state)| **state == RecordState::Done);
+        done.map(|(offsets, _)| length(&offsets)).sum()
+    }
+
+    #[must_use]
+    pub fn position(&self, settings: &GroupSettings) -> Position {
+        match self.runs.iter().find(|(_, state)| matches!(state, RecordState::Available { .. })) {
+            Some((first, _)) => Position::At(*first),
+            None if self.end < self.furthest_end(settings) => Position::At(self.end),
+            None => Position::Blocked,
+        }
+    }
+
+    /// Returns when the first lock times out, in monotonic milliseconds.
+    #[must_use]
+    pub fn deadline(&self) -> Option<i64> {
+        let until = |state: &RecordState| match state {
+            RecordState::Acquired { until_mono_ms, .. } => Some(*until_mono_ms),
+            RecordState::Available { .. } | RecordState::Done => None,
+        };
+        self.runs.values().filter_map(until).min()
+    }
+
+    #[must_use]
+    pub fn has_locks_of(&self, holder: &MemberId) -> bool {
+        self.runs.values().any(|state| matches!(state, RecordState::Acquired { member, .. } if member == holder))
+    }
+
+    fn furthest_end(&self, settings: &GroupSettings) -> Offset {
+        self.start().saturating_add(settings.max_record_locks.into())
+    }
+
+    /// Returns the runs that begin within `offsets`.
+    fn runs_in(&self, offsets: Range<Offset>) -> impl Iterator<Item = (Range<Offset>, &RecordState)> {
+        let ends = self.runs.range(offsets.start..).map(|(first, _)| *first).skip(1).chain([self.end]);
+        let runs = self.runs.range(offsets.start..).zip(ends).map(|((first, state), end)| (*first..end, state));
+        runs.take_while(move |(run, _)| run.start < offsets.end)
+    }
+}
+
+/// Steps. The caller works on a clone, and drops it after an error.
+impl Window {
+    /// Locks the available records of `offer` for the member. Another member may have taken them since they were read.
+    pub fn acquire(
+        &mut self,
+        offer: &Offer,
+        member: &MemberId,
+        allowance: &mut Allowance,
+        settings: &GroupSettings,
+        now: Now,
+    ) -> Vec<Acquired> {
+        let until_mono_ms = now.mono_ms.saturating_add(settings.lock_duration_ms.into());
+        let mut taking = Taking { member, settings, allowance, until_mono_ms, acquired: Vec::new() };
+        let mut from = offer.covered.start;
+        for batch in &offer.batches {
+            self.skip(from..batch.start);
+            if taking.allowance.records > 0 {
+                self.take(batch.clone(), &mut taking);
+            }
+            from = batch.end;
+        }
+        self.skip(from..offer.covered.end);
+        self.tidy();
+        taking.acquired
+    }
+
+    /// Marks offsets without a record to deliver as done, unless the window has not reached them.
+    fn skip(&mut self, offsets: Range<Offset>) {
+        if offsets.is_empty() || offsets.start > self.end {
+            return;
+        }
+        self.extend_to(offsets.end);
+        for (run, state) in self.cut_out(offsets) {
+            if matches!(state, RecordState::Available { .. }) {
+                self.runs.insert(run.start, RecordState::Done);
+            }
+        }
+        self.advance();
+    }
+
+    fn take(&mut self, batch: Range<Offset>, taking: &mut Taking<'_>) {
+        if batch.start > self.end {
+            return;
+        }
+        self.extend_to(batch.end.min(self.furthest_end(taking.settings)));
+        for (run, state) in self.cut_out(batch) {
+            let RecordState::Available { deliveries } = state else { continue };
+            let deliveries = deliveries.saturating_add(1);
+            // A record gets its last delivery alone, so that one that crashes its consumer takes no others with it.
+            let is_last = deliveries >= taking.settings.delivery_limit;
+            let count = match *taking.allowance {
+                _ if is_last => i64::from(taking.allowance.used == 0),
+                Allowance { finishes_batch: true, .. } => length(&run),
+                Allowance { records, .. } => length(&run).min(records),
+            };
+            if count > 0 {
+                let offsets = run.start..run.start.saturating_add(count);
+                self.split(offsets.end);
+                let (member, until_mono_ms) = (taking.member.clone(), taking.until_mono_ms);
+                self.runs.insert(offsets.start, RecordState::Acquired { deliveries, member, until_mono_ms });
+                taking.add(Acquired { offsets, deliveries });
+            }
+            if is_last {
+                taking.allowance.records = 0;
+                return;
+            }
+        }
+    }
+
+    /// Applies a member's verdicts. Offsets below the window are done already, so a repeated request succeeds.
+    ///
+    /// # Errors
+    /// `InvalidRequest` for an offset above the window, and `InvalidRecordState` for one that the member does not hold.
+    pub fn acknowledge(
+        &mut self,
+        batches: &[AckBatch],
+        holder: &MemberId,
+        settings: &GroupSettings,
+        now: Now,
+    ) -> Result<Tally, Refusal> {
+        let (start, mut tally) = (self.start(), Tally::default());
+        for (offsets, verdict) in batches.iter().flat_map(|batch| batch.verdicts(start)) {
+            if offsets.end > self.end {
+                return Err(Refusal::InvalidRequest);
+            }
+            for (run, state) in self.cut_out(offsets) {
+                let deliveries = match state {
+                    RecordState::Acquired { deliveries, member, .. } if member == *holder => deliveries,
+                    RecordState::Acquired { .. } | RecordState::Available { .. } | RecordState::Done => {
+                        return Err(Refusal::InvalidRecordState);
+                    }
+                };
+                let until_mono_ms = now.mono_ms.saturating_add(settings.lock_duration_ms.into());
+                let next = match verdict {
+                    Verdict::Gap => RecordState::Done,
+                    Verdict::Accept => counted(&mut tally.accepted, &run, RecordState::Done),
+                    Verdict::Reject => counted(&mut tally.rejected, &run, RecordState::Done),
+                    Verdict::Release if deliveries >= settings.delivery_limit => {
+                        counted(&mut tally.exhausted, &run, RecordState::Done)
+                    }
+                    Verdict::Release => counted(&mut tally.released, &run, RecordState::Available { deliveries }),
+                    Verdict::Renew => RecordState::Acquired { deliveries, member: holder.clone(), until_mono_ms },
+                };
+                self.runs.insert(run.start, next);
+            }
+        }
+        self.tidy();
+        Ok(tally)
+    }
+
+    /// Lets the member's locks time out now. This changes nothing that is stored, so it works on a full disk.
+    pub fn end_locks_of(&mut self, holder: &MemberId, now: Now) {
+        for state in self.runs.values_mut() {
+            if let RecordState::Acquired { member, until_mono_ms, .. } = state
+                && member == holder
+            {
+                *until_mono_ms = now.mono_ms;
+            }
+        }
+    }
+
+    /// Takes back the records whose lock has timed out.
+    pub fn expire(&mut self, settings: &GroupSettings, now: Now) -> Tally {
+        let mut tally = Tally::default();
+        for (run, state) in self.cut_out(self.start()..self.end) {
+            let RecordState::Acquired { deliveries, until_mono_ms, .. } = state else { continue };
+            let next = match until_mono_ms <= now.mono_ms {
+                false => continue,
+                true if deliveries >= settings.delivery_limit => counted(&mut tally.exhausted, &run, RecordState::Done),
+                true => counted(&mut tally.abandoned, &run, RecordState::Available { deliveries }),
+            };
+            self.runs.insert(run.start, next);
+        }
+        self.tidy();
+        tally
+    }
+
+    fn extend_to(&mut self, end: Offset) {
+        if end > self.end {
+            self.runs.insert(self.end, RecordState::Available { deliveries: 0 });
+            self.end = end;
+        }
+    }
+
+    /// Makes a run begin at `at`, if that is within the window.
+    fn split(&mut self, at: Offset) {
+        if let Some((_, state)) = self.runs.range(..=at).next_back().filter(|_| at < self.end) {
+            self.runs.insert(at, state.clone());
+        }
+    }
+
+    /// Splits the runs at both ends of `offsets`, and returns those in between.
+    fn cut_out(&mut self, offsets: Range<Offset>) -> Vec<(Range<Offset>, RecordState)> {
+        self.split(offsets.start);
+        self.split(offsets.end);
+        self.runs_in(offsets).map(|(run, state)| (run, state.clone())).collect()
+    }
+
+    fn advance(&mut self) {
+        while let Some(first) = self.runs.first_entry().filter(|first| *first.get() == RecordState::Done) {
+            first.remove();
+        }
+    }
+
+    /// Moves the start past what is done, and joins equal neighbors.
+    fn tidy(&mut self) {
+        let mut before = Some(RecordState::Done);
+        self.runs.retain(|_, state| before.replace(state.clone()).as_ref() != Some(state));
+    }
+}
+
+impl Taking<'_> {
+    fn add(&mut self, more: Acquired) {
+        self.allowance.records = self.allowance.records.saturating_sub(length(&more.offsets));
+        self.allowance.used = self.allowance.used.saturating_add(length(&more.offsets));
+        match self.acquired.last_mut() {
+            Some(last) if last.offsets.end == more.offsets.start && last.deliveries == more.deliveries => {
+                last.offsets.end = more.offsets.end;
+            }
+            Some(_) | None => self.acquired.push(more),
+        }
+    }
+}
+
+fn length(offsets: &Range<Offset>) -> i64 {
+    offsets.end.saturating_sub(offsets.start)
+}
+
+/// Adds a run to a count of the tally, and passes its next state through.
+fn counted(count: &mut u64, run: &Range<Offset>, next: RecordState) -> RecordState {
+    *count = count.saturating_add(length(run).unsigned_abs());
+    next
+}

@@ -1,0 +1,61 @@
+//! Runs the commands of share groups. The rules are in `engine::group::share` and `engine::coordinator`.
+
+use super::{Coordinator, Effects};
+use crate::engine::coordinator::offsets::OffsetKey;
+use crate::engine::coordinator::share_fetches::{ShareEffects, ShareTurn};
+use crate::engine::group::share::Tally;
+use crate::engine::{Now, ReplyTo};
+use crate::runtime::events::Event;
+use crate::runtime::messages::{Reply, ShareCommand, ShareReply};
+
+impl Coordinator {
+    pub(super) fn share(&mut self, to: ReplyTo, command: &ShareCommand, now: Now, effects: &mut Effects) {
+        let (state, broker) = (&mut self.state, &self.settings.groups);
+        let mut turn = ShareTurn { broker, now, effects: ShareEffects::default() };
+        let mut reply = |reply| effects.reply(to, Reply::Share(Box::new(reply)));
+        match command {
+            ShareCommand::Heartbeat(id, request) => match state.share_heartbeat(id, request, broker, now) {
+                Ok((answer, departures)) => {
+                    reply(ShareReply::Heartbeat(Ok(answer)));
+                    effects.reply_group(departures);
+                }
+                Err(error) => reply(ShareReply::Heartbeat(Err(error))),
+            },
+            ShareCommand::Begin(request) => match state.share_request(request, &mut turn) {
+                Ok(begun) => reply(ShareReply::Begun(begun)),
+                Err(refusal) => effects.reply_result(to, Err(refusal)),
+            },
+            ShareCommand::Look { ticket, placements } => {
+                state.place_windows(&ticket.key.0, placements, broker, now);
+                reply(ShareReply::View(state.session_view(ticket, broker)));
+            }
+            ShareCommand::Wait { ticket, seen } => state.park_share_fetch(ticket, seen, to, &mut turn),
+            ShareCommand::Acquire { ticket, offers, allowance } => {
+                reply(ShareReply::Acquired(state.acquire(ticket, offers, *allowance, &mut turn)));
+            }
+            // A shutdown closes all connections, and must not use up a delivery of their records.
+            ShareCommand::Disconnected(_) if self.stopping => {}
+            ShareCommand::Disconnected(connection) => state.end_sessions_of(*connection, &mut turn),
+            ShareCommand::Describe(id) => reply(ShareReply::Group(state.share_group(id).cloned())),
+            ShareCommand::Progress(id) => reply(ShareReply::Progress(state.share_progress(id))),
+            ShareCommand::SetStarts(id, starts) => effects.reply_result(to, state.set_start_offsets(id, starts, now)),
+            ShareCommand::DeleteStarts(id, parts) => effects.reply_result(to, state.delete_start_offsets(id, parts)),
+        }
+        self.report_shares(turn.effects, now, effects);
+    }
+
+    pub(super) fn expire_locks(&mut self, key: &OffsetKey, now: Now, effects: &mut Effects) {
+        let mut turn = ShareTurn { broker: &self.settings.groups, now, effects: ShareEffects::default() };
+        self.state.expire_locks(key, &mut turn);
+        self.report_shares(turn.effects, now, effects);
+    }
+
+    fn report_shares(&self, ShareEffects { woken, tallies }: ShareEffects, now: Now, effects: &mut Effects) {
+        woken.into_iter().for_each(|to| effects.reply(to, Reply::Done));
+        for ((group, part), tally) in tallies.into_iter().filter(|(_, tally)| *tally != Tally::default()) {
+            if let Some((topic, partition)) = self.state.catalog().part(part) {
+                effects.emit(Event::DeliveriesEnded { group, topic: topic.name.clone(), partition, tally, now });
+            }
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The coordinator's commands and replies for share groups.
+
+use std::sync::Arc;
+
+use crate::engine::coordinator::share_fetches::{Begun, SessionRequest, SessionView};
+use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
+use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
+use crate::engine::group::share::{Acquired, Allowance, Offer, ShareGroup, ShareHeartbeat, Ticket};
+use crate::engine::{GroupId, Offset, PartitionId, Refusal};
+
+#[derive(Debug, Clone)]
+pub enum ShareCommand {
+    /// ShareGroupHeartbeat.
+    Heartbeat(GroupId, ShareHeartbeat),
+    /// The first step of a ShareFetch, and the only one of a ShareAcknowledge.
+    Begin(SessionRequest),
+    /// Returns the session's view, after applying the placements.
+    Look {
+        ticket: Ticket,
+        placements: Vec<Placement>,
+    },
+    /// Replies when the session should look again.
+    Wait {
+        ticket: Ticket,
+        seen: Arc<SessionView>,
+    },
+    Acquire {
+        ticket: Ticket,
+        offers: Vec<(PartitionId, Offer)>,
+        allowance: Allowance,
+    },
+    /// A connection that had opened a session has closed. There is no reply.
+    Disconnected(u64),
+    /// ShareGroupDescribe.
+    Describe(GroupId),
+    /// DescribeShareGroupOffsets.
+    Progress(GroupId),
+    /// AlterShareGroupOffsets.
+    SetStarts(GroupId, Vec<(PartitionId, Offset)>),
+    /// DeleteShareGroupOffsets.
+    DeleteStarts(GroupId, Vec<PartitionId>),
+}
+
+#[derive(Debug)]
+pub enum ShareReply {
+    Heartbeat(Result<HeartbeatReply, HeartbeatError>),
+    Begun(Begun),
+    View(SessionView),
+    /// In the order of the offers.
+    Acquired(Vec<Vec<Acquired>>),
+    Group(Result<ShareGroup, Refusal>),
+    Progress(Vec<(PartitionId, ShareProgress)>),
+}

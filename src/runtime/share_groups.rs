@@ -1,0 +1,134 @@
+//! The [`Broker`] methods for share groups (KIP-932), and for the configs of groups.
+
+use std::sync::{Arc, Weak};
+
+use crate::engine::catalog::ConfigEntry;
+use crate::engine::coordinator::share_fetches::{Begun, SessionRequest, SessionView};
+use crate::engine::coordinator::share_groups::{Placement, ShareProgress};
+use crate::engine::group::consumer::{HeartbeatError, HeartbeatReply};
+use crate::engine::group::share::{Acquired, Allowance, Offer, ShareGroup, ShareHeartbeat, Ticket};
+use crate::engine::{GroupId, Offset, PartitionId, Refusal};
+use crate::runtime::broker::{Broker, unexpected_reply};
+use crate::runtime::messages::{Command, CoordinatorMessage, Reply, ShareCommand, ShareReply, StateQuery};
+use crate::runtime::router::Router;
+
+/// Ends the share sessions of a connection when it is dropped, so that other members get their records at once.
+#[derive(Debug)]
+pub struct SessionsGuard {
+    router: Weak<Router>,
+    connection: u64,
+}
+
+impl Drop for SessionsGuard {
+    fn drop(&mut self) {
+        if let Some(router) = self.router.upgrade() {
+            let command = Command::Share(Box::new(ShareCommand::Disconnected(self.connection)));
+            router.to_coordinator(CoordinatorMessage::Request(router.pending_replies.register().to, command));
+        }
+    }
+}
+
+impl Broker {
+    /// ShareGroupHeartbeat.
+    pub async fn share_heartbeat(
+        &self,
+        group: GroupId,
+        request: ShareHeartbeat,
+    ) -> Result<HeartbeatReply, HeartbeatError> {
+        let ShareReply::Heartbeat(reply) = self.ask(ShareCommand::Heartbeat(group, request)).await? else {
+            return Err(unexpected_reply().into());
+        };
+        reply
+    }
+
+    #[must_use]
+    pub fn guard_share_sessions(&self, connection: u64) -> SessionsGuard {
+        SessionsGuard { router: Arc::downgrade(self.router()), connection }
+    }
+
+    /// Updates the session and stores the acknowledgments.
+    pub async fn begin_share_request(&self, request: SessionRequest) -> Result<Begun, Refusal> {
+        let ShareReply::Begun(begun) = self.ask(ShareCommand::Begin(request)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(begun)
+    }
+
+    /// Returns the session's view after applying the placements.
+    pub async fn share_view(&self, ticket: Ticket, placements: Vec<Placement>) -> Result<SessionView, Refusal> {
+        let ShareReply::View(view) = self.ask(ShareCommand::Look { ticket, placements }).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(view)
+    }
+
+    /// Resolves when records may have become available that `seen` does not show. New records in a log do not count.
+    pub async fn share_view_changed(&self, ticket: Ticket, seen: Arc<SessionView>) -> Result<(), Refusal> {
+        self.command(ShareCommand::Wait { ticket, seen }).await.map(drop)
+    }
+
+    /// Locks records for the session's member, with a result for each offer.
+    pub async fn acquire(
+        &self,
+        ticket: Ticket,
+        offers: Vec<(PartitionId, Offer)>,
+        allowance: Allowance,
+    ) -> Result<Vec<Vec<Acquired>>, Refusal> {
+        let ShareReply::Acquired(acquired) = self.ask(ShareCommand::Acquire { ticket, offers, allowance }).await?
+        else {
+            return Err(unexpected_reply());
+        };
+        Ok(acquired)
+    }
+
+    /// ShareGroupDescribe.
+    pub async fn share_group(&self, id: GroupId) -> Result<ShareGroup, Refusal> {
+        let ShareReply::Group(group) = self.ask(ShareCommand::Describe(id)).await? else {
+            return Err(unexpected_reply());
+        };
+        group
+    }
+
+    /// DescribeShareGroupOffsets.
+    pub async fn share_progress(&self, id: GroupId) -> Result<Vec<(PartitionId, ShareProgress)>, Refusal> {
+        let ShareReply::Progress(progress) = self.ask(ShareCommand::Progress(id)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(progress)
+    }
+
+    /// AlterShareGroupOffsets.
+    pub async fn set_start_offsets(&self, id: GroupId, starts: Vec<(PartitionId, Offset)>) -> Result<(), Refusal> {
+        self.command(ShareCommand::SetStarts(id, starts)).await.map(drop)
+    }
+
+    /// DeleteShareGroupOffsets.
+    pub async fn delete_start_offsets(&self, id: GroupId, parts: Vec<PartitionId>) -> Result<(), Refusal> {
+        self.command(ShareCommand::DeleteStarts(id, parts)).await.map(drop)
+    }
+
+    /// DescribeConfigs for a group. Without `keys` it returns all.
+    pub async fn group_configs(&self, id: GroupId, keys: Vec<String>) -> Result<Vec<ConfigEntry>, Refusal> {
+        let Reply::Configs(entries) = self.request(Command::Query(StateQuery::GroupConfigs(id, keys))).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(entries)
+    }
+
+    /// Returns the groups that have configs.
+    pub async fn configured_groups(&self) -> Result<Vec<GroupId>, Refusal> {
+        let Reply::GroupIds(ids) = self.request(Command::Query(StateQuery::ConfiguredGroups)).await? else {
+            return Err(unexpected_reply());
+        };
+        Ok(ids)
+    }
+
+    async fn command(&self, command: ShareCommand) -> Result<Reply, Refusal> {
+        self.request(Command::Share(Box::new(command))).await
+    }
+
+    async fn ask(&self, command: ShareCommand) -> Result<ShareReply, Refusal> {
+        let Reply::Share(reply) = self.command(command).await? else { return Err(unexpected_reply()) };
+        Ok(*reply)
+    }
+}

@@ -1,0 +1,284 @@
+//! Share groups (KIP-932) over the wire. `conformance/replay` compares each response with Kafka's.
+
+use std::ops::RangeInclusive;
+
+use kafka_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use kafka_protocol::messages::share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic};
+use kafka_protocol::messages::{
+    AlterShareGroupOffsetsRequest, ShareFetchRequest, ShareFetchResponse, ShareGroupHeartbeatRequest,
+};
+use oncelog::clock::Clock;
+use serde_json::json;
+use uuid::Uuid;
+
+use crate::broker::TestBroker;
+use crate::process::child::eventually;
+use crate::process::serve_among;
+use crate::raw::batch::Batch;
+use crate::raw::{Client, Sent, http, text};
+
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const GROUP_RESOURCE: i8 = 32;
+const UNKNOWN_MEMBER: i16 = 25;
+const TOPIC_DENIED: i16 = 29;
+const INVALID_RECORD_STATE: i16 = 121;
+const DAY_MS: u32 = 86_400_000;
+const NO_WAIT: i32 = 0;
+/// Longer than a test client waits for a response.
+const LONG_WAIT: i32 = 3_600_000;
+
+/// The acquired offsets, with their delivery count.
+type Acquired = Vec<(RangeInclusive<i64>, i16)>;
+
+/// A member of the group `g` that reads partition 0 of the topic `t`.
+struct Worker {
+    client: Client,
+    id: &'static str,
+    topic: Uuid,
+    epoch: i32,
+}
+
+fn heartbeat(member: &str) -> ShareGroupHeartbeatRequest {
+    ShareGroupHeartbeatRequest::default().with_group_id(text("g").into()).with_member_id(text(member))
+}
+
+impl Worker {
+    fn join(mut client: Client, id: &'static str) -> Self {
+        let joined = client.call(1, &heartbeat(id).with_subscribed_topic_names(Some(vec![text("t").into()])));
+        Self { client, id, topic: joined.assignment.unwrap().topic_partitions[0].topic_id, epoch: 0 }
+    }
+
+    fn send(&mut self, acks: &[(RangeInclusive<i64>, i8)], max_records: i32, max_wait_ms: i32) -> Sent {
+        let batch = |(offsets, verdict): &(RangeInclusive<i64>, i8)| {
+            let batch = AcknowledgementBatch::default().with_acknowledge_types(vec![*verdict]);
+            batch.with_first_offset(*offsets.start()).with_last_offset(*offsets.end())
+        };
+        let partition = FetchPartition::default().with_acknowledgement_batches(acks.iter().map(batch).collect());
+        let request = ShareFetchRequest::default()
+            .with_group_id(Some(text("g").into()))
+            .with_member_id(Some(text(self.id)))
+            .with_share_session_epoch(self.epoch)
+            .with_max_wait_ms(max_wait_ms)
+            .with_max_records(max_records)
+            .with_topics(vec![FetchTopic::default().with_topic_id(self.topic).with_partitions(vec![partition])]);
+        self.epoch += 1;
+        self.client.send(1, &request)
+    }
+
+    fn response(&mut self, sent: Sent) -> ShareFetchResponse {
+        let response = self.client.receive::<ShareFetchRequest>(sent);
+        assert_eq!(response.error_code, 0);
+        response
+    }
+
+    fn receive(&mut self, sent: Sent) -> Acquired {
+        let partition = self.response(sent).responses.remove(0).partitions.remove(0);
+        assert_eq!(partition.error_code, 0);
+        let runs = partition.acquired_records.iter();
+        runs.map(|run| (run.first_offset..=run.last_offset, run.delivery_count)).collect()
+    }
+
+    fn fetch(&mut self, max_records: i32) -> Acquired {
+        let sent = self.send(&[], max_records, NO_WAIT);
+        self.receive(sent)
+    }
+
+    fn ack(&mut self, acks: &[(RangeInclusive<i64>, i8)]) -> i16 {
+        let sent = self.send(acks, 0, NO_WAIT);
+        self.response(sent).responses[0].partitions[0].acknowledge_error_code
+    }
+}
+
+/// Creates the topic, and lets the group read it from its start.
+fn prepare(mut client: Client, configs: &[(&str, &str)]) -> Client {
+    client.create_topic("t", 1);
+    for (key, value) in [("share.auto.offset.reset", "earliest")].iter().chain(configs) {
+        assert_eq!(client.alter_keys((GROUP_RESOURCE, "g"), &[(key, 0, Some(value))]), 0, "{key}");
+    }
+    client
+}
+
+fn with_manual_clock() -> (TestBroker, Clock) {
+    let clock = Clock::manual(Batch::plain(1).timestamp);
+    (TestBroker::on(|_| {}, |parts| parts.clock = clock.clone()), clock)
+}
+
+#[test]
+fn acknowledgments_and_configs_survive_restarts_and_locks_do_not() {
+    let (mut broker, clock) = with_manual_clock();
+    let mut admin = prepare(broker.connect(), &[("share.delivery.count.limit", "2")]);
+    admin.produce("t", 0, None, &Batch::plain(6));
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!(worker.fetch(10), [(0..=5, 1)]);
+    assert_eq!(worker.ack(&[(0..=0, ACCEPT), (2..=3, ACCEPT), (5..=5, RELEASE)]), 0);
+    assert_eq!(worker.ack(&[(1..=2, ACCEPT)]), INVALID_RECORD_STATE, "G-706: offset 1 is not accepted either");
+
+    broker.stop();
+    broker.start_again(|parts| parts.clock = clock.clone());
+    assert_eq!(broker.connect().call(1, &heartbeat("a").with_member_epoch(2)).error_code, UNKNOWN_MEMBER);
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!(worker.fetch(10), [(1..=1, 1), (4..=4, 1)], "G-707");
+    assert_eq!(worker.fetch(10), [(5..=5, 2)], "its last delivery is alone");
+    assert_eq!(worker.ack(&[(1..=1, ACCEPT), (4..=4, ACCEPT), (5..=5, RELEASE)]), 0);
+
+    broker.crash();
+    broker.start_again(|parts| parts.clock = clock.clone());
+    broker.connect().produce("t", 0, None, &Batch::plain(1));
+    assert_eq!(Worker::join(broker.connect(), "a").fetch(10), [(6..=6, 1)]);
+}
+
+#[test]
+fn a_new_session_takes_over_from_a_fetch_that_still_waits() {
+    let broker = TestBroker::start();
+    let mut admin = prepare(broker.connect(), &[]);
+    let [mut old, mut new] = ["a", "a"].map(|id| Worker::join(broker.connect(), id));
+    admin.produce("t", 0, None, &Batch::plain(1));
+    assert_eq!(old.fetch(1), [(0..=0, 1)]);
+    let waiting = old.send(&[(0..=0, ACCEPT)], 9, 1_000);
+    let accepted = b"oncelog_share_deliveries_total{outcome=\"accepted\"} 1";
+    let metrics = || http::request(broker.admin(), "GET /metrics", &["Host: localhost"], "").bytes();
+    eventually("the fetch has begun", || memchr::memmem::find(&metrics(), accepted));
+    assert_eq!(new.fetch(1), []);
+    admin.produce("t", 0, None, &Batch::plain(1));
+    assert_eq!(old.receive(waiting), [], "G-703");
+    assert_eq!(new.fetch(1), [(1..=1, 1)]);
+}
+
+#[test]
+fn a_start_offset_beyond_the_log_returns_to_its_end_and_expires_with_its_group() {
+    let (broker, clock) = with_manual_clock();
+    let mut admin = prepare(broker.connect(), &[]);
+    let partition = AlterShareGroupOffsetsRequestPartition::default().with_start_offset(50);
+    let topic = AlterShareGroupOffsetsRequestTopic::default().with_topic_name(text("t").into());
+    let request = AlterShareGroupOffsetsRequest::default().with_group_id(text("g").into());
+    assert_eq!(admin.call(0, &request.with_topics(vec![topic.with_partitions(vec![partition])])).error_code, 0);
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!(worker.fetch(1), []);
+    admin.produce("t", 0, None, &Batch::plain(1));
+    assert_eq!(worker.fetch(1), [(0..=0, 1)], "G-708");
+    assert_eq!(worker.ack(&[(0..=0, ACCEPT)]), 0);
+    assert_eq!(admin.call(1, &heartbeat("a").with_member_epoch(-1)).error_code, 0);
+    clock.advance(6 * DAY_MS);
+    assert_eq!([(); 2].map(|()| admin.list_groups(5, &[], &[]).len()), [1, 1]);
+    clock.advance(DAY_MS);
+    eventually("no group", || admin.list_groups(5, &[], &[]).is_empty().then_some(()));
+}
+
+#[test]
+fn a_waiting_fetch_is_woken_by_all_that_makes_records_available() {
+    let (broker, clock) = with_manual_clock();
+    let mut admin = prepare(broker.connect(), &[("share.partition.max.record.locks", "100")]);
+    let [mut a, mut b] = ["a", "b"].map(|id| Worker::join(broker.connect(), id));
+    let waiting = a.send(&[], 500, LONG_WAIT);
+    admin.produce("t", 0, None, &Batch::plain(101));
+    assert_eq!(a.receive(waiting), [(0..=99, 1)], "an append");
+
+    let waiting = b.send(&[], 500, LONG_WAIT);
+    assert_eq!(a.ack(&[(0..=98, ACCEPT)]), 0);
+    assert_eq!(b.receive(waiting), [(100..=100, 1)], "room in the window");
+
+    let waiting = b.send(&[(100..=100, ACCEPT)], 500, LONG_WAIT);
+    assert_eq!(a.ack(&[(99..=99, RELEASE)]), 0);
+    assert_eq!(b.receive(waiting), [(99..=99, 2)], "a release");
+
+    let waiting = a.send(&[], 500, LONG_WAIT);
+    clock.advance(30_000);
+    assert_eq!(a.receive(waiting), [(99..=99, 3)], "a lock that times out");
+    assert_eq!(b.ack(&[(99..=99, ACCEPT)]), INVALID_RECORD_STATE);
+
+    let waiting = b.send(&[], 500, LONG_WAIT);
+    drop(a);
+    assert_eq!(b.receive(waiting), [(99..=99, 4)], "a connection that closes");
+}
+
+#[test]
+fn read_committed_gets_all_of_a_transaction_or_none() {
+    let broker = TestBroker::start();
+    let mut client = prepare(broker.connect(), &[("share.isolation.level", "read_committed")]);
+    let producers = ["x", "y"].map(|id| (id, client.owner(id)));
+    let write = |client: &mut Client, (id, producer), sequence| {
+        assert_eq!(client.add_partitions(id, producer, &[("t", 0)]), [0]);
+        assert_eq!(client.produce("t", 0, Some(id), &Batch::transactional(producer, sequence, 2)).code, 0);
+    };
+    let [x, y] = producers;
+    [(x, 0), (y, 0), (x, 2)].into_iter().for_each(|(producer, sequence)| write(&mut client, producer, sequence));
+    client.end_txn_surely(y.0, y.1, true);
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!(worker.fetch(1), [], "G-705: an open transaction holds the group back");
+    client.end_txn_surely(x.0, x.1, false);
+    write(&mut client, x, 4);
+    client.end_txn_surely(x.0, x.1, true);
+    for expected in [2..=3, 8..=9] {
+        let sent = worker.send(&[], 1, LONG_WAIT);
+        assert_eq!(worker.receive(sent), [(expected, 1)], "G-705");
+    }
+    assert_eq!(worker.fetch(9), []);
+}
+
+#[test]
+fn the_group_follows_the_log_start_and_forgets_a_deleted_topic() {
+    let mut broker = TestBroker::start();
+    let mut admin = prepare(broker.connect(), &[]);
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!(worker.fetch(1), []);
+    (0..3).for_each(|_| assert_eq!(admin.produce("t", 0, None, &Batch::plain(2)).code, 0));
+    assert_eq!(admin.delete_records(2, "t", 0, 3), (0, 3));
+    assert_eq!(worker.fetch(9), [(3..=5, 1)], "G-705");
+    assert_eq!(admin.delete_topic("t"), 0);
+    broker.crash();
+    broker.start_again(|_| {});
+    assert_eq!(broker.connect().list_groups(5, &[], &[]), [[""; 4]; 0]);
+}
+
+#[test]
+fn operators_see_members_lag_and_outcomes() {
+    let (broker, _clock) = with_manual_clock();
+    let mut admin = prepare(broker.connect(), &[]);
+    admin.produce("t", 0, None, &Batch::plain(5));
+    let mut worker = Worker::join(broker.connect(), "a");
+    worker.fetch(5);
+    assert_eq!(worker.ack(&[(0..=1, ACCEPT), (2..=2, RELEASE)]), 0);
+
+    let console = broker.running().console.unwrap();
+    let group = http::request(console, "GET /v1/groups/g", &["Host: localhost:1"], "").json();
+    assert_eq!(json!(["group_type", "state", "lag_stable"].map(|name| &group[name])), json!(["share", "Stable", 3]));
+    let metrics = http::request(broker.admin(), "GET /metrics", &["Host: localhost"], "").bytes();
+    let metrics = String::from_utf8(metrics).unwrap();
+    for line in [
+        "oncelog_group_lag_records{group=\"g\",to=\"watermark\"} 3",
+        "oncelog_share_deliveries_total{outcome=\"accepted\"} 2",
+        "oncelog_share_deliveries_total{outcome=\"released\"} 1",
+    ] {
+        assert!(metrics.lines().any(|one| one == line), "{line} is not in\n{metrics}");
+    }
+    let mut show = std::process::Command::new(env!("CARGO_BIN_EXE_oncelog"));
+    let shown = show.args(["group", "show", "g", "--bootstrap", &broker.address().to_string()]).output().unwrap();
+    let said = String::from_utf8([shown.stdout, shown.stderr].concat()).unwrap();
+    assert!(["Stable", "simple", "raw"].iter().all(|word| said.contains(word)), "{said}");
+}
+
+#[test]
+fn a_member_that_may_only_describe_the_topic_gets_and_acknowledges_nothing() {
+    let server = serve_among(
+        &[],
+        &[
+            ("ONCELOG_LISTENERS__EXTERNAL__PROTOCOL", "SASL_PLAINTEXT"),
+            ("ONCELOG_USERS", "admin:secret,alice:secret"),
+            ("ONCELOG_ACL__ENABLED", "true"),
+            ("ONCELOG_ACL__SUPER_USERS", "User:admin"),
+            ("ONCELOG_ACLS", "allow alice Read group g; allow alice Describe topic t"),
+        ],
+    );
+    let [admin, alice] = ["admin", "alice"].map(|user| server.connect().signed_in("PLAIN", user, "secret"));
+    let mut admin = prepare(admin, &[]);
+    admin.produce("t", 0, None, &Batch::plain(1));
+    let mut alice = Worker::join(alice, "a");
+    let sent = alice.send(&[], 9, LONG_WAIT);
+    let partition = alice.response(sent).responses.remove(0).partitions.remove(0);
+    assert_eq!((partition.error_code, partition.records), (TOPIC_DENIED, Some(bytes::Bytes::new())), "S-932");
+    assert_eq!(alice.ack(&[(0..=0, ACCEPT)]), TOPIC_DENIED, "S-932");
+    assert_eq!(Worker::join(admin, "b").fetch(9), [(0..=0, 1)]);
+}
