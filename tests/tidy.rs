@@ -142,6 +142,12 @@ const EMPTY_NAMES: &[&str] = &["Manager", concat!("Hel", "per"), "Util", "Utils"
 
 /// Kinds of request that share a file because they are one exchange, or have one answer.
 const SHARED_FILES: &[(&str, &str)] = &[
+    ("ShareGroupHeartbeat", "share_groups"),
+    ("ShareGroupDescribe", "share_groups"),
+    ("ShareAcknowledge", "share_fetch"),
+    ("DescribeShareGroupOffsets", "share_offsets"),
+    ("AlterShareGroupOffsets", "share_offsets"),
+    ("DeleteShareGroupOffsets", "share_offsets"),
     ("SaslHandshake", "sasl"),
     ("SaslAuthenticate", "sasl"),
     ("DescribeAcls", "acls"),
@@ -441,7 +447,7 @@ fn the_word_check_sees_what_it_should() {
 /// Tests of other people's suites that do not pass: a list that may only get shorter.
 #[test]
 fn the_list_of_failing_client_tests_does_not_grow() {
-    const LISTED: usize = 9;
+    const LISTED: usize = 4;
     let text = read_to_string("conformance/clients/kgo-suite/not-passed.txt").unwrap();
     let listed = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
     assert_eq!(listed, LISTED, "one that passes by now is taken off here as well; none is added");

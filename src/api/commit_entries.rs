@@ -1,8 +1,9 @@
 //! Validates the partitions of OffsetCommit and TxnOffsetCommit, and combines their errors with the coordinator's
 //! result (O-601 to O-614, T-241).
 
-use super::rights::Verdict;
-use crate::engine::catalog::Catalog;
+use std::sync::Arc;
+
+use crate::engine::catalog::Topic;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{PartitionId, Refusal};
 
@@ -35,24 +36,25 @@ pub(super) struct CommitEntries {
 }
 
 impl CommitEntries {
-    /// Validates every partition. Metadata may have at most `max_units` UTF-16 code units (O-614).
-    pub(super) fn of<'a>(
-        catalog: &Catalog,
+    /// Validates every partition. Metadata may have at most `max_units` UTF-16 code units (O-614). `find` authorizes a
+    /// topic and looks it up, once for consecutive entries.
+    pub(super) fn of<'a, 'c>(
         named: impl Iterator<Item = CommitEntry<'a>>,
         max_units: usize,
-        mut authorize: impl FnMut(&'a str) -> Verdict,
+        find: impl Fn(&'a str) -> Result<&'c Arc<Topic>, Refusal>,
     ) -> Self {
-        let mut entries = Self { statuses: Vec::new(), offsets: Vec::new() };
+        let (mut entries, mut last) = (Self { statuses: Vec::new(), offsets: Vec::new() }, None);
         for named in named {
-            let status =
-                authorize(named.topic).map_or_else(EntryStatus::Refused, |()| entries.take(catalog, &named, max_units));
+            let known = last.filter(|(name, _): &(&str, _)| std::ptr::eq(*name, named.topic) || *name == named.topic);
+            let (_, topic) = *last.insert(known.unwrap_or_else(|| (named.topic, find(named.topic))));
+            let status = topic.map_or_else(EntryStatus::Refused, |topic| entries.take(topic, &named, max_units));
             entries.statuses.push(status);
         }
         entries
     }
 
-    fn take(&mut self, catalog: &Catalog, named: &CommitEntry<'_>, max_units: usize) -> EntryStatus {
-        let Some(part) = catalog.part_id(named.topic, named.index) else {
+    fn take(&mut self, topic: &Topic, named: &CommitEntry<'_>, max_units: usize) -> EntryStatus {
+        let Some(part) = topic.part(named.index) else {
             return EntryStatus::Refused(Refusal::UnknownTopicOrPartition);
         };
         let metadata = named.metadata.unwrap_or("");

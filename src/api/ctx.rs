@@ -13,6 +13,7 @@ use crate::config::{Config, ListenerName};
 use crate::engine::Refusal;
 use crate::engine::coordinator::clients::TxnClient;
 use crate::runtime::broker::Broker;
+use crate::wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use crate::wire::{Api, codes};
 
 /// The state that all handlers share.
@@ -73,13 +74,21 @@ impl Call {
 
     /// Decodes the body, which has passed the guard. The error is a reply that closes the connection.
     pub fn decode<M: Decodable>(&self) -> Result<M, Reply> {
+        if is_rewritten(self.api, self.version) {
+            return self.decode_rewritten().map(|(message, _)| message);
+        }
         self.decode_as(self.version)
+    }
+
+    /// Decodes a version that the codec lacks as the one before it. Also returns the flags that the version has added.
+    pub(super) fn decode_rewritten<M: Decodable>(&self) -> Result<(M, Vec<u8>), Reply> {
+        let Earlier { mut body, flags } = rewrite(self.api, self.version, &self.body).map_err(undecodable)?;
+        Ok((M::decode(&mut body, self.version - 1).map_err(undecodable)?, flags))
     }
 
     /// Decodes the body as an earlier version that has the same fields.
     pub(super) fn decode_as<M: Decodable>(&self, version: i16) -> Result<M, Reply> {
-        M::decode(&mut self.body.clone(), version)
-            .map_err(|error| Reply::Close(format!("cannot be decoded: {error}").into()))
+        M::decode(&mut self.body.clone(), version).map_err(undecodable)
     }
 
     #[must_use]
@@ -96,6 +105,10 @@ impl Call {
     pub fn code(&self, refusal: Refusal) -> i16 {
         codes::code_for(self.api, self.version, refusal)
     }
+}
+
+pub(super) fn undecodable(error: impl std::fmt::Display) -> Reply {
+    Reply::Close(format!("cannot be decoded: {error}").into())
 }
 
 impl Ctx {

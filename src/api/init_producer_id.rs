@@ -8,16 +8,29 @@ use super::traces::TraceFact;
 use crate::engine::txn::init::expected_producer;
 use crate::engine::{Producer, Refusal, TransactionalId};
 
+/// The first version with the flags `Enable2Pc` and `KeepPreparedTxn`.
+const TWO_PHASES_SINCE: i16 = 6;
+
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
-    let request: InitProducerIdRequest = match call.decode() {
-        Ok(request) => request,
+    let decoded = if call.version >= TWO_PHASES_SINCE {
+        call.decode_rewritten()
+    } else {
+        call.decode().map(|it| (it, Vec::new()))
+    };
+    let (request, flags): (InitProducerIdRequest, _) = match decoded {
+        Ok(decoded) => decoded,
         Err(reply) => return reply,
     };
     let id = request.transactional_id.as_ref().map(|id| TransactionalId::from(id.as_str()));
     if let Some(id) = &id {
         call.trace(TraceFact::Transaction(id.as_str()));
     }
-    let outcome = init(ctx, call, &request, id.as_ref()).await;
+    // Two-phase commit (KIP-939) is refused as by a Kafka broker that has not enabled it (T-107, T-108).
+    let outcome = match (&id, flags.as_slice()) {
+        (Some(_), [1..=u8::MAX, _]) => Err(Refusal::TransactionalIdAuthorizationFailed),
+        (Some(_), [_, 1..=u8::MAX]) => Err(Refusal::UnsupportedVersion),
+        (_, _) => init(ctx, call, &request, id.as_ref()).await,
+    };
     if let Ok(producer) = outcome {
         call.trace(TraceFact::Producer(producer));
     }

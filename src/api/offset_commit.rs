@@ -10,6 +10,7 @@ use super::commit_entries::{CommitEntries, CommitEntry};
 use super::convert;
 use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
+use super::topic_keys::{Named, echoed};
 use crate::engine::access::Operation;
 use crate::engine::txn::ConsumerOffset;
 use crate::engine::{GroupId, PartitionId};
@@ -26,12 +27,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let mut entries = CommitEntries::of(
-        &ctx.broker.catalog(),
-        named(&request.topics),
-        ctx.config.groups.offset_metadata_max_bytes,
-        call.rights(ctx).topics(Operation::Read),
-    );
+    let catalog = ctx.broker.catalog();
+    let find = |name| Named::spelled(call, name).find(&catalog, call.rights(ctx), Operation::Read);
+    let mut entries = CommitEntries::of(named(&request.topics), ctx.config.groups.offset_metadata_max_bytes, find);
     let verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(offsets) => ctx.broker.commit_offsets(commit(&request, offsets, call.version)).await,
@@ -43,7 +41,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
             PartitionResult::default().with_partition_index(index).with_error_code(codes.of(verdict))
         };
         let partitions = indexes.zip(verdicts.by_ref()).map(result).collect();
-        TopicResult::default().with_name(topic.name).with_partitions(partitions)
+        let (name, id) = echoed(call, topic.name);
+        TopicResult::default().with_name(name).with_topic_id(id).with_partitions(partitions)
     });
     call.encode(&OffsetCommitResponse::default().with_topics(results.collect()))
 }

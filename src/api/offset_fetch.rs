@@ -9,12 +9,14 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::convert;
 use super::ctx::{Call, Ctx};
-use super::rights::{Rights, Verdict, split};
+use super::rights::{Verdict, split};
 use super::service::Reply;
+use super::topic_keys::Named;
 use crate::engine::access::{Operation, ResourceType};
 use crate::engine::catalog::Catalog;
 use crate::engine::coordinator::offsets::OffsetLookup;
 use crate::engine::{GroupId, MemberClaim, PartitionId, Refusal};
+use crate::wire::guard::earlier::spell;
 
 /// The first version that fetches several groups at once (O-631).
 pub(super) const BATCHED: i16 = 8;
@@ -30,7 +32,7 @@ struct GroupQuery {
 struct GroupLookup {
     group: StrBytes,
     topics: Result<Vec<Topic<(i32, OffsetLookup)>>, RefusedGroup>,
-    /// The named topics that the principal may not describe.
+    /// The named topics that the principal may not describe, and unknown topic ids.
     denied: Vec<(Topic<i32>, Refusal)>,
 }
 
@@ -60,7 +62,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         let first = requested.insert(query.group.clone());
         found.push(match rights.group(Operation::Describe, &query.group) {
             Err(refusal) => refused(query, refusal),
-            Ok(()) if first => look_up(ctx, rights, query, require_stable).await,
+            Ok(()) if first => look_up(ctx, call, query, require_stable).await,
             // A repeated group is refused, because each entry would add all its offsets to the response.
             Ok(()) => refused(query, Refusal::InvalidRequest),
         });
@@ -69,10 +71,13 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
 }
 
 /// Whether every group and topic that the request names may be described (T-914).
-pub(super) fn authorize_all(rights: Rights<'_>, version: i16, request: OffsetFetchRequest) -> Verdict {
-    queries(version, request).iter().try_for_each(|query| {
+pub(super) fn authorize_all(ctx: &Ctx, call: &Call, request: OffsetFetchRequest) -> Verdict {
+    let (rights, catalog) = (call.rights(ctx), ctx.broker.catalog());
+    let authorize =
+        |topic: &Topic<i32>| Named::spelled(call, &topic.name).authorize(&catalog, rights, Operation::Describe);
+    queries(call.version, request).iter().try_for_each(|query| {
         rights.group(Operation::Describe, &query.group)?;
-        query.topics.iter().flatten().try_for_each(|topic| rights.topic(Operation::Describe, &topic.name))
+        query.topics.iter().flatten().try_for_each(authorize)
     })
 }
 
@@ -117,7 +122,8 @@ fn distinct(topics: impl Iterator<Item = Topic<i32>>) -> Vec<Topic<i32>> {
     topics.map(once).collect()
 }
 
-async fn look_up(ctx: &Ctx, rights: Rights<'_>, query: GroupQuery, require_stable: bool) -> GroupLookup {
+async fn look_up(ctx: &Ctx, call: &Call, query: GroupQuery, require_stable: bool) -> GroupLookup {
+    let rights = call.rights(ctx);
     let GroupQuery { group, member, topics } = query;
     let id = GroupId::from(group.as_str());
     let mut denied = Vec::new();
@@ -125,12 +131,24 @@ async fn look_up(ctx: &Ctx, rights: Rights<'_>, query: GroupQuery, require_stabl
         None => {
             let seen = ctx.broker.fetch_offsets(id, member, None, require_stable).await;
             let is_visible = |topic: &Topic<_>| rights.may_describe(ResourceType::Topic, &topic.name);
-            seen.map(|seen| all(&ctx.broker.catalog(), seen).into_iter().filter(is_visible).collect())
+            let catalog = ctx.broker.catalog();
+            let as_requested = |topic: Topic<_>| match catalog.topic(&topic.name) {
+                Some(known) if call.api.names_topics_by_id(call.version) => {
+                    Topic { name: convert::text(&spell(known.id)).into(), ..topic }
+                }
+                Some(_) | None => topic,
+            };
+            seen.map(|seen| all(&catalog, seen).into_iter().filter(is_visible).map(as_requested).collect())
                 .map_err(|refusal| RefusedGroup { refusal, requested: Vec::new() })
         }
         Some(mut requested) => {
-            (requested, denied) = split(requested, |topic| rights.topic(Operation::Describe, &topic.name));
-            let ids = resolve(&ctx.broker.catalog(), &requested);
+            let catalog = ctx.broker.catalog();
+            // An unknown name has no offsets, but an unknown id is an error (O-622, O-624).
+            (requested, denied) = split(requested, |topic| match Named::spelled(call, &topic.name) {
+                Named::ByName(name) => rights.topic(Operation::Describe, name),
+                id @ Named::ById(_) => id.find(&catalog, rights, Operation::Describe).map(drop),
+            });
+            let ids = resolve(&requested, |name, index| Named::spelled(call, name).lookup(&catalog)?.part(index));
             let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
             match ctx.broker.fetch_offsets(id, member, Some(known), require_stable).await {
                 Ok(seen) => Ok(in_request_order(ids, seen)),
@@ -150,9 +168,12 @@ fn all(catalog: &Catalog, seen: Vec<(PartitionId, OffsetLookup)>) -> Vec<Topic<(
 }
 
 /// Looks up the id of each partition, which is `None` if it does not exist.
-fn resolve(catalog: &Catalog, requested: &[Topic<i32>]) -> Vec<Topic<(i32, Option<PartitionId>)>> {
+fn resolve(
+    requested: &[Topic<i32>],
+    part_id: impl Fn(&str, i32) -> Option<PartitionId>,
+) -> Vec<Topic<(i32, Option<PartitionId>)>> {
     let topic = |topic: &Topic<i32>| {
-        let find = |index: &i32| (*index, catalog.part_id(&topic.name, *index));
+        let find = |index: &i32| (*index, part_id(&topic.name, *index));
         Topic { name: topic.name.clone(), parts: topic.parts.iter().map(find).collect() }
     };
     requested.iter().map(topic).collect()

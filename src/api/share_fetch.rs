@@ -4,7 +4,7 @@ mod take;
 
 use std::collections::BTreeMap;
 
-use super::ctx::{Call, Codes, Ctx};
+use super::ctx::{Call, Codes, Ctx, undecodable};
 use super::service::Reply;
 use super::throttle::FetchQuota;
 use super::topic_keys::Named;
@@ -41,8 +41,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
 
 /// The error is a reply that closes the connection.
 pub(super) fn decode(call: &Call) -> Result<ShareRequest, Reply> {
-    ShareRequest::read(call.api, call.version, &call.body)
-        .map_err(|error| Reply::Close(format!("cannot be decoded: {error}").into()))
+    ShareRequest::read(call.api, call.version, &call.body).map_err(undecodable)
 }
 
 async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareResponse, Refusal> {

@@ -213,7 +213,7 @@ async fn quorum_and_features() {
         every(bench, Api::UpdateFeatures, request, |a: UpdateFeaturesResponse| a.error_code, expected).await;
     }
 
-    for (version, supported, finalized) in [(0, 0, 0), (2, 0, 0), (3, 1, 3), (4, 3, 3)] {
+    for (version, supported, finalized) in [(0, 0, 0), (2, 0, 0), (3, 1, 4), (4, 4, 4)] {
         let software = || if version >= 3 { text("tests") } else { text("") };
         let request = ApiVersionsRequest::default()
             .with_client_software_name(software())

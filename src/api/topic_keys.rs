@@ -1,7 +1,8 @@
-//! Finds the topics of Produce and Fetch, which name them by id from version 13 on (KIP-516).
+//! Finds the topics of requests for records and offsets, whose later versions name them by id (KIP-516).
 
 use std::sync::Arc;
 
+use kafka_protocol::messages::TopicName as WireName;
 use uuid::Uuid;
 
 use super::ctx::Call;
@@ -9,6 +10,7 @@ use super::rights::{Rights, Verdict};
 use crate::engine::access::Operation;
 use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::{Refusal, TopicId, TopicKey, TopicName};
+use crate::wire::guard::earlier::spelled_id;
 
 /// A topic as a request names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,6 +27,11 @@ impl<'a> Named<'a> {
         } else {
             Self::ByName(name)
         }
+    }
+
+    /// Reads the name of a request for offsets, where `wire::guard::earlier` has put the id if the version has one.
+    pub(super) fn spelled(call: &Call, name: &'a str) -> Self {
+        Self::of(call, name, spelled_id(name))
     }
 
     pub(super) fn to_key(self) -> TopicKey {
@@ -77,6 +84,14 @@ impl<'a> Named<'a> {
             Ok(_) | Err(Refusal::UnknownTopicOrPartition | Refusal::UnknownTopicId) => Ok(()),
             Err(denial) => Err(denial),
         }
+    }
+}
+
+/// Returns the name and the id that a response has for such a spelled name. The one that its version lacks is empty.
+pub(super) fn echoed(call: &Call, name: WireName) -> (WireName, Uuid) {
+    match Named::spelled(call, &name) {
+        Named::ByName(_) => (name, Uuid::nil()),
+        Named::ById(id) => (WireName::default(), Uuid::from_bytes(id.0)),
     }
 }
 

@@ -10,26 +10,28 @@ use super::commit_entries::{CommitEntries, CommitEntry};
 use super::convert;
 use super::ctx::{Call, Codes, Ctx};
 use super::service::Reply;
+use super::topic_keys::Named;
 use super::traces::TraceFact;
 use crate::engine::access::Operation;
 use crate::engine::txn::ConsumerOffset;
-use crate::engine::{GroupId, PartitionId, Refusal, TransactionalId};
+use crate::engine::{GroupId, PartitionId, Refusal, TopicId, TransactionalId};
 use crate::runtime::messages::StageOffsets;
+use crate::wire::guard::earlier::spelled_id;
+use crate::wire::staged_offsets::write_staged_offsets;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     let request: TxnOffsetCommitRequest = match call.decode() {
         Ok(request) => request,
         Err(reply) => return reply,
     };
+    let catalog = ctx.broker.catalog();
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(convert::producer(request.producer_id, request.producer_epoch)));
-    call.trace_partitions(named(&request.topics).map(|named| (named.topic, named.index)));
-    let mut entries = CommitEntries::of(
-        &ctx.broker.catalog(),
-        named(&request.topics),
-        ctx.config.groups.offset_metadata_max_bytes,
-        call.rights(ctx).topics(Operation::Read),
+    call.trace_partitions(
+        named(&request.topics).map(|one| (Named::spelled(call, one.topic).name(&catalog), one.index)),
     );
+    let find = |name| Named::spelled(call, name).find(&catalog, call.rights(ctx), Operation::Read);
+    let mut entries = CommitEntries::of(named(&request.topics), ctx.config.groups.offset_metadata_max_bytes, find);
     let verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
@@ -44,7 +46,18 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         let partitions = indexes.zip(verdicts.by_ref()).map(result).collect();
         TopicResult::default().with_name(topic.name).with_partitions(partitions)
     });
-    call.encode(&TxnOffsetCommitResponse::default().with_topics(results.collect()))
+    respond(call, results.collect())
+}
+
+/// The codec lacks the version with topic ids.
+pub(super) fn respond(call: &Call, topics: Vec<TopicResult>) -> Reply {
+    if !call.api.names_topics_by_id(call.version) {
+        return call.encode(&TxnOffsetCommitResponse::default().with_topics(topics));
+    }
+    let codes =
+        |topic: &TopicResult| topic.partitions.iter().map(|one| (one.partition_index, one.error_code)).collect();
+    let by_id = topics.iter().map(|topic| (TopicId(spelled_id(&topic.name).into_bytes()), codes(topic)));
+    Reply::Response(write_staged_offsets(by_id.collect()))
 }
 
 fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {

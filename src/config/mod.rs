@@ -158,7 +158,7 @@ pub struct Storage {
     pub high_free_bytes: i64,
 }
 
-/// Which clients are offered the versions of Produce and Fetch that have topic ids.
+/// Which clients are offered the versions of requests that have topic ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OfferIds {

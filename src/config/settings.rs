@@ -149,7 +149,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     row(
         "topics.offer_ids",
         Choice(&["auto", "always", "never"]),
-        "offer topic ids in Produce and Fetch; auto offers them to all clients but franz-go",
+        "offer topic ids for records and offsets; auto offers them to all clients but franz-go",
     ),
     row("topics.default_partitions", count("partitions", 1, 10_000), "default partition count of a new topic"),
     row(

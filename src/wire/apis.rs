@@ -32,12 +32,9 @@ pub struct Versions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Offer {
     pub transactions: TxnProtocol,
-    /// Whether Produce and Fetch may name topics by id.
+    /// Whether requests for records and offsets may name topics by id.
     pub topic_ids: bool,
 }
-
-/// The last version of Produce and Fetch that has topic names (KIP-516).
-const LAST_WITH_NAMES: i16 = 12;
 
 macro_rules! apis {
     ($($name:ident = $key:literal: listed $listed:literal, served $lowest:literal ..= $highest:literal,
@@ -99,8 +96,8 @@ apis! {
     Fetch = 1: listed 4, served 4..=18, flexible 12, Exclusive;
     ListOffsets = 2: listed 1, served 1..=10, flexible 6, Exclusive;
     Metadata = 3: listed 0, served 0..=13, flexible 9, Exclusive;
-    OffsetCommit = 8: listed 2, served 2..=9, flexible 8, Exclusive;
-    OffsetFetch = 9: listed 1, served 1..=9, flexible 6, Exclusive;
+    OffsetCommit = 8: listed 2, served 2..=10, flexible 8, Exclusive;
+    OffsetFetch = 9: listed 1, served 1..=10, flexible 6, Exclusive;
     FindCoordinator = 10: listed 0, served 0..=6, flexible 3, Exclusive;
     JoinGroup = 11: listed 0, served 0..=9, flexible 6, Exclusive;
     Heartbeat = 12: listed 0, served 0..=4, flexible 4, Exclusive;
@@ -113,13 +110,13 @@ apis! {
     CreateTopics = 19: listed 2, served 2..=7, flexible 5, Exclusive;
     DeleteTopics = 20: listed 1, served 1..=6, flexible 4, Exclusive;
     DeleteRecords = 21: listed 0, served 0..=2, flexible 2, Exclusive;
-    InitProducerId = 22: listed 0, served 0..=5, flexible 2, Exclusive;
+    InitProducerId = 22: listed 0, served 0..=6, flexible 2, Exclusive;
     OffsetForLeaderEpoch = 23: listed 2, served 2..=4, flexible 4, Exclusive;
     AddPartitionsToTxn = 24: listed 0, served 0..=5, flexible 3, Exclusive;
     AddOffsetsToTxn = 25: listed 0, served 0..=4, flexible 3, Exclusive;
     EndTxn = 26: listed 0, served 0..=5, flexible 3, Exclusive;
     WriteTxnMarkers = 27: listed 1, served 1..=1, flexible 1, Exclusive;
-    TxnOffsetCommit = 28: listed 0, served 0..=5, flexible 3, Exclusive;
+    TxnOffsetCommit = 28: listed 0, served 0..=6, flexible 3, Exclusive;
     DescribeAcls = 29: listed 1, served 1..=3, flexible 2, Exclusive;
     CreateAcls = 30: listed 1, served 1..=3, flexible 2, Exclusive;
     DeleteAcls = 31: listed 1, served 1..=3, flexible 2, Exclusive;
@@ -186,13 +183,19 @@ impl Api {
         ];
         let classic = CLASSIC.iter().find(|(api, _)| *api == self && offer.transactions == TxnProtocol::Classic);
         let highest = classic.map_or(self.versions().highest, |(_, highest)| *highest);
-        if self.names_topics_by_id(highest) && !offer.topic_ids { LAST_WITH_NAMES } else { highest }
+        let without_ids = (0..=highest).rev().find(|version| !self.names_topics_by_id(*version));
+        without_ids.filter(|_| !offer.topic_ids).unwrap_or(highest)
     }
 
-    /// Whether this is a version of Produce or Fetch that has topic ids instead of names.
+    /// Whether this is a version of a request for records or offsets that has topic ids instead of names (KIP-516).
     #[must_use]
     pub const fn names_topics_by_id(self, version: i16) -> bool {
-        matches!(self, Self::Produce | Self::Fetch) && version > LAST_WITH_NAMES
+        matches!(
+            (self, version),
+            (Self::Produce | Self::Fetch, 13..)
+                | (Self::OffsetCommit | Self::OffsetFetch, 10..)
+                | (Self::TxnOffsetCommit, 6..)
+        )
     }
 
     /// Whether ApiVersions lists the API only while a subscription to client metrics exists (V-124).

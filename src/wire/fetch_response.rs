@@ -186,6 +186,15 @@ impl<P: Payload> Writer<P> {
         self.head.put_u8(u8::try_from(rest).unwrap_or(0));
     }
 
+    /// Writes a list whose items end with tagged fields.
+    pub(super) fn structs<T>(&mut self, items: Vec<T>, put: impl Fn(&mut Self, T)) {
+        self.count(Some(items.len()));
+        for item in items {
+            put(self, item);
+            self.tags();
+        }
+    }
+
     pub(super) fn tags(&mut self) {
         if self.flexible {
             self.head.put_u8(0);

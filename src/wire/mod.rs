@@ -14,6 +14,7 @@ pub mod otlp;
 pub mod sasl;
 pub mod share;
 pub mod skim;
+pub mod staged_offsets;
 
 pub use apis::{Api, Order};
 pub use cursor::Malformed;

@@ -143,9 +143,9 @@ impl ShareResponse {
         if is_fetch || version >= 2 {
             out.head.put_i32(self.lock_duration_ms);
         }
-        put_structs(&mut out, self.topics, |out, (topic, partitions)| {
+        out.structs(self.topics, |out, (topic, partitions)| {
             out.head.put_slice(&topic.0);
-            put_structs(out, partitions, |out, partition| partition.write(out, is_fetch));
+            out.structs(partitions, |out, partition| partition.write(out, is_fetch));
         });
         // The addresses of other leaders.
         out.count(Some(0));
@@ -167,7 +167,7 @@ impl SharedRecords {
         if is_fetch {
             out.count(Some(self.records.len()));
             out.records(self.records);
-            put_structs(out, self.acquired, |out, Acquired { offsets, deliveries }| {
+            out.structs(self.acquired, |out, Acquired { offsets, deliveries }| {
                 out.head.put_i64(offsets.start);
                 out.head.put_i64(offsets.end - 1);
                 out.head.put_i16(deliveries);
@@ -208,12 +208,12 @@ pub fn write_start_offsets(version: i16, groups: Vec<GroupStarts>) -> Vec<Bytes>
     };
     let mut out = Writer::flexible();
     out.head.put_i32(0);
-    put_structs(&mut out, groups, |out, group| {
+    out.structs(groups, |out, group| {
         out.name(&group.group);
-        put_structs(out, group.topics, |out, (name, id, partitions)| {
+        out.structs(group.topics, |out, (name, id, partitions)| {
             out.name(&name);
             out.head.put_slice(&id.0);
-            put_structs(out, partitions, put_partition);
+            out.structs(partitions, put_partition);
         });
         put_error(out, group.error_code);
     });
@@ -224,12 +224,4 @@ pub fn write_start_offsets(version: i16, groups: Vec<GroupStarts>) -> Vec<Bytes>
 fn put_error(out: &mut Writer<Bytes>, code: i16) {
     out.head.put_i16(code);
     out.count(None);
-}
-
-fn put_structs<T>(out: &mut Writer<Bytes>, items: Vec<T>, put: impl Fn(&mut Writer<Bytes>, T)) {
-    out.count(Some(items.len()));
-    for item in items {
-        put(out, item);
-        out.tags();
-    }
 }

@@ -1,6 +1,9 @@
 //! `transactions.version = 2` (KIP-890). `conformance/replay` compares its single responses with Kafka's.
 
-use kafka_protocol::messages::{ApiVersionsRequest, ProduceRequest};
+use kafka_protocol::messages::{
+    ApiVersionsRequest, InitProducerIdRequest, InitProducerIdResponse, ProduceRequest, TxnOffsetCommitRequest,
+};
+use kafka_protocol::protocol::Decodable;
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, Pid};
@@ -42,7 +45,7 @@ fn committed(client: &mut Client) -> Vec<String> {
 
 #[test]
 fn the_setting_decides_what_is_advertised() {
-    for (version, highest) in [(1, [9, 3, 3]), (2, [13, 5, 5])] {
+    for (version, highest) in [(1, [9, 3, 3]), (2, [13, 5, 6])] {
         let broker = TestBroker::with(|config| config.transactions.version = version);
         let request = ApiVersionsRequest::default().with_client_software_name(text("x"));
         let response = broker.connect().call(3, &request.with_client_software_version(text("1")));
@@ -122,4 +125,39 @@ fn a_write_to_a_granted_partition_does_not_ask_the_coordinator() {
     });
     assert_eq!(asks.next(), Some(true), "the first write adds the partition");
     assert!(asks.any(|asked| !asked));
+}
+
+#[test]
+fn init_producer_id_6_is_served_without_two_phase_commit() {
+    let (_broker, mut client) = start();
+    for (flags, code, rule) in [([1, 0], 53, "T-107"), ([0, 1], 35, "T-108"), ([0, 0], 0, "neither flag")] {
+        let body = [b"\x03id".as_slice(), &60_000_i32.to_be_bytes(), &[0xff; 10], &flags, &[0]].concat();
+        let mut response = client.call_encoded::<InitProducerIdRequest>(6, &body);
+        let response = InitProducerIdResponse::decode(&mut response, 6).unwrap();
+        let seen = (response.error_code, *response.producer_id >= 0, *response.ongoing_txn_producer_id);
+        assert_eq!(seen, (code, code == 0, -1), "{rule}");
+    }
+}
+
+#[test]
+fn an_offset_for_a_deleted_topic_does_not_reach_its_successor() {
+    let (_broker, mut client) = start();
+    let id_of = |client: &mut Client| {
+        let all = client.call(12, &kafka_protocol::messages::MetadataRequest::default().with_topics(None));
+        all.topics[0].topic_id.into_bytes()
+    };
+    let old = id_of(&mut client);
+    assert_eq!((client.delete_topic("t"), client.create_topic("t", 1)), (0, 0));
+    let (new, mut producer) = (id_of(&mut client), client.owner("id"));
+    for (topic, offset, code) in [(new, 5_i64, 0), (old, 9, 100)] {
+        let pair = [producer.id.to_be_bytes().as_slice(), &producer.epoch.to_be_bytes()].concat();
+        // No generation, member or instance. Then one topic with partition 0, no leader epoch and no metadata.
+        let front = [b"\x03id\x02g".as_slice(), &pair, &[0xff; 4], &[1, 0]].concat();
+        let partition = [[0; 4].as_slice(), &offset.to_be_bytes(), &[0xff; 4], &[0, 0]].concat();
+        let body = [front.as_slice(), &[2], &topic, &[2], &partition, &[0, 0]].concat();
+        let expected = [[0, 0, 0, 0, 2].as_slice(), &topic, &[2, 0, 0, 0, 0, 0, code, 0, 0, 0]].concat();
+        assert_eq!(client.call_encoded::<TxnOffsetCommitRequest>(6, &body), expected, "T-241");
+        producer = end(&mut client, producer, code == 0).unwrap();
+    }
+    assert_eq!(client.offset_fetch("g", "t", 0, true), (0, 5));
 }

@@ -2,6 +2,11 @@ use super::{CommitEntries, CommitEntry};
 use crate::api::convert::tests::catalog;
 use crate::engine::Refusal as R;
 
+fn entries_of<'a>(named: impl Iterator<Item = CommitEntry<'a>>) -> CommitEntries {
+    let catalog = catalog();
+    CommitEntries::of(named, 4096, |name| catalog.topic(name).ok_or(R::UnknownTopicOrPartition))
+}
+
 /// Checks the partition ids sent to the coordinator (`None` if it is skipped), and each partition's error.
 fn check(
     named: &[(&str, i32, &str)],
@@ -17,7 +22,7 @@ fn check(
         leader_epoch: -1,
         metadata: Some(metadata),
     });
-    let mut entries = CommitEntries::of(&catalog(), named, 4096, |_| Ok(()));
+    let mut entries = entries_of(named);
     let taken = entries.take_accepted().map(|offsets| offsets.into_iter().map(|(part, _)| part.0).collect::<Vec<_>>());
     assert_eq!(taken.as_deref(), requested, "{rule}");
     assert_eq!(entries.verdicts(verdict).collect::<Vec<_>>(), reported, "{rule}");
@@ -50,7 +55,7 @@ fn each_partition_gets_its_own_error() {
 #[test]
 fn absent_metadata_is_the_empty_text() {
     let named = CommitEntry { topic: "a", index: 0, offset: -9, leader_epoch: 3, metadata: None };
-    let offsets = CommitEntries::of(&catalog(), [named].into_iter(), 4096, |_| Ok(())).take_accepted().unwrap();
+    let offsets = entries_of([named].into_iter()).take_accepted().unwrap();
     let (_, position) = &offsets[0];
     assert_eq!((position.offset, position.leader_epoch, position.metadata.as_str()), (-9, 3, ""), "O-617");
 }

@@ -11,6 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 use super::{BATCHED, GroupLookup, RefusedGroup, Topic};
 use crate::api::ctx::{Call, Codes, Ctx};
 use crate::api::service::Reply;
+use crate::api::topic_keys::echoed;
 use crate::engine::Refusal;
 use crate::engine::coordinator::offsets::OffsetLookup;
 
@@ -54,7 +55,7 @@ pub(super) fn encode(ctx: &Ctx, call: &Call, found: Vec<GroupLookup>) -> Reply {
             .next()
             .map_or_else(OffsetFetchResponse::default, |one| single_group(call.version, one, &mut codes))
     } else {
-        let groups = found.into_iter().map(|one| batched_group(one, &mut codes)).collect();
+        let groups = found.into_iter().map(|one| batched_group(call, one, &mut codes)).collect();
         OffsetFetchResponse::default().with_groups(groups)
     };
     call.encode(&response)
@@ -77,7 +78,7 @@ fn single_group(version: i16, found: GroupLookup, codes: &mut Codes<'_>) -> Offs
     response.with_error_code(codes.of(refusal))
 }
 
-fn batched_group(found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
+fn batched_group(call: &Call, found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
     let (topics, refusal) = entries(BATCHED, found.topics);
     let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
         let entry = |entry: PartitionEntry| {
@@ -88,7 +89,11 @@ fn batched_group(found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
                 .with_metadata(Some(StrBytes::from_string(entry.metadata)))
                 .with_error_code(codes.of(entry.refusal))
         };
-        TopicOfMany::default().with_name(topic.name).with_partitions(topic.parts.into_iter().map(entry).collect())
+        let (name, id) = echoed(call, topic.name);
+        TopicOfMany::default()
+            .with_name(name)
+            .with_topic_id(id)
+            .with_partitions(topic.parts.into_iter().map(entry).collect())
     });
     let result = GroupResult::default().with_group_id(GroupId(found.group)).with_topics(topics.collect());
     result.with_error_code(codes.of(refusal))

@@ -27,7 +27,7 @@ fn at(offset: i64) -> OffsetLookup {
 #[test]
 fn the_named_form_keeps_the_order_of_the_request() {
     let requested = [topic("b", &[0]), topic("gone", &[0]), topic("a", &[1, 5, 0])];
-    let ids = resolve(&catalog(), &requested);
+    let ids = resolve(&requested, |name, index| catalog().part_id(name, index));
     let known: Vec<PartitionId> =
         ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
     assert_eq!(known, [7, 2, 1].map(PartitionId));

@@ -15,13 +15,13 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DescribeGroupsRequest, DescribeGroupsResponse, FindCoordinatorRequest, FindCoordinatorResponse, JoinGroupRequest,
     JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, OffsetCommitRequest, OffsetCommitResponse,
-    OffsetFetchRequest, OffsetFetchResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
-    consumer_group_describe_response,
+    OffsetFetchRequest, OffsetFetchResponse, TxnOffsetCommitRequest, consumer_group_describe_response,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use super::{ErrorResponse, unless_empty};
-use crate::api::{Call, find_coordinator, offset_fetch};
+use crate::api::topic_keys::echoed;
+use crate::api::{Call, find_coordinator, offset_fetch, txn_offset_commit};
 
 /// The first version of OffsetFetch with a top-level error code (O-621).
 const TOP_LEVEL_CODE_SINCE: i16 = 2;
@@ -34,7 +34,8 @@ pub(super) fn offset_commit(call: &Call, code: i16) -> ErrorResponse {
         let partition =
             |index| OffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code);
         let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-        OffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+        let (name, id) = echoed(call, topic.name);
+        OffsetCommitResponseTopic::default().with_name(name).with_topic_id(id).with_partitions(partitions)
     });
     Ok(unless_empty(topics.collect(), |topics| call.encode(&OffsetCommitResponse::default().with_topics(topics))))
 }
@@ -47,7 +48,7 @@ pub(super) fn txn_offset_commit(call: &Call, code: i16) -> ErrorResponse {
         let partitions = topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
         TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
     });
-    Ok(unless_empty(topics.collect(), |topics| call.encode(&TxnOffsetCommitResponse::default().with_topics(topics))))
+    Ok(unless_empty(topics.collect(), |topics| txn_offset_commit::respond(call, topics)))
 }
 
 pub(super) fn offset_fetch(call: &Call, code: i16) -> ErrorResponse {

@@ -48,6 +48,10 @@ pub(super) fn as_usual<Response: Encodable + Default>(ctx: &Ctx, call: &Call, co
     Ok(refused(ctx, call, code)?.unwrap_or_else(|| call.encode(&Response::default())))
 }
 
+pub(super) fn txn_offset_commit(ctx: &Ctx, call: &Call, code: i16) -> DeniedResponse {
+    Ok(refused(ctx, call, code)?.unwrap_or_else(|| crate::api::txn_offset_commit::respond(call, Vec::new())))
+}
+
 pub(super) fn join_group(_: &Ctx, call: &Call, code: i16) -> DeniedResponse {
     call.decode::<JoinGroupRequest>()?;
     // Before version 7 the name of the protocol cannot be null.

@@ -150,10 +150,12 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             of!(OffsetCommitRequest, |may, request| may.group(Read, &request.group_id)),
             denied::as_usual::<kafka::OffsetCommitResponse>,
         )
-        .and_each(all!(OffsetCommitRequest.topics, |may, topic| may.topic(Read, &topic.name))),
-        Api::OffsetFetch => each(of!(OffsetFetchRequest, |may, request| {
-            offset_fetch::authorize_all(may, may.call.version, request)
+        .and_each(all!(OffsetCommitRequest.topics, |may, topic| {
+            Named::spelled(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
         })),
+        Api::OffsetFetch => {
+            each(of!(OffsetFetchRequest, |may, request| { offset_fetch::authorize_all(may.ctx, may.call, request) }))
+        }
         Api::OffsetDelete => whole(
             of!(OffsetDeleteRequest, |may, request| may.group(Delete, &request.group_id)),
             denied::as_usual::<kafka::OffsetDeleteResponse>,
@@ -227,9 +229,11 @@ pub(super) fn needs(api: Api) -> RequiredRights {
                 may.transactional_id(Write, &request.transactional_id)?;
                 may.group(Read, &request.group_id)
             }),
-            denied::as_usual::<kafka::TxnOffsetCommitResponse>,
+            denied::txn_offset_commit,
         )
-        .and_each(all!(TxnOffsetCommitRequest.topics, |may, topic| may.topic(Read, &topic.name))),
+        .and_each(all!(TxnOffsetCommitRequest.topics, |may, topic| {
+            Named::spelled(may.call, &topic.name).authorize(&may.ctx.broker.catalog(), may, Read)
+        })),
         Api::EndTxn => whole(
             of!(EndTxnRequest, |may, request| may.transactional_id(Write, &request.transactional_id)),
             denied::as_usual::<kafka::EndTxnResponse>,

@@ -13,8 +13,11 @@ use crate::engine::group::share::{
 use crate::engine::group::{AnyGroup, GroupConfig};
 use crate::engine::{GroupId, Now, Offset, PartitionId, Refusal};
 
-/// The limit on the [fragments](Window::fragments) of all windows, which then take about 25 MB.
-const MAX_FRAGMENTS: usize = 1 << 18;
+/// The limit on the [fragments](Window::fragments) of all windows, for each unit of the scale. Each takes about 100 bytes.
+const FRAGMENTS: usize = 1 << 15;
+/// The number of allowed groups for which the limits of share groups rise by one unit. A 64 MB broker allows that many.
+const GROUPS_PER_UNIT: usize = 1 << 14;
+const MAX_UNITS: usize = 8;
 
 /// How far a share group has come in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -154,10 +157,22 @@ impl CoordinatorState {
         }
     }
 
-    /// Whether `next` may replace the window. One that does not grow always may, so that the limit clears by itself.
+    /// Whether `next` may replace the window. One that does not grow always may. A window without locks may go a quarter
+    /// beyond the limit, because it can shrink only by having its records delivered.
     pub(super) fn has_room_for(&self, key: &OffsetKey, next: &Window) -> bool {
         let all = self.fragments.get(&()).copied().unwrap_or(0);
-        self.fragments_beside(key).saturating_add(next.fragments()) <= all.max(MAX_FRAGMENTS)
+        let limit = FRAGMENTS.saturating_mul(self.share_scale());
+        let has_locks = self.windows.get(key).and_then(Window::deadline).is_some();
+        let limit = if has_locks { limit } else { limit.saturating_add(limit.div_euclid(4)) };
+        self.fragments_beside(key).saturating_add(next.fragments()) <= all.max(limit)
+    }
+
+    /// The limits of share groups follow `groups.max_groups`, which follows the available memory.
+    pub(super) fn share_scale(&self) -> usize {
+        match self.limits.groups {
+            0 => MAX_UNITS,
+            groups => groups.div_euclid(GROUPS_PER_UNIT).clamp(1, MAX_UNITS),
+        }
     }
 
     fn fragments_beside(&self, key: &OffsetKey) -> usize {

@@ -9,6 +9,7 @@ mod groups;
 mod offsets;
 mod recovery;
 mod reset;
+mod shares;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -11,6 +11,7 @@ fn the_table_agrees_with_the_codec() {
         let (range, ours) = (key.valid_versions(), api.versions());
         // `wire::share` has the last version of these.
         let own = i16::from([Api::ShareFetch, Api::ShareAcknowledge, Api::DescribeShareGroupOffsets].contains(&api));
+        let own = own + i16::from(crate::wire::guard::earlier::is_rewritten(api, ours.highest));
         assert!(range.min <= ours.lowest && ours.highest - own <= range.max, "{api}: the codec decodes {range}");
         for version in ours.lowest..=ours.highest {
             let (request, response) = (key.request_header_version(version), key.response_header_version(version));

@@ -9,6 +9,7 @@
 //! The guard also refuses input that the codec would accept: null where the version allows none (V-108), strings above
 //! 32767 bytes (V-105) and varints above 32 bits. Trailing bytes are ignored, as in Kafka (V-105).
 
+pub mod earlier;
 mod shapes;
 
 use super::apis::Api;
@@ -42,17 +43,11 @@ pub struct BodySize {
 
 /// Checks the body of a request in a supported version. After an error the caller closes the connection (V-104).
 pub fn check(api: Api, version: i16, body: &[u8]) -> Result<BodySize, Malformed> {
-    let mut walk = Walk {
-        cursor: Cursor::new(body),
-        version,
-        flexible: api.is_flexible(version),
-        tags_left: MAX_UNKNOWN_TAGS,
-        decoded_bytes: 0,
-    };
-    walk.shape(shapes::of(api))?;
-    let consumed = body.len().saturating_sub(walk.cursor.remaining());
-    Ok(BodySize { consumed, decoded_bytes: walk.decoded_bytes })
+    Walk::through(api, version, body, &mut |_, _| {})
 }
+
+/// Is given each field of fixed size that the version has added, and the number of bytes after it.
+type OnNewField<'a> = &'a mut dyn FnMut(&[u8], usize);
 
 struct Walk<'a> {
     cursor: Cursor<'a>,
@@ -60,9 +55,22 @@ struct Walk<'a> {
     flexible: bool,
     tags_left: u32,
     decoded_bytes: usize,
+    on_new_field: OnNewField<'a>,
 }
 
-impl Walk<'_> {
+impl<'a> Walk<'a> {
+    fn through(api: Api, version: i16, body: &'a [u8], on_new_field: OnNewField<'a>) -> Result<BodySize, Malformed> {
+        let (cursor, flexible) = (Cursor::new(body), api.is_flexible(version));
+        let mut walk = Self { cursor, version, flexible, tags_left: MAX_UNKNOWN_TAGS, decoded_bytes: 0, on_new_field };
+        walk.shape(shapes::of(api))?;
+        let consumed = body.len().saturating_sub(walk.cursor.remaining());
+        if earlier::is_rewritten(api, version) {
+            // An id doubles in length.
+            walk.charge(consumed.saturating_mul(2))?;
+        }
+        Ok(BodySize { consumed, decoded_bytes: walk.decoded_bytes })
+    }
+
     fn shape(&mut self, shape: &'static Shape) -> Result<(), Malformed> {
         for field in shape.fields_in(self.version) {
             self.field(field)?;
@@ -75,7 +83,13 @@ impl Walk<'_> {
 
     fn field(&mut self, field: &'static Field) -> Result<(), Malformed> {
         let width = match field.kind {
-            Kind::Fixed(width) => return self.cursor.take(width).map(drop),
+            Kind::Fixed(width) => {
+                let value = self.cursor.take(width)?;
+                if field.since == self.version {
+                    (self.on_new_field)(value, self.cursor.remaining());
+                }
+                return Ok(());
+            }
             // The codec reads any byte other than 1 as null.
             Kind::Maybe(_) if self.cursor.take(1)? == [1] => return self.content(field.kind, 1),
             Kind::Maybe(_) => return Ok(()),

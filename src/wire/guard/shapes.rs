@@ -231,7 +231,7 @@ const METADATA_TOPIC: Shape = shape(&[UUID.since(10), TEXT.null_since(10)]);
 // Group, generation, member, instance, retention, topics.
 const OFFSET_COMMIT: Shape =
     shape(&[TEXT, INT, TEXT, TEXT.since(7).nullable(), LONG.until(4), list(&OFFSET_COMMIT_TOPIC)]);
-const OFFSET_COMMIT_TOPIC: Shape = shape(&[TEXT, list(&OFFSET_COMMIT_PARTITION)]);
+const OFFSET_COMMIT_TOPIC: Shape = shape(&[TEXT.until(9), UUID.since(10), list(&OFFSET_COMMIT_PARTITION)]);
 // Partition, offset, leader epoch, metadata.
 const OFFSET_COMMIT_PARTITION: Shape = shape(&[INT, LONG, INT.since(6), TEXT.nullable()]);
 
@@ -242,7 +242,7 @@ const OFFSET_FETCH: Shape = shape(&[
     list(&OFFSET_FETCH_GROUP).since(8),
     BYTE.since(7),
 ]);
-const OFFSET_FETCH_TOPIC: Shape = shape(&[TEXT, INTS]);
+const OFFSET_FETCH_TOPIC: Shape = shape(&[TEXT.until(9), UUID.since(10), INTS]);
 // Group, member and its epoch, topics.
 const OFFSET_FETCH_GROUP: Shape =
     shape(&[TEXT, TEXT.since(9).nullable(), INT.since(9), list(&OFFSET_FETCH_TOPIC).nullable()]);
@@ -312,7 +312,8 @@ const DELETE_RECORDS_TOPIC: Shape = shape(&[TEXT, list(&DELETE_RECORDS_PARTITION
 const DELETE_RECORDS_PARTITION: Shape = shape(&[INT, LONG]);
 
 // Transactional id, timeout, producer id and epoch.
-const INIT_PRODUCER_ID: Shape = shape(&[TEXT.nullable(), INT, LONG.since(3), SHORT.since(3)]);
+const INIT_PRODUCER_ID: Shape =
+    shape(&[TEXT.nullable(), INT, LONG.since(3), SHORT.since(3), BYTE.since(6), BYTE.since(6)]);
 
 // Replica, topics.
 const OFFSET_FOR_LEADER_EPOCH: Shape = shape(&[INT.since(3), list(&OFFSET_FOR_LEADER_TOPIC)]);
@@ -354,7 +355,7 @@ const TXN_OFFSET_COMMIT: Shape = shape(&[
     TEXT.since(3).nullable(),
     list(&TXN_OFFSET_COMMIT_TOPIC),
 ]);
-const TXN_OFFSET_COMMIT_TOPIC: Shape = shape(&[TEXT, list(&TXN_OFFSET_COMMIT_PARTITION)]);
+const TXN_OFFSET_COMMIT_TOPIC: Shape = shape(&[TEXT.until(5), UUID.since(6), list(&TXN_OFFSET_COMMIT_PARTITION)]);
 // Partition, offset, leader epoch, metadata.
 const TXN_OFFSET_COMMIT_PARTITION: Shape = shape(&[INT, LONG, INT.since(2), TEXT.nullable()]);
 

@@ -1,5 +1,5 @@
 use super::shapes::{Field, Kind, Shape, of};
-use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check};
+use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check, earlier};
 use crate::wire::Api;
 use crate::wire::cursor::{Cursor, Width};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -25,6 +25,13 @@ fn decode_as<T: Decodable + Encodable>(version: i16, body: &Bytes) -> Result<Dec
 /// The independent codec that `api` decodes with.
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
+    if earlier::is_rewritten(api, version) {
+        // The codec must read all of the rewritten body, which then stands for the original one.
+        let rewritten = earlier::rewrite(api, version, body).map_err(|error| error.to_string())?;
+        assert_eq!(codec(api, version - 1, &rewritten.body)?.consumed, rewritten.body.len(), "{api} {version}");
+        let consumed = check(api, version, body).unwrap().consumed;
+        return Ok(Decoded { consumed, again: body.slice(..consumed) });
+    }
     match api {
         Api::Produce => decode_as::<ProduceRequest>(version, body),
         Api::Fetch => decode_as::<FetchRequest>(version, body),

@@ -21,6 +21,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::Encodable;
 use oncelog::wire::Api;
+use oncelog::wire::guard::earlier::is_rewritten;
 
 /// The kind of a request's first count or length, with the valid body bytes that precede it.
 pub(super) enum Weak {
@@ -36,6 +37,9 @@ pub(super) enum Weak {
 #[expect(clippy::too_many_lines, reason = "a table: one line for each request")]
 pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
     match api {
+        Api::InitProducerId if version == 6 => [default_body(api, 5).as_slice(), &[0, 0]].concat(),
+        // Without topics, these are the same as the version before.
+        _ if is_rewritten(api, version) => default_body(api, version - 1),
         Api::Produce => encoded::<ProduceRequest>(version),
         Api::Fetch => encoded::<FetchRequest>(version),
         Api::ListOffsets => encoded::<ListOffsetsRequest>(version),

@@ -96,6 +96,14 @@ impl Client {
         sent
     }
 
+    /// Sends a body in a version that the codec lacks, and returns the body of the response.
+    pub(crate) fn call_encoded<R: Request>(&mut self, version: i16, body: &[u8]) -> Bytes {
+        self.send_bytes(&frame::<R>(Sent { id: 0, version }, self.client_id.clone(), body));
+        let mut frame = self.receive_frame();
+        ResponseHeader::decode(&mut frame, R::Response::header_version(version)).unwrap();
+        frame
+    }
+
     /// Assigns the next correlation id and encodes the request.
     fn number<R: Request>(&mut self, version: i16, request: &R) -> (Sent, Vec<u8>) {
         let mut body = BytesMut::new();

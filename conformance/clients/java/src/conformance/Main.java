@@ -2,15 +2,18 @@ package conformance;
 
 import static conformance.Scenarios.scenario;
 
+import java.io.IOException;
 import java.time.Duration;
-import org.apache.kafka.common.utils.AppInfoParser;
+import java.util.Properties;
 
 /** The Java producer, consumer and admin client, with transactions in the centre. */
 public final class Main {
     private Main() {}
 
-    public static void main(String[] args) {
-        Scenarios.same(args[0], AppInfoParser.getVersion(), "the version on the class path");
+    public static void main(String[] args) throws IOException {
+        Properties built = new Properties();
+        built.load(Main.class.getResourceAsStream("/kafka/kafka-version.properties"));
+        Scenarios.same(args[0], built.getProperty("version"), "the version on the class path");
         Scenarios.version("kafka-clients", args[0]);
         Scenarios.limit(Duration.ofSeconds(90));
 

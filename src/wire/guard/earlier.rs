@@ -1,0 +1,63 @@
+//! Rewrites a request of a version that the codec lacks into the version before it.
+//!
+//! Each of these versions has only swapped topic names for ids, or added flags. An id is spelled out in hex where the name
+//! was, and [`spelled_id`] turns it back. The flags are taken out.
+
+use bytes::{BufMut, Bytes};
+use uuid::Uuid;
+
+use super::{Malformed, Walk};
+use crate::engine::TopicId;
+use crate::wire::Api;
+
+const ID_BYTES: usize = 16;
+/// The length of an id in hex, which is also its compact length prefix less one.
+const SPELLED_BYTES: u8 = 32;
+
+/// A body in the layout of the previous version.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Earlier {
+    pub body: Bytes,
+    /// The bytes of the other new fields, in their order.
+    pub flags: Vec<u8>,
+}
+
+/// Whether requests of this version are decoded by way of [`rewrite`].
+#[must_use]
+pub const fn is_rewritten(api: Api, version: i16) -> bool {
+    matches!(
+        (api, version),
+        (Api::OffsetCommit | Api::OffsetFetch, 10) | (Api::TxnOffsetCommit | Api::InitProducerId, 6)
+    )
+}
+
+/// Copies the body. The guard has counted that copy among the decoded bytes.
+pub fn rewrite(api: Api, version: i16, body: &[u8]) -> Result<Earlier, Malformed> {
+    let (mut out, mut flags, mut copied) = (Vec::new(), Vec::new(), 0);
+    let mut replace = |new: &[u8], remaining: usize| {
+        let end = body.len() - remaining;
+        out.put_slice(body.get(copied..end - new.len()).unwrap_or_default());
+        copied = end;
+        match <[u8; ID_BYTES]>::try_from(new) {
+            Ok(id) => {
+                out.put_u8(SPELLED_BYTES + 1);
+                out.put_slice(spell(TopicId(id)).as_bytes());
+            }
+            Err(_) => flags.put_slice(new),
+        }
+    };
+    let size = Walk::through(api, version, body, &mut replace)?;
+    out.put_slice(body.get(copied..size.consumed).unwrap_or_default());
+    Ok(Earlier { body: out.into(), flags })
+}
+
+#[must_use]
+pub fn spell(id: TopicId) -> String {
+    Uuid::from_bytes(id.0).simple().to_string()
+}
+
+/// Returns the id that a rewritten request has in the place of a name.
+#[must_use]
+pub fn spelled_id(name: &str) -> Uuid {
+    Uuid::try_parse(name).unwrap_or_default()
+}
