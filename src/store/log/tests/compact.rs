@@ -284,13 +284,14 @@ pub(super) fn history(rounds: u8) -> Vec<Act> {
 /// The kill loses the entry that the roll added to the time index, and the second startup does not scan the segment.
 #[test]
 fn a_segment_that_recovery_has_indexed_keeps_its_largest_timestamp() {
-    let write = || Act::Write(None, 0, vec![(0, true)]);
-    let mut log = Compacted::after(&[write(), write(), write(), write(), Act::Roll, Act::Restart(true)]);
-    log.rig.checkpoint();
-    log.play(&Act::Restart(true));
-    let sealed = log.rig.log.shared.segments().first().cloned().unwrap();
-    assert_eq!(sealed.times.last(sealed.disk()).unwrap().1.map(|entry| entry.relative_offset), Some(3));
-    log.check();
+    // With some of these lengths, the largest timestamp comes after the last regular entry of the index.
+    for batches in 1..=24 {
+        let writes = vec![Act::Write(None, 0, vec![(0, true)]); batches];
+        let mut log = Compacted::after(&[writes, vec![Act::Roll, Act::Restart(true)]].concat());
+        log.rig.checkpoint();
+        log.play(&Act::Restart(true));
+        log.check();
+    }
 }
 
 fn act() -> impl Strategy<Value = Act> {
