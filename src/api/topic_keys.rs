@@ -31,7 +31,11 @@ impl<'a> Named<'a> {
 
     /// Reads the name of a request for offsets, where `wire::guard::earlier` has put the id if the version has one.
     pub(super) fn spelled(call: &Call, name: &'a str) -> Self {
-        Self::of(call, name, spelled_id(name))
+        if call.api.names_topics_by_id(call.version) {
+            Self::ById(TopicId(spelled_id(name).into_bytes()))
+        } else {
+            Self::ByName(name)
+        }
     }
 
     pub(super) fn to_key(self) -> TopicKey {
