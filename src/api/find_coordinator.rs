@@ -101,7 +101,8 @@ fn address(ctx: &Ctx, call: &Call, key_type: i8) -> CoordinatorAddress {
     }
 }
 
-/// Only groups and transactional ids have a coordinator. Only brokers look for that of a share partition (T-202, T-203, G-590).
+/// Only groups and transactional ids have a coordinator. The key type of share partitions is for other brokers (T-202,
+/// T-203, G-590).
 fn check_key_type(key_type: i8) -> Result<(), Refusal> {
     match key_type {
         GROUP | TRANSACTION => Ok(()),

@@ -162,6 +162,7 @@ fn a_start_offset_beyond_the_log_returns_to_its_end_and_expires_with_its_group()
     assert_eq!(worker.ack(&[(0..=0, ACCEPT)]), 0);
     assert_eq!(admin.call(1, &heartbeat("a").with_member_epoch(-1)).error_code, 0);
     clock.advance(6 * DAY_MS);
+    // The first request causes the turn that checks for expiry, and the second sees its result.
     assert_eq!([(); 2].map(|()| admin.list_groups(5, &[], &[]).len()), [1, 1]);
     clock.advance(DAY_MS);
     eventually("no group", || admin.list_groups(5, &[], &[]).is_empty().then_some(()));
