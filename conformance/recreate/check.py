@@ -36,19 +36,22 @@ class Broker:
                     "ADMIN__BIND": f"127.0.0.1:{free_port()}"}
         self.environment = os.environ | {f"ONCELOG_{name}": value for name, value in settings.items()}
         self.process: subprocess.Popen | None = None
-        self.started_s = 0
+        self.epoch_s = 0
 
     def command(self, *words: str | Path) -> bool:
         done = subprocess.run([self.program, *words], env=self.environment, cwd=self.folder, capture_output=True)
         return done.returncode == 0
 
     def start(self) -> None:
-        # The leader epoch is the second of the startup, and consumers notice a new log by it.
-        until("the next second", lambda: int(time.time()) > self.started_s, WAIT_S)
+        self.wait_for_new_epoch()
         with (self.folder / "broker.log").open("a") as log:
             self.process = subprocess.Popen([self.program], env=self.environment, cwd=self.folder, stderr=log)
         until("the broker is ready", lambda: self.command("healthcheck"), WAIT_S)
-        self.started_s = int(time.time())
+        self.epoch_s = int(time.time())
+
+    def wait_for_new_epoch(self) -> None:
+        """The leader epoch is the second of the startup or of a deletion, and consumers notice a new log by it."""
+        until("the next second", lambda: int(time.time()) > self.epoch_s, WAIT_S)
 
     def stop(self) -> None:
         if self.process:
@@ -67,7 +70,9 @@ class Broker:
 
     def delete(self, topic: str) -> None:
         admin = AdminClient({"bootstrap.servers": self.address, "log_level": 4})
+        self.wait_for_new_epoch()
         admin.delete_topics([topic])[topic].result(WAIT_S)
+        self.epoch_s = int(time.time())
 
     def write(self, topic: str, prefix: str, count: int) -> list[str]:
         producer = Producer({"bootstrap.servers": self.address, "enable.idempotence": True})
@@ -162,6 +167,7 @@ class Case(NamedTuple):
 CASES = [
     Case("recreated-shorter", recreate, 3),
     Case("recreated-longer", recreate, 8),
+    Case("recreated-longer-in-a-group", recreate, 8, in_group=True),
     Case("recreated-later", recreate_later, 3, pauses=False),
     Case("recreated-later-in-a-group", recreate_later, 3, pauses=False, in_group=True),
     Case("restored", restore, 8),
@@ -169,10 +175,11 @@ CASES = [
 ]
 
 
-def expected(case: Case, client: str, offer_ids: str) -> str:
+def expected(case: Case, client: str, offer_ids: str, is_ours: bool) -> str:
     if client == "franz-go" and offer_ids == "always" and case.change is not restore:
         return STOPS
-    return SKIPS if case.change is recreate and case.count > OLD else ALL
+    # Apache Kafka gives every new topic the same leader epoch.
+    return SKIPS if not is_ours and case.change is recreate and case.count > OLD else ALL
 
 
 def play(broker: Broker, cache: Path, case: Case) -> dict[str, str]:
@@ -200,7 +207,7 @@ def check(broker: Broker, cache: Path, offer_ids: str) -> int:
         if case.change in (restore, wipe) and not broker.program:
             continue
         for client, outcome in play(broker, cache, case).items():
-            wanted = expected(case, client, offer_ids)
+            wanted = expected(case, client, offer_ids, bool(broker.program))
             failures += outcome != wanted
             verdict = f"{offer_ids} {case.name} {client} {outcome}"
             print(f"pass {verdict}" if outcome == wanted else f"FAIL {verdict} (expected: {wanted})", flush=True)

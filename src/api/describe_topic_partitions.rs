@@ -129,7 +129,7 @@ fn present(topic: &Topic, partitions: Vec<i32>, identity: &Identity) -> Response
         ResponsePartition::default()
             .with_partition_index(index)
             .with_leader_id(node)
-            .with_leader_epoch(identity.incarnation)
+            .with_leader_epoch(topic.leader_epoch(identity.incarnation))
             .with_replica_nodes(vec![node])
             .with_isr_nodes(vec![node])
             .with_eligible_leader_replicas(Some(Vec::new()))

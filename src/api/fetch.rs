@@ -189,7 +189,7 @@ async fn fetch(
     let mut deadline = pin!(deadline(ctx, limits.max_wait));
     let mut timed_out = limits.max_wait.is_zero();
     loop {
-        let states = open::snapshot(ctx, &mut targets, isolation);
+        let states = open::snapshot(&mut targets, isolation);
         let at_once = timed_out || states.is_empty() || states.iter().any(TargetState::is_final);
         if at_once || enough(ctx, &mut targets, &states, limits).await {
             let served = read(ctx, call, &targets, states, limits).await;

@@ -129,7 +129,7 @@ impl OffsetTarget<'_> {
     async fn try_find(&self, query: OffsetQuery) -> Result<ListedOffset, Refusal> {
         let broker = &self.ctx.broker;
         let readable = broker.readable(self.part).await?;
-        check_leader_epoch(self.leader_epoch, broker.identity().incarnation)?;
+        check_leader_epoch(self.leader_epoch, readable.leader_epoch())?;
         let view = &readable.published;
         let bounds = match query {
             OffsetQuery::Latest | OffsetQuery::MaxTimestamp => whole_bounds(view)?,
@@ -137,16 +137,14 @@ impl OffsetTarget<'_> {
         };
         let within = bounds.log_start..bounds.limit(self.isolation);
         match query {
-            OffsetQuery::Latest => Ok(ListedOffset {
-                offset: within.end,
-                timestamp: -1,
-                leader_epoch: self.latest_epoch(&readable, &bounds),
-            }),
+            OffsetQuery::Latest => {
+                Ok(ListedOffset { offset: within.end, timestamp: -1, leader_epoch: latest_epoch(&readable, &bounds) })
+            }
             OffsetQuery::Earliest => {
                 let epoch = if bounds.log_start < bounds.high_watermark {
                     broker.epoch_at(&readable, bounds.log_start).await?
                 } else {
-                    Some(self.latest_epoch(&readable, &bounds))
+                    Some(latest_epoch(&readable, &bounds))
                 };
                 Ok(ListedOffset { offset: bounds.log_start, timestamp: -1, leader_epoch: epoch.unwrap_or(-1) })
             }
@@ -162,12 +160,12 @@ impl OffsetTarget<'_> {
             }
         }
     }
+}
 
-    /// Returns the epoch of the last record, or the current epoch if there is none. A client that fetched with an epoch
-    /// in which nothing was written would get a diverging epoch in the response (F-731).
-    fn latest_epoch(&self, readable: &Readable, bounds: &ReadBounds) -> i32 {
-        readable.epoch_end(self.ctx.broker.identity().incarnation, i32::MAX, bounds.high_watermark).0
-    }
+/// Returns the epoch of the last record, or the current epoch if there is none. A client that fetched with an epoch
+/// in which nothing was written would get a diverging epoch in the response (F-731).
+fn latest_epoch(readable: &Readable, bounds: &ReadBounds) -> i32 {
+    readable.epoch_end(readable.leader_epoch(), i32::MAX, bounds.high_watermark).0
 }
 
 fn response(

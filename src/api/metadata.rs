@@ -237,7 +237,7 @@ fn describe_topic(topic: &Topic, identity: &Identity) -> MetadataResponseTopic {
         MetadataResponsePartition::default()
             .with_partition_index(index)
             .with_leader_id(node)
-            .with_leader_epoch(identity.incarnation)
+            .with_leader_epoch(topic.leader_epoch(identity.incarnation))
             .with_replica_nodes(vec![node])
             .with_isr_nodes(vec![node])
     };

@@ -50,7 +50,7 @@ async fn end(
     requested: &OffsetForLeaderPartition,
 ) -> Result<(i32, Offset), Refusal> {
     let readable = ctx.broker.readable(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
-    let current = ctx.broker.identity().incarnation;
+    let current = readable.leader_epoch();
     check_leader_epoch(requested.current_leader_epoch, current)?;
     let bounds = whole_bounds(&readable.published)?;
     Ok(readable.epoch_end(requested.leader_epoch, current, bounds.high_watermark))

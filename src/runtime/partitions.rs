@@ -133,7 +133,7 @@ impl Partitions {
 
     /// Adds a partition; it is loaded at its first message.
     pub fn add(&self, part: PartitionId, source: PartitionSource) {
-        let shared = Arc::new(SharedPartition::unloaded());
+        let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
         self.put_slot(part, shared, lifecycle);
     }
@@ -160,7 +160,7 @@ impl Partitions {
         known: Vec<Producer>,
         backlog: MarkerBacklog,
     ) {
-        let shared = Arc::new(SharedPartition::unloaded());
+        let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
         let lifecycle = lifecycle.with_known_open(known).with_pending_markers(backlog);
         self.put_slot(part, shared, lifecycle);
@@ -168,7 +168,7 @@ impl Partitions {
 
     /// Adds a partition that recovery found damaged.
     pub fn add_damaged(&self, part: PartitionId, why: String, source: PartitionSource) {
-        let shared = Arc::new(SharedPartition::unloaded());
+        let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle =
             Lifecycle::damaged(part, why, source, self.settings.clone(), Arc::clone(&shared), self.clock.now());
         self.record_damage(&lifecycle, false);

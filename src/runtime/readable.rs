@@ -58,6 +58,11 @@ impl Readable {
     }
 
     #[must_use]
+    pub fn leader_epoch(&self) -> i32 {
+        self.shared.leader_epoch
+    }
+
+    #[must_use]
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.shared.watch()
     }

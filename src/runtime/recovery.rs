@@ -109,7 +109,7 @@ impl PartitionRecovery<'_> {
         }
         let (settings, now) = (self.settings, self.now);
         let load = |(part, source): (PartitionId, PartitionSource)| {
-            let shared = Arc::new(SharedPartition::unloaded());
+            let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(settings)));
             let owner = PartitionOwner::load(part, source.clone(), settings.clone(), Arc::clone(&shared), now);
             (part, source, shared, owner)
         };

@@ -40,6 +40,7 @@ mod oracle;
 mod process;
 mod quotas;
 mod recovery;
+mod recreated;
 mod released;
 mod retention;
 mod security;

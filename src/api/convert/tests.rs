@@ -9,6 +9,7 @@ pub(in crate::api) fn catalog() -> Catalog {
         name: TopicName::from(name),
         parts: parts.iter().copied().map(PartitionId).collect(),
         settings: TopicSettings::default(),
+        raised_epoch: None,
     };
     Catalog::of([topic("a", 1, &[1, 2]), topic("b", 2, &[7])])
 }

@@ -17,7 +17,13 @@ fn name(name: &'static str) -> DeleteTarget {
 #[test]
 fn repeated_topics() {
     let parts = vec![PartitionId(1)];
-    let catalog = Catalog::of([Topic { id: A, name: TopicName::from("a"), parts, settings: TopicSettings::default() }]);
+    let catalog = Catalog::of([Topic {
+        id: A,
+        name: TopicName::from("a"),
+        parts,
+        settings: TopicSettings::default(),
+        raised_epoch: None,
+    }]);
     let check = |requested: &[DeleteTarget], valid: &[DeleteTarget], refused: &[DeleteTarget]| {
         let (found, error_result) = split_invalid(requested.to_vec(), &catalog);
         assert_eq!(found.iter().map(|(_, named)| named.clone()).collect::<Vec<_>>(), valid, "{requested:?}");

@@ -143,25 +143,20 @@ fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> 
 }
 
 /// Takes one view of every partition and validates the client's position against it (T-503).
-pub(super) fn snapshot(ctx: &Ctx, targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
-    let current = ctx.broker.identity().incarnation;
+pub(super) fn snapshot(targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
     let state = |target: &mut FetchTarget| match target {
         FetchTarget::Refused(refusal) => TargetState::Refused(*refusal),
         FetchTarget::Open(open) => {
             let view = *open.watch.borrow_and_update();
-            target_state(open, &view, current, isolation).unwrap_or_else(TargetState::Refused)
+            target_state(open, &view, isolation).unwrap_or_else(TargetState::Refused)
         }
     };
     targets.iter_mut().map(state).collect()
 }
 
-fn target_state(
-    open: &OpenTarget,
-    view: &Published,
-    current: i32,
-    isolation: Isolation,
-) -> Result<TargetState, Refusal> {
+fn target_state(open: &OpenTarget, view: &Published, isolation: Isolation) -> Result<TargetState, Refusal> {
     let bounds = bounds_at(view, open.position.offset, isolation)?;
+    let current = open.readable.leader_epoch();
     let epoch_end = |epoch| open.readable.epoch_end(epoch, current, bounds.high_watermark);
     Ok(match check_position(&open.position, &bounds, current, epoch_end)? {
         PositionCheck::Valid => TargetState::Valid { bounds, from: open.position.offset, isolation },

@@ -55,6 +55,7 @@ fn a_topic_is_complete_in_every_version() {
         name: TopicName::from("orders"),
         parts: vec![PartitionId(4), PartitionId(5)],
         settings: TopicSettings::default(),
+        raised_epoch: None,
     };
     let identity = Identity { cluster_id: String::new(), node_id: 1, incarnation: 3, auto_create: true };
     let response = MetadataResponse::default().with_topics(vec![describe_topic(&topic, &identity)]);

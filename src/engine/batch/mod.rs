@@ -44,7 +44,7 @@ pub struct Header {
     pub base_offset: Offset,
     /// Bytes after the length field.
     pub batch_length: i32,
-    /// The incarnation that appended it.
+    /// The partition's leader epoch when it was appended.
     pub leader_epoch: i32,
     /// Format version; 2 is the only one stored.
     pub magic: i8,

@@ -49,7 +49,7 @@ impl Topic {
         for _ in 0..count {
             parts.push(PartitionId(i64::from_be_bytes(take(&mut rest, "partition id")?)));
         }
-        Ok(Self { id, name, parts, settings: TopicSettings::decode(rest)? })
+        Ok(Self { id, name, parts, settings: TopicSettings::decode(rest)?, raised_epoch: None })
     }
 }
 

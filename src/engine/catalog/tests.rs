@@ -10,6 +10,7 @@ pub(super) fn topic(name: &str, number: u8, parts: &[i64]) -> Topic {
         name: TopicName::from(name),
         parts: parts.iter().copied().map(PartitionId).collect(),
         settings: TopicSettings::default(),
+        raised_epoch: None,
     }
 }
 

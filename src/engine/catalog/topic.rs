@@ -13,9 +13,18 @@ pub struct Topic {
     /// The partition ids, indexed by partition number.
     pub parts: Vec<PartitionId>,
     pub settings: TopicSettings,
+    /// The leader epoch that it was created with, if a deletion had raised that above the incarnation. It is not stored,
+    /// because no later incarnation is below it.
+    pub raised_epoch: Option<i32>,
 }
 
 impl Topic {
+    /// The leader epoch of its partitions (M-239).
+    #[must_use]
+    pub fn leader_epoch(&self, incarnation: i32) -> i32 {
+        self.raised_epoch.unwrap_or(incarnation)
+    }
+
     #[must_use]
     pub fn part(&self, index: i32) -> Option<PartitionId> {
         self.parts.get(usize::try_from(index).ok()?).copied()

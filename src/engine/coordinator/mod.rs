@@ -88,6 +88,8 @@ pub struct CoordinatorState {
     share_sessions: Layered<SessionKey, ShareSession>,
     parts: Layered<PartitionId, PartitionRow>,
     id_counters: Layered<(), IdCounters>,
+    /// The leader epoch of new topics, once a deletion has raised it above the incarnation.
+    raised_epoch: Layered<(), i32>,
     catalog: Arc<Catalog>,
     next_catalog: Option<Arc<Catalog>>,
     access: Arc<Access>,
@@ -198,6 +200,7 @@ impl CoordinatorState {
         self.masks.commit();
         self.parts.commit();
         self.id_counters.commit();
+        self.raised_epoch.commit();
         if self.next_catalog.is_some() || self.next_access.is_some() {
             self.revision = self.revision.wrapping_add(1);
         }
@@ -227,6 +230,7 @@ impl CoordinatorState {
         self.masks.discard();
         self.parts.discard();
         self.id_counters.discard();
+        self.raised_epoch.discard();
         self.next_catalog = None;
         self.next_access = None;
     }

@@ -52,6 +52,8 @@ pub struct PartitionRow {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RowKey {
     IdCounters,
+    /// The highest leader epoch in use. The next incarnation starts from it.
+    LeaderEpoch,
     Topic(TopicId),
     Part(PartitionId),
     Group(GroupId),
@@ -75,6 +77,7 @@ pub enum RowKey {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RowValue {
     IdCounters(IdCounters),
+    LeaderEpoch(i32),
     /// A topic, encoded by the catalog.
     Topic(Vec<u8>),
     Part(PartitionRow),
@@ -117,6 +120,12 @@ impl Rows {
     pub fn unstage(&mut self, id: &TransactionalId) {
         self.changes.retain(|key, _| !matches!(key, RowKey::Pending(txn, _, _) if txn == id));
         self.unstaged.insert(id.clone());
+    }
+
+    /// Returns the row that is written under `key`, if there is one.
+    #[must_use]
+    pub fn get(&self, key: &RowKey) -> Option<&RowValue> {
+        self.changes.get(key)?.as_ref()
     }
 
     /// Returns the ids whose staged offsets the store must delete before it applies `changes`.

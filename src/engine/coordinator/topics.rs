@@ -6,15 +6,17 @@ use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
 use crate::engine::catalog::{Catalog, CatalogError, Defaults, Topic, TopicPlan, TopicSettings};
+use crate::engine::log::incarnations::epoch_by_clock;
 use crate::engine::txn::TxnState;
-use crate::engine::{PartitionId, Refusal, TopicId, TopicName, TransactionalId};
+use crate::engine::{Now, PartitionId, Refusal, TopicId, TopicName, TransactionalId};
 
 impl CoordinatorState {
     /// Creates a topic that the catalog has validated. Its partitions get new ids.
     pub fn create_topic(&mut self, id: TopicId, name: &str, planned: TopicPlan) -> Vec<(PartitionId, PartitionRow)> {
         let created = self.create_partitions(id, 0, planned.partitions);
         let parts = created.iter().map(|(part, _)| *part).collect();
-        self.put_topic(Topic { id, name: TopicName::from(name), parts, settings: planned.settings });
+        let raised_epoch = self.raised_epoch.get(&()).copied();
+        self.put_topic(Topic { id, name: TopicName::from(name), parts, settings: planned.settings, raised_epoch });
         created
     }
 
@@ -79,6 +81,19 @@ impl CoordinatorState {
         }
         self.rows.put(RowKey::Topic(topic.id), None);
         self.next_catalog = Some(Arc::new(self.catalog().without(&topic.name)));
+    }
+
+    /// Raises the leader epoch of the topics that are created from now on. This follows a deletion, so that a consumer
+    /// learns that its position belongs to another log even if the new one is longer (M-239).
+    ///
+    /// It never goes ahead of the clock, because a restored directory would then get a lower epoch.
+    pub fn raise_epoch(&mut self, incarnation: i32, now: Now) {
+        let before = self.raised_epoch.get(&()).copied().unwrap_or(incarnation);
+        let epoch = epoch_by_clock(now.wall_ms);
+        if epoch > before {
+            self.raised_epoch.put((), epoch);
+            self.rows.put(RowKey::LeaderEpoch, Some(RowValue::LeaderEpoch(epoch)));
+        }
     }
 
     /// Validates a new topic against this turn's catalog.

@@ -1,8 +1,11 @@
-//! Numbers each startup on a data directory. The number, its incarnation, is the leader epoch of all that it appends.
+//! Numbers each startup on a data directory. The number, its incarnation, is the leader epoch of its partitions.
 //!
 //! Clients remember a partition's highest leader epoch and ignore lower ones. That holds even after the directory was
 //! wiped or restored, when it no longer records which epochs were used. So an incarnation is the wall-clock second of
 //! the startup, and restarts do not push it ahead of the clock.
+//!
+//! A topic that is created after a deletion has the second of that deletion as its epoch instead. The next startup counts
+//! all numbers up to the last such epoch as used.
 
 use std::sync::Arc;
 
@@ -10,7 +13,7 @@ use std::sync::Arc;
 const FIRST_SECOND: i64 = 1_577_836_800;
 /// The highest incarnation that the clock yields, in 2087. Higher numbers are left for counting up after a clock was
 /// set beyond that.
-const LAST_BY_CLOCK: i64 = 0x7EFF_FFFF;
+const LAST_BY_CLOCK: i32 = 0x7EFF_FFFF;
 
 /// The maximum number of stored ranges. The oldest ones are merged beyond it.
 const MAX_RANGES: usize = 128;
@@ -55,6 +58,12 @@ impl Incarnations {
         self.this
     }
 
+    /// Returns the history of a log whose current leader epoch is `epoch`.
+    #[must_use]
+    pub fn at(&self, epoch: i32) -> Self {
+        Self { this: epoch, earlier: Arc::clone(&self.earlier) }
+    }
+
     /// Whether an earlier startup used this number.
     #[must_use]
     pub fn is_earlier(&self, number: i32) -> bool {
@@ -88,6 +97,12 @@ impl Incarnations {
     }
 }
 
+/// Returns the leader epoch that the wall clock yields.
+#[must_use]
+pub fn epoch_by_clock(wall_ms: i64) -> i32 {
+    wall_ms.div_euclid(1_000).saturating_sub(FIRST_SECOND).clamp(0, LAST_BY_CLOCK.into()).try_into().unwrap_or(0)
+}
+
 /// Returns the incarnation that follows `before`.
 ///
 /// A restart within the same second keeps the number. Consumers cannot have lost records in between, because a machine
@@ -96,12 +111,11 @@ impl Incarnations {
 /// one.
 #[must_use]
 fn next_incarnation(before: Option<i32>, wall_ms: i64) -> i32 {
-    let second = wall_ms.div_euclid(1_000).saturating_sub(FIRST_SECOND).clamp(0, LAST_BY_CLOCK);
-    let by_clock = i32::try_from(second).unwrap_or(0);
+    let by_clock = epoch_by_clock(wall_ms);
     match before {
         None => by_clock,
         Some(before) if by_clock > before => by_clock,
-        Some(before) if by_clock == before && second > 0 && second < LAST_BY_CLOCK => before,
+        Some(before) if by_clock == before && by_clock > 0 && by_clock < LAST_BY_CLOCK => before,
         Some(before) => before.saturating_add(1),
     }
 }

@@ -56,10 +56,11 @@ impl Coordinator {
         (name.to_owned(), result)
     }
 
-    pub(super) fn delete_topics(&mut self, to: ReplyTo, keys: &[TopicKey], effects: &mut Effects) {
+    pub(super) fn delete_topics(&mut self, to: ReplyTo, keys: &[TopicKey], now: Now, effects: &mut Effects) {
         let mut deleted = Vec::new();
         let results = keys.iter().map(|key| self.delete_topic(key, &mut deleted)).collect();
         if !deleted.is_empty() {
+            self.state.raise_epoch(self.settings.incarnation, now);
             effects.after_commit.push(AfterCommit::Catalog(CatalogChange { deleted, ..CatalogChange::default() }));
         }
         effects.after_commit.push(AfterCommit::Reply(to, Reply::Deleted(results)));

@@ -534,7 +534,7 @@ impl Coordinator {
             Command::Query(query) => effects.reply(to, self.query(query, now)),
             Command::ChangeAccess(by, change) => self.change_access(to, by, change, effects),
             Command::CreateTopics(specs) => self.create_topics(to, specs, effects),
-            Command::DeleteTopics(keys) => self.delete_topics(to, keys, effects),
+            Command::DeleteTopics(keys) => self.delete_topics(to, keys, now, effects),
             Command::GrowTopics { specs, validate_only } => self.grow_topics(to, specs, *validate_only, effects),
             Command::ChangeConfigs { resources, validate_only } => {
                 self.change_configs(to, resources, *validate_only, effects);

@@ -98,16 +98,19 @@ impl Coordinator {
                 decision_ids.iter().for_each(|decision_id| self.reschedule_markers(*decision_id, now.mono_ms));
                 effects.reply(to, Reply::Done);
             }
-            CoordinatorFault::Reset(declared) => self.reset(to, declared, effects),
+            CoordinatorFault::Reset(declared) => self.reset(to, declared, now, effects),
         }
     }
 
     /// Deletes all topics, groups, offsets and open transactions in this turn's commit. Waiting group members get
     /// `NotCoordinator`. Declared topics are created in the same commit, because otherwise a client could auto-create
     /// one with default settings in between.
-    fn reset(&mut self, to: ReplyTo, declared: &[(TopicId, String, TopicPlan)], effects: &mut Effects) {
+    fn reset(&mut self, to: ReplyTo, declared: &[(TopicId, String, TopicPlan)], now: Now, effects: &mut Effects) {
         effects.reply_group(self.state.stop_groups());
         let summary = self.state.reset();
+        if summary.topics > 0 {
+            self.state.raise_epoch(self.settings.incarnation, now);
+        }
         let partitions =
             declared.iter().flat_map(|(id, name, planned)| self.state.create_topic(*id, name, planned.clone()));
         let created: Vec<_> = partitions.collect();

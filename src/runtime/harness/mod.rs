@@ -264,9 +264,10 @@ impl Harness {
 
     pub(crate) fn apply_catalog(&mut self, update: CatalogUpdate) {
         for (part, row) in &update.created {
-            let shared = Arc::new(SharedPartition::unloaded());
             let source =
                 build::source(&self.disk, &self.options, &update.catalog, row).expect("its topic is in the news");
+            let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.part_settings)));
+            self.incarnation = self.incarnation.max(shared.leader_epoch);
             let lifecycle = Lifecycle::unloaded(*part, source, self.part_settings.clone(), Arc::clone(&shared));
             self.parts.insert(*part, HarnessPartition { lifecycle, shared, mailbox: VecDeque::new(), sync: None });
         }

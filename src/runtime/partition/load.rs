@@ -174,9 +174,10 @@ pub(super) fn salvage(
     let start = source.row.log_start;
     let mut rebuild = Rebuild::of(start, now);
     let disk = Arc::clone(&source.disk);
-    match Log::open_damaged(disk, &source.dir, source.log, source.open_options(&settings.starts), &mut rebuild) {
+    let starts = source.epochs(&settings.starts);
+    match Log::open_damaged(disk, &source.dir, source.log, source.open_options(&starts), &mut rebuild) {
         // If `meta.db` is older than the log, the outcomes of the log's transactions are unknown.
-        Ok(salvaged) if salvaged.leader_epoch.is_some_and(|epoch| !settings.starts.contains(epoch)) => nothing,
+        Ok(salvaged) if salvaged.leader_epoch.is_some_and(|epoch| !starts.contains(epoch)) => nothing,
         Ok(salvaged) if salvaged.end > start => {
             let mut engine = rebuild.engine;
             engine.set_log_end(salvaged.end);
@@ -202,6 +203,16 @@ impl Rebuild {
 }
 
 impl PartitionSource {
+    #[must_use]
+    pub fn leader_epoch(&self, settings: &PartitionSettings) -> i32 {
+        self.topic.leader_epoch(settings.incarnation)
+    }
+
+    /// The leader epochs that this log may hold.
+    fn epochs(&self, starts: &Incarnations) -> Incarnations {
+        starts.at(self.topic.leader_epoch(starts.current()))
+    }
+
     pub(super) fn configure(&mut self, config: PartitionConfig) {
         let PartitionConfig { log, timestamp_type, retention } = config;
         self.log = log;
@@ -211,6 +222,7 @@ impl PartitionSource {
 
     /// Finds the files of an unopened partition. Returns `None` if they are missing or belong to another topic.
     pub(in crate::runtime) fn locate(&self, starts: &Incarnations) -> FilesLookup {
+        let starts = &self.epochs(starts);
         let found = || match dir_owner(&*self.disk, &self.dir)? {
             DirOwner::Topic(topic) if topic == self.topic.id => {
                 span_of(Arc::clone(&self.disk), &self.dir, &self.open_options(starts))
@@ -244,32 +256,26 @@ impl PartitionOwner {
 }
 
 fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
-    let start = source.row.log_start;
+    let (start, starts) = (source.row.log_start, source.epochs(&settings.starts));
     if let Some(why) = &source.replay_error {
         return Err(StoreError::Damaged(why.clone()));
     }
     if !log_exists(source)? {
-        let log =
-            Log::create(Arc::clone(&source.disk), &source.dir, source.topic.id, settings.incarnation, source.log)?;
+        let log = Log::create(Arc::clone(&source.disk), &source.dir, source.topic.id, starts.current(), source.log)?;
         return Ok((log, Partition::new(start, start)));
     }
     let mut rebuild = Rebuild::of(start, now);
-    let (log, opened) = Log::open(
-        Arc::clone(&source.disk),
-        &source.dir,
-        source.log,
-        source.open_options(&settings.starts),
-        &mut rebuild,
-    )?;
+    let (log, opened) =
+        Log::open(Arc::clone(&source.disk), &source.dir, source.log, source.open_options(&starts), &mut rebuild)?;
     log_recovery(source, &opened);
     if let Some(TruncatedTail { path, position, .. }) = &opened.torn {
         settings.backups.record_cut(TailCut::of(source, path, *position));
     }
     settings.events.metrics().log_verified(opened.scanned_bytes);
-    if let Some(epoch) = log.leader_epoch().filter(|epoch| !settings.starts.contains(*epoch)) {
+    if let Some(epoch) = log.leader_epoch().filter(|epoch| !starts.contains(*epoch)) {
         let dir = source.dir.display();
         return Err(StoreError::Damaged(format!(
-            "{dir}: written by start {epoch}, which meta.db does not know: meta.db is older than the logs; restore the \
+            "{dir}: written in leader epoch {epoch}, which meta.db does not know: meta.db is older than the logs; restore the \
              newer one"
         )));
     }

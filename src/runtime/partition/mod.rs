@@ -40,7 +40,7 @@ pub const CHECKPOINT_BYTES: u64 = 64 << 20;
 /// The settings and services that all partitions share.
 #[derive(Clone)]
 pub struct PartitionSettings {
-    /// The leader epoch of everything appended from now on.
+    /// The number of this startup. Markers carry it as the coordinator epoch.
     pub incarnation: i32,
     /// The leader epochs that the logs may hold.
     pub starts: Incarnations,

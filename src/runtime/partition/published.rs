@@ -71,6 +71,8 @@ impl Published {
 
 /// The state that a partition's owner shares with group commit and with readers.
 pub struct SharedPartition {
+    /// The leader epoch of everything that this process appends.
+    pub leader_epoch: i32,
     /// The messages that wait for the log to reach the disk, by offset.
     pub flush_queue: FlushQueue<Outgoing>,
     published: watch::Sender<Published>,
@@ -81,8 +83,9 @@ pub struct SharedPartition {
 
 impl SharedPartition {
     #[must_use]
-    pub fn unloaded() -> Self {
+    pub fn unloaded(leader_epoch: i32) -> Self {
         Self {
+            leader_epoch,
             flush_queue: FlushQueue::new(0),
             published: watch::Sender::new(Published::unavailable(Availability::Unloaded)),
             reader: Mutex::new(None),

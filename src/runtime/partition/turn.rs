@@ -271,7 +271,7 @@ impl PartitionOwner {
 
     /// Gives the batch its offset and leader epoch, and the broker's time if the topic uses LogAppendTime.
     fn assigned(&self, append: &Append, base_offset: i64, now: Now) -> AssignedBatch {
-        let assigned = AssignedBatch::new(&append.batch, base_offset, self.settings.incarnation);
+        let assigned = AssignedBatch::new(&append.batch, base_offset, self.shared.leader_epoch);
         if append.timestamp_type == TimestampType::LogAppendTime { assigned.stamped(now.wall_ms) } else { assigned }
     }
 
@@ -320,9 +320,9 @@ impl PartitionOwner {
 
     fn buffer_marker(&self, marker: &marker::Marker, written: &AppendedMarker, now: Now, buffer: &mut TurnBuffer) {
         let stamped = self.source.timestamp_type == TimestampType::LogAppendTime;
-        let bytes = marker::write(marker, written.offset, self.settings.incarnation, now.wall_ms, stamped);
+        let bytes = marker::write(marker, written.offset, self.shared.leader_epoch, now.wall_ms, stamped);
         let bytes = Bytes::copy_from_slice(&bytes);
-        buffer.batches.push(AssignedBatch::new(&bytes, written.offset, self.settings.incarnation));
+        buffer.batches.push(AssignedBatch::new(&bytes, written.offset, self.shared.leader_epoch));
         buffer.counted.push(Counted::marker(marker.producer, marker.outcome));
         buffer.aborted.extend(written.aborted);
         buffer.marker_end = Some(self.engine.log_end());

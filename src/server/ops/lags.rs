@@ -201,6 +201,7 @@ mod tests {
             name: TopicName::from(name),
             parts: parts.iter().copied().map(PartitionId).collect(),
             settings: TopicSettings::default(),
+            raised_epoch: None,
         };
         Catalog::of([topic(1, "a", &[1, 2]), topic(2, "b", &[3]), topic(3, "other", &[4])])
     }

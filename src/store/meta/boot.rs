@@ -8,6 +8,7 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
 use super::failure::write_error;
 use super::{Meta, WalFile, copied, schema, sql_error, truncate_wal};
+use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use crate::engine::log::Incarnations;
 use crate::engine::log::incarnations::Range;
 use crate::store::StoreError;
@@ -31,7 +32,7 @@ const SHARES: &str = "
 /// What startup learned from opening `meta.db`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Boot {
-    /// This incarnation and the earlier ones. The incarnation is the leader epoch of every new batch and marker.
+    /// This incarnation and the earlier ones. The incarnation is the leader epoch of the existing topics.
     pub starts: Incarnations,
     /// Whether the previous shutdown was clean.
     pub clean: bool,
@@ -216,6 +217,17 @@ fn store(db: &Connection, starts: &Incarnations, cluster_id: &str) -> Result<(),
         params![starts.current(), cluster_id],
     )?;
     Ok(())
+}
+
+/// Writes a raised leader epoch among `rows` inside the caller's transaction. Returns whether there was one.
+///
+/// It replaces the stored incarnation, so every release starts from it. It bypasses the journal, because a startup picks its
+/// incarnation before it replays that.
+pub(super) fn write_epoch(db: &Connection, rows: &Rows) -> Result<bool, rusqlite::Error> {
+    let Some(RowValue::LeaderEpoch(epoch)) = rows.get(&RowKey::LeaderEpoch) else { return Ok(false) };
+    db.execute("UPDATE boot SET incarnation = ?1", [epoch])?;
+    db.execute("UPDATE birth SET incarnation = ?1", [epoch])?;
+    Ok(true)
 }
 
 /// A new `meta.db` next to existing records means that the real one was lost, along with their topics and producers.

@@ -131,15 +131,16 @@ impl Meta {
         let number = self.written.saturating_add(1);
         let commit = redo::encode(number, rows)?;
         self.db.prepare_cached("BEGIN")?.raw_execute()?;
-        let has_access = access::write(&self.db, &*self.disk, rows)?
+        let bypasses_journal = access::write(&self.db, &*self.disk, rows)?
             | quotas::write(&self.db, rows)?
-            | subscriptions::write(&self.db, rows)?;
+            | subscriptions::write(&self.db, rows)?
+            | boot::write_epoch(&self.db, rows)?;
         redo::execute(&self.db, &commit)?;
         if self.is_journaled {
             set_applied(&self.db, number)?;
         }
         self.db.prepare_cached("COMMIT")?.raw_execute()?;
-        self.redo = (self.is_journaled && !has_access).then_some(commit);
+        self.redo = (self.is_journaled && !bypasses_journal).then_some(commit);
         Ok(())
     }
 }
@@ -255,6 +256,7 @@ fn may_use_reserve(rows: &Rows) -> bool {
         // A quota slows down the client that is filling the disk.
         RowKey::Quota(_) => true,
         RowKey::IdCounters
+        | RowKey::LeaderEpoch
         | RowKey::Topic(_)
         | RowKey::Group(_)
         | RowKey::Member(..)

@@ -67,7 +67,7 @@ const SQL: [&str; 24] = [
     "DELETE FROM grp_config WHERE grp = ?1",
 ];
 
-/// Encodes all rows but those of the access snapshot, which never leave `meta.db`.
+/// Encodes all rows but the leader epoch and those of the access snapshot, which never leave `meta.db`.
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
     let mut out = BodyWriter::new(VERSION);
     out.ulong(number);
@@ -163,7 +163,8 @@ fn put(out: &mut BodyWriter, key: &RowKey, value: &RowValue) -> Result<(), Error
             Statement::PutMarkers,
             &[Integer(decision_id.cast_signed()), Blob(&body::pending_markers_bytes(markers))],
         ),
-        (RowKey::Acl(_), RowValue::Acl)
+        (RowKey::LeaderEpoch, RowValue::LeaderEpoch(_))
+        | (RowKey::Acl(_), RowValue::Acl)
         | (RowKey::Credential(..), RowValue::Credential(_))
         | (RowKey::Quota(_), RowValue::Quota(_))
         | (RowKey::Subscription(_), RowValue::Subscription(_))
@@ -203,6 +204,7 @@ fn remove(out: &mut BodyWriter, key: &RowKey) {
         }
         RowKey::PendingMarkers(decision_id) => add(out, Statement::DropMarkers, &[Integer(decision_id.cast_signed())]),
         RowKey::IdCounters
+        | RowKey::LeaderEpoch
         | RowKey::Acl(_)
         | RowKey::Credential(..)
         | RowKey::SaltSecret

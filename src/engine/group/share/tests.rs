@@ -218,7 +218,13 @@ proptest! {
 
 fn catalog(partitions: i64) -> Catalog {
     let parts = (0..partitions).map(PartitionId).collect();
-    Catalog::of([Topic { id: TopicId([7; 16]), name: "t".into(), parts, settings: TopicSettings::default() }])
+    Catalog::of([Topic {
+        id: TopicId([7; 16]),
+        name: "t".into(),
+        parts,
+        settings: TopicSettings::default(),
+        raised_epoch: None,
+    }])
 }
 
 #[test]

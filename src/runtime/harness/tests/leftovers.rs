@@ -194,7 +194,7 @@ fn rows_older_than_the_log_are_reported() {
     harness.kill_and_restart();
     assert_eq!(harness.availability(parts[0]), Availability::Damaged);
     let lifecycle = &harness.parts.get(&parts[0]).unwrap().lifecycle;
-    let why = "t-0: written by start 1, which meta.db does not know: meta.db is older than the logs; restore the newer \
+    let why = "t-0: written in leader epoch 1, which meta.db does not know: meta.db is older than the logs; restore the newer \
                one; nothing of it is served";
     assert_eq!(lifecycle.why_damaged(), Some(why));
 }

@@ -8,7 +8,7 @@ fn damaged_and_gone_are_final() {
         Unloaded | Damaged | Gone => Published::unavailable(availability),
     };
     let check = |steps: &[Availability], last: Availability| {
-        let shared = SharedPartition::unloaded();
+        let shared = SharedPartition::unloaded(0);
         steps.iter().for_each(|step| shared.publish(view(*step)));
         assert_eq!(shared.published(), view(last), "{steps:?}");
     };
@@ -23,7 +23,7 @@ fn damaged_and_gone_are_final() {
 
 #[test]
 fn a_sync_in_flight_does_not_bring_a_damaged_partition_back() {
-    let shared = SharedPartition::unloaded();
+    let shared = SharedPartition::unloaded(0);
     shared.publish(Published::open(0, 5, 5, None));
     shared.publish(Published::unavailable(Availability::Damaged));
     assert!(crate::runtime::group_commit::publish_flushed(&shared, Published::open(0, 9, 9, None)).is_empty());
@@ -32,7 +32,7 @@ fn a_sync_in_flight_does_not_bring_a_damaged_partition_back() {
 
 #[test]
 fn a_late_view_does_not_replace_the_oldest_open_transaction() {
-    let shared = SharedPartition::unloaded();
+    let shared = SharedPartition::unloaded(0);
     let holder = OldestOpen { producer: Producer { id: 1, epoch: 0 }, started_wall_ms: 7 };
     shared.publish(Published::open(0, 9, 9, None));
     shared.publish(Published::open(0, 5, 3, Some(holder)));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::super::{CoordinatorStore, Meta, read_cluster_id};
 use super::*;
+use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
 use crate::store::os_disk::OsDisk;
 
 const WALL_MS: i64 = 1_767_225_600_000;
@@ -127,4 +128,16 @@ fn an_accepted_copy_of_a_stopped_directory_stays_as_after_a_stop() {
     accept_copy(root.path()).unwrap();
     assert_eq!(std::fs::metadata(root.path().join("meta.db-wal")).map_or(0, |log| log.len()), 0);
     assert_eq!(read_cluster_id(root.path()).unwrap().as_deref(), Some("cluster"));
+}
+
+#[test]
+fn a_copy_is_still_refused_after_a_deletion_has_raised_the_epoch() {
+    let home = tempfile::tempdir().unwrap();
+    let (data, copied) = (home.path().join("data"), home.path().join("copied"));
+    let mut meta = open(&data).unwrap();
+    let mut rows = Rows::default();
+    rows.put(RowKey::LeaderEpoch, Some(RowValue::LeaderEpoch(1 << 30)));
+    meta.commit(&rows).unwrap();
+    copy(&data, &copied, BOTH);
+    assert!(is_refused(&copied));
 }
