@@ -1,14 +1,13 @@
 //! Fills a topic of which 1 % is live, has it compacted, and measures what that costs transactions.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::child::{Server, now};
 use crate::figures::{figure, heading, mib, peak_kib, resident_kib};
+use crate::paired::{Pair, under_load};
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
-use crate::transactions::Producer;
 
 const TOPIC: &str = "table";
 /// How often each key is written.
@@ -18,37 +17,20 @@ const BATCH_RECORDS: u64 = 500;
 const PRODUCERS: i32 = 16;
 /// The time limit for compaction.
 const LIMIT: Duration = Duration::from_secs(3_600);
-const POLL: Duration = Duration::from_millis(200);
 
-/// `time` is how long transactions are counted without the cleaner, before it and again after it.
+/// The broker is compared with one that does not compact. For `time` before and after, neither does, which checks the method.
 pub(crate) fn run(program: &Path, gigabytes: f64, time: Duration) {
     #[expect(clippy::cast_possible_truncation, reason = "a part of a key does not matter")]
     let keys = ((gigabytes * 1e9) as u64 / RECORD_BYTES / VERSIONS).max(1);
     heading(&format!(
         "{gigabytes} GB with {keys} keys, each written {VERSIONS} times; {PRODUCERS} producers beside it"
     ));
-    let server = Server::of(program, &["topics.compaction_check_interval_ms=200"]);
-    assert_eq!(server.connect().create_topic("topic", PRODUCERS), 0, "CreateTopics");
+    let start = || Server::of(program, &["topics.compaction_check_interval_ms=200"]);
+    let (server, control) = (start(), start());
     assert_eq!(server.connect().create_topic_with(TOPIC, 1, &[("retention.ms", "-1")]), 0, "CreateTopics");
     fill(&server, keys);
     let before = size(&server);
-    let (stop, commits) = (AtomicBool::new(false), AtomicU64::new(0));
-    std::thread::scope(|scope| {
-        for part in 0..PRODUCERS {
-            let (mut producer, stop, commits) = (Producer::new(&server, part), &stop, &commits);
-            scope.spawn(move || {
-                while !stop.load(Ordering::Relaxed) {
-                    producer.open();
-                    producer.commit();
-                    commits.fetch_add(1, Ordering::Relaxed);
-                }
-            });
-        }
-        // The producers must stop even if the measurement fails.
-        let measured = scope.spawn(|| measure(&server, &commits, time)).join();
-        stop.store(true, Ordering::Relaxed);
-        measured.unwrap();
-    });
+    under_load(&server, &control, PRODUCERS, |pair| measure(&server, pair, time));
     let after = size(&server);
     figure("size before", &mib(before));
     figure("size after", &format!("{}, {:.2} %", mib(after), 100.0 * after as f64 / before as f64));
@@ -75,43 +57,32 @@ fn fill(server: &Server, keys: u64) {
     figure("time to fill the topic", &format!("{:.1} s", began.elapsed().as_secs_f64()));
 }
 
-fn measure(server: &Server, commits: &AtomicU64, time: Duration) {
-    let rate = |wait: &mut dyn FnMut()| {
-        let (before, began) = (commits.load(Ordering::Relaxed), now());
-        wait();
-        (commits.load(Ordering::Relaxed) - before) as f64 / began.elapsed().as_secs_f64()
+fn measure(server: &Server, pair: &Pair, time: Duration) {
+    let without_cleaner = || {
+        let began = now();
+        pair.rounds(|| began.elapsed() >= time).summary()
     };
-    let first = rate(&mut || std::thread::sleep(time));
+    figure("transactions a second before it, against the other broker", &without_cleaner());
     let (idle_kib, peak_before_kib, began) = (resident_kib(server.pid()), peak_kib(server.pid()), now());
     let mut busy_kib = idle_kib;
-    let during = rate(&mut || {
-        let settings = [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1")];
-        assert_eq!(server.connect().set_topic(TOPIC, &settings), 0, "IncrementalAlterConfigs");
-        while server.metrics().unwrap()["oncelog_compaction_passes_total"] == 0.0 || is_dirty(server) {
-            assert!(began.elapsed() < LIMIT, "compaction does not end: {}", server.log());
-            busy_kib = busy_kib.max(resident_kib(server.pid()));
-            std::thread::sleep(POLL);
-        }
+    let settings = [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1")];
+    assert_eq!(server.connect().set_topic(TOPIC, &settings), 0, "IncrementalAlterConfigs");
+    let during = pair.rounds(|| {
+        assert!(began.elapsed() < LIMIT, "compaction does not end: {}", server.log());
+        busy_kib = busy_kib.max(resident_kib(server.pid()));
+        let metrics = server.metrics().unwrap();
+        metrics["oncelog_compaction_passes_total"] > 0.0 && metrics["oncelog_compaction_dirty_bytes"] == 0.0
     });
-    let (took, metrics) = (began.elapsed(), server.metrics().unwrap());
-    let last = rate(&mut || std::thread::sleep(time));
-    figure("time to compact it", &format!("{:.1} s", took.as_secs_f64()));
-    figure("passes", &metrics["oncelog_compaction_passes_total"].to_string());
+    figure("during compaction", &during.summary());
+    figure("after it", &without_cleaner());
+    figure("time to compact it, without the other broker's turns", &format!("{} s", during.subject_time().as_secs()));
+    figure("passes", &server.metrics().unwrap()["oncelog_compaction_passes_total"].to_string());
     figure("resident memory before compaction", &mib(idle_kib << 10));
     figure("most resident memory seen during it", &mib(busy_kib << 10));
     figure(
         "peak memory of the process before and after it",
         &format!("{}, {}", mib(peak_before_kib << 10), mib(peak_kib(server.pid()) << 10)),
     );
-    figure("transactions a second before and after", &format!("{first:.0}, {last:.0}"));
-    figure(
-        "transactions a second during",
-        &format!("{during:.0}, {:+.1} %", 100.0 * (during / first.midpoint(last) - 1.0)),
-    );
-}
-
-fn is_dirty(server: &Server) -> bool {
-    server.metrics().unwrap()["oncelog_compaction_dirty_bytes"] > 0.0
 }
 
 /// The total size of the topic's segments.

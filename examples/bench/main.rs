@@ -32,6 +32,7 @@ mod figures;
 mod fill;
 mod load;
 mod noise;
+mod paired;
 #[path = "../../tests/it/raw/mod.rs"]
 #[allow(dead_code, reason = "all that can be asked of a broker, whichever of it is asked")]
 mod raw;
@@ -59,7 +60,7 @@ fn main() {
         transactional_percent: number(&mut words, "--transactional", 25),
     };
     let (rounds, seconds) = if matches!(mode, Some(Mode::Costs)) { (2, 2.0) } else { (20, 75.0) };
-    let seconds = if matches!(mode, Some(Mode::Compaction)) { 10.0 } else { seconds };
+    let seconds = if matches!(mode, Some(Mode::Compaction)) { 60.0 } else { seconds };
     let rounds = number(&mut words, "--rounds", rounds);
     let only = option::<String>(&mut words, "--only");
     let ids = number(&mut words, "--ids", 100_000);
