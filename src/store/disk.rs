@@ -52,6 +52,11 @@ pub trait File: Send + Sync {
 
     /// Asks the kernel to evict the whole file from the page cache. Evicting a range would leave large folios behind.
     fn drop_cache(&self) -> io::Result<()>;
+
+    /// Asks the kernel to read no more through this handle than is requested.
+    fn stop_readahead(&self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Implements [`File::write_through`] without direct I/O.

@@ -310,4 +310,8 @@ impl File for FaultyFile {
     fn drop_cache(&self) -> io::Result<()> {
         self.inner.drop_cache()
     }
+
+    fn stop_readahead(&self) -> io::Result<()> {
+        self.inner.stop_readahead()
+    }
 }

@@ -367,6 +367,10 @@ impl File for OsFile {
     fn drop_cache(&self) -> io::Result<()> {
         Ok(rustix::fs::fadvise(&self.fd, 0, None, Advice::DontNeed)?)
     }
+
+    fn stop_readahead(&self) -> io::Result<()> {
+        Ok(rustix::fs::fadvise(&self.fd, 0, None, Advice::Random)?)
+    }
 }
 
 fn bytes(size: i64) -> io::Result<u64> {

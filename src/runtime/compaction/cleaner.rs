@@ -26,6 +26,9 @@ const NICENESS: i32 = 10;
 
 const STEP_BYTES: u64 = 256 << 10;
 
+/// A step counts as at most this much work. One that took longer has waited, for example while the process was suspended.
+const LONGEST_STEP: Duration = Duration::from_millis(100);
+
 /// The longest wait between two checks for shutdown.
 const PATIENCE: Duration = Duration::from_millis(50);
 
@@ -260,7 +263,7 @@ impl Cleaner {
 
 /// Returns the pause that makes `worked` the given share of the time.
 fn rest_after(worked: Duration, percent: u32) -> Duration {
-    worked.saturating_mul(100_u32.saturating_sub(percent)).checked_div(percent).unwrap_or_default()
+    worked.min(LONGEST_STEP).saturating_mul(100_u32.saturating_sub(percent)).checked_div(percent).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -272,5 +275,10 @@ mod tests {
         for (percent, rest_ms) in [(100, 0), (50, 30), (15, 170), (1, 2_970)] {
             assert_eq!(rest_after(Duration::from_millis(30), percent), Duration::from_millis(rest_ms), "{percent} %");
         }
+    }
+
+    #[test]
+    fn a_stalled_step_does_not_stop_compaction_for_long() {
+        assert_eq!(rest_after(Duration::from_secs(600), 10), Duration::from_millis(900));
     }
 }

@@ -44,6 +44,8 @@ pub(super) struct Batches {
 impl Batches {
     pub(super) fn new(segment: &Arc<Segment>, end: Offset) -> Result<Self, StoreError> {
         let file = open(segment)?;
+        // Readahead would keep the disk busy while the cleaner rests, and commits would wait behind its large requests.
+        file.stop_readahead().map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
         let window = window(segment, Arc::clone(&file), WALK_BYTES);
         let expected = Expected { next_offset: segment.base, leader_epoch: 0 };
         Ok(Self { segment: Arc::clone(segment), file, window, pos: 0, next_pos: 0, expected, end, has_gaps: false })
