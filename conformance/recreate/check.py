@@ -178,8 +178,9 @@ CASES = [
 def expected(case: Case, client: str, offer_ids: str, is_ours: bool) -> str:
     if client == "franz-go" and offer_ids == "always" and case.change is not restore:
         return STOPS
-    # Apache Kafka gives every new topic the same leader epoch.
-    return SKIPS if not is_ours and case.change is recreate and case.count > OLD else ALL
+    # Apache Kafka gives every new topic the same leader epoch, and franz-go ignores the epoch of a recreated one.
+    notices = is_ours and client != "franz-go"
+    return SKIPS if not notices and case.change is recreate and case.count > OLD else ALL
 
 
 def play(broker: Broker, cache: Path, case: Case) -> dict[str, str]:
