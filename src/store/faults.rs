@@ -290,7 +290,8 @@ impl File for FaultyFile {
 
     fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
         self.faults.check(Operation::Read, &self.path)?;
-        self.inner.send_to(socket, pos, len)
+        // One call sends everything if the peer keeps up, and would then miss a fault that is added meanwhile.
+        self.inner.send_to(socket, pos, len.min(1 << 20))
     }
 
     fn size(&self) -> io::Result<u64> {
