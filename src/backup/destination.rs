@@ -5,20 +5,17 @@ use std::io;
 use std::path::Path;
 
 use super::manifest::{self, Manifest};
+use super::print_progress;
 use super::restore::{OldData, UNFINISHED_FILE};
-use super::{META, META_WAL, print_progress};
 use crate::config::CERTS_DIR;
-use crate::engine::log::segments::{is_deleted_dir, parse_file_name};
-use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-use crate::store::journal::is_journal_file;
-use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, is_partition};
-use crate::store::meta::STOPPED;
+use crate::engine::log::segments::is_deleted_dir;
+use crate::store::disk::Disk;
+use crate::store::log::is_partition;
+use crate::store::names::{LOCK, META, METADATA_FILE, STOPPED, partition_file, root_file};
 use crate::store::os_disk::OsDisk;
 
 /// A directory that holds only these names counts as empty.
-const IGNORED_NAMES: &[&str] = &["lost+found", ".lock", STOPPED, CERTS_DIR];
-/// The broker's files outside its partition directories.
-const BROKER_FILES: &[&str] = &[META, META_WAL, "meta.db-shm", "meta.db-journal", "reserve.bin", STOPPED];
+const IGNORED_NAMES: &[&str] = &["lost+found", LOCK, STOPPED, CERTS_DIR];
 
 /// Refuses a destination that is itself a backup or is inside the backup to restore. Changes nothing.
 pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String> {
@@ -66,7 +63,7 @@ pub(super) fn clear(
     }
     let wanted: BTreeSet<&str> = manifest.files.iter().filter_map(|file| file.path.split('/').next()).collect();
     let mut removable = Vec::new();
-    for name in names.iter().filter(|name| *name != UNFINISHED_FILE) {
+    for name in names.iter().filter(|name| ![UNFINISHED_FILE, LOCK].contains(&name.as_str())) {
         let path = data_dir.join(name);
         if is_broker_data(&path, name).map_err(failed)? {
             removable.push(name);
@@ -87,26 +84,16 @@ pub(super) fn clear(
 fn is_broker_data(path: &Path, name: &str) -> io::Result<bool> {
     let kind = std::fs::symlink_metadata(path)?.file_type();
     if !kind.is_dir() {
-        let name = name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name);
-        return Ok(BROKER_FILES.contains(&name) || is_journal_file(name));
+        return Ok(root_file(name).is_some());
     }
     if !is_partition(name) && !is_deleted_dir(name) {
         return Ok(false);
     }
     for entry in std::fs::read_dir(path)? {
         let entry = entry?;
-        if !entry.file_type()?.is_file() || !entry.file_name().to_str().is_some_and(is_partition_file) {
+        if !entry.file_type()?.is_file() || entry.file_name().to_str().and_then(partition_file).is_none() {
             return Ok(false);
         }
     }
     Ok(true)
-}
-
-fn is_partition_file(name: &str) -> bool {
-    let name = name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name);
-    let is_of_recovery = || {
-        (name.ends_with(".torn") || name.ends_with(".reached"))
-            && name.bytes().take(20).all(|byte| byte.is_ascii_digit())
-    };
-    [METADATA_FILE, EPOCHS_FILE, COUNTS_FILE].contains(&name) || parse_file_name(name).is_some() || is_of_recovery()
 }

@@ -24,8 +24,8 @@ use crate::clock::Clock;
 use crate::engine::log::segments::{FileKind, file_name};
 use crate::http::backup::{BackupLease, BackupStart};
 use crate::store::disk::Disk;
-use crate::store::journal::is_kept_file;
 use crate::store::meta::accept_copy;
+use crate::store::names::{InBackup, META, META_WAL, root_file};
 use crate::store::os_disk::OsDisk;
 pub use lease::AdminAccess;
 use lease::Lease;
@@ -35,8 +35,6 @@ use partition::PartitionCopy;
 pub use restore::{OldData, refuse_unfinished, restore};
 use target::BackupDir;
 
-const META: &str = "meta.db";
-const META_WAL: &str = "meta.db-wal";
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Copies the data directory of the broker at `admin` to `target` and returns a summary to print. `data_dir` is tried
@@ -121,7 +119,7 @@ fn copy_kept(root: &Path, backup_dir: &BackupDir, lease: &Lease) -> Result<Vec<B
     let failed = |error: io::Error| format!("{}: {error}", root.display());
     let from = OsDisk::read_only(root).map_err(failed)?;
     let names = from.list(Path::new("")).map_err(failed)?;
-    let kept = names.iter().filter(|name| is_kept_file(name)).map(Path::new);
+    let kept = names.iter().filter(|name| root_file(name) == Some(InBackup::Whole)).map(Path::new);
     kept.map(|name| copy::copy(&from, &backup_dir.disk, name, name, None, &|| lease.check_active())).collect()
 }
 

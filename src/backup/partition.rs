@@ -11,7 +11,8 @@ use crate::engine::log::epochs::{read_partition_metadata, read_topic_id};
 use crate::engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
 use crate::http::backup::PartitionFiles;
 use crate::store::disk::Disk;
-use crate::store::log::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, PROGRESS_FILE, TxnIndexCopies, is_swap_file};
+use crate::store::log::TxnIndexCopies;
+use crate::store::names::{COUNTS_FILE, InBackup, METADATA_FILE, partition_file};
 use crate::store::os_disk::OsDisk;
 
 pub(super) struct PartitionCopy<'a> {
@@ -47,8 +48,7 @@ impl<'a> PartitionCopy<'a> {
         for offset in of(FileKind::Snapshot).filter(|offset| self.files.end.is_none_or(|end| *offset <= end)) {
             self.copy_small(&file_name(offset, FileKind::Snapshot))?;
         }
-        let notes = names.iter().map(String::as_str).filter(|name| name.ends_with(".reached") || is_swap_file(name));
-        for name in [METADATA_FILE, EPOCHS_FILE, PROGRESS_FILE].into_iter().chain(notes) {
+        for name in names.iter().filter(|name| partition_file(name) == Some(InBackup::Whole)) {
             self.copy_small(name)?;
         }
         let segments: BTreeSet<i64> = of(FileKind::Log).filter(|base| (first..=active).contains(base)).collect();

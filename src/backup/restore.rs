@@ -10,11 +10,11 @@ use super::{META, META_WAL, interruptible, size};
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::store::dir_lock::DirLock;
 use crate::store::disk::{Disk, File};
+use crate::store::names::LOCK;
 use crate::store::os_disk::OsDisk;
 
 /// This file exists during a restore and remains if the restore is interrupted.
 pub(super) const UNFINISHED_FILE: &str = "restore.unfinished";
-const LOCK: &str = ".lock";
 /// The position of the first byte that a batch's checksum covers.
 const CRC_START: u64 = 21;
 

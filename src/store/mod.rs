@@ -13,6 +13,7 @@ pub mod journal;
 pub mod log;
 pub mod mem_disk;
 pub mod meta;
+pub mod names;
 pub mod os_disk;
 pub mod parallel;
 pub mod space;

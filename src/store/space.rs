@@ -14,8 +14,7 @@ use parking_lot::Mutex;
 
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-
-const RESERVE: &str = "reserve.bin";
+use crate::store::names::RESERVE;
 
 /// The default low threshold is the disk's size divided by this.
 const LOW_DIVISOR: u64 = 20;

@@ -26,13 +26,8 @@ use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text
 use crate::store::log::txn_indexes::{are_complete, rebuild};
 use crate::store::log::window::{Walked, as_u64};
 use crate::store::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog};
-
-pub const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
-
-/// The file that holds the topic's id.
-pub const METADATA_FILE: &str = "partition.metadata";
-
-const PROVEN_END_SUFFIX: &str = ".reached";
+use crate::store::names::PROVEN_END_SUFFIX;
+pub use crate::store::names::{EPOCHS_FILE, METADATA_FILE};
 
 /// What `meta.db` and the journal know about a log before it is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

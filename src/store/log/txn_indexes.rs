@@ -21,9 +21,7 @@ use crate::store::log::replay::{Replay, visit};
 use crate::store::log::segment::{LogDir, Segment, path_text};
 use crate::store::log::window::{Walked, as_u64};
 use crate::store::log::{FileState, Log, ReadMode};
-
-/// The file of entry counts. Like Kafka's checkpoint files, it has a version, a line count, and then one line per item.
-pub const COUNTS_FILE: &str = "txnindex-checkpoint";
+pub use crate::store::names::COUNTS_FILE;
 
 const WALK_BYTES: usize = 16 * 1024;
 

@@ -18,6 +18,8 @@ use super::failure::write_error;
 use super::{checkpoint, journal, sql_error};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, replace_file};
+use crate::store::names::META;
+pub use crate::store::names::STOPPED;
 use crate::store::os_disk::OsDisk;
 
 /// Older releases ignore this table. After one has run, the incarnation here differs from that in `boot` and the row is
@@ -25,11 +27,6 @@ use crate::store::os_disk::OsDisk;
 const BIRTH: &str =
     "CREATE TABLE IF NOT EXISTS birth (one INTEGER PRIMARY KEY CHECK (one = 1), incarnation INTEGER NOT NULL,
                                                         born_ns INTEGER NOT NULL)";
-
-const META: &str = "meta.db";
-
-/// This file holds the incarnation that shut down cleanly. It exists only until the next startup.
-pub const STOPPED: &str = "stopped";
 
 /// The facts that are read from the directory before `meta.db` is opened.
 #[derive(Debug, Clone, Copy)]

@@ -7,9 +7,8 @@ use rusqlite::{Error, ErrorCode, ffi};
 
 use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::names::PROBE;
 
-/// A temporary file that tests for free space.
-const PROBE: &str = "room.tmp";
 /// The probe is larger than any single write of SQLite.
 const PROBE_BYTES: usize = 64 << 10;
 

@@ -29,9 +29,7 @@ use crate::engine::batch::HEADER_BYTES;
 use crate::engine::compaction::{Compaction, Need, Progress, SegmentTimes};
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-
-/// The file that stores a log's [`Progress`].
-pub const PROGRESS_FILE: &str = "compaction-checkpoint";
+pub use crate::store::names::PROGRESS_FILE;
 
 /// Reads a log's progress. If the file is missing, invalid or ahead of the segments, compaction starts over.
 pub(super) fn read_progress(location: &LogDir, active_base: Offset) -> Result<Progress, StoreError> {

@@ -28,9 +28,7 @@ use crate::store::log::open::size_of_segment;
 use crate::store::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::store::log::window::{Walked, as_u64};
 use crate::store::log::{FileState, Log, LogReader, ReadMode};
-
-const CLEANED_SUFFIX: &str = ".cleaned";
-const SWAP_SUFFIX: &str = ".swap";
+use crate::store::names::{CLEANED_SUFFIX, SWAP_SUFFIX};
 
 /// The files that a pass writes for a segment.
 pub(super) const CLEANED_KINDS: [FileKind; 3] = [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex];

@@ -1,0 +1,165 @@
+//! The name of every file that oncelog writes in a data directory. docs/format.md describes their contents.
+//!
+//! A new file needs a row in [`IN_ROOT`] or [`IN_PARTITION`]. Otherwise `oncelog restore --replace` takes it for
+//! someone else's and refuses the directory, and `oncelog backup` leaves it out.
+
+use crate::engine::log::segments::parse_file_name;
+use crate::store::disk::TEMPORARY_SUFFIX;
+use crate::store::journal::{is_journal_file, is_kept_file};
+
+pub const META: &str = "meta.db";
+pub const META_WAL: &str = "meta.db-wal";
+pub const LOCK: &str = ".lock";
+/// Holds the incarnation that shut down cleanly.
+pub const STOPPED: &str = "stopped";
+pub const RESERVE: &str = "reserve.bin";
+/// A temporary file that tests for free space.
+pub const PROBE: &str = "room.tmp";
+/// Holds the position of the scrub.
+pub const SCRUB_FILE: &str = "scrub-checkpoint";
+
+/// Holds the topic's id.
+pub const METADATA_FILE: &str = "partition.metadata";
+pub const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
+/// Holds the number of entries in each transaction index.
+pub const COUNTS_FILE: &str = "txnindex-checkpoint";
+/// Holds how far a log is compacted.
+pub const PROGRESS_FILE: &str = "compaction-checkpoint";
+
+pub const PROVEN_END_SUFFIX: &str = ".reached";
+pub const TORN_SUFFIX: &str = ".torn";
+/// Ends the name of the bytes that `oncelog repair` took out of a segment.
+pub const REMOVED_SUFFIX: &str = ".removed";
+/// Ends the name of the list of offsets that compaction removed from a segment.
+pub const GAPS_SUFFIX: &str = ".gaps";
+pub const CLEANED_SUFFIX: &str = ".cleaned";
+pub const SWAP_SUFFIX: &str = ".swap";
+
+/// What `oncelog backup` does with a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum InBackup {
+    /// It is copied as it is. The broker replaces it atomically or not at all.
+    Whole,
+    /// It grows or depends on the backup point, so the backup has its own rule for it.
+    ByRule,
+    Absent,
+}
+
+enum Name {
+    Exact(&'static str),
+    /// An offset of twenty digits, any further numbers with a hyphen before each, and this suffix.
+    Numbered(&'static str),
+    Matching(fn(&str) -> bool),
+}
+
+/// The files of the data directory itself. The first row that matches counts.
+const IN_ROOT: &[(Name, InBackup)] = &[
+    (Name::Exact(META), InBackup::ByRule),
+    (Name::Exact(META_WAL), InBackup::ByRule),
+    // SQLite creates these two while it sets a database up, or when another program opens it.
+    (Name::Exact("meta.db-shm"), InBackup::Absent),
+    (Name::Exact("meta.db-journal"), InBackup::Absent),
+    (Name::Matching(is_kept_file), InBackup::Whole),
+    // A running broker has written the journal's contents to the other files too.
+    (Name::Matching(is_journal_file), InBackup::Absent),
+    (Name::Exact(LOCK), InBackup::Absent),
+    (Name::Exact(STOPPED), InBackup::Absent),
+    (Name::Exact(RESERVE), InBackup::Absent),
+    (Name::Exact(PROBE), InBackup::Absent),
+    (Name::Exact(SCRUB_FILE), InBackup::Absent),
+];
+
+/// The files of a partition's directory.
+const IN_PARTITION: &[(Name, InBackup)] = &[
+    (Name::Matching(is_named_by_offset), InBackup::ByRule),
+    (Name::Exact(COUNTS_FILE), InBackup::ByRule),
+    (Name::Exact(METADATA_FILE), InBackup::Whole),
+    (Name::Exact(EPOCHS_FILE), InBackup::Whole),
+    (Name::Exact(PROGRESS_FILE), InBackup::Whole),
+    (Name::Numbered(PROVEN_END_SUFFIX), InBackup::Whole),
+    (Name::Numbered(SWAP_SUFFIX), InBackup::Whole),
+    (Name::Numbered(GAPS_SUFFIX), InBackup::Whole),
+    (Name::Matching(is_cleaned), InBackup::Absent),
+    (Name::Numbered(TORN_SUFFIX), InBackup::Absent),
+    (Name::Numbered(REMOVED_SUFFIX), InBackup::Absent),
+];
+
+/// Looks up a file of the data directory itself. Returns `None` if oncelog writes no such file.
+#[must_use]
+pub fn root_file(name: &str) -> Option<InBackup> {
+    find(IN_ROOT, name)
+}
+
+/// Looks up a file of a partition's directory. Returns `None` if oncelog writes no such file.
+#[must_use]
+pub fn partition_file(name: &str) -> Option<InBackup> {
+    find(IN_PARTITION, name)
+}
+
+/// Any file may be written under a temporary name first.
+fn find(list: &[(Name, InBackup)], name: &str) -> Option<InBackup> {
+    let row = |name: &str| list.iter().find(|(listed, _)| listed.matches(name)).map(|(_, in_backup)| *in_backup);
+    row(name).or_else(|| row(name.strip_suffix(TEMPORARY_SUFFIX)?).map(|_| InBackup::Absent))
+}
+
+impl Name {
+    fn matches(&self, name: &str) -> bool {
+        match self {
+            Self::Exact(exact) => name == *exact,
+            Self::Numbered(suffix) => name.strip_suffix(suffix).is_some_and(is_numbers),
+            Self::Matching(matches) => matches(name),
+        }
+    }
+}
+
+fn is_numbers(text: &str) -> bool {
+    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    text.split('-').next().is_some_and(|offset| offset.len() == 20) && text.split('-').all(is_number)
+}
+
+/// Whether the file is a segment, one of its indexes or a producer snapshot.
+fn is_named_by_offset(name: &str) -> bool {
+    parse_file_name(name).is_some()
+}
+
+fn is_cleaned(name: &str) -> bool {
+    name.strip_suffix(CLEANED_SUFFIX).is_some_and(|name| partition_file(name).is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::InBackup::{Absent, ByRule, Whole};
+    use super::*;
+
+    #[test]
+    fn only_our_own_names_are_known() {
+        for (name, expected) in [
+            ("meta.db", Some(ByRule)),
+            ("journal-7-ab12.kept", Some(Whole)),
+            ("journal-7-ab12.kept.tmp", Some(Absent)),
+            ("scrub-checkpoint", Some(Absent)),
+            ("room.tmp", Some(Absent)),
+            ("notes.tmp", None),
+            ("meta.db.old", None),
+            ("partition.metadata", None),
+        ] {
+            assert_eq!(root_file(name), expected, "{name}");
+        }
+        for (name, expected) in [
+            ("00000000000000000007.log", Some(ByRule)),
+            ("00000000000000000007.timeindex.cleaned", Some(Absent)),
+            ("00000000000000000007-4096.gaps", Some(Whole)),
+            ("00000000000000000007-00000000000000000009.swap", Some(Whole)),
+            ("00000000000000000007-12.torn", Some(Absent)),
+            ("compaction-checkpoint", Some(Whole)),
+            ("compaction-checkpoint.tmp", Some(Absent)),
+            ("00000000000000000007.log.bak", None),
+            ("00000000000000000007-.gaps", None),
+            ("7-4096.gaps", None),
+            ("notes.cleaned", None),
+            ("meta.db", None),
+        ] {
+            assert_eq!(partition_file(name), expected, "{name}");
+        }
+    }
+}
