@@ -43,9 +43,13 @@ pub enum Bug {
     OldRowsOverNew,
     /// A journal group from an earlier incarnation is accepted because its checksum is valid.
     OldGenerationRead,
+    /// A partition that cannot be opened reports every seal at offset 0, so its marker is skipped.
+    UnopenedSealedAtZero,
+    /// A flush of the whole file system is trusted although an earlier one failed.
+    SyncfsErrorForgotten,
 }
 
-/// Every bug, and its name on the command line.
+/// The bugs that random seeds must find, each with its name on the command line.
 pub const ALL: [(Bug, &str); 19] = [
     (Bug::MarkersBeforeDecision, "markers-before-decision"),
     (Bug::AnswerBeforeStore, "answer-before-store"),
@@ -67,6 +71,10 @@ pub const ALL: [(Bug, &str); 19] = [
     (Bug::OldRowsOverNew, "old-rows-over-new"),
     (Bug::OldGenerationRead, "old-generation-read"),
 ];
+
+/// The bugs that take a failure for an answer, which the simulator's sweep must find.
+pub const OF_FAILURES: [(Bug, &str); 2] =
+    [(Bug::UnopenedSealedAtZero, "unopened-sealed-at-zero"), (Bug::SyncfsErrorForgotten, "syncfs-error-forgotten")];
 
 /// Whether the bug is enabled, which it never is outside the simulator.
 #[cfg(not(simulator))]

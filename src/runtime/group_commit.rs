@@ -25,7 +25,7 @@ use crate::runtime::partition::published::{Availability, Published, SharedPartit
 use crate::runtime::router::Router;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
-use crate::store::journal::{Group, Journal};
+use crate::store::journal::{Group, Journal, Settlement};
 use crate::store::space::{Space, SpaceLevel};
 
 /// Entries without a waiter are written with the next group, or after this long.
@@ -37,7 +37,7 @@ const LINGER: Duration = Duration::from_millis(4);
 /// The writer waits for more entries only if at least this many transactions are active.
 const LINGER_TRANSACTIONS: usize = 8;
 /// With at least this many files, one flush of the whole file system is cheaper than one for each.
-const SYNC_ALL_FILES: usize = 32;
+const SYNC_ALL_FILES: usize = if cfg!(simulator) { 2 } else { 32 };
 
 /// Flushes every commit that `meta.db` has written so far.
 pub type FlushRows = Box<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
@@ -431,19 +431,30 @@ impl GroupCommit {
 
     /// Flushes the files of all groups written so far. Only one thread may do so at a time.
     pub fn settle(&self) -> Result<(), StoreError> {
-        let Some(settlement) = self.state.lock().journal.next_settlement() else { return Ok(()) };
+        self.next_settlement().map_or(Ok(()), |settlement| self.flush_settlement(&settlement))
+    }
+
+    /// See [`Journal::next_settlement`].
+    #[must_use]
+    pub fn next_settlement(&self) -> Option<Settlement> {
+        self.state.lock().journal.next_settlement()
+    }
+
+    /// Flushes the files of a settlement. Logs may be written meanwhile.
+    pub fn flush_settlement(&self, settlement: &Settlement) -> Result<(), StoreError> {
         let disk = &self.storage.disk;
         let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));
         let has_many = settlement.logs.len() >= SYNC_ALL_FILES && disk.trusts_sync_all();
         // A flush of the whole file system can fail because of another program's file. Our files are then flushed one
-        // by one, which still reports their own errors.
+        // by one, which still reports their own errors. So are those of all later settlements, because the failure may
+        // have hit a log that is not in this one.
         if !has_many || self.timed(SyncedFile::Log, sync_all).is_err() {
             settlement.logs.iter().try_for_each(|job| self.timed(SyncedFile::Log, || job.run()))?;
         }
         if settlement.flushes_rows {
             self.timed(SyncedFile::MetaDb, &self.storage.flush_rows)?;
         }
-        self.state.lock().journal.settled(&settlement);
+        self.state.lock().journal.settled(settlement);
         Ok(())
     }
 

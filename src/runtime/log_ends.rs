@@ -32,7 +32,7 @@ impl LogEnds {
 
 impl Broker {
     /// Derives the offsets of unopened partitions from file names and sizes, and omits those that need recovery first.
-    /// None has an open transaction, because startup opens all that may. A damaged partition reports its last known
+    /// It also omits those with a transaction that startup could not open. A damaged partition reports its last known
     /// end.
     pub async fn closed_ends(&self, parts: Vec<PartitionId>) -> BTreeMap<PartitionId, LogEnds> {
         let router = Arc::clone(self.router());
@@ -54,7 +54,7 @@ fn closed_end(router: &Router, part: PartitionId) -> Option<LogEnds> {
         let end = row.point.map_or(0, |point| point.synced_offset).max(view.high_watermark);
         return Some(LogEnds::closed(row.log_start, end));
     }
-    let source = router.partitions.unopened(&slot)?;
+    let source = router.partitions.unopened(&slot).filter(|_| view.oldest_open.is_none())?;
     match end_of(&*source.disk, &source.dir, source.row.point) {
         Ok(end) => end.map(|end| LogEnds::closed(source.row.log_start, end)),
         Err(error) => {

@@ -138,16 +138,18 @@ impl Partitions {
         self.put_slot(part, shared, lifecycle);
     }
 
-    /// Adds a partition that recovery has loaded. It is not served until the markers in `backlog` are written.
+    /// Adds a partition that recovery has loaded. It is not served until the markers in `backlog` are written, and
+    /// the transactions that are still open after them and are not in `known` are aborted.
     pub fn add_loaded(
         &self,
         part: PartitionId,
         shared: Arc<SharedPartition>,
         owner: PartitionOwner,
+        known: Vec<Producer>,
         backlog: MarkerBacklog,
     ) {
-        let lifecycle =
-            Lifecycle::loaded(owner, self.settings.clone(), Arc::clone(&shared)).with_pending_markers(backlog);
+        let lifecycle = Lifecycle::loaded(owner, self.settings.clone(), Arc::clone(&shared));
+        let lifecycle = lifecycle.with_known_open(known).with_pending_markers(backlog);
         self.put_slot(part, shared, lifecycle);
     }
 
@@ -205,16 +207,15 @@ impl Partitions {
 
     /// Completes the removal of deleted partitions that used `dir`. This must precede opening a new partition there, or
     /// the old owner's last turn could write into the new directory.
-    pub(in crate::runtime) fn finish_drops(&self, dir: &Path) -> Result<(), StoreError> {
+    pub(in crate::runtime) fn finish_drops(&self, dir: &Path) {
         let deleted: Vec<Arc<Slot>> =
             self.deleted.lock().iter().filter(|deleted| deleted.dir == dir).map(Arc::clone).collect();
         for slot in &deleted {
             let mut lifecycle = slot.lifecycle.lock();
-            lifecycle.turn(vec![PartitionMessage::Drop], self.clock.now())?;
+            lifecycle.drop_files();
             self.damages.lock().remove(&lifecycle.part());
         }
         self.deleted.lock().retain(|slot| !deleted.iter().any(|gone| Arc::ptr_eq(gone, slot)));
-        Ok(())
     }
 }
 
@@ -428,7 +429,7 @@ impl Partitions {
     ) -> Result<Option<PendingFlush>, StoreError> {
         let writing = self.settings.backups.writing();
         if slot.lifecycle.lock().is_unloaded() {
-            self.finish_drops(&slot.dir)?;
+            self.finish_drops(&slot.dir);
         }
         let mut lifecycle = slot.lifecycle.lock();
         let was_damaged = lifecycle.why_damaged().is_some();
@@ -482,7 +483,7 @@ impl Partitions {
         }
     }
 
-    /// Wakes the partitions that wait for disk space.
+    /// Wakes the partitions that have work to retry; see [`Lifecycle::waits_for_space`].
     pub fn retry_after_full_disk(&self, router: &Router) {
         for part in std::mem::take(&mut *self.waiting_for_space.lock()) {
             self.send(part, PartitionMessage::Load, router);

@@ -75,13 +75,12 @@ impl PartitionRecovery<'_> {
         self.grant(&mut recovered.opened)?;
         for (part, OpenedPartition { shared, owner, backlog }) in recovered.opened {
             log_backlog(part, &backlog);
-            partitions.add_loaded(part, shared, owner, backlog);
+            let known = if backlog.is_empty() { Vec::new() } else { self.open_in(part) };
+            partitions.add_loaded(part, shared, owner, known, backlog);
         }
         for (part, (source, backlog)) in recovered.unopened {
             log_backlog(part, &backlog);
-            let here = self.coordinator.open_transactions().filter(|(_, _, ongoing)| ongoing.parts.contains(&part));
-            let known = here.map(|(_, txn, _)| txn.producer).collect();
-            partitions.add_unopened(part, source, known, backlog);
+            partitions.add_unopened(part, source, self.open_in(part), backlog);
             let oldest_open = self.oldest_in(part);
             let view = Published { oldest_open, ..Published::unavailable(Availability::Unloaded) };
             partitions.slot(part).into_iter().for_each(|slot| slot.shared.publish(view));
@@ -169,6 +168,12 @@ impl PartitionRecovery<'_> {
                     .for_each(|opened| opened.owner.set_txn_start(pending.marker.id, began));
             }
         }
+    }
+
+    /// Returns the producers whose open transactions include the partition.
+    fn open_in(&self, part: PartitionId) -> Vec<Producer> {
+        let here = self.coordinator.open_transactions().filter(|(_, _, ongoing)| ongoing.parts.contains(&part));
+        here.map(|(_, txn, _)| txn.producer).collect()
     }
 
     /// Returns the oldest transaction that is open in the partition or has a pending marker there.

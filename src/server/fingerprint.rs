@@ -1,6 +1,7 @@
 //! The fingerprint of a data directory. A process that restarts itself passes it on, so that the next one can recognize
 //! the directory or a complete copy of it.
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -95,8 +96,12 @@ impl TreeDigest {
         for name in disk.list(Path::new("")).ok()? {
             let path = Path::new(&name);
             tree.add(disk, path, is_journal_file(&name));
-            // An entry that cannot be listed is a file.
-            for file in disk.list(path).unwrap_or_default() {
+            let files = match disk.list(path) {
+                // A digest without this partition would accept a copy that lacks it.
+                Err(error) if is_partition(&name) && error.kind() != io::ErrorKind::NotADirectory => return None,
+                files => files.unwrap_or_default(),
+            };
+            for file in files {
                 let is_log = is_partition(&name) && matches!(parse_file_name(&file), Some((_, FileKind::Log)));
                 tree.add(disk, &path.join(file), is_log);
             }

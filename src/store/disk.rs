@@ -8,6 +8,10 @@ use std::os::fd::BorrowedFd;
 use std::path::Path;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
+use crate::known_bugs::{Bug, is_in};
+
 /// An open file. It has no cursor, so threads can share it.
 pub trait File: Send + Sync {
     /// Writes all of `parts` back to back from `pos` on. On an error any prefix may have been written.
@@ -110,7 +114,8 @@ pub trait Disk: Send + Sync {
     /// Makes earlier creations, renames and removals in this directory durable. After an error their state is unknown.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
 
-    /// Flushes the whole file system (`syncfs`), including directories. Each error is reported only once.
+    /// Flushes the whole file system (`syncfs`), including directories. After one failure every later call fails; see
+    /// [`SyncAll`].
     fn sync_all(&self) -> io::Result<()>;
 
     /// Whether [`sync_all`](Self::sync_all) is known to flush every file and to report every failure.
@@ -135,6 +140,37 @@ pub trait Disk: Send + Sync {
     /// Returns the total size of the disk.
     fn capacity_bytes(&self) -> io::Result<u64> {
         Ok(u64::MAX)
+    }
+}
+
+/// Runs the `syncfs` calls of one disk.
+///
+/// Linux reports a failed write-back to one call only, and the next one succeeds although the pages never reached the
+/// device. So the calls are serialized and a failure is permanent. Files must then be flushed one by one, which reports
+/// their own errors.
+#[derive(Default)]
+pub(super) struct SyncAll {
+    has_failed: Mutex<bool>,
+}
+
+impl SyncAll {
+    pub(super) fn run(&self, syncfs: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        let mut has_failed = self.has_failed.lock();
+        if *has_failed && !is_in(Bug::SyncfsErrorForgotten) {
+            return Err(io::Error::other("an earlier flush of the file system failed"));
+        }
+        syncfs().inspect_err(|error| {
+            *has_failed = true;
+            tracing::warn!(%error, "a flush of the file system failed: files are flushed one by one until the next start");
+        })
+    }
+}
+
+/// Returns the size of a file, or `None` if it does not exist.
+pub fn size_if_there(disk: &dyn Disk, path: &Path) -> io::Result<Option<u64>> {
+    match disk.size(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        size => size.map(Some),
     }
 }
 

@@ -39,11 +39,22 @@ impl StoreError {
         Self::Broken(format!("{what}: {error}"))
     }
 
-    /// A failed read is `Damaged`, unless file descriptors or memory ran out.
+    /// A failed read is `Damaged`, unless file descriptors or memory ran out. See also [`is_failed_read`].
     #[must_use]
     pub fn from_read(what: &str, error: &io::Error) -> Self {
-        busy(what, error).unwrap_or_else(|| Self::Damaged(format!("{what}: {error}")))
+        let cause = if error.kind() == io::ErrorKind::NotFound { ": " } else { READ_FAILED };
+        busy(what, error).unwrap_or_else(|| Self::Damaged(format!("{what}{cause}{error}")))
     }
+}
+
+/// No path can contain these words, because a topic's name has no spaces.
+const READ_FAILED: &str = ": the read failed: ";
+
+/// Whether the text of a `Damaged` error reports a read that the system refused. Unlike wrong bytes or a missing file,
+/// that may pass.
+#[must_use]
+pub fn is_failed_read(why: &str) -> bool {
+    why.contains(READ_FAILED)
 }
 
 /// Recognizes the errors that report a resource limit and not a problem with the file.

@@ -4,9 +4,10 @@ use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use rustix::io::Errno;
 
 use crate::store::disk::{Disk, File};
 
@@ -23,9 +24,25 @@ pub enum Operation {
     Rename,
     /// Removing a file or directory.
     Remove,
+    /// Opening an existing file.
+    Open,
+    List,
+    /// Asking for a size, a time, the existence of a name or the free space.
+    Stat,
+    /// Dropping a file from the page cache.
+    Evict,
 }
 
-/// An attempted change and the path that it applies to.
+impl Operation {
+    fn is_change(self) -> bool {
+        match self {
+            Self::Write | Self::Sync | Self::Truncate | Self::Create | Self::Rename | Self::Remove => true,
+            Self::Read | Self::Open | Self::List | Self::Stat | Self::Evict => false,
+        }
+    }
+}
+
+/// An attempted call and the path that it applies to.
 pub type Change = (Operation, PathBuf);
 
 /// The way in which an operation fails.
@@ -37,6 +54,12 @@ pub enum DiskFault {
     Io,
     /// A write stores this many bytes and then fails with `ENOSPC`. Other operations fail at once.
     Short(usize),
+    /// `EMFILE`.
+    TooManyFiles,
+    /// `ENOMEM`.
+    NoMemory,
+    /// `ENOENT`.
+    Missing,
 }
 
 impl DiskFault {
@@ -44,7 +67,10 @@ impl DiskFault {
     pub fn error(self) -> io::Error {
         match self {
             Self::NoSpace | Self::Short(_) => io::ErrorKind::StorageFull.into(),
-            Self::Io => io::Error::from_raw_os_error(5),
+            Self::Io => Errno::IO.into(),
+            Self::TooManyFiles => Errno::MFILE.into(),
+            Self::NoMemory => Errno::NOMEM.into(),
+            Self::Missing => Errno::NOENT.into(),
         }
     }
 }
@@ -80,9 +106,11 @@ impl Rule {
 #[derive(Debug, Clone, Default)]
 pub struct DiskFaults {
     rules: Arc<Mutex<Vec<Rule>>>,
-    /// The attempted changes, or `None` while recording is off.
+    /// The attempted calls, or `None` while recording is off.
     recorded: Arc<Mutex<Option<Vec<Change>>>>,
     all_cached: Arc<AtomicBool>,
+    is_suspended: Arc<AtomicBool>,
+    struck: Arc<AtomicU64>,
 }
 
 impl DiskFaults {
@@ -96,7 +124,7 @@ impl DiskFaults {
         self.all_cached.store(all_cached, Ordering::Relaxed);
     }
 
-    /// Starts a new record of attempted changes.
+    /// Starts a new record of attempted calls.
     pub fn start_recording(&self) {
         *self.recorded.lock() = Some(Vec::new());
     }
@@ -104,7 +132,31 @@ impl DiskFaults {
     /// Returns the attempted changes in order, including those that failed.
     #[must_use]
     pub fn recorded(&self) -> Vec<Change> {
+        self.calls().into_iter().filter(|(operation, _)| operation.is_change()).collect()
+    }
+
+    /// Like [`recorded`](Self::recorded), with the calls that change nothing.
+    #[must_use]
+    pub fn calls(&self) -> Vec<Change> {
         self.recorded.lock().clone().unwrap_or_default()
+    }
+
+    /// Returns how many calls have failed so far, other than for lack of disk space.
+    #[must_use]
+    pub fn struck(&self) -> u64 {
+        self.struck.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn count_strike(&self) {
+        self.struck.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Runs a test's own look at the disk, whose calls neither fail nor count.
+    pub fn suspended<T>(&self, look: impl FnOnce() -> T) -> T {
+        let before = self.is_suspended.swap(true, Ordering::Relaxed);
+        let seen = look();
+        self.is_suspended.store(before, Ordering::Relaxed);
+        seen
     }
 
     pub fn clear(&self) {
@@ -114,9 +166,10 @@ impl DiskFaults {
     /// Counts the operation against the rules and returns the fault that it triggers.
     #[must_use]
     pub fn trigger(&self, operation: Operation, path: &Path) -> Option<DiskFault> {
-        if operation != Operation::Read
-            && let Some(recorded) = self.recorded.lock().as_mut()
-        {
+        if self.is_suspended.load(Ordering::Relaxed) {
+            return None;
+        }
+        if let Some(recorded) = self.recorded.lock().as_mut() {
             recorded.push((operation, path.to_path_buf()));
         }
         let path = path.to_string_lossy();
@@ -129,6 +182,9 @@ impl DiskFaults {
                 continue;
             }
             rule.times = rule.times.map(|times| times.saturating_sub(1));
+            if !matches!(rule.fault, DiskFault::NoSpace | DiskFault::Short(_)) {
+                self.count_strike();
+            }
             return Some(rule.fault);
         }
         None
@@ -176,6 +232,7 @@ impl FaultyDisk {
 
 impl Disk for FaultyDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.faults.check(Operation::Open, path)?;
         Ok(self.wrap(path, self.inner.open(path)?))
     }
 
@@ -185,10 +242,12 @@ impl Disk for FaultyDisk {
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
+        self.faults.check(Operation::Stat, path)?;
         self.inner.size(path)
     }
 
     fn modified_ms(&self, path: &Path) -> io::Result<i64> {
+        self.faults.check(Operation::Stat, path)?;
         self.inner.modified_ms(path)
     }
 
@@ -201,6 +260,7 @@ impl Disk for FaultyDisk {
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
+        self.faults.check(Operation::Stat, path)?;
         self.inner.exists(path)
     }
 
@@ -225,6 +285,7 @@ impl Disk for FaultyDisk {
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
+        self.faults.check(Operation::List, path)?;
         self.inner.list(path)
     }
 
@@ -309,6 +370,7 @@ impl File for FaultyFile {
     }
 
     fn drop_cache(&self) -> io::Result<()> {
+        self.faults.check(Operation::Evict, &self.path)?;
         self.inner.drop_cache()
     }
 

@@ -16,8 +16,9 @@
 //! * With [`PowerCut::SeedAndFlips`], bits can flip in unflushed data.
 //! * Everything that a successful flush covered is kept.
 //!
-//! [`MemDisk::faults`] injects a full disk, I/O errors, short writes and failed flushes. [`MemDisk::damage`] corrupts
-//! flushed data.
+//! [`MemDisk::faults`] can fail any call. When a flush of the whole disk fails, the unflushed file that was written last
+//! loses its data. As on Linux, that is reported once more, to the next flush of that file, and never to a later flush of
+//! the whole disk. [`MemDisk::damage`] corrupts flushed data.
 //!
 //! The model has no disk that falsely reports a flush, and sectors change without a write only through `damage`. The
 //! store promises only to detect such faults.
@@ -33,8 +34,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::store::disk::{Disk, File};
-use crate::store::faults::{DiskFaults, Operation};
+use crate::store::disk::{Disk, File, SyncAll};
+use crate::store::faults::{DiskFault, DiskFaults, Operation};
 use power::Choice;
 pub use power::Power;
 use tree::{Node, Tree};
@@ -62,6 +63,7 @@ pub struct MemDisk {
     faults: DiskFaults,
     power: Power,
     capacity: Capacity,
+    sync_all: Arc<SyncAll>,
 }
 
 impl MemDisk {
@@ -93,6 +95,12 @@ impl MemDisk {
     pub fn killed(&self) -> Self {
         let tree = self.tree.lock().clone();
         self.with_tree(tree)
+    }
+
+    /// Returns the same disk with these faults, so that they can outlast a restart.
+    #[must_use]
+    pub fn with_faults(self, faults: DiskFaults) -> Self {
+        Self { faults, ..self }
     }
 
     fn with_tree(&self, tree: Tree) -> Self {
@@ -137,6 +145,7 @@ impl MemDisk {
 
 impl Disk for MemDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.faults.check(Operation::Open, path)?;
         let node = self.tree.lock().file_at(path)?;
         Ok(self.handle(path, node))
     }
@@ -155,15 +164,18 @@ impl Disk for MemDisk {
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
+        self.faults.check(Operation::Stat, path)?;
         self.tree.lock().with_file(path, |file| size_of(&file.live))
     }
 
     /// This disk has no clock, so a file counts as just written unless `set_modified` was called.
     fn modified_ms(&self, path: &Path) -> io::Result<i64> {
+        self.faults.check(Operation::Stat, path)?;
         self.tree.lock().with_file(path, |file| file.modified_ms.unwrap_or(i64::MAX))
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
+        self.faults.check(Operation::Stat, path)?;
         Ok(self.tree.lock().resolve(path).is_ok())
     }
 
@@ -204,6 +216,7 @@ impl Disk for MemDisk {
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
+        self.faults.check(Operation::List, path)?;
         let mut tree = self.tree.lock();
         let node = tree.resolve(path)?;
         Ok(tree.dir(node)?.live.keys().cloned().collect())
@@ -220,16 +233,28 @@ impl Disk for MemDisk {
 
     fn sync_all(&self) -> io::Result<()> {
         self.power.spend()?;
-        self.faults.check(Operation::Sync, Path::new(""))?;
-        self.tree.lock().sync_all();
-        Ok(())
+        self.sync_all.run(|| {
+            let synced = self.faults.check(Operation::Sync, Path::new(""));
+            let mut tree = self.tree.lock();
+            if synced.is_err() {
+                tree.fail_write_back();
+            }
+            tree.sync_all();
+            synced
+        })
+    }
+
+    fn trusts_sync_all(&self) -> bool {
+        true
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
+        self.faults.check(Operation::Stat, Path::new(""))?;
         Ok(self.capacity.free(|| self.used_bytes()))
     }
 
     fn capacity_bytes(&self) -> io::Result<u64> {
+        self.faults.check(Operation::Stat, Path::new(""))?;
         Ok(self.capacity.bytes())
     }
 }
@@ -295,6 +320,7 @@ impl File for MemFile {
             let mut space = self.space_at(at)?;
             let fits = parts.iter().map(|part| part.len()).sum::<usize>() <= space;
             self.with(|file| {
+                file.written_at = self.power.spent();
                 for part in parts {
                     let fits = part.get(..part.len().min(space)).unwrap_or_default();
                     file.write(fits, at);
@@ -323,6 +349,7 @@ impl File for MemFile {
     }
 
     fn size(&self) -> io::Result<u64> {
+        self.faults.check(Operation::Stat, &self.path)?;
         self.with(|file| size_of(&file.live))
     }
 
@@ -339,10 +366,15 @@ impl File for MemFile {
             self.with(FileNode::fail_sync)?;
             return Err(fault.error());
         }
+        if self.with(|file| std::mem::take(&mut file.has_unreported_error))? {
+            self.faults.count_strike();
+            return Err(DiskFault::Io.error());
+        }
         self.with(FileNode::sync)
     }
 
     fn drop_cache(&self) -> io::Result<()> {
+        self.faults.check(Operation::Evict, &self.path)?;
         self.with(FileNode::drop_cache)
     }
 }
@@ -356,6 +388,10 @@ struct FileNode {
     dirty: BTreeSet<usize>,
     /// The sectors whose flush failed. They count as clean but are not durable.
     doomed: BTreeSet<usize>,
+    /// The number of the disk change that last wrote to the file.
+    written_at: u64,
+    /// Whether a write-back has failed since the last flush of this file.
+    has_unreported_error: bool,
     /// Whether the file is absent from the simulated page cache.
     cold: bool,
     modified_ms: Option<i64>,

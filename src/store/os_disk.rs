@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 
-use crate::store::disk::{Disk, File, write_and_sync};
+use crate::store::disk::{Disk, File, SyncAll, write_and_sync};
 
 /// The limit on slices per system call (`IOV_MAX`).
 const MAX_SLICES: usize = 1024;
@@ -20,6 +20,7 @@ pub struct OsDisk {
     root_fd: Arc<OwnedFd>,
     /// How existing files are opened.
     access: OFlags,
+    sync_all: SyncAll,
 }
 
 impl OsDisk {
@@ -33,7 +34,12 @@ impl OsDisk {
     pub fn existing(root: &Path) -> io::Result<Self> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let root_fd = rustix::fs::open(root, flags, Mode::empty())?;
-        Ok(Self { root: root.to_path_buf(), root_fd: Arc::new(root_fd), access: OFlags::RDWR })
+        Ok(Self {
+            root: root.to_path_buf(),
+            root_fd: Arc::new(root_fd),
+            access: OFlags::RDWR,
+            sync_all: SyncAll::default(),
+        })
     }
 
     /// Opens an existing directory without needing write permission or a writable file system.
@@ -191,7 +197,7 @@ impl Disk for OsDisk {
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        Ok(rustix::fs::syncfs(&self.root_fd)?)
+        self.sync_all.run(|| Ok(rustix::fs::syncfs(&self.root_fd)?))
     }
 
     /// Linux reports a failed write-back to `syncfs` since 5.8, and a failure of the file system since 5.17. FUSE and

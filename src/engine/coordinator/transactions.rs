@@ -370,6 +370,12 @@ impl CoordinatorState {
         if entry.state < state || matches!(state, MarkerState::Due { .. }) {
             entry.state = state;
         }
+        // A partition that was damaged at the seal has no known end, so its marker ends any open transaction of the
+        // producer. If the row stays for another partition, a startup must not apply it to the producer's next one.
+        if entry.state == MarkerState::Synced && entry.sealed_end == Offset::MAX {
+            entry.sealed_end = 0;
+            self.rows.put(RowKey::PendingMarkers(decision_id), Some(RowValue::PendingMarkers(decision.clone())));
+        }
         self.pending_markers.put(decision_id, decision);
     }
 

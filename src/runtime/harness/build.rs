@@ -90,6 +90,7 @@ impl Harness {
             db,
             owner: None,
             group: None,
+            settlement: None,
             written: 0,
             parts: BTreeMap::new(),
             catalog: Arc::new(Catalog::of(Vec::new())),
@@ -116,6 +117,7 @@ impl Harness {
         self.inbox.clear();
         self.parts.clear();
         self.group = None;
+        self.settlement = None;
         self.written = 0;
         if let Err(error) = self.try_start(clean) {
             self.fail(&error.to_string());

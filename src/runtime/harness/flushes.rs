@@ -48,8 +48,25 @@ impl Harness {
         }
     }
 
+    /// Takes a settlement unless one is taken, so that later groups go into the next.
+    pub(crate) fn take_settlement(&mut self) {
+        if self.settlement.is_none() {
+            self.settlement = self.commits().next_settlement();
+        }
+    }
+
+    /// Flushes the files of the settlement that was taken.
+    pub(crate) fn flush_settlement(&mut self) {
+        if let Some(settlement) = self.settlement.take().filter(|_| self.broken.is_none())
+            && self.survives(self.commits().flush_settlement(&settlement))
+        {
+            self.record(|| "settle".to_owned());
+        }
+    }
+
     /// Flushes the files of all groups written so far.
     pub(crate) fn settle(&mut self) {
+        self.flush_settlement();
         if self.broken.is_none() && self.survives(self.commits().settle()) {
             self.record(|| "settle".to_owned());
         }
@@ -57,7 +74,7 @@ impl Harness {
 
     /// Grows the idle half of the journal by one step, if it should grow.
     pub(crate) fn extend(&mut self) {
-        if self.broken.is_some() {
+        if self.broken.is_some() || self.settlement.is_some() {
             return;
         }
         let tried = self.commits().extend();

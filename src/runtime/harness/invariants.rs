@@ -60,7 +60,9 @@ impl ReaderHistory {
 pub(crate) fn nothing_hangs(harness: &Harness) {
     let coordinator = &harness.owner.as_ref().expect("an owner").state;
     for (part, entry) in &harness.parts {
-        let Some(owner) = entry.lifecycle.owner() else { continue };
+        // A partition that is not served yet aborts its orphans first.
+        let is_served = entry.shared.published().availability == Availability::Open;
+        let Some(owner) = entry.lifecycle.owner().filter(|_| is_served) else { continue };
         for open in owner.open_transactions() {
             let known = coordinator.txns.iter().any(|(id, txn)| {
                 let ongoing = txn.ongoing().is_some_and(|ongoing| ongoing.parts.contains(part));

@@ -24,7 +24,7 @@ use crate::runtime::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, Part
 use crate::runtime::partition::lifecycle::{Lifecycle, reply_gone};
 use crate::runtime::partition::published::{Published, SharedPartition};
 use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush};
-use crate::store::journal::Group;
+use crate::store::journal::{Group, Settlement};
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::store::meta::WalFile;
 use build::HarnessOptions;
@@ -32,6 +32,9 @@ use store::FakeDb;
 
 /// If the harness is not idle after this many steps, an owner is spinning.
 const TURNS_MAX: usize = 5_000;
+
+/// The interval of the disk monitor.
+const RETRY_MS: i64 = 1_000;
 
 /// Where the coordinator's rows are.
 pub(crate) enum Db {
@@ -62,6 +65,8 @@ pub(crate) struct Harness {
     pub(crate) owner: Option<Coordinator>,
     /// The group that the journal's writer has taken and not written yet.
     pub(crate) group: Option<Group>,
+    /// The settlement that the settler has taken and not flushed yet.
+    pub(crate) settlement: Option<Settlement>,
     /// The number of the coordinator's last commit.
     pub(crate) written: u64,
     pub(crate) part_settings: PartitionSettings,
@@ -168,8 +173,13 @@ impl Harness {
         self.lost_power();
     }
 
-    /// Advances the clock without running anything.
+    /// Advances the clock without running anything. Like the disk monitor, it wakes the partitions that have work to
+    /// retry once a second.
     pub(crate) fn advance(&mut self, ms: i64) {
+        if (self.now.mono_ms + ms) / RETRY_MS > self.now.mono_ms / RETRY_MS {
+            let waiting = self.parts.values_mut().filter(|entry| entry.lifecycle.waits_for_space());
+            waiting.for_each(|entry| entry.mailbox.push_back(PartitionMessage::Load));
+        }
         self.now = Now { mono_ms: self.now.mono_ms + ms, wall_ms: self.now.wall_ms + ms };
     }
 
@@ -234,7 +244,8 @@ impl Harness {
                 return;
             }
             self.write_queued();
-            self.advance((next - self.now.mono_ms).max(1));
+            let longest = if self.find(|entry| entry.lifecycle.waits_for_space()).is_some() { RETRY_MS } else { ms };
+            self.advance((next - self.now.mono_ms).min(longest).max(1));
         }
     }
 

@@ -348,7 +348,7 @@ impl Harness {
                 memory_bytes: usize::MAX,
                 mode: ReadMode::Block,
             };
-            match reader.read(&request).expect("readable") {
+            match self.disk.faults().suspended(|| reader.read(&request)).expect("readable") {
                 ReadOutcome::Bytes { bytes, next_offset } => {
                     assert!(
                         next_offset > from,
@@ -377,7 +377,8 @@ impl Harness {
     /// As [`read_committed`](Self::read_committed), for one fetch of `from..limit`.
     pub(crate) fn committed_span(&self, part: PartitionId, from: Offset, limit: Offset) -> Vec<ReadBatch> {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
-        let aborted = reader.aborted(from, limit, ReadMode::Block).unwrap().expect("in memory");
+        let aborted = self.disk.faults().suspended(|| reader.aborted(from, limit, ReadMode::Block));
+        let aborted = aborted.unwrap().expect("in memory");
         let mut ends = std::collections::BTreeMap::new();
         let mut delivered = Vec::new();
         let mut waiting: std::collections::VecDeque<(i64, Offset)> = aborted.into();

@@ -1,22 +1,25 @@
 //! The lifecycle of a partition: opened at its first message, quarantined if it is damaged, and removed with its topic.
 //! While a partition has no owner, its messages are handled here.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::load::{PartitionSource, salvage};
+use super::load::{PartitionSource, read_again, salvage};
 use super::published::{Availability, Published, SharedPartition};
 use super::turn::{SEALED_DAMAGED, seal_report};
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::partition::{MarkerRequest, PendingRetries};
 use crate::engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal};
+use crate::known_bugs::{Bug, is_in};
 use crate::runtime::backup::{BackupFiles, FilesLookup};
 use crate::runtime::events::Event;
 use crate::runtime::messages::{
     CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
 };
 use crate::store::StoreError;
+use crate::store::error::is_failed_read;
 use crate::store::log::condemn_dir_of;
 
 /// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
@@ -27,11 +30,33 @@ pub struct Lifecycle {
     state: LifecycleState,
     /// Markers that startup could not write to a full disk, oldest first. The partition is served only after them.
     backlog: Vec<(u64, MarkerRequest)>,
-    /// The coordinator's open transactions here, if startup could not open the partition. Any other open transaction in
-    /// the log is an orphan, and is aborted before the partition is served. `None` after that check.
+    /// The coordinator's open transactions here at startup. Any other open transaction in the log is an orphan, and is
+    /// aborted before the partition is served. `None` after that check.
     known_open: Option<Vec<Producer>>,
     /// The batches that were refused while the partition could not be opened.
     missed: PendingRetries,
+    /// The last `Seal` of each producer that arrived while the partition could not be opened.
+    seals: BTreeMap<i64, PartitionMessage>,
+    /// Set while the partition is quarantined because the device refused a read, which may pass.
+    reread: Option<Reread>,
+}
+
+/// The next attempt to read a quarantined partition.
+#[derive(Clone, Copy)]
+struct Reread {
+    at_mono_ms: i64,
+    pause_ms: i64,
+}
+
+/// The pause before an attempt doubles up to the maximum, because each one may scan the log on a failing device.
+const REREAD_FIRST_MS: i64 = 1_000;
+const REREAD_MAX_MS: i64 = 60_000;
+
+impl Reread {
+    fn after(pause_ms: i64, now: Now) -> Self {
+        let pause_ms = pause_ms.min(REREAD_MAX_MS);
+        Self { at_mono_ms: now.mono_ms.saturating_add(pause_ms), pause_ms }
+    }
 }
 
 /// The decision id of markers that belong to no decision.
@@ -68,22 +93,24 @@ impl Lifecycle {
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
     ) -> Self {
-        Self {
-            part,
-            shared,
-            settings,
-            state: LifecycleState::Unloaded(Box::new(source)),
-            backlog: Vec::new(),
-            known_open: None,
-            missed: PendingRetries::default(),
-        }
+        Self::in_state(part, LifecycleState::Unloaded(Box::new(source)), settings, shared).with_known_open(Vec::new())
     }
 
     /// Wraps an owner that recovery has loaded.
     #[must_use]
     pub fn loaded(owner: PartitionOwner, settings: PartitionSettings, shared: Arc<SharedPartition>) -> Self {
         let (part, state) = (owner.part(), LifecycleState::Loaded(Box::new(owner)));
-        Self { part, shared, settings, state, backlog: Vec::new(), known_open: None, missed: PendingRetries::default() }
+        Self::in_state(part, state, settings, shared)
+    }
+
+    fn in_state(
+        part: PartitionId,
+        state: LifecycleState,
+        settings: PartitionSettings,
+        shared: Arc<SharedPartition>,
+    ) -> Self {
+        let (backlog, missed, seals) = (Vec::new(), PendingRetries::default(), BTreeMap::new());
+        Self { part, shared, settings, state, backlog, known_open: None, missed, seals, reread: None }
     }
 
     /// Keeps the partition out of service until these markers are written.
@@ -97,31 +124,40 @@ impl Lifecycle {
         self
     }
 
-    /// Sets the transactions that the log is compared with when it is opened.
+    /// Sets the transactions that the log is compared with, once it is open and its pending markers are written.
     #[must_use]
     pub fn with_known_open(mut self, known: Vec<Producer>) -> Self {
         self.known_open = Some(known);
         self
     }
 
-    /// Queues abort markers for the orphans in a log that was opened late. Their epoch need not be bumped: a write
-    /// needs a grant, and the coordinator grants only transactions that it knows.
-    fn abort_orphans(&mut self, open: &[Producer]) {
-        let Some(known) = self.known_open.take() else { return };
-        let decided: Vec<i64> = self.backlog.iter().map(|(_, request)| request.producer.id).collect();
-        for producer in open.iter().filter(|open| !decided.contains(&open.id) && !known.contains(open)) {
-            let durability = self.settings.durability;
-            self.settings.events.emit(&Event::Orphan { producer: *producer, part: self.part, durability });
-            self.backlog.push(orphan_marker(*producer, self.settings.incarnation));
+    /// Publishes an open log that has no pending markers, unless it holds orphans. Their abort markers are queued
+    /// instead. These raise the epoch, or a retry of an aborted batch would be acknowledged as its duplicate.
+    fn serve_if_ready(&mut self) {
+        let LifecycleState::Loaded(owner) = &self.state else { return };
+        if self.backlog.is_empty()
+            && let Some(known) = self.known_open.take()
+        {
+            for producer in owner.open_transactions().into_iter().filter(|open| !known.contains(open)) {
+                let durability = self.settings.durability;
+                self.settings.events.emit(&Event::Orphan { producer, part: self.part, durability });
+                let fencing = Producer { epoch: producer.epoch.saturating_add(1), ..producer };
+                self.backlog.push(orphan_marker(fencing, self.settings.incarnation));
+            }
+        }
+        if self.backlog.is_empty() {
+            owner.publish();
         }
     }
 
-    /// Whether the partition has work to retry when disk space is free.
+    /// Whether the partition has work to retry, because it lacked disk space or file descriptors, or a read failed.
     #[must_use]
     pub fn waits_for_space(&self) -> bool {
         let behind = match &self.state {
             LifecycleState::Loaded(owner) => owner.waits_for_space(),
-            LifecycleState::Unloaded(_) | LifecycleState::Damaged(..) | LifecycleState::Gone => false,
+            LifecycleState::Unloaded(_) => !self.seals.is_empty(),
+            LifecycleState::Damaged(..) => self.reread.is_some(),
+            LifecycleState::Gone => false,
         };
         behind || !self.backlog.is_empty()
     }
@@ -224,7 +260,9 @@ impl Lifecycle {
         if configured && messages.is_empty() {
             return Ok(PartitionTurn::default());
         }
+        self.reread_if_due(now)?;
         self.open(now)?;
+        let messages = self.keep_seals(messages);
         let (messages, marker_reports) = self.write_pending_markers(messages, now)?;
         let mut turn = self.turn_open(messages, now)?;
         turn.at_once.splice(0..0, marker_reports);
@@ -251,6 +289,50 @@ impl Lifecycle {
         (others, configured)
     }
 
+    /// Keeps each seal until the log opens, and then puts it before the other messages.
+    ///
+    /// A transaction that was open at startup may have records in the log, so its seal gets no report until then. Any
+    /// other cannot have written here. Its seal is reported at once, so that it can end in its other partitions, and is
+    /// kept only to close a grant that arrives late.
+    fn keep_seals(&mut self, mut messages: Vec<PartitionMessage>) -> Vec<PartitionMessage> {
+        if !self.is_unloaded() || is_in(Bug::UnopenedSealedAtZero) {
+            messages.splice(0..0, std::mem::take(&mut self.seals).into_values());
+            return messages;
+        }
+        messages.retain(|message| {
+            if let PartitionMessage::Unseal { producer_id, .. } = message {
+                self.seals.remove(producer_id);
+            }
+            let PartitionMessage::Seal { id, producer_id, number, round } = message else { return true };
+            let (id, producer_id, number, round) = (id.clone(), *producer_id, *number, *round);
+            self.seals.insert(producer_id, PartitionMessage::Seal { id, producer_id, number, round });
+            !self.known_open.iter().flatten().any(|open| open.id == producer_id)
+        });
+        messages
+    }
+
+    /// Reads a partition again that a failed read has put into quarantine. If that works, the process restarts, because
+    /// only recovery can replay the journal and write deferred markers before any new batch.
+    fn reread_if_due(&mut self, now: Now) -> Result<(), StoreError> {
+        let Some(last) = self.reread.take_if(|reread| reread.at_mono_ms <= now.mono_ms) else { return Ok(()) };
+        let LifecycleState::Damaged(_, source) = &self.state else { return Ok(()) };
+        match read_again(source, &self.settings, now) {
+            Ok(()) => Err(StoreError::Broken(format!(
+                "{} could not be read earlier and can be read now; a restart puts it back into service",
+                source.dir.display()
+            ))),
+            Err(error @ StoreError::Broken(_)) => Err(error),
+            Err(StoreError::Damaged(why)) if !is_failed_read(&why) => {
+                tracing::error!(part = self.part.0, why, "a partition that could not be read is damaged too");
+                Ok(())
+            }
+            Err(StoreError::Damaged(_) | StoreError::Full(_) | StoreError::Busy(_)) => {
+                self.reread = Some(Reread::after(last.pause_ms.saturating_mul(2), now));
+                Ok(())
+            }
+        }
+    }
+
     /// Retries the markers that startup could not write. Until that succeeds, writers get a retriable error. Returns
     /// the remaining messages and the outgoing ones.
     fn write_pending_markers(
@@ -262,28 +344,31 @@ impl Lifecycle {
             return Ok((messages, Vec::new()));
         }
         let mut outbox = Vec::new();
-        match &mut self.state {
-            LifecycleState::Loaded(owner) => {
-                let turn = owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.backlog.clone())], now)?;
-                match turn.damaged {
-                    Some(why) => self.quarantine(why, now),
-                    None if marker_write(&turn.at_once) == MarkerWrite::Written => {
-                        owner.publish();
-                        self.backlog.clear();
-                        tracing::info!(part = self.part.0, "the markers that were pending since startup are written");
-                    }
-                    None => {}
+        while !self.backlog.is_empty() {
+            let owner = match &mut self.state {
+                LifecycleState::Loaded(owner) => owner,
+                LifecycleState::Unloaded(_) => break,
+                LifecycleState::Damaged(..) | LifecycleState::Gone => {
+                    self.backlog.clear();
+                    break;
                 }
-                outbox = turn.at_once;
+            };
+            let mut turn = owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.backlog.clone())], now)?;
+            match turn.damaged {
+                Some(why) => self.quarantine(why, now),
+                None if marker_write(&turn.at_once) == MarkerWrite::Written => {
+                    self.backlog.clear();
+                    tracing::info!(part = self.part.0, "the markers that were pending since startup are written");
+                    self.serve_if_ready();
+                }
+                None => break,
             }
-            LifecycleState::Unloaded(_) => {}
-            LifecycleState::Damaged(..) | LifecycleState::Gone => self.backlog.clear(),
+            outbox.append(&mut turn.at_once);
         }
         if self.backlog.is_empty() {
             return Ok((messages, outbox));
         }
-        // The coordinator tracks only the attempts that it requested, so this failure is not reported.
-        outbox.clear();
+        // The coordinator tracks only the attempts that it requested, so the failure was not added to `outbox`.
         let (writing, others): (Vec<_>, Vec<_>) = messages.into_iter().partition(|message| {
             matches!(
                 message,
@@ -341,11 +426,8 @@ impl Lifecycle {
         match PartitionOwner::load(self.part, source, self.settings.clone(), shared, now) {
             Ok(mut owner) => {
                 owner.engine.pending_retries().merge(std::mem::take(&mut self.missed));
-                self.abort_orphans(&owner.open_transactions());
-                if self.backlog.is_empty() {
-                    owner.publish();
-                }
                 self.state = LifecycleState::Loaded(Box::new(owner));
+                self.serve_if_ready();
             }
             Err(StoreError::Damaged(why)) => self.quarantine(why, now),
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_))) => {
@@ -360,6 +442,7 @@ impl Lifecycle {
     /// a restart after their repair serves them again.
     fn quarantine(&mut self, why: String, now: Now) {
         self.backlog.clear();
+        self.reread = is_failed_read(&why).then(|| Reread::after(REREAD_FIRST_MS, now));
         let (source, synced) = match std::mem::replace(&mut self.state, LifecycleState::Gone) {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => (source, None),
             LifecycleState::Loaded(owner) => {
@@ -381,7 +464,8 @@ impl Lifecycle {
 
     /// Removes a deleted topic's files, unless a new topic with the same name owns the directory by now. Readers that
     /// have a file open can finish.
-    fn drop_files(&mut self) {
+    pub(in crate::runtime) fn drop_files(&mut self) {
+        self.reread = None;
         let source = match std::mem::replace(&mut self.state, LifecycleState::Gone) {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => Some(*source),
             LifecycleState::Loaded(owner) => Some(owner.into_source()),
@@ -427,8 +511,8 @@ pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option
     reply_without_owner(part, message, Refusal::UnknownTopicOrPartition, SealState::Gone, MarkerStatus::Gone)
 }
 
-/// Replies for a partition that cannot be opened yet. It counts as sealed at offset 0, because a transaction cannot
-/// have written to it without opening it. Markers fail and are retried.
+/// Replies for a partition that cannot be opened yet. Markers fail and are retried. It counts as sealed at offset 0, so
+/// the seal of a transaction that may have written here must not come this far; see [`Lifecycle::keep_seals`].
 pub(super) fn reply_unopened(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     let refusal = Refusal::KafkaStorageError;
     reply_without_owner(part, message, refusal, SealState::Durable(0), MarkerStatus::Failed(refusal))

@@ -22,6 +22,8 @@ use crate::runtime::backup::{BackupFiles, FilesLookup, TailCut};
 use crate::runtime::messages::PartitionConfig;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::error::is_failed_read;
+use crate::store::journal::read_replayed_files;
 use crate::store::log::{
     DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
     span_of, write_topic_id,
@@ -255,7 +257,26 @@ impl PartitionOwner {
     }
 }
 
+/// Succeeds if the reads succeed that the next startup needs for this partition.
+pub(super) fn read_again(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(), StoreError> {
+    match source.replay_error {
+        Some(_) => read_replayed_files(&*source.disk, &source.dir, source.row.point),
+        None => open_once(source, settings, now).map(drop),
+    }
+}
+
+/// Tries a second time after a failed read, so that a single one does not put the partition into quarantine.
 fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
+    match open_once(source, settings, now) {
+        Err(StoreError::Damaged(why)) if is_failed_read(&why) => {
+            tracing::warn!(why, "a partition could not be read and is tried again");
+            open_once(source, settings, now)
+        }
+        opened => opened,
+    }
+}
+
+fn open_once(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
     let (start, starts) = (source.row.log_start, source.epochs(&settings.starts));
     if let Some(why) = &source.replay_error {
         return Err(StoreError::Damaged(why.clone()));

@@ -10,6 +10,7 @@
 
 mod format;
 mod replay;
+mod reread;
 mod start;
 mod stored;
 
@@ -19,6 +20,7 @@ use std::sync::Arc;
 
 pub use format::{BLOCK_BYTES, Entry};
 pub use replay::{ReplayedLog, apply_all, is_kept_file};
+pub use reread::read_replayed_files;
 pub use start::{JournaledRows, OpenedJournal, remove_files, start};
 pub use stored::StoredJournal;
 

@@ -10,7 +10,7 @@ use super::{FILES, FIRST_BYTES};
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
-use crate::store::disk::{Disk, File};
+use crate::store::disk::{Disk, File, size_if_there};
 
 const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
 
@@ -45,7 +45,8 @@ impl StoredJournal {
     pub fn read(disk: &dyn Disk, id: u64) -> Result<Self, StoreError> {
         let mut halves = Vec::new();
         for name in FILES {
-            if !disk.size(Path::new(name)).is_ok_and(|bytes| bytes >= FIRST_BYTES as u64) {
+            let bytes = size_if_there(disk, Path::new(name)).map_err(|error| StoreError::from_read(name, &error))?;
+            if bytes.is_none_or(|bytes| bytes < FIRST_BYTES as u64) {
                 return Err(journal_damaged(&format!(
                     "{name} is missing or cut short, and the last stop was not clean"
                 )));

@@ -157,9 +157,13 @@ pub fn dirs_with_records(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
     let mut found = Vec::new();
     for dir in list(Path::new(""))?.into_iter().filter(|name| is_partition(name)) {
         let is_log = |name: &String| matches!(parse_file_name(name), Some((_, FileKind::Log)));
-        let Ok(names) = list(Path::new(&dir)) else { continue };
-        let size = |name: &String| disk.size(&Path::new(&dir).join(name)).unwrap_or(0);
-        if names.iter().any(|name| is_log(name) && size(name) > 0) {
+        let failed = |error| StoreError::from_read(&dir, &error);
+        let names = match disk.list(Path::new(&dir)) {
+            Err(error) if error.kind() == io::ErrorKind::NotADirectory => continue,
+            names => names.map_err(failed)?,
+        };
+        let sizes = names.iter().filter(|name| is_log(name)).map(|name| disk.size(&Path::new(&dir).join(name)));
+        if sizes.sum::<io::Result<u64>>().map_err(failed)? > 0 {
             found.push(dir);
         }
     }

@@ -271,6 +271,13 @@ impl Segment {
         if self.rebuilt.swap(true, Ordering::Relaxed) {
             return Ok(());
         }
+        // An attempt that lacked file descriptors or memory does not count.
+        let rebuilt = self.replace_indexes();
+        self.rebuilt.store(!matches!(rebuilt, Err(StoreError::Busy(_))), Ordering::Relaxed);
+        rebuilt
+    }
+
+    fn replace_indexes(&self) -> Result<(), StoreError> {
         let (stats, offsets, mut times) = self.scan_headers()?;
         times.extend(stats.closing_entry());
         self.offsets.replace(self.disk(), offsets)?;

@@ -156,6 +156,18 @@ impl Tree {
         used
     }
 
+    /// Loses the data of the unflushed file that was written last.
+    pub(super) fn fail_write_back(&mut self) {
+        let unflushed = self.0.iter_mut().filter_map(|node| match node {
+            Node::File(file) if !file.dirty.is_empty() => Some(file),
+            Node::File(_) | Node::Dir(_) => None,
+        });
+        if let Some(file) = unflushed.max_by_key(|file| file.written_at) {
+            file.has_unreported_error = true;
+            file.fail_sync();
+        }
+    }
+
     pub(super) fn sync_all(&mut self) {
         for node in &mut self.0 {
             match node {

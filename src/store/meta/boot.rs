@@ -75,7 +75,7 @@ impl Meta {
     ) -> Result<(Self, Boot, WalFile), StoreError> {
         let (path, wal) = (PathBuf::from("meta.db"), PathBuf::from("meta.db-wal"));
         // This must precede the open, because an overlay file system gives a file a new birth time on the first write.
-        let evidence = copied::DirEvidence::of(&**disk);
+        let evidence = copied::DirEvidence::of(&**disk)?;
         let left_running = evidence.has_log;
         let mut cache = CacheTrust::Verified;
         for file in [&path, &wal].into_iter().filter(|_| left_running) {

@@ -12,12 +12,13 @@ use std::io;
 use std::path::Path;
 
 use rusqlite::{Connection, OptionalExtension, params};
+use rustix::io::Errno;
 
 use super::boot::open_existing;
 use super::failure::write_error;
 use super::{checkpoint, journal, sql_error};
 use crate::store::StoreError;
-use crate::store::disk::{Disk, replace_file};
+use crate::store::disk::{Disk, read_file, replace_file, size_if_there};
 use crate::store::names::META;
 pub use crate::store::names::STOPPED;
 use crate::store::os_disk::OsDisk;
@@ -40,12 +41,18 @@ pub(super) struct DirEvidence {
 }
 
 impl DirEvidence {
-    pub(super) fn of(disk: &dyn Disk) -> Self {
-        Self {
-            born_ns: disk.created_ns(Path::new(META)).ok().flatten(),
-            has_log: disk.size(Path::new("meta.db-wal")).is_ok_and(|size| size > 0),
-            stopped: stopped(disk),
-        }
+    /// A failed call is an error, because its default would skip the checks that follow an unclean shutdown.
+    pub(super) fn of(disk: &dyn Disk) -> Result<Self, StoreError> {
+        let born_ns = match disk.created_ns(Path::new(META)) {
+            Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::IO | Errno::NOMEM)) => {
+                return Err(StoreError::from_read(META, &error));
+            }
+            // The file is new, or the system does not allow the call.
+            born_ns => born_ns.ok().flatten(),
+        };
+        let log_bytes = size_if_there(disk, Path::new("meta.db-wal"));
+        let log_bytes = log_bytes.map_err(|error| StoreError::from_read("meta.db-wal", &error))?;
+        Ok(Self { born_ns, has_log: log_bytes.is_some_and(|bytes| bytes > 0), stopped: stopped(disk)? })
     }
 
     pub(super) fn was_stopped(self) -> bool {
@@ -53,10 +60,12 @@ impl DirEvidence {
     }
 }
 
-fn stopped(disk: &dyn Disk) -> Option<i32> {
-    let mut bytes = [0; 16];
-    let count = disk.open(Path::new(STOPPED)).and_then(|file| file.read_at(&mut bytes, 0)).ok()?;
-    std::str::from_utf8(bytes.get(..count)?).ok()?.trim_end().parse().ok()
+fn stopped(disk: &dyn Disk) -> Result<Option<i32>, StoreError> {
+    match read_file(disk, Path::new(STOPPED), 16) {
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).trim_end().parse().ok()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(StoreError::from_read(STOPPED, &error)),
+    }
 }
 
 /// Writes [`STOPPED`] after the clean shutdown is durable in `meta.db`. A failure, such as a full disk, only disables

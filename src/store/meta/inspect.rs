@@ -44,7 +44,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         }
     }
     let original = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
-    let evidence = copied::DirEvidence::of(&original);
+    let evidence = copied::DirEvidence::of(&original)?;
     let (refused, birth_matches) = match open_existing(&copy.0)? {
         Some(db) => match copied::refuse(&db, root, evidence) {
             Err(StoreError::Damaged(why)) => (Some(why), copied::birth_matches(&db, evidence)),

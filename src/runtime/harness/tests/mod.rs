@@ -11,6 +11,7 @@ mod journal;
 mod leftovers;
 mod markers;
 mod ordering;
+mod passing_errors;
 mod readers;
 mod recovery_points;
 mod restarts;

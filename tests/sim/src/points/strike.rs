@@ -52,7 +52,7 @@ impl Strike {
             }
             Operation::Rename => &[FaultKind::Once(DiskFault::NoSpace), FaultKind::Once(DiskFault::Io)],
             Operation::Sync | Operation::Truncate | Operation::Remove => &[FaultKind::Once(DiskFault::Io)],
-            Operation::Read => &[],
+            Operation::Read | Operation::Open | Operation::List | Operation::Stat | Operation::Evict => &[],
         };
         let ends = CUTS.map(|cut| FaultKind::Gone(CrashKind::Cut(cut)));
         let all = faults.iter().copied().chain([FaultKind::Gone(CrashKind::Kill)]).chain(ends);
