@@ -191,7 +191,7 @@ impl Backups {
         }
     }
 
-    fn begin(&self, now: Now) -> Result<i64, BackupRefusal> {
+    pub(super) fn begin(&self, now: Now) -> Result<i64, BackupRefusal> {
         let mut active = self.active.lock();
         if active.is_some() {
             return Err(BackupRefusal::Busy);
@@ -238,6 +238,13 @@ impl Backups {
         remove_retained(ended, router);
     }
 
+    /// Ends the active backup for the test harness, which has no router.
+    #[cfg(simulator)]
+    pub(super) fn end_with(&self, unlink: impl FnMut(PartitionId)) {
+        let ended = self.take(&mut self.active.lock());
+        remove_retained_with(ended, unlink);
+    }
+
     fn take(&self, active: &mut Option<ActiveBackup>) -> Option<ActiveBackup> {
         self.is_active.store(false, Ordering::Release);
         active.take()
@@ -246,10 +253,12 @@ impl Backups {
 
 /// Removes the files that were kept only for the backup.
 fn remove_retained(active: Option<ActiveBackup>, router: &Router) {
+    remove_retained_with(active, |part| router.partitions.send(part, PartitionMessage::Unlink, router));
+}
+
+fn remove_retained_with(active: Option<ActiveBackup>, unlink: impl FnMut(PartitionId)) {
     let Some(ActiveBackup { segments, dirs, .. }) = active else { return };
-    for part in segments {
-        router.partitions.send(part, PartitionMessage::Unlink, router);
-    }
+    segments.into_iter().for_each(unlink);
     for (disk, dir) in dirs {
         if let Err(error) = remove_condemned(&*disk, &dir) {
             tracing::warn!(dir = %dir.display(), %error, "files of a deleted partition left behind");

@@ -200,6 +200,9 @@ impl PartitionRecovery<'_> {
                 let request = pending.request(state, self.settings.incarnation, true);
                 let stage = recovered.write_marker(decision_id, *part, request, self.now, partitions)?;
                 self.coordinator.set_marker_state(decision_id, *part, stage);
+                if self.coordinator.must_retire_marker(decision_id, *part) {
+                    self.coordinator.retire_marker(decision_id, *part);
+                }
             }
             // The written markers are on disk now. Only parked and failed ones stay pending.
             if self.coordinator.complete_if_ready(decision_id, self.now) {

@@ -370,12 +370,22 @@ impl CoordinatorState {
         if entry.state < state || matches!(state, MarkerState::Due { .. }) {
             entry.state = state;
         }
-        // A partition that was damaged at the seal has no known end, so its marker ends any open transaction of the
-        // producer. If the row stays for another partition, a startup must not apply it to the producer's next one.
-        if entry.state == MarkerState::Synced && entry.sealed_end == Offset::MAX {
-            entry.sealed_end = 0;
-            self.rows.put(RowKey::PendingMarkers(decision_id), Some(RowValue::PendingMarkers(decision.clone())));
-        }
+        self.pending_markers.put(decision_id, decision);
+    }
+
+    /// Whether a marker is on disk whose partition was damaged at the seal. Such a marker has no known end, so a startup
+    /// that repeated it would end the producer's next transaction.
+    #[must_use]
+    pub fn must_retire_marker(&self, decision_id: u64, part: PartitionId) -> bool {
+        let marker = self.pending_markers.get(&decision_id).and_then(|decision| decision.parts.get(&part));
+        marker.is_some_and(|marker| marker.state == MarkerState::Synced && marker.sealed_end == Offset::MAX)
+    }
+
+    /// Stores that the marker ends no further transaction. The row may stay for long if another partition is damaged.
+    pub fn retire_marker(&mut self, decision_id: u64, part: PartitionId) {
+        let Some(mut decision) = self.pending_markers.get(&decision_id).cloned() else { return };
+        decision.parts.entry(part).and_modify(|marker| marker.sealed_end = 0);
+        self.rows.put(RowKey::PendingMarkers(decision_id), Some(RowValue::PendingMarkers(decision.clone())));
         self.pending_markers.put(decision_id, decision);
     }
 

@@ -144,6 +144,8 @@ enum Step {
     LockTimer((GroupId, PartitionId)),
     /// Removes the row of a decision whose markers are all on disk.
     RemoveCompleted(u64),
+    /// Stores that the marker of a partition that was damaged at the seal is on disk.
+    RetireMarker(u64, PartitionId),
     /// Stores a partition's recovery point and log start.
     Checkpoint(PartitionId, RecoveryPoint, Offset),
     MoveLogStart(MoveLogStart),
@@ -157,7 +159,7 @@ impl Step {
     /// Whether the step is expected to write rows, so that `RemoveCompleted` can share its commit.
     fn always_commits(&self) -> bool {
         match self {
-            Self::Decide(_) | Self::Checkpoint(..) | Self::MoveLogStart(_) => true,
+            Self::Decide(_) | Self::RetireMarker(..) | Self::Checkpoint(..) | Self::MoveLogStart(_) => true,
             Self::Request(_, command) => matches!(command, Command::Add { .. } | Command::StageOffsets(_)),
             Self::TimeOut(_)
             | Self::GroupTimer(_)
@@ -359,7 +361,9 @@ impl Coordinator {
                 }
             }
             CoordinatorMessage::MarkersWritten(part, decision_ids, result) => {
-                self.on_marker_result(part, &decision_ids, result, now)
+                self.on_marker_result(part, &decision_ids, result, now);
+                let retired = decision_ids.into_iter().filter(|id| self.state.must_retire_marker(*id, part));
+                steps.extend(retired.map(|decision_id| Step::RetireMarker(decision_id, part)));
             }
             CoordinatorMessage::Checkpoint(part, point, log_start) => {
                 steps.push(Step::Checkpoint(part, point, log_start))
@@ -468,6 +472,7 @@ impl Coordinator {
             Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
             Step::LockTimer(key) => self.expire_locks(key, now, &mut effects),
             Step::RemoveCompleted(decision_id) => self.state.remove_pending_markers(*decision_id),
+            Step::RetireMarker(decision_id, part) => self.state.retire_marker(*decision_id, *part),
             Step::Checkpoint(part, point, log_start) => {
                 if let Some(stored) = self.state.part(*part).copied() {
                     let log_start = stored.log_start.max(*log_start);
@@ -561,7 +566,7 @@ impl Coordinator {
             Step::MoveLogStart(MoveLogStart { part, to, .. }) => {
                 effects.held.push(Outgoing::Partition(*part, PartitionMessage::LogStartRefused { to: *to }));
             }
-            Step::TimeOut(_) | Step::Checkpoint(..) | Step::Upkeep | Step::Stop => {}
+            Step::TimeOut(_) | Step::RetireMarker(..) | Step::Checkpoint(..) | Step::Upkeep | Step::Stop => {}
         }
         effects
     }

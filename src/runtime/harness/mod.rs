@@ -4,6 +4,8 @@
 //! inspect the state or cut the power between any two steps. Its results apply to the real broker, whose threads only
 //! deliver messages and wait. The unit tests are in `tests/`, and the other files here support them.
 
+#[cfg(simulator)]
+mod backup;
 pub(crate) mod build;
 pub(crate) mod flushes;
 pub(crate) mod invariants;

@@ -162,12 +162,16 @@ impl Harness {
         value: &str,
         part: PartitionId,
     ) -> ReplyTo {
-        let to = self.next_reply_to();
         let batch = assemble(&header, &encode(&[Entry { value: Some(value.into()), ..Entry::default() }]));
+        self.send_batch(Bytes::from(batch), name, part)
+    }
+
+    pub(crate) fn send_batch(&mut self, batch: Bytes, name: Option<&str>, part: PartitionId) -> ReplyTo {
+        let to = self.next_reply_to();
         let append = Append {
             to: Some(to),
             header: Header::read(&batch).expect("a batch"),
-            batch: Bytes::from(batch),
+            batch,
             id: name.map(id),
             durable: true,
             timestamp_type: TimestampType::CreateTime,
@@ -379,25 +383,7 @@ impl Harness {
         let reader = self.parts.get(&part).and_then(|entry| entry.shared.reader()).expect("a reader");
         let aborted = self.disk.faults().suspended(|| reader.aborted(from, limit, ReadMode::Block));
         let aborted = aborted.unwrap().expect("in memory");
-        let mut ends = std::collections::BTreeMap::new();
-        let mut delivered = Vec::new();
-        let mut waiting: std::collections::VecDeque<(i64, Offset)> = aborted.into();
-        for found in self.read_span(part, from, limit) {
-            while let Some((producer, first)) = waiting.front().copied()
-                && first <= found.header.base_offset
-            {
-                ends.insert(producer, first);
-                waiting.pop_front();
-            }
-            if found.header.is_control() {
-                if found.marker == Some(Outcome::Abort) {
-                    ends.remove(&found.header.producer_id);
-                }
-            } else if !(found.header.is_transactional() && ends.contains_key(&found.header.producer_id)) {
-                delivered.push(found);
-            }
-        }
-        delivered
+        committed_of(self.read_span(part, from, limit), aborted)
     }
 
     /// Returns the producer, outcome and offset of every visible marker.
@@ -410,6 +396,29 @@ impl Harness {
             })
             .collect()
     }
+}
+
+/// Drops the markers and the aborted batches of one fetch, as a read_committed consumer does.
+pub(crate) fn committed_of(batches: Vec<ReadBatch>, aborted: Vec<(i64, Offset)>) -> Vec<ReadBatch> {
+    let mut ends = std::collections::BTreeMap::new();
+    let mut delivered = Vec::new();
+    let mut waiting: std::collections::VecDeque<(i64, Offset)> = aborted.into();
+    for found in batches {
+        while let Some((producer, first)) = waiting.front().copied()
+            && first <= found.header.base_offset
+        {
+            ends.insert(producer, first);
+            waiting.pop_front();
+        }
+        if found.header.is_control() {
+            if found.marker == Some(Outcome::Abort) {
+                ends.remove(&found.header.producer_id);
+            }
+        } else if !(found.header.is_transactional() && ends.contains_key(&found.header.producer_id)) {
+            delivered.push(found);
+        }
+    }
+    delivered
 }
 
 pub(crate) fn split(mut bytes: &[u8], found: &mut Vec<ReadBatch>) {

@@ -6,7 +6,7 @@ use crate::engine::PartitionId;
 use crate::store::log::LogPosition;
 
 /// Groups are padded to whole blocks, so a block with acknowledged bytes is not written again while it is needed.
-pub const BLOCK_BYTES: usize = if cfg!(simulator) { 512 } else { 4096 };
+pub const BLOCK_BYTES: usize = 4096;
 pub(super) const HEADER_BYTES: usize = 44;
 /// The size of a log entry without its batches.
 pub(super) const END_BYTES: usize = ENTRY_HEADER_BYTES + 32;

@@ -34,7 +34,7 @@ use format::{END_BYTES, GroupHeader, HEADER_BYTES};
 /// The names of the journal's files in the data directory.
 pub const FILES: [&str; 2] = ["journal-0", "journal-1"];
 /// The size of a new half. It is small to keep startup fast.
-const FIRST_BYTES: usize = if cfg!(simulator) { 4 << 10 } else { 128 << 10 };
+const FIRST_BYTES: usize = if cfg!(simulator) { 6 * BLOCK_BYTES } else { 128 << 10 };
 /// A half grows by at most this much with one write.
 const STEP_BYTES: usize = 4 * FIRST_BYTES;
 /// The size limit of an entry. For a larger append, flushing the segment is cheaper than copying it here.
@@ -42,7 +42,7 @@ pub const SMALL_BYTES: usize = if cfg!(simulator) { 600 } else { 64 << 10 };
 /// The size limit of the queue. Beyond it, files are flushed directly, so a slow disk cannot exhaust memory.
 const QUEUE_BYTES: usize = 32 * SMALL_BYTES;
 /// Files are settled after this many bytes of journal, because a long flush delays the journal's own writes.
-const SETTLE_BYTES: u64 = if cfg!(simulator) { 8 << 10 } else { 4 << 20 };
+const SETTLE_BYTES: u64 = if cfg!(simulator) { 48 << 10 } else { 4 << 20 };
 /// With many files to flush, settling waits for this many bytes for each of them.
 const SETTLE_BYTES_PER_FILE: u64 = SETTLE_BYTES / 8;
 

@@ -34,4 +34,5 @@ pub mod reader;
 pub mod run;
 pub mod seeds;
 pub mod swarm;
+pub mod sweep;
 pub mod vfs;

@@ -1,4 +1,4 @@
-//! `oncelog-sim` runs the simulator for a given time, for one seed, or with a known bug enabled.
+//! `oncelog-sim` runs the simulator for a given time, for one seed, or with a known bug enabled. It also runs the sweep.
 //!
 //! If panics abort, as in the release profile, seeds run in a worker process that is restarted after each violation.
 
@@ -8,8 +8,9 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-use oncelog_sim::known_bugs::{ALL, Bug};
+use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES};
 use oncelog_sim::seeds::{Verdict, run};
+use oncelog_sim::sweep::{self, Selection};
 
 /// The command-line options.
 #[derive(Clone)]
@@ -20,6 +21,12 @@ struct Options {
     bug: Option<(Bug, &'static str)>,
     /// Whether this process runs seeds for a parent and prints each result.
     worker: bool,
+    /// Fresh seeds run until this many turns are reached, however long that takes.
+    turns: Option<u64>,
+    sweeps: bool,
+    script: Option<String>,
+    point: Option<usize>,
+    every: usize,
 }
 
 /// The totals over all runs.
@@ -31,7 +38,9 @@ struct Totals {
     counts: [usize; 4],
 }
 
-const USAGE: &str = "usage: oncelog-sim [--seconds S] [--seed N] [--from N] [--mutant NAME] | --list-mutants";
+const USAGE: &str = "usage: oncelog-sim [--seconds S | --turns N] [--seed N] [--from N] [--mutant NAME]
+       oncelog-sim --sweep [--script NAME [--point N]] [--every N] [--mutant NAME]
+       oncelog-sim --list-mutants";
 /// The simulator stops after this many violations.
 const VIOLATIONS_MAX: u64 = 10;
 /// Lines of a run's trace that are printed.
@@ -41,6 +50,7 @@ const DONE: &str = "done";
 
 fn main() -> ExitCode {
     match asked() {
+        Ok(Some(asked)) if asked.sweeps => sweep(&asked),
         Ok(Some(asked)) if asked.worker => work(&asked),
         Ok(Some(asked)) => go(&asked),
         Ok(None) => ExitCode::SUCCESS,
@@ -53,7 +63,18 @@ fn main() -> ExitCode {
 
 fn asked() -> Result<Option<Options>, String> {
     let fresh = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(1, |since| since.as_secs());
-    let mut asked = Options { seconds: 60, seed: None, first: fresh << 20, bug: None, worker: false };
+    let mut asked = Options {
+        seconds: 60,
+        seed: None,
+        first: fresh << 20,
+        bug: None,
+        worker: false,
+        turns: None,
+        sweeps: false,
+        script: None,
+        point: None,
+        every: 1,
+    };
     let mut words = std::env::args().skip(1);
     while let Some(word) = words.next() {
         let mut number = || -> Result<u64, String> {
@@ -62,7 +83,7 @@ fn asked() -> Result<Option<Options>, String> {
         };
         match word.as_str() {
             "--list-mutants" => {
-                for (_, name) in ALL {
+                for (_, name) in ALL.iter().chain(&OF_FAILURES) {
                     println!("{name}");
                 }
                 return Ok(None);
@@ -70,16 +91,41 @@ fn asked() -> Result<Option<Options>, String> {
             "--seconds" => asked.seconds = number()?,
             "--seed" => asked.seed = Some(number()?),
             "--from" => asked.first = number()?,
+            "--turns" => (asked.turns, asked.seconds) = (Some(number()?), u64::MAX),
+            "--sweep" => asked.sweeps = true,
+            "--point" => asked.point = Some(number()? as usize),
+            "--every" => asked.every = number()?.max(1) as usize,
+            "--script" => asked.script = Some(words.next().ok_or("--script wants a name")?),
             "--worker" => asked.worker = true,
             "--mutant" => {
                 let name = words.next().ok_or("--mutant wants a name")?;
-                let found = ALL.iter().find(|(_, known)| *known == name);
+                let found = ALL.iter().chain(&OF_FAILURES).find(|(_, known)| *known == name);
                 asked.bug = Some(*found.ok_or(format!("no mutant is called {name}"))?);
             }
             other => return Err(format!("{other} is not understood")),
         }
     }
     Ok(Some(asked))
+}
+
+/// Runs the sweep on all cores. It needs panics that unwind to go on after a violation.
+fn sweep(asked: &Options) -> ExitCode {
+    let (script, skip) = (asked.script.as_deref(), asked.point.unwrap_or(0));
+    let every = if asked.point.is_some() { usize::MAX } else { asked.every };
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let report =
+        sweep::run(Selection { script, every, skip, ..Selection::ALL }, threads, asked.bug.map(|(bug, _)| bug));
+    for (name, calls, points) in &report.scripts {
+        println!("{name}: {calls} calls, {points} points");
+    }
+    for violation in &report.violations {
+        if asked.point.is_some() {
+            println!("{}", violation.trace);
+        }
+        println!("--sweep --script {} --point {}: {}", violation.script, violation.point, violation.what);
+    }
+    println!("points {} tried {} violations {}", report.points(), report.tried, report.violations.len());
+    if report.tried > 0 && report.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(1) }
 }
 
 fn go(asked: &Options) -> ExitCode {
@@ -106,7 +152,8 @@ fn go(asked: &Options) -> ExitCode {
 impl Totals {
     fn is_enough(&self, asked: &Options, began: Instant) -> bool {
         let seen = asked.bug.is_some() && self.violations > 0;
-        let late = began.elapsed() >= Duration::from_secs(asked.seconds);
+        let late = began.elapsed() >= Duration::from_secs(asked.seconds)
+            || asked.turns.is_some_and(|turns| self.turns >= turns);
         asked.seed.is_some() && self.seeds > 0 || seen || self.violations >= VIOLATIONS_MAX || late
     }
 
@@ -154,7 +201,10 @@ fn with_workers(asked: &Options, sum: &mut Totals) -> std::io::Result<()> {
         let seed = first.wrapping_add(sum.seeds).to_string();
         let mut worker = Command::new(std::env::current_exe()?);
         worker.args(["--worker", if asked.seed.is_some() { "--seed" } else { "--from" }, seed.as_str()]);
-        worker.args(["--seconds", left.to_string().as_str()]);
+        match asked.turns {
+            Some(turns) => worker.args(["--turns", turns.saturating_sub(sum.turns).to_string().as_str()]),
+            None => worker.args(["--seconds", left.to_string().as_str()]),
+        };
         if let Some((_, name)) = asked.bug {
             worker.args(["--mutant", name]);
         }

@@ -25,6 +25,7 @@ use crate::runtime::harness::build::HarnessOptions;
 use crate::store::faults::{Change, Operation};
 use crate::store::journal::FILES;
 use crate::store::mem_disk::{MemDisk, PowerCut};
+pub(crate) use play::is_retriable;
 use play::{Order, Play};
 use script::Scenario;
 use strike::{CrashKind, FaultKind, Strike};
@@ -81,7 +82,7 @@ pub enum Breadth {
 type ScenarioSpec = (Scenario, u64, Order, Option<usize>);
 
 /// Each half grows once.
-const JOURNAL: u64 = 10 << 10;
+const JOURNAL: u64 = 56 << 10;
 
 const TESTED: [ScenarioSpec; 7] = [
     (Scenario::Birth, JOURNAL, Order::Rows, None),
@@ -246,7 +247,7 @@ impl Stage {
 }
 
 /// Returns a panic's message.
-fn said(why: &dyn Any) -> String {
+pub(crate) fn said(why: &dyn Any) -> String {
     let text = why.downcast_ref::<String>().cloned();
     text.or_else(|| why.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()
 }

@@ -8,6 +8,7 @@ use crate::history::{History, Origin};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::requests::ReadBatch;
 use crate::runtime::partition::published::{Availability, Published};
+use crate::store::error::is_failed_read;
 
 /// The immutable content at an offset. A marker that recovery rewrites differs only in which startup it names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,11 +44,9 @@ impl Readers {
     /// Advances all readers of one partition.
     pub fn look(&mut self, harness: &Harness, part: PartitionId, history: &History) {
         let view = harness.published(part);
-        assert_ne!(
-            view.availability,
-            Availability::Damaged,
-            "{part:?} is called damaged, and nothing synced was changed"
-        );
+        if let Some(why) = harness.parts[&part].lifecycle.why_damaged() {
+            assert!(is_failed_read(why), "{part:?} is called damaged, and nothing synced was changed: {why}");
+        }
         if view.availability != Availability::Open {
             return;
         }

@@ -52,8 +52,6 @@ pub struct Run {
     inputs: Vec<PartitionId>,
     now_ms: i64,
     whos: usize,
-    /// A fault that ends the process may have struck since the start.
-    fatal: bool,
     /// Whether the last turn opened a risky window; see [`Swarm::aimed`].
     is_at_risk: bool,
 }
@@ -97,7 +95,6 @@ impl Run {
             inputs,
             now_ms: 0,
             whos: 0,
-            fatal: false,
             is_at_risk: false,
         };
         for (id, group) in IDS {
@@ -394,6 +391,7 @@ impl Run {
         self.harness.disk.power().on();
         let calm = Swarm { how: self.swarm.how, turns: 0, ..Swarm::calm() };
         self.swarm = calm;
+        self.outlast_failures();
         self.processes.iter_mut().for_each(|process| process.closing = true);
         let end_ms = self.now_ms + CALM_MS;
         while self.processes.iter().any(Process::is_busy) {
@@ -414,6 +412,21 @@ impl Run {
         self.harness.run_for(1_000);
         self.collect();
         assert_eq!(self.harness.broken, None, "P8: the process ends in the calm");
+    }
+
+    /// Runs until the broker has noticed every failed write-back, and has put every partition back into service.
+    fn outlast_failures(&mut self) {
+        let end_ms = self.now_ms + 2 * CALM_MS;
+        self.harness.settle();
+        self.restart_if_failed();
+        while let Some(part) = self.harness.find(|entry| entry.lifecycle.why_damaged().is_some()) {
+            assert!(self.now_ms < end_ms, "P6: {:?}", self.harness.parts[&part].lifecycle.why_damaged());
+            for _ in 0..30 {
+                self.step();
+                self.restart_if_failed();
+            }
+            self.advance(200);
+        }
     }
 
     fn judge(&mut self) {

@@ -7,7 +7,7 @@ use crate::engine::partition::TxnProtocol;
 use crate::runtime::harness::build::HarnessOptions;
 
 /// Sizes of the journal: none, halves that never grow, and halves that grow in one step or in several.
-pub const JOURNAL_BYTES: [u64; 8] = [0, 8 << 10, 8 << 10, 16 << 10, 16 << 10, 32 << 10, 32 << 10, 96 << 10];
+pub const JOURNAL_BYTES: [u64; 8] = [0, 48 << 10, 48 << 10, 96 << 10, 96 << 10, 192 << 10, 192 << 10, 384 << 10];
 
 /// A rate of n means once in n turns, and 0 means never.
 #[derive(Debug, Clone)]
@@ -33,6 +33,8 @@ pub struct Swarm {
     pub no_space: u64,
     pub write_error: u64,
     pub sync_error: u64,
+    /// `EMFILE`, `EIO` or `ENOMEM` at any kind of call, once or for a while, also during a start.
+    pub failed_calls: u64,
     /// How much more often other things happen than a step of the journal's writer.
     pub slow_writer: u64,
     /// The same for a flush of a log's own file.
@@ -78,7 +80,7 @@ impl Swarm {
         let (twice, lost, stall) = (some(&[4, 12, 30]), some(&[15, 40]), some(&[60, 200]));
         let (takeover, pipelined, topics) = (some(&[150, 500]), some(&[2, 4]), some(&[80, 250]));
         let (leap, tidy, trims) = (some(&[100, 400]), some(&[20, 100]), some(&[40, 150]));
-        let operator = some(&[3, 30]);
+        let (operator, failed_calls) = (some(&[3, 30]), some(&[80, 300, 800]));
         Self {
             how: HarnessOptions {
                 durability: Durability::Strict,
@@ -99,6 +101,7 @@ impl Swarm {
             no_space,
             write_error,
             sync_error,
+            failed_calls,
             slow_writer: dice.pick(&[1, 1, 6, 20]),
             slow_syncs: dice.pick(&[1, 1, 6, 20]),
             slow_settler: dice.pick(&[1, 10, 60, 200]),
@@ -119,13 +122,13 @@ impl Swarm {
         }
     }
 
-    /// Returns parameters without faults or pipelining.
     /// Returns the protocol of a client. One in three keeps to the classic protocol even if the other is offered.
     #[must_use]
     pub fn protocol_of(&self, who: usize) -> TxnProtocol {
         if who.is_multiple_of(3) { TxnProtocol::Classic } else { self.how.protocol }
     }
 
+    /// Returns parameters without faults or pipelining.
     #[must_use]
     pub fn calm() -> Self {
         Self {
@@ -141,6 +144,7 @@ impl Swarm {
             no_space: 0,
             write_error: 0,
             sync_error: 0,
+            failed_calls: 0,
             slow_writer: 1,
             slow_syncs: 1,
             slow_settler: 1,

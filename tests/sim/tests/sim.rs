@@ -1,4 +1,4 @@
-//! Runs the regression seeds, a minute of fresh seeds, the known bugs, and every write point.
+//! Runs the regression seeds, a minute of fresh seeds, the known bugs, every write point, and a sample of the sweep.
 
 #![expect(clippy::disallowed_methods, reason = "how long it may take is asked of the real clock; no run sees it")]
 
@@ -9,14 +9,17 @@ use std::thread::{available_parallelism, scope};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use oncelog_sim::compaction;
-use oncelog_sim::known_bugs::ALL;
+use oncelog_sim::known_bugs::{ALL, Bug, OF_FAILURES};
 use oncelog_sim::points::{self, Breadth};
 use oncelog_sim::seeds::{KEPT, Verdict, run};
+use oncelog_sim::sweep::{self, Selection};
 
 /// How long fresh seeds run, unless `SIM_SECONDS` is set.
 const SECONDS: u64 = 60;
 /// Seeds within which each known bug must be seen.
 const SEEN_WITHIN: u64 = 1_000;
+/// The test tries one point of the sweep in this many. `oncelog-sim --sweep` tries all.
+const SWEEP_EVERY: usize = 17;
 
 fn threads() -> usize {
     available_parallelism().map_or(1, usize::from)
@@ -115,4 +118,34 @@ fn every_write_point() {
     let report = points::run(Breadth::Test, threads(), None);
     say(&format!("{} points: {:?}; known weaknesses met: {:?}", report.points, report.changes, report.known));
     assert!(report.findings.is_empty(), "{}", report.findings.join("\n\n"));
+}
+
+/// Fails single calls of the disk. The sample begins at another point in each run.
+#[test]
+fn a_sample_of_the_sweep() {
+    let skip = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs() as usize) % SWEEP_EVERY;
+    let report = sweep::run(Selection { every: SWEEP_EVERY, skip, ..Selection::ALL }, threads(), None);
+    say(&format!("sweep: {} of {} points, from {skip} on: {:?}", report.tried, report.points(), report.scripts));
+    let shown = |found: &sweep::Violation| {
+        let sweep::Violation { script, point, what, .. } = found;
+        format!("{what}\ncargo run -p oncelog-sim -- --sweep --script {script} --point {point}")
+    };
+    assert!(report.violations.is_empty(), "{}", report.violations.iter().map(shown).collect::<Vec<_>>().join("\n\n"));
+    assert!(report.tried >= report.points() / SWEEP_EVERY && report.tried > 0);
+}
+
+#[test]
+fn the_sweep_finds_each_failure_that_is_taken_for_an_answer() {
+    for (bug, name) in OF_FAILURES {
+        let script = Some(match bug {
+            Bug::UnopenedSealedAtZero => "restart",
+            Bug::SyncfsErrorForgotten => "settle",
+            _ => "retention",
+        });
+        let report = sweep::run(Selection { script, violations_max: 1, ..Selection::ALL }, threads(), Some(bug));
+        let found = report.violations.first().unwrap_or_else(|| panic!("{name} is put back and not found"));
+        say(&format!("{name}: {} point {}: {:.160}", found.script, found.point, found.what));
+        let alone = sweep::run(Selection { script, every: usize::MAX, skip: found.point, violations_max: 1 }, 1, None);
+        assert_eq!((alone.tried, alone.violations.len()), (1, 0), "the point fails without {name} too");
+    }
 }

@@ -238,7 +238,8 @@ fn an_orphan_in_a_partition_that_opens_late_is_aborted_then() {
     harness.disk.faults().clear();
     harness.load(p);
     assert_eq!(harness.published(p).availability, Availability::Open);
-    assert_eq!(harness.markers(p), [(c, Outcome::Abort, 2)], "and not the one that the coordinator knows");
+    let fencing = Producer { epoch: c.epoch + 1, ..c };
+    assert_eq!(harness.markers(p), [(fencing, Outcome::Abort, 2)], "and not the one that the coordinator knows");
     // The coordinator repeats the grant on request.
     let verified = harness.send_verify("a", a, p);
     harness.run_until_idle();

@@ -181,7 +181,9 @@ fn a_log_that_a_failed_syncfs_lost_is_never_settled() {
         harness.settle();
         let lost = parts.pop().unwrap();
         let write = |harness: &mut Harness| {
-            parts.iter().for_each(|part| drop(harness.send_plain("x", *part)));
+            for part in &parts {
+                harness.send_plain("x", *part);
+            }
             parts.iter().for_each(|part| harness.turn_part(*part));
             harness.run_until_idle();
         };

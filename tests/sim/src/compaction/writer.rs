@@ -4,13 +4,10 @@ use bytes::Bytes;
 
 use crate::dice::Dice;
 use crate::engine::batch::Header;
-use crate::engine::batch::check::TimestampType;
 use crate::engine::batch::samples::{Entry, assemble, encode, header};
-use crate::engine::partition::TxnProtocol;
 use crate::engine::{Offset, Outcome, PartitionId, Producer, ReplyTo};
 use crate::runtime::harness::Harness;
-use crate::runtime::harness::requests::id;
-use crate::runtime::messages::{Append, Outgoing, PartitionMessage, Reply};
+use crate::runtime::messages::Reply;
 
 /// The value of every record in a transaction that its writer will abort.
 pub(super) const ABORTED: &[u8] = b"aborted";
@@ -103,17 +100,6 @@ impl Writer {
             base_sequence: self.sequence,
             ..header(RECORDS)
         });
-        let (batch, to) = (assemble(&front, &encode(&entries)), harness.next_reply_to());
-        let append = Append {
-            to: Some(to),
-            header: Header::read(&batch).unwrap(),
-            batch: Bytes::from(batch),
-            id: self.name.map(id),
-            durable: true,
-            timestamp_type: TimestampType::CreateTime,
-            protocol: TxnProtocol::Classic,
-        };
-        harness.deliver(Outgoing::Partition(part, PartitionMessage::Append(Box::new(append))));
-        to
+        harness.send_batch(Bytes::from(assemble(&front, &encode(&entries))), self.name, part)
     }
 }

@@ -294,6 +294,6 @@ impl Drop for Play {
     }
 }
 
-fn is_retriable(refusal: Refusal) -> bool {
+pub(crate) fn is_retriable(refusal: Refusal) -> bool {
     matches!(refusal, Refusal::ConcurrentTransactions | Refusal::NotCoordinator | Refusal::KafkaStorageError)
 }

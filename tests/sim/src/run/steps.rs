@@ -39,7 +39,7 @@ impl Run {
         let syncing: Vec<PartitionId> =
             harness.parts.iter().filter(|(_, entry)| entry.sync.is_some()).map(|(part, _)| *part).collect();
         let writes = harness.is_group_due() || dice.once_in(LAZY) && harness.commits().has_queued();
-        let settles = harness.commits().is_settlement_due() || dice.once_in(SETTLE);
+        let settles = harness.settlement.is_some() || harness.commits().is_settlement_due() || dice.once_in(SETTLE);
         // A slow thread is rarely chosen, even if no other has work.
         let choices = [
             (!harness.inbox.is_empty() || harness.is_due()).then_some(Step::Coordinator),
@@ -59,6 +59,8 @@ impl Run {
             Some(Step::Sync) => self.harness.sync_part(dice.pick(&syncing)),
             Some(Step::Writer) if !self.writer_step() => return,
             Some(Step::Writer) => {}
+            Some(Step::Settler) if self.harness.settlement.is_some() => self.harness.flush_settlement(),
+            Some(Step::Settler) if self.dice.once_in(2) => self.harness.take_settlement(),
             Some(Step::Settler) => self.harness.settle(),
         }
         self.turns += 1;
@@ -106,7 +108,8 @@ impl Run {
     /// The number of the group at the front of the first half, read as docs/format.md describes it.
     fn first_group(&self) -> Option<u64> {
         let mut number = [0; 8];
-        self.harness.disk.open(Path::new(FILES[0])).ok()?.read_at(&mut number, 16).ok()?;
+        let disk = &self.harness.disk;
+        disk.faults().suspended(|| disk.open(Path::new(FILES[0]))?.read_at(&mut number, 16)).ok()?;
         Some(u64::from_be_bytes(number))
     }
 

@@ -23,12 +23,14 @@ impl Run {
             self.arm(Rule { times, ..Rule::once(operation, "", fault) });
         }
         if self.dice.once_in(swarm.write_error) {
-            self.fatal = true;
             self.arm(Rule::once(Operation::Write, "", DiskFault::Io));
         }
         if self.dice.once_in(swarm.sync_error) {
-            self.fatal = true;
             self.arm(Rule::once(Operation::Sync, "", DiskFault::Io));
+        }
+        if self.dice.once_in(swarm.failed_calls) {
+            let rule = self.failing_calls();
+            self.arm(rule);
         }
         if std::mem::take(&mut self.is_at_risk) && self.dice.once_in(swarm.aimed) {
             self.end();
@@ -43,6 +45,21 @@ impl Run {
         }
     }
 
+    /// Draws a kind of call, an error, and how many calls get it.
+    fn failing_calls(&mut self) -> Rule {
+        use Operation::{Create, Evict, List, Open, Read, Remove, Rename, Stat, Sync, Truncate, Write};
+        let operation = self
+            .dice
+            .pick(&[Open, Open, Read, Read, List, List, Stat, Evict, Write, Sync, Create, Rename, Remove, Truncate]);
+        let fault = self.dice.pick(&[DiskFault::TooManyFiles, DiskFault::Io, DiskFault::NoMemory]);
+        Rule { times: Some(self.dice.pick(&[1, 1, 3, 12])), ..Rule::once(operation, "", fault) }
+    }
+
+    /// Whether a call has failed in this process, for another reason than a full disk.
+    fn is_struck(&self) -> bool {
+        self.harness.disk.faults().struck() > 0
+    }
+
     /// A fault that strikes anything, or only one kind of file.
     fn arm(&mut self, rule: Rule) {
         let path = self.dice.pick(&["", "meta.db", "out-", "out-0/", ".log", "index", "snapshot", "journal-"]);
@@ -54,7 +71,7 @@ impl Run {
     pub(super) fn restart_if_failed(&mut self) {
         let Some(why) = self.harness.broken.clone() else { return };
         let power = self.harness.disk.power().is_off();
-        assert!(power || self.fatal || is_journal_full(&why), "P8: the process ends: {why}");
+        assert!(power || self.is_struck() || is_journal_full(&why), "P8: the process ends: {why}");
         self.end();
     }
 
@@ -62,7 +79,7 @@ impl Run {
     fn end(&mut self) {
         loop {
             let cuts = self.swarm.cut > 0 && (self.swarm.kill == 0 || self.dice.once_in(2));
-            if cuts || self.fatal {
+            if cuts || self.is_struck() {
                 self.history.may_lose_written();
             }
             let cut = self.cut();
@@ -75,7 +92,7 @@ impl Run {
                 break;
             }
             let why = self.harness.broken.clone();
-            assert!(self.harness.disk.power().is_off(), "P8: a start fails: {why:?}");
+            assert!(self.harness.disk.power().is_off() || self.is_struck(), "P8: a start fails: {why:?}");
         }
     }
 
@@ -99,21 +116,23 @@ impl Run {
         // Nothing may be lost after a clean shutdown, even if a power cut follows.
         let cuts = self.dice.once_in(2);
         // The exception is what acks=1 wrote before an earlier kill, in a partition that this process never opened.
-        if cuts && self.harness.parts.values().any(|entry| entry.lifecycle.is_unloaded()) {
+        if cuts && (self.is_struck() || self.harness.parts.values().any(|entry| entry.lifecycle.is_unloaded())) {
             self.history.may_lose_written();
         }
         let disk = if cuts { self.harness.disk.crash(PowerCut::LoseAll) } else { self.harness.disk.killed() };
         self.begin_again(disk);
-        let why = self.harness.broken.clone();
-        assert_eq!(why, None, "P8: a start after a stop in order fails");
+        self.restart_if_failed();
     }
 
     fn begin_again(&mut self, disk: MemDisk) {
         if self.swarm.switches_journal {
             self.harness.options.journal_bytes = self.dice.pick(&JOURNAL_BYTES);
         }
+        if self.swarm.failed_calls > 0 && self.dice.once_in(2) {
+            let (path, after) = (self.dice.pick(&["", "out-", "out-", "out-0"]), self.dice.pick(&[0, 0, 1, 3, 8, 20]));
+            disk.faults().add(Rule { path: path.to_owned(), after, ..self.failing_calls() });
+        }
         self.harness.restart(disk, usize::MAX);
-        self.fatal = false;
         self.edge.broker_gone(&mut self.dice);
         self.harness.replies.clear();
         for process in &mut self.processes {
