@@ -11,11 +11,11 @@ use crate::config::CERTS_DIR;
 use crate::engine::log::segments::is_deleted_dir;
 use crate::store::disk::Disk;
 use crate::store::log::is_partition;
-use crate::store::names::{LOCK, META, METADATA_FILE, STOPPED, partition_file, root_file};
+use crate::store::names::{LOCK, META, METADATA_FILE, STOPPED, THIS_BOOT, partition_file, root_file};
 use crate::store::os_disk::OsDisk;
 
 /// A directory that holds only these names counts as empty.
-const IGNORED_NAMES: &[&str] = &["lost+found", LOCK, STOPPED, CERTS_DIR];
+const IGNORED_NAMES: &[&str] = &["lost+found", LOCK, STOPPED, THIS_BOOT, CERTS_DIR];
 
 /// Refuses a destination that is itself a backup or is inside the backup to restore. Changes nothing.
 pub(super) fn refuse_backup(backup: &Path, data_dir: &Path) -> Result<(), String> {

@@ -29,6 +29,7 @@ use crate::runtime::router::Router;
 use crate::runtime::work_queue::WorkQueue;
 use crate::store::StoreError;
 use crate::store::space::Space;
+use crate::store::this_boot::ThisBoot;
 
 /// Markers that recovery could not write yet, each with its decision id.
 pub type MarkerBacklog = Vec<(u64, MarkerRequest)>;
@@ -245,6 +246,11 @@ impl Partitions {
     #[must_use]
     pub fn commits(&self) -> &GroupCommit {
         &self.settings.commits
+    }
+
+    #[must_use]
+    pub fn this_boot(&self) -> &ThisBoot {
+        &self.settings.this_boot
     }
 
     #[must_use]

@@ -135,7 +135,9 @@ impl Router {
 
     /// Stops all delivery and restarts the process, because the state on disk is unknown.
     pub fn broken(&self, error: &StoreError) {
-        if self.broken.set(error.to_string()).is_ok() {
+        let is_first = self.broken.set(error.to_string()).is_ok();
+        self.partitions.this_boot().forget_after(error);
+        if is_first {
             (self.on_broken)(error);
         }
     }

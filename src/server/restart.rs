@@ -24,6 +24,8 @@ use crate::store::disk::Disk;
 const COUNT: &str = "_ONCELOG_RESTARTS";
 /// An internal variable that passes the data directory's fingerprint to the new process.
 const DATA: &str = "_ONCELOG_DATA";
+/// An internal variable that is 1 if a write or a flush of the previous process failed.
+const LOST_WRITES: &str = "_ONCELOG_LOST_WRITES";
 /// The count is reset if the process has run this long.
 const LONG_LIFE_MS: i64 = 60_000;
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
@@ -82,6 +84,11 @@ pub(super) fn previous_data_dir() -> Option<DirFingerprint> {
     serde_json::from_str(&std::env::var(DATA).ok()?).ok()
 }
 
+/// Whether this process replaces one whose writes may not have reached the disk.
+pub(super) fn may_have_lost_writes() -> bool {
+    std::env::var(LOST_WRITES).is_ok_and(|value| value == "1")
+}
+
 /// Logs the failure, then restarts or exits. It never returns.
 pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
     SIGNALS.exits.store(true, Ordering::SeqCst);
@@ -96,18 +103,19 @@ pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
         // Exit only if the data is in place. A process that a supervisor starts has no fingerprint and would start
         // empty.
         OnSyncFailure::Exit if !went_away => STORAGE_FAILED,
-        OnSyncFailure::Exit | OnSyncFailure::Restart => replace(now, fingerprint.as_ref()),
+        OnSyncFailure::Exit | OnSyncFailure::Restart => replace(error, now, fingerprint.as_ref()),
     };
     std::process::exit(code);
 }
 
 /// Executes the same program again. Returns an exit code if that fails.
-fn replace(now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
+fn replace(cause: &StoreError, now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
     let before = if now.mono_ms >= LONG_LIFE_MS { 0 } else { count() };
     match std::env::current_exe() {
         Ok(exe) => {
             let mut command = std::process::Command::new(exe);
             command.args(std::env::args_os().skip(1)).env(COUNT, before.saturating_add(1).to_string());
+            command.env(LOST_WRITES, if matches!(cause, StoreError::Broken(_)) { "1" } else { "0" });
             if let Some(fingerprint) = fingerprint.and_then(|fingerprint| serde_json::to_string(fingerprint).ok()) {
                 command.env(DATA, fingerprint);
             }

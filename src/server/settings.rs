@@ -23,6 +23,7 @@ use crate::runtime::partition::{CHECKPOINT_BYTES, PartitionSettings};
 use crate::runtime::partitions::Partitions;
 use crate::store::disk::Disk;
 use crate::store::space::{Space, SpaceLimits};
+use crate::store::this_boot::ThisBoot;
 
 pub(super) const NODE_ID: i32 = 1;
 
@@ -92,6 +93,7 @@ pub(super) fn partition_settings(
     commits: GroupCommit,
     events: Events,
     space: Arc<Space>,
+    this_boot: Arc<ThisBoot>,
 ) -> PartitionSettings {
     PartitionSettings {
         incarnation: starts.current(),
@@ -106,6 +108,7 @@ pub(super) fn partition_settings(
         events,
         space,
         backups: Arc::default(),
+        this_boot,
     }
 }
 

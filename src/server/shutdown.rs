@@ -69,7 +69,10 @@ impl Threads {
         let store = self.store.lock().take();
         match (store, is_idle, self.router.failure()) {
             (_, _, Some(why)) => Err(StartError(format!("storage failed: {why}"))),
-            (Some(store), true, None) => Ok(partitions.commits().settle().and_then(|()| store.close())?),
+            (Some(store), true, None) => {
+                let closed = partitions.commits().settle().and_then(|()| store.close());
+                Ok(closed.inspect_err(|error| partitions.this_boot().forget_after(error))?)
+            }
             (Some(_), false, None) => {
                 Err(StartError("partitions did not become idle, so the shutdown is not marked clean".to_owned()))
             }

@@ -72,6 +72,7 @@ use crate::store::log::remove_leftovers;
 use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve, WalFile};
 use crate::store::os_disk::OsDisk;
 use crate::store::space::Space;
+use crate::store::this_boot;
 use crate::telemetry::{self, Traces};
 use crate::wire::Api;
 
@@ -201,11 +202,17 @@ fn open_data_dir(
     let fresh_cluster_id = topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes()));
     let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
     let wall_ms = clock.now().wall_ms;
+    if restart::may_have_lost_writes() {
+        // The previous process may have been unable to do this on its failing disk.
+        this_boot::forget(&*disk)?;
+    }
     let open = || Meta::open(&disk, &config.data_dir, &fresh_cluster_id, wall_ms);
-    let (meta, boot, wal) = stage(traces, "open data directory").in_scope(|| match open() {
-        Err(StoreError::Full(_)) if space.spend_reserve()? => open(),
-        opened => opened,
-    })?;
+    let (meta, boot, wal) = stage(traces, "open data directory")
+        .in_scope(|| match open() {
+            Err(StoreError::Full(_)) if space.spend_reserve()? => open(),
+            opened => opened,
+        })
+        .inspect_err(|error| this_boot::forget_after(&*disk, error))?;
     restart::record_data_dir(&boot.cluster_id, &disk);
     log_opened(&boot, config);
     Ok(DataDir { disk, space, meta, boot, wal })
@@ -261,19 +268,22 @@ fn recover(
     let settings = coordinator_settings(config, boot.starts.current(), &defaults);
 
     // 4. Replay the journal.
-    let OpenedJournal { journal, rows, logs } = span.in_scope(|| replay_journal(config, &disk, &space, &mut meta))?;
+    let failed = |error: &StoreError| this_boot::forget_after(&*disk, error);
+    let OpenedJournal { journal, rows, logs, this_boot } =
+        span.in_scope(|| replay_journal(config, &disk, &space, &mut meta)).inspect_err(failed)?;
 
     // 5. Load the coordinator's state.
     let mut state = CoordinatorState::load(rows, &settings.groups, clock.now()).with_limits(coordinator_limits(config));
 
     // 6. Recover the partitions.
     let commits = GroupCommit::new(journal, storage(config, &disk, &space, &wal), clock.clone(), metrics);
-    let part_settings = partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space));
+    let part_settings =
+        partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space), this_boot);
     let mut store = with_reserve(wrap_store(Box::new(meta)), &part_settings);
     let partitions = Arc::new(Partitions::new(part_settings.clone(), clock.clone()));
     let catalog = Arc::clone(state.stored_catalog());
-    remove_deleted_topics(&*disk, &catalog, &boot.starts)?;
-    let sources = PartitionSources { disk, defaults, clean: boot.clean };
+    remove_deleted_topics(&*disk, &catalog, &boot.starts).inspect_err(failed)?;
+    let sources = PartitionSources { disk: Arc::clone(&disk), defaults, clean: boot.clean };
     let recovery = PartitionRecovery {
         coordinator: &mut state,
         settings: &part_settings,
@@ -282,11 +292,10 @@ fn recover(
         replayed: &logs,
         now: clock.now(),
     };
-    span.in_scope(|| recovery.run(&partitions))?;
+    span.in_scope(|| recovery.run(&partitions)).inspect_err(failed)?;
     drop(span);
     if !state.rows().is_empty() {
-        store.commit(state.rows())?;
-        wal.sync()?;
+        store.commit(state.rows()).and_then(|_| wal.sync()).inspect_err(failed)?;
     }
     state.commit();
     Ok(Recovered { state, store, settings, catalog, partitions, sources, space, events, boot })

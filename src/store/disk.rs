@@ -134,6 +134,11 @@ pub trait Disk: Send + Sync {
         Ok(String::new())
     }
 
+    /// Returns a value that changes whenever the machine restarts, or `None` if the system has none.
+    fn boot_id(&self) -> io::Result<Option<String>> {
+        Ok(None)
+    }
+
     /// Returns how many more bytes can be written.
     fn free_bytes(&self) -> io::Result<u64>;
 

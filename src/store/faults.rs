@@ -307,6 +307,10 @@ impl Disk for FaultyDisk {
         self.inner.identity()
     }
 
+    fn boot_id(&self) -> io::Result<Option<String>> {
+        self.inner.boot_id()
+    }
+
     fn free_bytes(&self) -> io::Result<u64> {
         self.inner.free_bytes()
     }

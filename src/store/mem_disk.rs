@@ -64,6 +64,8 @@ pub struct MemDisk {
     power: Power,
     capacity: Capacity,
     sync_all: Arc<SyncAll>,
+    /// The number of power cuts so far, which serves as the boot id.
+    boots: u64,
 }
 
 impl MemDisk {
@@ -86,7 +88,7 @@ impl MemDisk {
     pub fn crash(&self, cut: PowerCut) -> Self {
         let mut choice = Choice::new(cut);
         let tree = self.tree.lock().after_cut(&mut choice);
-        self.with_tree(tree)
+        Self { boots: self.boots + 1, ..self.with_tree(tree) }
     }
 
     /// Returns the disk as it is after the process was killed. Reads see all writes, but a later power cut can still
@@ -104,7 +106,13 @@ impl MemDisk {
     }
 
     fn with_tree(&self, tree: Tree) -> Self {
-        Self { tree: Arc::new(Mutex::new(tree)), capacity: self.capacity.clone(), ..Self::default() }
+        Self { tree: Arc::new(Mutex::new(tree)), capacity: self.capacity.clone(), boots: self.boots, ..Self::default() }
+    }
+
+    /// Whether a failed flush has lost writes that reads still return.
+    #[must_use]
+    pub fn has_lost_writes(&self) -> bool {
+        self.tree.lock().has_lost_writes()
     }
 
     /// Limits the total size of all files. A write beyond the limit stores the bytes that fit and then fails.
@@ -248,6 +256,10 @@ impl Disk for MemDisk {
         true
     }
 
+    fn boot_id(&self) -> io::Result<Option<String>> {
+        Ok(Some(self.boots.to_string()))
+    }
+
     fn free_bytes(&self) -> io::Result<u64> {
         self.faults.check(Operation::Stat, Path::new(""))?;
         Ok(self.capacity.free(|| self.used_bytes()))
@@ -323,7 +335,9 @@ impl File for MemFile {
                 file.written_at = self.power.spent();
                 for part in parts {
                     let fits = part.get(..part.len().min(space)).unwrap_or_default();
-                    file.write(fits, at);
+                    if !fits.is_empty() {
+                        file.write(fits, at);
+                    }
                     at = at.saturating_add(part.len());
                     space = space.saturating_sub(part.len());
                 }

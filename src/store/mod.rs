@@ -17,5 +17,6 @@ pub mod names;
 pub mod os_disk;
 pub mod parallel;
 pub mod space;
+pub mod this_boot;
 
 pub use error::StoreError;

@@ -12,6 +12,8 @@ pub const META_WAL: &str = "meta.db-wal";
 pub const LOCK: &str = ".lock";
 /// Holds the incarnation that shut down cleanly.
 pub const STOPPED: &str = "stopped";
+/// Tells a kill from a power cut.
+pub const THIS_BOOT: &str = "this-boot";
 pub const RESERVE: &str = "reserve.bin";
 /// A temporary file that tests for free space.
 pub const PROBE: &str = "room.tmp";
@@ -64,6 +66,7 @@ const IN_ROOT: &[(Name, InBackup)] = &[
     (Name::Matching(is_journal_file), InBackup::Absent),
     (Name::Exact(LOCK), InBackup::Absent),
     (Name::Exact(STOPPED), InBackup::Absent),
+    (Name::Exact(THIS_BOOT), InBackup::Absent),
     (Name::Exact(RESERVE), InBackup::Absent),
     (Name::Exact(PROBE), InBackup::Absent),
     (Name::Exact(SCRUB_FILE), InBackup::Absent),

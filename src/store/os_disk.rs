@@ -225,6 +225,15 @@ impl Disk for OsDisk {
         Ok(format!("{}/{}", self.identity_of(Path::new(""))?, self.identity_of(Path::new("meta.db"))?))
     }
 
+    fn boot_id(&self) -> io::Result<Option<String>> {
+        match std::fs::read_to_string("/proc/sys/kernel/random/boot_id") {
+            Ok(id) => Ok(Some(id.trim().to_owned()).filter(|id| !id.is_empty())),
+            // A sandbox may hide the file.
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
     fn free_bytes(&self) -> io::Result<u64> {
         let stat = rustix::fs::fstatvfs(&self.root_fd)?;
         Ok(stat.f_bavail.saturating_mul(stat.f_frsize))

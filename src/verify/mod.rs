@@ -22,7 +22,8 @@ use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
 use crate::store::journal::{self, ReplayedLog, StoredJournal};
 use crate::store::log::{
-    DirOwner, Finding, FindingKind, LogFacts, VerifiedLog, dir_owner, dirs_with_records, is_from_unknown_start, verify,
+    DirOwner, Finding, FindingKind, LogFacts, Tail, VerifiedLog, dir_owner, dirs_with_records, is_from_unknown_start,
+    verify,
 };
 use crate::store::meta::{InspectedMeta, accept_copy, inspect};
 use crate::store::os_disk::OsDisk;
@@ -181,6 +182,7 @@ fn read_part(
         log_start: row.log_start,
         clean: found.boot.clean,
         proven_end,
+        tail: found.notes.as_ref().map_or(Tail::MayBeTorn, |notes| notes.tail(part.id)),
         starts: &found.boot.starts,
     };
     Ok(verify(disk, &part.dir, &facts, &mut |bytes| progress.read(bytes))?)

@@ -115,6 +115,14 @@ impl Disk for Overlay {
         Ok(())
     }
 
+    fn identity(&self) -> io::Result<String> {
+        self.below.identity()
+    }
+
+    fn boot_id(&self) -> io::Result<Option<String>> {
+        self.below.boot_id()
+    }
+
     fn free_bytes(&self) -> io::Result<u64> {
         self.below.free_bytes()
     }

@@ -11,7 +11,7 @@ use oncelog::engine::partition::{Aborted, Partition};
 use oncelog::engine::{Now, Outcome, Producer, TopicId};
 use oncelog::store::StoreError;
 use oncelog::store::disk::Disk;
-use oncelog::store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, verify};
+use oncelog::store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, Tail, verify};
 use oncelog::store::mem_disk::{MemDisk, PowerCut};
 
 use crate::batches::{payload, samples};
@@ -47,7 +47,8 @@ struct History {
 pub(crate) fn check(input: &[u8]) {
     let mut choices = Choices(input);
     let starts = Incarnations::up_to(1);
-    let mut how = LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, starts: &starts };
+    let mut how =
+        LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &starts };
     let (memory, history) = write(&mut choices, &mut how);
     let cuts = [PowerCut::LoseNothing, PowerCut::LoseAll, PowerCut::Seed(choices.byte().into())];
     let cut = choices.pick(&cuts);

@@ -12,6 +12,7 @@ use crate::process::{oncelog, serve};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
+use crate::recovery::reboot;
 use crate::verify::{state, verify};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
@@ -144,6 +145,7 @@ fn a_marker_that_reached_the_disk_without_its_decision_is_removed() {
     let flushed = names.map(|name| (data.join(name), fs::read(data.join(name)).unwrap()));
     client.end_txn_surely("id", producer, true);
     server.kill();
+    reboot(&data);
     flushed.into_iter().for_each(|(path, bytes)| fs::write(path, bytes).unwrap());
     check_verify(&data, 0, "nothing from this marker on was acknowledged");
     server.start_again();

@@ -6,6 +6,8 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 
+use oncelog::store::names::THIS_BOOT;
+
 use crate::broker::TestBroker;
 use crate::commands::told;
 use crate::process::child::{eventually, run};
@@ -64,6 +66,11 @@ fn fill(broker: TestBroker) -> (TestBroker, Pid) {
     (broker, producer)
 }
 
+/// Makes the next startup find what it finds after a power cut: no notes of this boot.
+pub(crate) fn reboot(data: &Path) {
+    fs::remove_file(data.join(THIS_BOOT)).unwrap();
+}
+
 #[test]
 fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
     type Change = fn(&mut Vec<u8>, usize);
@@ -85,6 +92,7 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
         let left = if journal_bytes > 0 { 5 } else { whole };
         let path = log_of(&broker, "t-0");
         broker.crash();
+        reboot(&broker.config().data_dir);
         change(&path, |bytes| {
             let last = bytes.len() / 5;
             tear(bytes, last);
@@ -334,7 +342,7 @@ fn the_mark_of_a_clean_stop_is_gone_before_anything_is_loaded_c_71() {
     assert!(server.started_clean());
     server.kill();
     // The killed process only recorded that it was running. Recovery must still detect a torn tail.
-    change(&server.dir().join("data/t-0/00000000000000000000.log"), |bytes| bytes.extend([7; 100]));
+    change(&server.dir().join("data/t-0/00000000000000000000.log"), |bytes| bytes.extend([0; 30]));
     for _ in 0..2 {
         server.start_again();
         assert!(!server.started_clean());

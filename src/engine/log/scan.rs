@@ -51,6 +51,16 @@ pub enum Flaw {
     BadChecksum,
 }
 
+/// What a crash can have done to the bytes after a log's recovery point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Tail {
+    /// The power or a flush may have failed, so any byte that was not flushed may be missing or wrong.
+    #[default]
+    MayBeTorn,
+    /// At most the process was killed. Every write is there, and only the last may be incomplete.
+    AsWritten,
+}
+
 /// The state of a segment's tail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {

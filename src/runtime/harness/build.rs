@@ -34,6 +34,7 @@ use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, 
 #[cfg(test)]
 use crate::store::os_disk::OsDisk;
 use crate::store::space::{Space, SpaceLimits};
+use crate::store::this_boot;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct HarnessOptions {
@@ -100,6 +101,7 @@ impl Harness {
             trace: Vec::new(),
             tracing: true,
             broken: None,
+            has_lost_writes: false,
             coordinator_turns: 0,
             overdue_turns: 0,
         };
@@ -127,15 +129,19 @@ impl Harness {
     }
 
     fn try_start(&mut self, clean: bool) -> Result<(), StoreError> {
+        if self.has_lost_writes {
+            this_boot::forget(&self.disk)?;
+            self.has_lost_writes = false;
+        }
         let space = Arc::new(Space::new(Arc::new(self.disk.clone()), self.options.limits));
-        let (mut store, OpenedJournal { journal, rows, logs }, boot) = self.open_store(clean, &space)?;
+        let (mut store, OpenedJournal { journal, rows, logs, this_boot }, boot) = self.open_store(clean, &space)?;
         let (starts, clean) = (boot.starts, boot.clean);
         self.incarnation = starts.current();
         let settings = coordinator_settings(&self.options, self.incarnation);
         let mut coordinator = CoordinatorState::load(rows, &settings.groups, self.now);
         let (disk, durability) = (Arc::new(self.disk.clone()), self.options.durability);
         let storage = CommitStorage { disk, space, flush_rows: self.rows_flusher(), durability };
-        self.part_settings = settings_with(&self.options, &starts, journal, storage);
+        self.part_settings = PartitionSettings { this_boot, ..settings_with(&self.options, &starts, journal, storage) };
         self.catalog = Arc::clone(coordinator.stored_catalog());
         let dirs = |topic: &Arc<Topic>| {
             let (name, id, count) = (topic.name.clone(), topic.id, topic.parts.len());
@@ -333,6 +339,7 @@ fn settings_with(
         events: Events::new(METRICS.with(Arc::clone)),
         space,
         backups: Arc::default(),
+        this_boot: Arc::default(),
     }
 }
 

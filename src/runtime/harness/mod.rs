@@ -29,6 +29,7 @@ use crate::runtime::partition::{PartitionOwner, PartitionSettings, PendingFlush}
 use crate::store::journal::{Group, Settlement};
 use crate::store::mem_disk::{MemDisk, PowerCut};
 use crate::store::meta::WalFile;
+use crate::store::{StoreError, this_boot};
 use build::HarnessOptions;
 use store::FakeDb;
 
@@ -81,6 +82,8 @@ pub(crate) struct Harness {
     pub(crate) trace: Vec<String>,
     pub(crate) tracing: bool,
     pub(crate) broken: Option<String>,
+    /// What a failed process passes to the one that replaces it, if it could not record that on the disk.
+    pub(crate) has_lost_writes: bool,
     pub(crate) coordinator_turns: usize,
     /// The number of consecutive coordinator turns that left an empty inbox and an overdue deadline.
     pub(crate) overdue_turns: usize,
@@ -299,6 +302,10 @@ impl Harness {
     pub(crate) fn fail(&mut self, why: &str) {
         self.record(|| format!("broken: {why}"));
         self.broken = Some(why.to_owned());
+        if why.starts_with(&StoreError::Broken(String::new()).to_string()) || self.disk.power().is_off() {
+            // This fails if the process is gone already, so a kill stays a kill.
+            self.has_lost_writes |= this_boot::forget(&self.disk).is_err() && self.disk.has_lost_writes();
+        }
     }
 
     // ---- inspection ----

@@ -14,7 +14,7 @@ use crate::engine::batch::check::TimestampType;
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::epochs::topic_id_text;
-use crate::engine::log::scan::Verdict;
+use crate::engine::log::scan::{Tail, Verdict};
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::{Aborted, Partition};
 use crate::engine::{Now, Offset, PartitionId, Producer};
@@ -81,6 +81,8 @@ impl PartitionOwner {
         now: Now,
     ) -> Result<Self, StoreError> {
         let (log, engine) = open(&source, &settings, now)?;
+        log.store_reached(source.row.point)?;
+        settings.this_boot.record_recovered(part)?;
         let mut unverified = UnverifiedBytes::none(&settings.unverified);
         unverified.set(log.unverified_bytes());
         shared.set_reader(log.reader());
@@ -242,7 +244,7 @@ impl PartitionSource {
 
     fn open_options<'a>(&self, starts: &'a Incarnations) -> LogFacts<'a> {
         let PartitionRow { point, log_start, .. } = self.row;
-        LogFacts { point, log_start, clean: self.clean, proven_end: self.durable_end, starts }
+        LogFacts { point, log_start, clean: self.clean, proven_end: self.durable_end, tail: Tail::MayBeTorn, starts }
     }
 }
 
@@ -286,8 +288,9 @@ fn open_once(source: &PartitionSource, settings: &PartitionSettings, now: Now) -
         return Ok((log, Partition::new(start, start)));
     }
     let mut rebuild = Rebuild::of(start, now);
-    let (log, opened) =
-        Log::open(Arc::clone(&source.disk), &source.dir, source.log, source.open_options(&starts), &mut rebuild)?;
+    let tail = source.topic.part(source.row.index).map_or(Tail::MayBeTorn, |part| settings.this_boot.tail(part));
+    let facts = LogFacts { tail, ..source.open_options(&starts) };
+    let (log, opened) = Log::open(Arc::clone(&source.disk), &source.dir, source.log, facts, &mut rebuild)?;
     log_recovery(source, &opened);
     if let Some(TruncatedTail { path, position, .. }) = &opened.torn {
         settings.backups.record_cut(TailCut::of(source, path, *position));

@@ -29,6 +29,7 @@ use crate::store::StoreError;
 use crate::store::journal::SMALL_BYTES;
 use crate::store::log::{Log, SyncJob};
 use crate::store::space::Space;
+use crate::store::this_boot::ThisBoot;
 use checkpoint::UnverifiedBytes;
 pub use checkpoint::UnverifiedTotal;
 use published::{Published, SharedPartition};
@@ -58,6 +59,7 @@ pub struct PartitionSettings {
     pub events: Events,
     pub space: Arc<Space>,
     pub backups: Arc<Backups>,
+    pub this_boot: Arc<ThisBoot>,
 }
 
 /// The only writer of one partition's log. Its methods are grouped by job, in the order in which they are called:

@@ -32,11 +32,28 @@ pub fn apply_all(
     stored: &StoredJournal,
     rows: &LoadedRows,
 ) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
-    let mut logs = apply(disk, stored, rows)?;
+    apply_with_kept(disk, stored, rows, Ends::Report)
+}
+
+/// What happens to the log ends that the journal proves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ends {
+    Report,
+    /// They are also stored beside their logs.
+    Store,
+}
+
+fn apply_with_kept(
+    disk: &Arc<dyn Disk>,
+    stored: &StoredJournal,
+    rows: &LoadedRows,
+    ends: Ends,
+) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
+    let mut logs = apply(disk, stored, rows, ends)?;
     let names = names(&**disk)?;
     for (part, (name, id)) in names.iter().filter_map(|name| parse_kept_name(name).map(|(part, id)| (part, (name, id))))
     {
-        let result = match StoredJournal::read_file(&**disk, name, id).and_then(|kept| apply(disk, &kept, rows)) {
+        let result = match StoredJournal::read_file(&**disk, name, id).and_then(|kept| apply(disk, &kept, rows, ends)) {
             Ok(mut kept) => kept.remove(&part).unwrap_or_default(),
             Err(StoreError::Damaged(why)) => ReplayedLog { end: 0, damage: Some(why) },
             Err(error) => return Err(error),
@@ -56,7 +73,7 @@ pub(super) fn replay(
     stored: &StoredJournal,
     rows: &LoadedRows,
 ) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
-    let (logs, names) = (apply_all(disk, stored, rows)?, names(&**disk)?);
+    let (logs, names) = (apply_with_kept(disk, stored, rows, Ends::Store)?, names(&**disk)?);
     for (part, _) in logs.iter().filter(|(_, log)| log.damage.is_some()) {
         if !names.iter().filter_map(|name| parse_kept_name(name)).any(|(kept, _)| kept == *part) {
             keep(&**disk, stored, *part)?;
@@ -69,6 +86,7 @@ fn apply(
     disk: &Arc<dyn Disk>,
     stored: &StoredJournal,
     rows: &LoadedRows,
+    ends: Ends,
 ) -> Result<BTreeMap<PartitionId, ReplayedLog>, StoreError> {
     let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
     let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
@@ -87,7 +105,10 @@ fn apply(
         replayed.attempt(|| redo.write(end, batches))
     })?;
     let finish = |(part, (redo, mut replayed)): (PartitionId, (Redo, ReplayedLog))| {
-        replayed.attempt(|| redo.finish())?;
+        replayed.attempt(|| redo.finish(stored.tail))?;
+        if ends == Ends::Store {
+            replayed.attempt(|| redo.store_end())?;
+        }
         Ok((part, replayed))
     };
     crate::store::parallel::map(logs.into_iter().collect(), finish).into_iter().collect()

@@ -12,6 +12,7 @@ use crate::engine::coordinator::recover::LoadedRows;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::space::Space;
+use crate::store::this_boot::ThisBoot;
 
 /// The journal uses at most the disk's size divided by this.
 const DISK_DIVISOR: u64 = 50;
@@ -34,6 +35,7 @@ pub struct OpenedJournal {
     pub rows: LoadedRows,
     /// The logs that had entries in the old journal.
     pub logs: BTreeMap<PartitionId, ReplayedLog>,
+    pub this_boot: Arc<ThisBoot>,
 }
 
 /// Replays the old journal and opens a new one of up to `bytes`. With 0 bytes it has no files. `id` must be new, and
@@ -79,7 +81,8 @@ fn attempt(
         Some(_) => store.set_journal_id(Some(id))?,
         None => remove_files(&**disk)?,
     }
-    Ok(OpenedJournal { journal: Journal { halves, ..Journal::default() }, rows, logs })
+    let this_boot = Arc::new(ThisBoot::begin(disk, rows.id_counters.next_part)?);
+    Ok(OpenedJournal { journal: Journal { halves, ..Journal::default() }, rows, logs, this_boot })
 }
 
 /// Removes the journal's files. `meta.db` must already record durably that no journal is in use.

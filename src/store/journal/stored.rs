@@ -11,6 +11,8 @@ use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::{Disk, File, size_if_there};
+use crate::store::log::Tail;
+use crate::store::this_boot::BootNotes;
 
 const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
 
@@ -19,6 +21,8 @@ const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
 pub struct StoredJournal {
     groups: Vec<StoredGroup>,
     settled: u64,
+    /// What the end of the run that wrote these groups can have done to the other files.
+    pub(super) tail: Tail,
 }
 
 struct StoredGroup {
@@ -73,7 +77,8 @@ impl StoredJournal {
                 "{name} at byte {position}: group {missing}, which was flushed before this one, is damaged"
             )));
         }
-        Ok(Self { groups, settled: newest.settled })
+        let tail = if BootNotes::read(disk)?.is_some() { Tail::AsWritten } else { Tail::MayBeTorn };
+        Ok(Self { groups, settled: newest.settled, tail })
     }
 
     /// Reads a file that holds nothing but groups with this id.
@@ -83,7 +88,7 @@ impl StoredJournal {
         if groups.iter().map(|group| format::group_bytes(group.content_bytes) as u64).sum::<u64>() != input.bytes {
             return Err(StoreError::Damaged(format!("{name}: a checksum does not match")));
         }
-        Ok(Self { groups, settled: 0 })
+        Ok(Self { groups, settled: 0, tail: Tail::MayBeTorn })
     }
 
     pub(super) fn id(&self) -> u64 {

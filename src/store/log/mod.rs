@@ -13,6 +13,7 @@ mod directory;
 mod extent;
 mod index_file;
 mod open;
+mod reached;
 mod reader;
 mod recover;
 mod redo;
@@ -21,6 +22,7 @@ mod retention;
 mod salvage;
 mod segment;
 mod span;
+mod tail;
 mod timestamps;
 mod txn_indexes;
 mod verify;
@@ -36,6 +38,7 @@ use crate::engine::compaction::Progress;
 use crate::engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 
 pub use crate::engine::coordinator::rows::RecoveryPoint;
+pub use crate::engine::log::scan::Tail;
 pub use append::{Appended, SyncJob};
 pub use compaction::{Change, PROGRESS_FILE, Pass, PassLimits, Step, estimate_need, is_swap_file};
 pub use directory::{

@@ -10,7 +10,7 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::engine::compaction::Progress;
 use crate::engine::log::epochs::partition_metadata;
-use crate::engine::log::scan::Verdict;
+use crate::engine::log::scan::{Tail, Verdict};
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
 use crate::engine::{Offset, TopicId};
@@ -19,6 +19,7 @@ use crate::store::disk::{Disk, TEMPORARY_SUFFIX, read_file};
 use crate::store::log::checkpoint::{replace, write_epochs};
 use crate::store::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
 use crate::store::log::continuity::check_sealed;
+use crate::store::log::reached::store_reached;
 use crate::store::log::reader::Hints;
 use crate::store::log::recover::{ScanOutcome, recover};
 use crate::store::log::replay::{Replay, replay};
@@ -40,6 +41,8 @@ pub struct LogFacts<'a> {
     pub clean: bool,
     /// An offset up to which the log was durable, or 0. An invalid batch below it is damage and not a torn tail.
     pub proven_end: Offset,
+    /// What a crash can have done to the bytes after the recovery point.
+    pub tail: Tail,
     /// The leader epochs that this broker has used.
     pub starts: &'a Incarnations,
 }
@@ -137,7 +140,7 @@ impl Log {
         let location = LogDir { disk, dir: dir.to_path_buf() };
         let listing = DirListing::of(&location, &facts)?;
         let facts = LogFacts { proven_end: facts.proven_end.max(listing.proven_end), ..facts };
-        let refused = |error| store_proven_end(&location, &facts, error);
+        let refused = |error| store_proven_end(&location, &facts, facts.proven_end, error);
         let segments = find_segments(&location, &listing, &facts).map_err(refused)?;
         let mut found = LogFiles { location: location.clone(), segments, next_offset: 0 };
         let trusted = trusted_end(&found, &facts)?.filter(|end| *end >= listing.proven_end);
@@ -255,7 +258,7 @@ pub(super) struct DirListing {
     /// The segments entirely below the log start.
     below: Vec<Offset>,
     temporaries: Vec<String>,
-    /// The proven end that an earlier startup stored when it found damage.
+    /// The proven end that earlier startups stored (`reached.rs`).
     proven_end: Offset,
     remains: SwapRemains,
     pub(super) progress: Progress,
@@ -280,7 +283,6 @@ impl DirListing {
                 None => {
                     if let Some(reached) = parse_proven_end(&name) {
                         found.proven_end = found.proven_end.max(reached);
-                        found.temporaries.push(name);
                     }
                 }
             }
@@ -414,27 +416,20 @@ fn collect_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
     Ok(epochs)
 }
 
-/// Returns the offset in the name of a file that [`store_proven_end`] wrote.
+/// Returns the offset in the name of a `.reached` file.
 pub(super) fn parse_proven_end(name: &str) -> Option<Offset> {
     name.strip_suffix(PROVEN_END_SUFFIX)?.parse().ok()
 }
 
-/// Stores the proven end of a damaged log as the name of an empty file, unless the recovery point already proves it.
-/// Returns the error to report.
-///
-/// The journal that proves the end is gone after one startup. Without this file, the next startup would mistake the
-/// same damage for a torn tail and truncate it.
-fn store_proven_end(location: &LogDir, facts: &LogFacts<'_>, error: StoreError) -> StoreError {
-    if !matches!(error, StoreError::Damaged(_))
-        || facts.proven_end <= facts.point.map_or(0, |point| point.synced_offset)
-    {
+/// Stores `end` for a log that was found damaged, so that every later startup reports the damage too. Returns the error
+/// to report.
+pub(super) fn store_proven_end(location: &LogDir, facts: &LogFacts<'_>, end: Offset, error: StoreError) -> StoreError {
+    if !matches!(error, StoreError::Damaged(_)) || end <= facts.point.map_or(0, |point| point.synced_offset) {
         return error;
     }
-    match replace(location, &format!("{:020}{PROVEN_END_SUFFIX}", facts.proven_end), &[])
-        .and_then(|()| location.sync_dir())
-    {
+    match store_reached(location, facts.point, end) {
         Err(broken @ StoreError::Broken(_)) => broken,
-        // A full disk must not hide the damage.
+        // A lack of resources must not hide the damage.
         Ok(()) | Err(_) => error,
     }
 }

@@ -7,15 +7,16 @@ use std::sync::Arc;
 use crate::engine::Offset;
 use crate::engine::batch::{HEADER_BYTES, Header};
 use crate::engine::log::scan::{
-    Expected, Flaw, MAX_CANDIDATES, Verdict, check_header, check_sum, find_candidate, verdict,
+    Expected, Flaw, MAX_CANDIDATES, Tail, Verdict, check_header, check_sum, find_candidate, verdict,
 };
 use crate::engine::log::segments::torn_name;
-use crate::engine::log::{Incarnations, OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
+use crate::engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
 use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache};
 use crate::store::disk::File;
-use crate::store::log::open::{LogFacts, TruncatedTail};
+use crate::store::log::open::{LogFacts, TruncatedTail, store_proven_end};
 use crate::store::log::segment::{Segment, WALK_BYTES, path_text};
+use crate::store::log::tail::is_unfinished;
 use crate::store::log::window::{View, Walked, Window, as_u64};
 
 /// At most this much of a torn tail is saved for inspection.
@@ -59,15 +60,14 @@ pub(super) fn recover(
         let start = restore_indexes(segment, pos, expected, settings)?;
         let mut window = Window::new(source, segment.path(), size, WALK_BYTES);
         let is_last = at.saturating_add(1) == segments.len();
-        let starts = Some(facts.starts).filter(|_| is_last);
-        let (end, flaw) = scan(segment, &mut window, start, settings, starts)?;
+        let (end, flaw) = scan(segment, &mut window, start, settings, is_last.then_some(facts))?;
         recovered.scanned_bytes = recovered.scanned_bytes.saturating_add(end.pos.saturating_sub(pos));
         if let Some(next) = segments.get(at.saturating_add(1)) {
             check_contiguous(segment, &end, flaw, next.base)?;
             // A later startup reads the largest timestamp from this entry, and retention goes by it.
             end.stats.closing_entry().into_iter().for_each(|entry| segment.times.push(entry));
         } else {
-            recovered.torn = resolve_tail(segment, &mut window, &end, flaw, facts.proven_end)?;
+            recovered.torn = resolve_tail(segment, &mut window, &end, flaw, facts)?;
         }
         segment.set_largest(end.stats.largest);
         recovered.next_offset = end.expected.next_offset;
@@ -138,24 +138,28 @@ fn check_contiguous(segment: &Segment, end: &ScanCursor, flaw: Option<Flaw>, nex
 
 /// Verifies and indexes the batches from `start` on.
 ///
-/// The checksum does not cover the leader epoch. An epoch that is not in `starts` counts as a torn write, unless a
-/// valid batch continues it. In that case `meta.db` is older than the log.
+/// The checksum does not cover the leader epoch. In the last segment, for which `facts` are given, an unknown epoch is a
+/// flaw unless a valid batch continues it. In that case `meta.db` is older than the log.
 fn scan(
     segment: &Segment,
     window: &mut Window,
     start: ScanCursor,
     settings: &SegmentSettings,
-    starts: Option<&Incarnations>,
+    facts: Option<&LogFacts<'_>>,
 ) -> Result<(ScanCursor, Option<Flaw>), StoreError> {
     let mut at = start;
     // Epoch 0 is also the expected value when no batch precedes.
-    let is_known = |epoch: i32| epoch == 0 || starts.is_none_or(|starts| starts.contains(epoch));
+    let is_known = |epoch: i32| epoch == 0 || facts.is_none_or(|facts| facts.starts.contains(epoch));
+    // A known epoch after an unknown one shows that a bit has flipped. After a power cut that is no reason to truncate.
+    let confirms =
+        |next: Header| !is_known(next.leader_epoch) || facts.is_none_or(|facts| facts.tail == Tail::MayBeTorn);
     while at.pos < window.end() {
         let mut found = verify_batch(window, at.pos, Some(at.expected))?;
         if let Ok((header, size)) = found
             && !is_known(header.leader_epoch)
             && is_known(at.expected.leader_epoch)
-            && verify_batch(window, at.pos.saturating_add(as_u64(size)), Some(Expected::after(&header)))?.is_err()
+            && !verify_batch(window, at.pos.saturating_add(as_u64(size)), Some(Expected::after(&header)))?
+                .is_ok_and(|(next, _)| confirms(next))
         {
             found = Err(Flaw::LoneEpoch);
         }
@@ -221,10 +225,24 @@ fn resolve_tail(
     window: &mut Window,
     end: &ScanCursor,
     flaw: Option<Flaw>,
-    proven_end: Offset,
+    facts: &LogFacts<'_>,
 ) -> Result<Option<TruncatedTail>, StoreError> {
-    let next = end.expected.next_offset;
-    let more = flaw.is_some() && next >= proven_end && next_valid_batch(window, end.pos, next)?.is_some();
+    let (next, proven_end) = (end.expected.next_offset, facts.proven_end);
+    if let Some(flaw) = flaw.filter(|_| facts.tail == Tail::AsWritten && next >= proven_end)
+        && !is_unfinished(window, end.pos, end.expected)?
+    {
+        let why = if flaw == Flaw::LoneEpoch {
+            format!(
+                "meta.db does not know the leader epoch at offset {next}: it is damaged, or meta.db is older than the logs"
+            )
+        } else {
+            format!("{flaw:?} in the batch at offset {next}, which was written whole")
+        };
+        // The batch is flushed by now, and must count as damage after a power cut too.
+        return Err(store_proven_end(&segment.location, facts, next.saturating_add(1), segment.damaged(end.pos, &why)));
+    }
+    let may_have_hole = flaw.is_some() && next >= proven_end && facts.tail == Tail::MayBeTorn;
+    let more = may_have_hole && next_valid_batch(window, end.pos, next)?.is_some();
     let verdict = verdict(flaw, next, proven_end, more);
     match verdict {
         Verdict::Sound => Ok(None),

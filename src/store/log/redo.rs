@@ -2,17 +2,19 @@
 //!
 //! A marker is written to its segment before its decision is durable. A marker beyond the log end in the journal may
 //! therefore belong to a lost decision, and the log is truncated there. Nothing after such a marker was acknowledged.
-//! If the decision did survive, startup writes the marker again.
+//! If the decision did survive, startup writes the marker again. After a mere kill no decision is lost and nothing is
+//! truncated, so a damaged group at the journal's end costs nothing.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::open::{list, size_of_segment};
+use super::reached::store_reached;
 use super::recover::verify_batch;
 use super::segment::{Indexes, LogDir, Segment, path_text};
 use super::window::{Walked, as_u64};
-use super::{DirOwner, LogPosition, dir_owner};
+use super::{DirOwner, LogPosition, Tail, dir_owner};
 use crate::engine::Offset;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::segments::{FileKind, parse_file_name};
@@ -73,7 +75,7 @@ impl Redo {
     }
 
     /// Truncates the log at its first unproven marker and flushes it.
-    pub fn finish(self) -> Result<(), StoreError> {
+    pub fn finish(&self, tail: Tail) -> Result<(), StoreError> {
         self.written.iter().try_for_each(Segment::sync)?;
         if !self.row.transactional || is_in(Bug::UnprovenTailBelieved) {
             return Ok(());
@@ -85,7 +87,9 @@ impl Redo {
         while let Some(base) = bases.next() {
             let segment = self.segment(base)?;
             let from = if base == self.proven.base { self.proven.pos } else { 0 };
-            if let Some(position) = first_marker(&segment, from)? {
+            if tail == Tail::MayBeTorn
+                && let Some(position) = first_marker(&segment, from)?
+            {
                 return self.cut(&segment, position, bases.rev());
             }
             // An earlier startup may have truncated the file and crashed before the flush.
@@ -94,6 +98,16 @@ impl Redo {
             }
         }
         Ok(())
+    }
+
+    /// Records the log's end in the journal beside the log, because the journal is about to be retired. Call it after
+    /// [`finish`](Self::finish).
+    pub fn store_end(&self) -> Result<(), StoreError> {
+        if self.proven.offset <= self.row.point.map_or(0, |point| point.synced_offset) {
+            return Ok(());
+        }
+        self.check_owner()?;
+        store_reached(&self.location, self.row.point, self.proven.offset)
     }
 
     /// Later segments are removed first, durably and from newest to oldest, because a gap between segments counts as
@@ -123,6 +137,11 @@ impl Redo {
     }
 
     fn segment(&self, base: Offset) -> Result<Segment, StoreError> {
+        self.check_owner()?;
+        Ok(Segment::new(&self.location, base, size_of_segment(&self.location, base)?, &Indexes::New))
+    }
+
+    fn check_owner(&self) -> Result<(), StoreError> {
         if matches!(dir_owner(&*self.location.disk, &self.location.dir)?, DirOwner::Topic(topic) if topic != self.row.topic)
         {
             return Err(StoreError::Damaged(format!(
@@ -130,7 +149,7 @@ impl Redo {
                 path_text(&self.location.dir)
             )));
         }
-        Ok(Segment::new(&self.location, base, size_of_segment(&self.location, base)?, &Indexes::New))
+        Ok(())
     }
 }
 

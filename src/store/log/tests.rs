@@ -8,6 +8,7 @@ mod crash;
 mod damage;
 mod dump;
 mod indexes;
+mod killed;
 mod lifecycle;
 mod read;
 mod recovery;
@@ -150,7 +151,10 @@ impl Rig {
 
     /// Opens the log on `disk` as after an unclean shutdown.
     fn reopened(&self, disk: &MemDisk, proven_end: Offset) -> Result<(Log, OpenReport, State), StoreError> {
-        open(disk, LogFacts { point: self.point, log_start: 0, clean: false, proven_end, starts: &ANY })
+        open(
+            disk,
+            LogFacts { point: self.point, log_start: 0, clean: false, proven_end, tail: Tail::MayBeTorn, starts: &ANY },
+        )
     }
 
     fn close(self) -> (MemDisk, Vec<Vec<u8>>, Vec<Aborted>, RecoveryPoint) {

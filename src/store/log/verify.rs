@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::engine::batch::Header;
-use crate::engine::log::scan::{Expected, Flaw};
+use crate::engine::log::scan::{Expected, Flaw, Tail};
 use crate::engine::log::segments::{FileKind, parse_file_name};
 use crate::engine::log::{LeaderEpochs, OffsetEntry, TimeEntry};
 use crate::engine::partition::{OpenTransaction, Partition};
@@ -20,6 +20,7 @@ use crate::store::log::open::EPOCHS_FILE;
 use crate::store::log::recover::{next_valid_batch, verify_batch};
 use crate::store::log::replay::read_snapshot;
 use crate::store::log::segment::{LogDir, WALK_BYTES};
+use crate::store::log::tail::is_unfinished;
 use crate::store::log::window::{View, Window, as_u64};
 
 mod entries;
@@ -306,9 +307,12 @@ impl LogVerifier<'_> {
         let left = window.end().saturating_sub(pos);
         if is_last
             && self.ending == TailState::Open
-            && next.is_none()
             && pos >= synced
             && self.found.end >= self.facts.proven_end
+            && match self.facts.tail {
+                Tail::MayBeTorn => next.is_none(),
+                Tail::AsWritten => is_unfinished(window, pos, self.expected)?,
+            }
         {
             let what = format!(
                 "the last {left} bytes are an incomplete batch from an unfinished write; the next start removes them"

@@ -80,6 +80,10 @@ impl Tree {
         self.0.len().saturating_sub(1)
     }
 
+    pub(super) fn has_lost_writes(&self) -> bool {
+        self.0.iter().any(|node| matches!(node, Node::File(file) if !file.doomed.is_empty()))
+    }
+
     pub(super) fn resolve(&self, path: &Path) -> io::Result<usize> {
         let mut at = 0;
         for part in path.components() {

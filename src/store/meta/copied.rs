@@ -22,6 +22,7 @@ use crate::store::disk::{Disk, read_file, replace_file, size_if_there};
 use crate::store::names::META;
 pub use crate::store::names::STOPPED;
 use crate::store::os_disk::OsDisk;
+use crate::store::this_boot;
 
 /// Older releases ignore this table. After one has run, the incarnation here differs from that in `boot` and the row is
 /// not used.
@@ -158,7 +159,10 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     let failed = |error: rusqlite::Error| sql_error("accept a copy", &error);
     let has_log = std::fs::metadata(root.join("meta.db-wal")).is_ok_and(|log| log.len() > 0);
     let Some(db) = open_existing(root)? else { return Ok(()) };
-    remove_stop_file(&OsDisk::existing(root).map_err(|error| StoreError::from_read("data directory", &error))?)?;
+    let disk = OsDisk::existing(root).map_err(|error| StoreError::from_read("data directory", &error))?;
+    // A copy can lack any write, even if it was put over the original files.
+    this_boot::forget(&disk)?;
+    remove_stop_file(&disk)?;
     // A backup has no journal and needs none: whatever is in the journal was written to its own file first.
     let has_journal = crate::store::journal::FILES.iter().any(|name| root.join(name).exists());
     if !has_journal && journal::id(&db).map_err(failed)?.is_some() {

@@ -13,6 +13,7 @@ use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::journal::{FILES, JournaledRows, StoredJournal};
 use crate::store::os_disk::OsDisk;
+use crate::store::this_boot::BootNotes;
 
 /// The limit on the lines of SQLite's integrity report.
 const MAX_LINES: u32 = 20;
@@ -24,6 +25,8 @@ pub struct InspectedMeta {
     pub journal: Result<StoredJournal, String>,
     /// What the next startup will learn about the previous run.
     pub boot: Boot,
+    /// What is known if the broker was merely killed.
+    pub notes: Option<BootNotes>,
     /// The reason why startup refuses the directory, if it was copied while in use.
     pub refused: Option<String>,
     /// If this is a backup, whether a broker was started on it.
@@ -44,7 +47,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         }
     }
     let original = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
-    let evidence = copied::DirEvidence::of(&original)?;
+    let (evidence, notes) = (copied::DirEvidence::of(&original)?, BootNotes::read(&original)?);
     let (refused, birth_matches) = match open_existing(&copy.0)? {
         Some(db) => match copied::refuse(&db, root, evidence) {
             Err(StoreError::Damaged(why)) => (Some(why), copied::birth_matches(&db, evidence)),
@@ -68,7 +71,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
             Err(StoreError::Damaged(why)) => (meta.load()?, Err(why)),
             caught_up => caught_up?,
         };
-    Ok(InspectedMeta { rows, journal, boot, refused, started, flaws })
+    Ok(InspectedMeta { rows, journal, boot, notes, refused, started, flaws })
 }
 
 impl Meta {

@@ -167,10 +167,13 @@ fn a_flipped_bit_below_the_journals_end_is_repaired_or_is_damage_and_is_never_cu
             assert_eq!(state, (availability, whole.len(), !is_settled), "start {start}");
         }
         let witness = harness.log_dir(p).join("00000000000000000002.reached");
-        assert_eq!(harness.disk.exists(&witness).unwrap(), is_settled);
+        assert!(harness.disk.exists(&witness).unwrap());
         harness.disk.damage(&path, |file| *file = whole).unwrap();
         harness.cut_and_load(p);
-        assert_eq!((harness.plain("x", p), harness.disk.exists(&witness).unwrap()), (Ok(2), false));
+        assert_eq!(harness.plain("x", p), Ok(2));
+        harness.close(p);
+        harness.cut_and_load(p);
+        assert!(!harness.disk.exists(&witness).unwrap(), "the recovery point has passed it");
     }
 }
 

@@ -17,6 +17,7 @@ use crate::store::disk::Disk;
 use crate::store::faults::{DiskFault, Operation, Rule};
 use crate::store::journal::FILES;
 use crate::store::mem_disk::PowerCut;
+use crate::store::names::THIS_BOOT;
 
 /// Differs from the topic ids that the harness generates.
 const AGAIN: TopicId = TopicId([9; 16]);
@@ -114,7 +115,7 @@ fn a_partition_that_was_never_used_makes_no_files_when_its_topic_is_deleted() {
     let (mut harness, _) = harness_with(&["t"]);
     harness.delete("t");
     assert!(!harness.has("t-0"));
-    assert_eq!(harness.disk.list(Path::new("")).unwrap(), FILES);
+    assert_eq!(harness.disk.list(Path::new("")).unwrap(), [FILES[0], FILES[1], THIS_BOOT]);
 }
 
 #[test]
@@ -186,17 +187,19 @@ fn rows_that_were_lost_take_no_logs_with_them() {
 
 #[test]
 fn rows_older_than_the_log_are_reported() {
-    let (mut harness, parts) = harness_with(&["t"]);
-    let older = harness.fake().after_cut(harness.fake().may_keep().1);
-    harness.kill_and_restart();
-    assert_eq!(harness.plain("a", parts[0]), Ok(0));
-    (harness.db, harness.incarnation) = (crate::runtime::harness::Db::Fake(older), -1);
-    harness.kill_and_restart();
-    assert_eq!(harness.availability(parts[0]), Availability::Damaged);
-    let lifecycle = &harness.parts.get(&parts[0]).unwrap().lifecycle;
-    let why = "t-0: written in leader epoch 1, which meta.db does not know: meta.db is older than the logs; restore the newer \
-               one; nothing of it is served";
-    assert_eq!(lifecycle.why_damaged(), Some(why));
+    for (records, what) in [(1, "at byte 0: meta.db does not know the leader epoch"), (2, "written in leader epoch 1,")]
+    {
+        let (mut harness, parts) = harness_with(&["t"]);
+        let older = harness.fake().after_cut(harness.fake().may_keep().1);
+        harness.kill_and_restart();
+        harness.fill(parts[0], records);
+        (harness.db, harness.incarnation) = (crate::runtime::harness::Db::Fake(older), -1);
+        harness.kill_and_restart();
+        assert_eq!(harness.availability(parts[0]), Availability::Damaged);
+        let why = harness.parts[&parts[0]].lifecycle.why_damaged().unwrap();
+        let words = [what, "meta.db is older than the logs", "nothing of it is served"];
+        assert!(words.iter().all(|words| why.contains(words)), "{why}");
+    }
 }
 
 #[test]

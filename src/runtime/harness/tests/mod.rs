@@ -17,5 +17,6 @@ mod recovery_points;
 mod restarts;
 mod retention;
 mod seal_rounds;
+mod tails;
 mod trims;
 mod waiting;

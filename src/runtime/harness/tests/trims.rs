@@ -176,7 +176,7 @@ fn a_topic_deleted_during_a_trim_leaves_no_files() {
         harness.load(again);
         assert_eq!(harness.offsets(again), (0..10).collect::<Vec<_>>(), "C-76 after {steps} steps");
         let left = harness.disk.list(Path::new("")).unwrap();
-        assert_eq!(left, ["journal-0", "journal-1", "t-0"], "C-76: no files of the old one");
+        assert_eq!(left, ["journal-0", "journal-1", "t-0", "this-boot"], "C-76: no files of the old one");
     }
 }
 

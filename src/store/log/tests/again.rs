@@ -97,7 +97,8 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
     rig.log.drop_below(start);
     while rig.log.unlink(1).unwrap() == crate::store::log::FilesLeft::More {}
     let mut disk = rig.disk.crash(PowerCut::LoseNothing);
-    let mut facts = LogFacts { point: None, log_start: start, clean: false, proven_end: 0, starts: &ANY };
+    let mut facts =
+        LogFacts { point: None, log_start: start, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
     for life in 0..3 {
         let (log, _, mut state) = open(&disk, facts).unwrap_or_else(|error| panic!("life {life}: {error}"));
         let mut late = header(1);

@@ -216,7 +216,14 @@ impl Compacted {
     }
 
     fn damage(&self, disk: &MemDisk) -> Vec<Finding> {
-        let facts = LogFacts { point: self.rig.point, log_start: 0, clean: false, proven_end: 0, starts: &ANY };
+        let facts = LogFacts {
+            point: self.rig.point,
+            log_start: 0,
+            clean: false,
+            proven_end: 0,
+            tail: Tail::MayBeTorn,
+            starts: &ANY,
+        };
         let found = verify(&(Arc::new(disk.clone()) as _), Path::new(DIR), &facts, &mut |_| {}).unwrap();
         found.findings.into_iter().filter(|finding| finding.kind == FindingKind::Damage).collect()
     }

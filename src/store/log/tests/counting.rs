@@ -162,7 +162,8 @@ fn startup_reads_little_more_than_the_unverified_bytes() {
         rig.sync();
         let unverified: u64 = rig.batches.iter().skip(usize::try_from(before).unwrap()).map(|b| b.len() as u64).sum();
         let disk = rig.disk.crash(crate::store::mem_disk::PowerCut::LoseNothing);
-        let facts = LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, starts: &ANY };
+        let facts =
+            LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
         let (opened, read) = open_counted(&disk, settings, facts);
         assert_eq!(opened.next_offset, rig.log.next_offset());
         assert_eq!(opened.scanned_bytes, unverified);

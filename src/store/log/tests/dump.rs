@@ -16,8 +16,10 @@ fn a_directory_for_kafkas_tools() {
     rig.sync();
 
     // The process crashes and its last write is torn.
-    let (facts, kept) =
-        (LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 0, starts: &ANY }, rig.log.next_offset());
+    let (facts, kept) = (
+        LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY },
+        rig.log.next_offset(),
+    );
     rig.append_data(3, 100, None);
     let path = root.join(DIR).join(format!("{:020}.log", rig.log.extents().last().unwrap().base));
     let file = std::fs::OpenOptions::new().write(true).open(path).unwrap();
@@ -32,7 +34,8 @@ fn a_directory_for_kafkas_tools() {
     assert_eq!(split(&read_all(&rig.log.reader(), rig.log.next_offset())), rig.batches);
     let snapshot = rig.state.0.snapshot();
     let point = rig.log.close(&snapshot).unwrap();
-    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let facts =
+        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
     let (log, _) = Log::open(disk, Path::new(DIR), SETTINGS, facts, &mut State::new()).unwrap();
     assert_eq!(split(&read_all(&log.reader(), log.next_offset())), rig.batches);
     let list = log.reader().aborted(0, log.next_offset(), ReadMode::Block).unwrap().unwrap();

@@ -48,7 +48,8 @@ fn an_index_entry_that_points_past_its_segment_hides_no_records() {
     let mut rig = Rig::new();
     busy(&mut rig, 100, 31);
     let (disk, _, _, point) = rig.close();
-    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let facts =
+        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
     let answered = || {
         let (log, _, state) = open(&disk.crash(PowerCut::LoseNothing), facts).unwrap();
         observe(&log, &state)
@@ -73,7 +74,8 @@ fn any_file_but_a_segment_may_be_lost_or_wrong_c_70_e_f() {
         disk.content(&Path::new(DIR).join(of)).unwrap()
     };
     for clean in [true, false] {
-        let facts = LogFacts { point: Some(point), log_start: 0, clean, proven_end: 0, starts: &ANY };
+        let facts =
+            LogFacts { point: Some(point), log_start: 0, clean, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
         let fresh = || disk.crash(PowerCut::LoseNothing);
         let (log, opened, state) = open(&fresh(), facts).unwrap();
         assert_eq!(opened.aborted, TxnIndexes::Intact, "nothing is wrong yet");
@@ -148,7 +150,7 @@ fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
             }
         }
         copy.damage(&Path::new(DIR).join(COUNTS_FILE), |bytes| *bytes = lists.counts().into_bytes()).unwrap();
-        let facts = LogFacts { point, log_start: 0, clean: false, proven_end: 0, starts: &ANY };
+        let facts = LogFacts { point, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
         let (log, opened, state) = open(&copy, facts).unwrap();
         assert_eq!(opened.aborted, TxnIndexes::Intact, "seed {seed}: no rebuild was needed");
         assert_eq!(observe(&log, &state), right, "seed {seed}");
@@ -201,7 +203,14 @@ fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
     busy(&mut rig, 40, seed + 200);
     rig.sync();
     let point = rig.log.checkpoint(&snapshot, at).unwrap();
-    let facts = LogFacts { point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
+    let facts = LogFacts {
+        point,
+        log_start: 0,
+        clean: false,
+        proven_end: rig.log.next_offset(),
+        tail: Tail::MayBeTorn,
+        starts: &ANY,
+    };
     (rig, facts)
 }
 
@@ -275,8 +284,14 @@ fn a_damaged_log_with_short_indexes_exposes_no_aborted_records_c_70_t_513() {
         disk.remove(&Path::new(DIR).join(list)).unwrap();
         let flip = |bytes: &mut Vec<u8>| *bytes.last_mut().unwrap() ^= 1;
         disk.damage(&Path::new(DIR).join(log), flip).unwrap();
-        let facts =
-            LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
+        let facts = LogFacts {
+            point: rig.point,
+            log_start: 0,
+            clean: false,
+            proven_end: rig.log.next_offset(),
+            tail: Tail::MayBeTorn,
+            starts: &ANY,
+        };
         assert!(open(&disk, facts).is_err());
         let mut state = State::new();
         let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, facts, &mut state).unwrap();
@@ -300,7 +315,14 @@ fn opening_leaves_no_sealed_segment_open() {
         if lost {
             disk.remove(&Path::new(DIR).join("00000000000000000000.txnindex")).unwrap();
         }
-        let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+        let facts = LogFacts {
+            point: Some(point),
+            log_start: 0,
+            clean: true,
+            proven_end: 0,
+            tail: Tail::MayBeTorn,
+            starts: &ANY,
+        };
         let (log, opened, _) = open(&disk, facts).unwrap();
         assert_eq!(opened.aborted == TxnIndexes::Rebuilt, lost);
         let segments = log.shared.segments();
@@ -317,8 +339,14 @@ fn the_readable_prefix_of_a_damaged_log_survives_a_power_cut_c_70() {
     for _ in 0..3 {
         rig.append_data(1, 90, None);
     }
-    let facts =
-        LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
+    let facts = LogFacts {
+        point: rig.point,
+        log_start: 0,
+        clean: false,
+        proven_end: rig.log.next_offset(),
+        tail: Tail::MayBeTorn,
+        starts: &ANY,
+    };
     let names = rig.disk.list(Path::new(DIR)).unwrap();
     let log = names.iter().rfind(|name| name.ends_with(".log")).unwrap();
     let flip = |bytes: &mut Vec<u8>| *bytes.last_mut().unwrap() ^= 1;

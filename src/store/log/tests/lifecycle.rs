@@ -27,8 +27,11 @@ fn an_interrupted_creation_is_completed() {
         assert!(Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 1, SETTINGS).is_err());
         let disk = disk.crash(PowerCut::Seed(seed));
         Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 2, SETTINGS).unwrap();
-        let (log, ..) =
-            open(&disk, LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, starts: &ANY }).unwrap();
+        let (log, ..) = open(
+            &disk,
+            LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY },
+        )
+        .unwrap();
         assert_eq!((log.next_offset(), log.leader_epoch()), (0, Some(2)), "seed {seed}");
     }
     let mut rig = Rig::new();
@@ -43,7 +46,8 @@ fn startup_after_a_clean_shutdown_scans_nothing() {
     busy(&mut rig, 100, 2);
     let state = rig.state.0.snapshot();
     let (disk, batches, _, point) = rig.close();
-    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let facts =
+        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
     let (mut log, opened, replayed) = open(&disk, facts).unwrap();
     assert_eq!((opened.scanned_bytes, opened.torn), (0, None));
     assert_eq!(replayed.0.snapshot(), state);
@@ -69,7 +73,14 @@ fn a_log_unused_since_a_crash_is_recovered_despite_a_clean_shutdown() {
         busy(&mut rig, 20, seed);
         let (disk, _, _, point) = rig.close();
         // One run writes and is killed before a checkpoint. The next shuts down cleanly without opening the log.
-        let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+        let facts = LogFacts {
+            point: Some(point),
+            log_start: 0,
+            clean: true,
+            proven_end: 0,
+            tail: Tail::MayBeTorn,
+            starts: &ANY,
+        };
         let (mut log, ..) = open(&disk, facts).unwrap();
         for _ in 0..batches {
             let mut front = header(4);
@@ -121,7 +132,14 @@ fn retention_removes_whole_segments() {
     let log_start = rig.log.extents()[0].base;
     for seed in 0..50 {
         let disk = rig.disk.crash(PowerCut::Seed(seed));
-        let facts = LogFacts { point: rig.point, log_start, clean: seed % 2 == 0, proven_end: end, starts: &ANY };
+        let facts = LogFacts {
+            point: rig.point,
+            log_start,
+            clean: seed % 2 == 0,
+            proven_end: end,
+            tail: Tail::MayBeTorn,
+            starts: &ANY,
+        };
         let (log, ..) = open(&disk, facts).unwrap();
         assert_eq!((log.next_offset(), log.first_base()), (end, log_start), "seed {seed}");
         let logs = names(&disk, DIR).into_iter().filter(|name| name.ends_with("log") || name.ends_with("index"));
@@ -139,7 +157,8 @@ fn the_recovery_point_may_be_in_a_deleted_segment() {
     let log_start = rig.log.extents().iter().find(|s| s.base > rig.point.unwrap().active_base).unwrap().base;
     remove_below(&mut rig, log_start);
     let end = rig.log.next_offset();
-    let facts = LogFacts { point: rig.point, log_start, clean: false, proven_end: end, starts: &ANY };
+    let facts =
+        LogFacts { point: rig.point, log_start, clean: false, proven_end: end, tail: Tail::MayBeTorn, starts: &ANY };
     let (log, ..) = open(&rig.disk, facts).unwrap();
     assert_eq!((log.next_offset(), log.first_base()), (end, log_start));
     let missing = LogFacts { log_start: log_start - 1, ..facts };

@@ -44,7 +44,8 @@ fn every_offset_with_and_without_indexes() {
     rig.checkpoint();
     check_every_offset(&rig.log, &rig.batches, ReadMode::Block);
     let (disk, batches, aborted, point) = rig.close();
-    let facts = LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY };
+    let facts =
+        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
     let (log, opened, _) = open(&disk, facts).unwrap();
     assert_eq!((opened.scanned_bytes, opened.snapshot_at), (0, Some(log.next_offset())));
     let blocked = check_every_offset(&log, &batches, ReadMode::NoWait);
@@ -93,9 +94,18 @@ fn aborted_lists_are_exact_wherever_the_entries_are() {
         busy(&mut rig, 60, seed + 100);
         check_aborted(&rig.log, &rig.aborted);
         let (disk, _, aborted, point) = rig.close();
-        let (log, _, _) =
-            open(&disk, LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, starts: &ANY })
-                .unwrap();
+        let (log, _, _) = open(
+            &disk,
+            LogFacts {
+                point: Some(point),
+                log_start: 0,
+                clean: true,
+                proven_end: 0,
+                tail: Tail::MayBeTorn,
+                starts: &ANY,
+            },
+        )
+        .unwrap();
         check_aborted(&log, &aborted);
     }
 }

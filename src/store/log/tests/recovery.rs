@@ -180,7 +180,14 @@ fn one_batch_with_an_unknown_epoch_is_a_torn_tail_and_two_are_not() {
             })
             .unwrap();
         let starts = Incarnations::up_to(2);
-        let facts = LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 1, starts: &starts };
+        let facts = LogFacts {
+            point: rig.point,
+            log_start: 0,
+            clean: false,
+            proven_end: 1,
+            tail: Tail::MayBeTorn,
+            starts: &starts,
+        };
         let (log, opened, _) = open(&rig.disk, facts).unwrap();
         assert_eq!((opened.next_offset, opened.torn.is_some()), (1 + kept, kept < 2), "{epochs:?}");
         let highest = epochs.iter().take(usize::try_from(kept).unwrap()).max().copied().unwrap_or(1);

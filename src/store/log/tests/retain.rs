@@ -62,7 +62,14 @@ fn a_clean_start_trusts_an_empty_active_segment() {
     assert_eq!(rig.log.unlink(usize::MAX).unwrap(), FilesLeft::Nothing);
     assert_eq!(files(&rig.disk, ".log"), [format!("{end:020}.log")]);
     let (disk, _, _, point) = rig.close();
-    let facts = LogFacts { point: Some(point), log_start: end, clean: true, proven_end: end, starts: &ANY };
+    let facts = LogFacts {
+        point: Some(point),
+        log_start: end,
+        clean: true,
+        proven_end: end,
+        tail: Tail::MayBeTorn,
+        starts: &ANY,
+    };
     let (log, opened, _) = open(&disk, facts).unwrap();
     assert_eq!((log.next_offset(), opened.scanned_bytes, opened.snapshot_at), (end, 0, Some(end)));
 }
@@ -145,7 +152,14 @@ fn a_file_that_cannot_be_removed_is_left_to_the_next_opening() {
     assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::More, "the others are deleted");
     assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::Nothing);
     assert_eq!(files(&rig.disk, ".log")[0], format!("{:020}.log", 0));
-    let facts = LogFacts { point: rig.point, log_start, clean: false, proven_end: rig.log.next_offset(), starts: &ANY };
+    let facts = LogFacts {
+        point: rig.point,
+        log_start,
+        clean: false,
+        proven_end: rig.log.next_offset(),
+        tail: Tail::MayBeTorn,
+        starts: &ANY,
+    };
     let (log, ..) = open(&rig.disk, facts).unwrap();
     assert_eq!(log.first_base(), log_start);
     assert_eq!(files(&rig.disk, ".log")[0], format!("{log_start:020}.log"));

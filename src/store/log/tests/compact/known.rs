@@ -121,7 +121,8 @@ fn a_lost_or_shortened_compacted_segment_is_damage() {
     for disk in [lost, short] {
         assert!(matches!(log.rig.reopened(&disk, 0), Err(StoreError::Damaged(_))));
         assert_ne!(log.damage(&disk), []);
-        let facts = LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, starts: &ANY };
+        let facts =
+            LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
         let salvaged = Log::open_damaged(Arc::new(disk), Path::new(DIR), SETTINGS, facts, &mut State::new()).unwrap();
         assert!((spans[1].base..spans[1].end).contains(&salvaged.end), "gaps do not end the readable part");
     }
