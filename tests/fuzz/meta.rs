@@ -87,6 +87,8 @@ fn check_row(table: &str, body: &[u8]) {
     let root = restore(&KILLED.wal);
     let db = Connection::open(root.join("meta.db")).unwrap();
     assert!(db.execute(&format!("UPDATE {table} SET body = ?1"), [body]).unwrap() > 0);
+    // Without the checksum, the row reaches its decoder.
+    db.execute("DELETE FROM checksum", []).unwrap();
     drop(db);
     let loaded = match open(root).unwrap().load() {
         Err(StoreError::Damaged(why)) if why.contains(table) => return,

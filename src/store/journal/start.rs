@@ -25,6 +25,10 @@ pub trait JournaledRows {
     fn catch_up(&mut self, stored: &StoredJournal) -> Result<LoadedRows, StoreError>;
     /// Records durably which journal is in use from now on. This retires the previous one.
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError>;
+    /// Makes the store record each commit there, so that a startup after a kill notices if one is lost.
+    fn count_commits_in(&mut self, _this_boot: &Arc<ThisBoot>) -> Result<(), StoreError> {
+        Ok(())
+    }
 }
 
 /// The state after a replay.
@@ -82,6 +86,7 @@ fn attempt(
         None => remove_files(&**disk)?,
     }
     let this_boot = Arc::new(ThisBoot::begin(disk, rows.id_counters.next_part)?);
+    store.count_commits_in(&this_boot)?;
     Ok(OpenedJournal { journal: Journal { halves, ..Journal::default() }, rows, logs, this_boot })
 }
 

@@ -97,20 +97,28 @@ impl StoredJournal {
 
     /// Visits the entries in order. Settled groups yield only their log ends.
     pub fn each(&self, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
-        self.each_from(0, visit)
+        self.each_entry(&mut |entry, group| match entry {
+            entry if group > self.settled => visit(entry),
+            Entry::Log { part, end, .. } => visit(Entry::Log { part, end, batches: &[] }),
+            Entry::Rows(_) => Ok(()),
+        })
     }
 
-    /// Visits the commits of `meta.db` that may be missing from its own files.
+    /// Visits the commits of `meta.db`. Settled ones count too, because a damaged write-ahead log loses them.
     pub fn each_redo(&self, mut visit: impl FnMut(&[u8]) -> Result<(), StoreError>) -> Result<(), StoreError> {
-        self.each_from(self.settled, &mut |entry| match entry {
+        self.each_entry(&mut |entry, _| match entry {
             Entry::Rows(redo) => visit(redo),
             Entry::Log { .. } => Ok(()),
         })
     }
 
-    fn each_from(&self, first: u64, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
+    /// Visits every entry with the number of its group.
+    fn each_entry(
+        &self,
+        visit: &mut impl FnMut(Entry<&[u8]>, u64) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
-        for group in self.groups.iter().filter(|group| group.header.number >= first) {
+        for group in &self.groups {
             let StoredGroup { source, position, header, content_bytes } = group;
             source.read(&mut buffer, position + HEADER_BYTES as u64, *content_bytes)?;
             let mut content = buffer.as_slice();
@@ -122,9 +130,7 @@ impl StoredJournal {
                             source.name
                         )));
                     }
-                    Some(entry) if header.number > self.settled => visit(entry)?,
-                    Some(Entry::Log { part, end, .. }) => visit(Entry::Log { part, end, batches: &[] })?,
-                    Some(Entry::Rows(_)) => {}
+                    Some(entry) => visit(entry, header.number)?,
                 }
             }
         }

@@ -66,13 +66,16 @@ impl Fixture {
     }
 }
 
+/// Returns the commits that are not settled.
 fn commits(disk: &MemDisk) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
-    let note = |redo: &[u8]| {
-        found.push(redo.to_vec());
+    let mut note = |entry: Entry<&[u8]>| {
+        if let Entry::Rows(redo) = entry {
+            found.push(redo.to_vec());
+        }
         Ok(())
     };
-    StoredJournal::read(disk, ID).unwrap().each_redo(note).unwrap();
+    StoredJournal::read(disk, ID).unwrap().each(&mut note).unwrap();
     found
 }
 
@@ -150,7 +153,7 @@ fn a_full_journal_stalls_until_it_is_settled() {
     assert_eq!(fixture.recovered(), written);
     fixture.journal.settled(&settlement);
     assert!(fixture.drain());
-    assert_eq!(fixture.recovered().len(), 1, "settled commits are not replayed");
+    assert_eq!(fixture.recovered().len(), 1, "the other commits are settled");
     let torn = fixture.damaged(FILES[0], |file| file[HEADER_BYTES] ^= 1);
     assert!(commits(&torn).is_empty(), "the group that the torn one overwrote is not missed");
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
+use super::checksum::{Checksum, SCHEMA};
 use super::failure::write_error;
 use super::{Meta, WalFile, copied, schema, sql_error, truncate_wal};
 use crate::engine::coordinator::rows::{RowKey, RowValue, Rows};
@@ -15,6 +16,7 @@ use crate::store::StoreError;
 use crate::store::cache::{Eviction, drop_cache, fill_cache, reads_same};
 use crate::store::disk::Disk;
 use crate::store::log::dirs_with_records;
+use crate::store::this_boot::BootNotes;
 
 /// This table is not a migration, so older releases can still open the file. They ignore it and count on from the
 /// number in `boot`.
@@ -66,7 +68,7 @@ impl Meta {
     /// first startup.
     ///
     /// # Errors
-    /// Returns `Damaged` for a corrupt or foreign file, and for a copy of a directory that was in use.
+    /// Returns `Damaged` for a damaged or foreign file, and for a copy of a directory that was in use.
     pub fn open(
         disk: &Arc<dyn Disk>,
         root: &Path,
@@ -92,24 +94,21 @@ impl Meta {
              PRAGMA mmap_size = 0; PRAGMA foreign_keys = OFF;",
         )
         .map_err(|e| sql_error("configure", &e))?;
-        db.set_prepared_statement_cache_capacity(64);
+        db.set_prepared_statement_cache_capacity(96);
         copied::refuse(&db, root, evidence)?;
+        let migrated = schema::check(&db)?;
+        // This comes before the checkpoint, which would copy a damaged write-ahead log into the database.
+        let stored = Checksum::verify(&db)?;
         if left_running {
             truncate_wal(&db, &**disk)?;
-            let verdict: String = db
-                .query_row("PRAGMA quick_check(1)", [], |row| row.get(0))
-                .map_err(|e| sql_error("quick_check", &e))?;
-            if verdict != "ok" {
-                return Err(StoreError::Damaged(format!("meta.db: {verdict}")));
-            }
         }
         // `checkpoint_birth` below flushes the commits before it.
         db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
-        schema::migrate(&mut db)?;
+        schema::migrate(&mut db, migrated)?;
         if evidence.was_stopped() {
             copied::remove_stop_file(&**disk)?;
         }
-        let boot = Boot { cache, ..begin(&mut db, fresh_cluster_id, wall_ms, &**disk)? };
+        let (boot, checksum) = begin(&mut db, stored, fresh_cluster_id, wall_ms, &**disk)?;
         db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
         copied::checkpoint_birth(&db, &**disk)?;
         let wal_file = disk.open(&wal).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
@@ -126,8 +125,10 @@ impl Meta {
             wal: wal.clone(),
             is_journaled: false,
             redo: None,
+            checksum,
+            this_boot: Arc::default(),
         };
-        Ok((meta, boot, wal))
+        Ok((meta, Boot { cache, ..boot }, wal))
     }
 }
 
@@ -174,7 +175,14 @@ pub(super) fn open_existing(root: &Path) -> Result<Option<Connection>, StoreErro
 
 /// Stores the new incarnation and clears the clean-shutdown flag in one commit. Fails with `Damaged` if there are logs
 /// with records but `meta.db` is new.
-fn begin(db: &mut Connection, fresh_cluster_id: &str, wall_ms: i64, disk: &dyn Disk) -> Result<Boot, StoreError> {
+fn begin(
+    db: &mut Connection,
+    stored: Option<Checksum>,
+    fresh_cluster_id: &str,
+    wall_ms: i64,
+    disk: &dyn Disk,
+) -> Result<(Boot, Checksum), StoreError> {
+    let notes = BootNotes::read(disk)?;
     let failed = |error: rusqlite::Error| write_error(disk, "boot", &error);
     let transaction = db.transaction().map_err(failed)?;
     let found = transaction.query_row("SELECT incarnation, clean, cluster FROM boot", [], |row| {
@@ -188,16 +196,34 @@ fn begin(db: &mut Connection, fresh_cluster_id: &str, wall_ms: i64, disk: &dyn D
         }
         Err(error) => return Err(failed(error)),
     };
-    transaction.execute_batch(STARTS).map_err(failed)?;
-    transaction.execute_batch(CLIENTS).map_err(failed)?;
-    transaction.execute_batch(MEMBERS).map_err(failed)?;
-    transaction.execute_batch(SHARES).map_err(failed)?;
-    let starts = Incarnations::begin(ranges(&transaction).map_err(failed)?, before, wall_ms);
-    store(&transaction, &starts, &cluster_id).map_err(failed)?;
-    copied::record_birth(&transaction, starts.current(), disk).map_err(failed)?;
+    let mut checksum = expected(stored, notes.as_ref(), clean);
+    let starts = checksum.change_tables(&transaction, &[SCHEMA, "boot", "start"], || {
+        [STARTS, CLIENTS, MEMBERS, SHARES].into_iter().try_for_each(|table| transaction.execute_batch(table))?;
+        Checksum::create_table(&transaction)?;
+        let starts = Incarnations::begin(ranges(&transaction)?, before, wall_ms);
+        store(&transaction, &starts, &cluster_id)?;
+        copied::record_birth(&transaction, starts.current(), disk).map(|()| starts)
+    });
+    let starts = starts.map_err(failed)?;
+    if stored.is_none() {
+        checksum.recompute(&transaction).map_err(failed)?;
+    }
+    checksum.store(&transaction).map_err(failed)?;
     transaction.commit().map_err(failed)?;
     let found = if before.is_none() { DirContents::Empty } else { DirContents::Data };
-    Ok(Boot { starts, clean, found, cluster_id, cache: CacheTrust::Verified })
+    Ok((Boot { starts, clean, found, cluster_id, cache: CacheTrust::Verified }, checksum))
+}
+
+/// Adds to the stored checksum row how many commits the database must hold.
+///
+/// SQLite takes a damaged frame for the end of its write-ahead log, and drops every commit from there on. After a mere
+/// kill, the notes of this boot show that. Their count is stored, so that a reboot does not make the loss acceptable.
+pub(super) fn expected(stored: Option<Checksum>, notes: Option<&BootNotes>, clean: bool) -> Checksum {
+    let (mut checksum, written) = (stored.unwrap_or_default(), notes.map_or(0, |notes| notes.commits));
+    // A clean shutdown leaves no write-ahead log, and an earlier release counts no commits.
+    let count = if stored.is_some() && !clean { &mut checksum.needed } else { &mut checksum.commits };
+    *count = written.max(*count);
+    checksum
 }
 
 fn ranges(db: &Connection) -> Result<Vec<Range>, rusqlite::Error> {

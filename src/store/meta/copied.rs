@@ -15,6 +15,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 use rustix::io::Errno;
 
 use super::boot::open_existing;
+use super::checksum::Checksum;
 use super::failure::write_error;
 use super::{checkpoint, journal, sql_error};
 use crate::store::StoreError;
@@ -153,8 +154,8 @@ pub(super) fn birth_matches(db: &Connection, evidence: DirEvidence) -> bool {
     stored.is_ok_and(|stored| evidence.born_ns == Some(stored))
 }
 
-/// Lets the next startup accept the directory at `root` even if it was copied while in use. No process may have it
-/// open.
+/// Lets the next startup accept the directory at `root` even if it was copied while in use, or has lost commits.
+/// No process may have it open.
 pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     let failed = |error: rusqlite::Error| sql_error("accept a copy", &error);
     let has_log = std::fs::metadata(root.join("meta.db-wal")).is_ok_and(|log| log.len() > 0);
@@ -167,6 +168,10 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     let has_journal = crate::store::journal::FILES.iter().any(|name| root.join(name).exists());
     if !has_journal && journal::id(&db).map_err(failed)?.is_some() {
         journal::retire(&db).map_err(failed)?;
+    }
+    if let Some(mut checksum) = Checksum::read(&db)?.filter(|checksum| checksum.lost_commits().is_some()) {
+        checksum.needed = 0;
+        checksum.store(&db).map_err(failed)?;
     }
     let known = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'birth')";
     if !db.query_row(known, [], |row| row.get::<_, bool>(0)).map_err(failed)? {

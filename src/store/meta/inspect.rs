@@ -6,17 +6,15 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::boot::open_existing;
-use super::{Boot, Meta, accept_copy, copied, sql_error};
+use super::boot::{expected, open_existing};
+use super::checksum::Checksum;
+use super::{Boot, Meta, accept_copy, copied};
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
 use crate::store::journal::{FILES, JournaledRows, StoredJournal};
 use crate::store::os_disk::OsDisk;
 use crate::store::this_boot::BootNotes;
-
-/// The limit on the lines of SQLite's integrity report.
-const MAX_LINES: u32 = 20;
 
 pub struct InspectedMeta {
     /// Every row, including those that are only in the journal.
@@ -27,16 +25,16 @@ pub struct InspectedMeta {
     pub boot: Boot,
     /// What is known if the broker was merely killed.
     pub notes: Option<BootNotes>,
-    /// The reason why startup refuses the directory, if it was copied while in use.
+    /// The reason why startup refuses the directory, if it was copied while in use or has lost commits.
     pub refused: Option<String>,
     /// If this is a backup, whether a broker was started on it.
     pub started: bool,
-    /// The findings of SQLite's integrity check.
+    /// The damage that leaves the rows readable.
     pub flaws: Vec<String>,
 }
 
 /// Copies `meta.db` and its write-ahead log from `root` to the first writable `scratch` directory and reads them there.
-/// The journal is read from `data`. Fails with `Damaged` if the file is unreadable or belongs to another program.
+/// The journal is read from `data`. Fails with `Damaged` if the file is damaged or belongs to another program.
 pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) -> Result<InspectedMeta, StoreError> {
     let copy = Scratch::create(scratch, wall_ms)?;
     for name in ["meta.db", "meta.db-wal"] {
@@ -55,13 +53,13 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         },
         None => (None, false),
     };
+    let stored = open_existing(&copy.0)?.map(|db| Checksum::read(&db)).transpose()?.flatten();
     // A copy without any of the journal's files would forget the journal when it is accepted.
     copy.copy_in(&mut io::empty(), FILES[0])?;
     accept_copy(&copy.0)?;
     let disk: Arc<dyn Disk> =
         Arc::new(OsDisk::existing(&copy.0).map_err(|error| StoreError::from_read("copy of meta.db", &error))?);
     let (mut meta, boot, _) = Meta::open(&disk, &copy.0, "", wall_ms)?;
-    let flaws = meta.flaws()?;
     // A backup is taken from a running broker, so a clean shutdown must have happened later.
     let started = birth_matches || boot.clean;
     let journal_groups =
@@ -71,18 +69,11 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
             Err(StoreError::Damaged(why)) => (meta.load()?, Err(why)),
             caught_up => caught_up?,
         };
+    // Accepting the copy made it forget which commits it needs.
+    meta.checksum.needed = expected(stored, notes.as_ref(), boot.clean).needed;
+    let lost = meta.checksum.lost_commits();
+    let (refused, flaws) = (refused.or(lost.clone()), lost.into_iter().collect());
     Ok(InspectedMeta { rows, journal, boot, notes, refused, started, flaws })
-}
-
-impl Meta {
-    /// Runs SQLite's integrity check, which reads every page.
-    fn flaws(&self) -> Result<Vec<String>, StoreError> {
-        let failed = |error: rusqlite::Error| sql_error("integrity_check", &error);
-        let mut check = self.db.prepare(&format!("PRAGMA integrity_check({MAX_LINES})")).map_err(failed)?;
-        let lines = check.query_map([], |row| row.get::<_, String>(0)).map_err(failed)?;
-        let lines: Vec<String> = lines.collect::<Result<_, _>>().map_err(failed)?;
-        Ok(lines.into_iter().filter(|line| line != "ok").collect())
-    }
 }
 
 /// A temporary directory that is removed on drop.

@@ -3,14 +3,18 @@
 //!
 //! While a journal is in use, `user_version` is 2, so that a release that cannot replay it refuses the directory.
 
+use std::sync::Arc;
+
 use rusqlite::{Connection, ErrorCode};
 
+use super::checksum::SCHEMA;
 use super::failure::write_error;
 use super::{Meta, redo, set_applied, sql_error};
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::known_bugs::{Bug, is_in};
 use crate::store::StoreError;
 use crate::store::journal::{JournaledRows, StoredJournal};
+use crate::store::this_boot::ThisBoot;
 
 /// `user_version` while a journal is in use. A later migration must skip this number.
 pub(super) const VERSION: i64 = 2;
@@ -28,26 +32,18 @@ pub(super) fn retire(db: &Connection) -> Result<(), rusqlite::Error> {
     db.execute_batch("PRAGMA user_version = 1")
 }
 
-fn begin(db: &mut Connection, id: u64) -> Result<(), rusqlite::Error> {
-    let transaction = db.transaction()?;
-    transaction.execute_batch(
+fn begin(db: &Connection, id: u64) -> Result<(), rusqlite::Error> {
+    db.execute_batch(
         "CREATE TABLE IF NOT EXISTS journal (one INTEGER PRIMARY KEY CHECK (one = 1), id INTEGER NOT NULL,
              applied INTEGER NOT NULL)",
     )?;
-    transaction.execute("INSERT OR REPLACE INTO journal VALUES (1, ?1, 0)", [id.cast_signed()])?;
-    transaction.pragma_update(None, "user_version", VERSION)?;
-    transaction.commit()
+    db.execute("INSERT OR REPLACE INTO journal VALUES (1, ?1, 0)", [id.cast_signed()])?;
+    db.pragma_update(None, "user_version", VERSION)
 }
 
-impl JournaledRows for Meta {
-    fn journal_id(&self) -> Result<Option<u64>, StoreError> {
-        id(&self.db).map_err(|error| sql_error("journal", &error))
-    }
-
-    fn catch_up(&mut self, journal_groups: &StoredJournal) -> Result<LoadedRows, StoreError> {
-        if self.journal_id()?.is_none() {
-            return self.load();
-        }
+impl Meta {
+    /// Runs the journal's commits that the database lacks.
+    fn redo_lost(&mut self, journal_groups: &StoredJournal) -> Result<(), StoreError> {
         let failed = |error: rusqlite::Error| write_error(&*self.disk, "replay of the journal", &error);
         let refused = |error: rusqlite::Error| match error.sqlite_error_code() {
             None | Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
@@ -58,29 +54,61 @@ impl JournaledRows for Meta {
         let transaction = self.db.transaction().map_err(failed)?;
         let applied = transaction.query_row("SELECT applied FROM journal", [], |row| row.get::<_, i64>(0));
         let mut applied = applied.map_err(failed)?.cast_unsigned();
+        let mut checksum = self.checksum;
         journal_groups.each_redo(|commit| match redo::number(commit) {
             // SQLite may be ahead of the journal, and writing an older row over a newer one could undo a decision.
             Some(number) if number <= applied && !is_in(Bug::OldRowsOverNew) => Ok(()),
             Some(number) if number <= applied.saturating_add(1) => {
+                checksum.commits = checksum.commits.saturating_add(u64::from(number > applied));
                 applied = applied.max(number);
-                redo::execute(&transaction, commit).and_then(|()| set_applied(&transaction, applied)).map_err(refused)
+                redo::execute(&transaction, commit, &mut checksum).map_err(refused)?;
+                set_applied(&transaction, applied, &mut checksum).map_err(refused)
             }
             Some(_) | None => Err(StoreError::Damaged(format!(
                 "meta.db ends with commit {applied} and the journal does not continue from there: meta.db-wal has lost \
                  what was flushed, or is an older copy. Put the right one back, or restore a backup"
             ))),
         })?;
+        if checksum != self.checksum {
+            checksum.store(&transaction).map_err(failed)?;
+        }
         transaction.commit().map_err(failed)?;
-        self.load()
+        self.checksum = checksum;
+        Ok(())
+    }
+
+    /// This counts as a commit, because the journal's groups are not found without it.
+    fn store_journal_id(&mut self, id: Option<u64>) -> Result<(), rusqlite::Error> {
+        let mut checksum = self.checksum.of_next_commit();
+        let db = self.db.transaction()?;
+        checksum.change_tables(&db, &[SCHEMA, "journal"], || id.map_or_else(|| retire(&db), |id| begin(&db, id)))?;
+        checksum.store(&db)?;
+        db.commit()?;
+        self.checksum = checksum;
+        Ok(())
+    }
+}
+
+impl JournaledRows for Meta {
+    fn journal_id(&self) -> Result<Option<u64>, StoreError> {
+        id(&self.db).map_err(|error| sql_error("journal", &error))
+    }
+
+    fn catch_up(&mut self, journal_groups: &StoredJournal) -> Result<LoadedRows, StoreError> {
+        if self.journal_id()?.is_some() {
+            self.redo_lost(journal_groups)?;
+        }
+        self.checksum.lost_commits().map_or_else(|| self.load(), |why| Err(StoreError::Damaged(why)))
     }
 
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError> {
-        let stored = match id {
-            Some(id) => begin(&mut self.db, id),
-            None => retire(&self.db),
-        };
-        stored.map_err(|error| write_error(&*self.disk, "journal", &error))?;
+        self.store_journal_id(id).map_err(|error| write_error(&*self.disk, "journal", &error))?;
         self.is_journaled = id.is_some();
         self.wal.sync()
+    }
+
+    fn count_commits_in(&mut self, this_boot: &Arc<ThisBoot>) -> Result<(), StoreError> {
+        self.this_boot = Arc::clone(this_boot);
+        this_boot.record_commits(self.checksum.commits)
     }
 }

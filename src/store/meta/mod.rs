@@ -8,6 +8,7 @@ mod access;
 mod body;
 mod boot;
 mod bytes;
+mod checksum;
 mod copied;
 mod failure;
 mod inspect;
@@ -19,11 +20,13 @@ mod schema;
 mod subscriptions;
 
 pub use boot::{Boot, CacheTrust, DirContents, read_cluster_id};
+use checksum::{Checksum, SCHEMA, Selection};
 pub use copied::{STOPPED, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -32,6 +35,7 @@ use rusqlite::Connection;
 
 use super::disk::{Disk, File, write_and_sync};
 use super::space::Space;
+use super::this_boot::ThisBoot;
 use crate::engine::coordinator::rows::{RowKey, Rows};
 use crate::store::StoreError;
 
@@ -85,7 +89,8 @@ pub trait CoordinatorStore: Send {
 
 /// The open database. Its methods are grouped by job, in the order in which they are called:
 ///
-/// 1. Open (`boot.rs`): `open` refuses an inconsistent copy, migrates the schema and stores the new incarnation.
+/// 1. Open (`boot.rs`): `open` refuses an inconsistent copy and damage (`checksum.rs`), migrates the schema and stores
+///    the new incarnation.
 /// 2. Recover (`journal.rs`): `journal_id`, `catch_up`, then `set_journal_id`. `catch_up` replays lost commits and ends
 ///    with `load` (`load.rs`), which reads all rows.
 /// 3. Commit (this file), in each turn: `commit`, called through [`StoreWithReserve`], then `take_redo` for the
@@ -104,6 +109,8 @@ pub struct Meta {
     wal: WalFile,
     is_journaled: bool,
     redo: Option<Vec<u8>>,
+    checksum: Checksum,
+    this_boot: Arc<ThisBoot>,
 }
 
 /// A handle through which another thread flushes the write-ahead log.
@@ -131,15 +138,20 @@ impl Meta {
         let number = self.written.saturating_add(1);
         let commit = redo::encode(number, rows)?;
         self.db.prepare_cached("BEGIN")?.raw_execute()?;
-        let bypasses_journal = access::write(&self.db, &*self.disk, rows)?
-            | quotas::write(&self.db, rows)?
-            | subscriptions::write(&self.db, rows)?
-            | boot::write_epoch(&self.db, rows)?;
-        redo::execute(&self.db, &commit)?;
+        let mut checksum = self.checksum.of_next_commit();
+        let bypasses_journal = checksum.change_tables(&self.db, &unjournaled_tables(rows), || {
+            Ok(access::write(&self.db, &*self.disk, rows)?
+                | quotas::write(&self.db, rows)?
+                | subscriptions::write(&self.db, rows)?
+                | boot::write_epoch(&self.db, rows)?)
+        })?;
+        redo::execute(&self.db, &commit, &mut checksum)?;
         if self.is_journaled {
-            set_applied(&self.db, number)?;
+            set_applied(&self.db, number, &mut checksum)?;
         }
+        checksum.store(&self.db)?;
         self.db.prepare_cached("COMMIT")?.raw_execute()?;
+        self.checksum = checksum;
         self.redo = (self.is_journaled && !bypasses_journal).then_some(commit);
         Ok(())
     }
@@ -154,6 +166,7 @@ impl CoordinatorStore for Meta {
                 .map_err(|error| StoreError::Broken(format!("meta.db: rollback: {error}")))?;
         }
         applied?;
+        self.this_boot.record_commits(self.checksum.commits)?;
         self.written = self.written.saturating_add(1);
         Ok(self.written)
     }
@@ -210,9 +223,11 @@ impl CoordinatorStore for Meta {
     }
 
     fn close(self: Box<Self>) -> Result<(), StoreError> {
-        let Self { db, disk, .. } = *self;
+        let Self { db, disk, mut checksum, .. } = *self;
         let failed = |error: rusqlite::Error| write_error(&*disk, "close", &error);
-        db.execute_batch("PRAGMA synchronous = FULL; BEGIN; UPDATE boot SET clean = 1;").map_err(failed)?;
+        db.execute_batch("PRAGMA synchronous = FULL; BEGIN").map_err(failed)?;
+        checksum.change_tables(&db, &["boot"], || db.execute_batch("UPDATE boot SET clean = 1")).map_err(failed)?;
+        checksum.store(&db).map_err(failed)?;
         journal::retire(&db).and_then(|()| db.execute_batch("COMMIT")).map_err(failed)?;
         crate::store::journal::remove_files(&*disk)?;
         let incarnation = db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).map_err(failed)?;
@@ -224,8 +239,36 @@ impl CoordinatorStore for Meta {
 }
 
 /// Stores the number of the last commit, so that journal replay skips the commits that `meta.db` already has.
-fn set_applied(db: &Connection, commit: u64) -> Result<(), rusqlite::Error> {
-    db.prepare_cached("UPDATE journal SET applied = ?1 WHERE one = 1")?.execute([commit.cast_signed()]).map(drop)
+fn set_applied(db: &Connection, commit: u64, checksum: &mut Checksum) -> Result<(), rusqlite::Error> {
+    checksum.change_rows(db, Selection { table: "journal", query: "SELECT * FROM journal", key: &[] }, || {
+        db.prepare_cached("UPDATE journal SET applied = ?1 WHERE one = 1")?.execute([commit.cast_signed()]).map(drop)
+    })
+}
+
+/// Returns the tables of those rows that `redo.rs` does not write. The first row of such a table may create it.
+fn unjournaled_tables(rows: &Rows) -> Vec<&'static str> {
+    let table = |key: &RowKey| match key {
+        RowKey::Acl(_) => Some("acl"),
+        RowKey::Credential(..) => Some("credential"),
+        RowKey::SaltSecret => Some("salt_secret"),
+        RowKey::Quota(_) => Some("quota"),
+        RowKey::Subscription(_) => Some("client_metrics"),
+        RowKey::LeaderEpoch => Some("boot"),
+        RowKey::IdCounters
+        | RowKey::Topic(_)
+        | RowKey::Part(_)
+        | RowKey::Group(_)
+        | RowKey::Member(..)
+        | RowKey::GroupConfigs(_)
+        | RowKey::Offset(..)
+        | RowKey::Window(..)
+        | RowKey::Txn(_)
+        | RowKey::Client(_)
+        | RowKey::Pending(..)
+        | RowKey::PendingMarkers(_) => None,
+    };
+    let tables = rows.changes().filter_map(|(key, _)| table(key)).flat_map(|table| [table, SCHEMA]);
+    tables.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Moves the write-ahead log into the database and truncates it. SQLite does not flush the truncation, so a power cut

@@ -7,6 +7,7 @@ use rusqlite::{Connection, Error};
 
 use super::body;
 use super::bytes::{BodyReader, BodyWriter};
+use super::checksum::{Checksum, Selection};
 use crate::engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 
 const VERSION: u8 = 1;
@@ -40,31 +41,48 @@ enum Statement {
     DropGroupConfigs,
 }
 
-const SQL: [&str; 24] = [
-    "UPDATE mark SET producer_ids_end = ?1, next_part = ?2",
-    "DELETE FROM pending WHERE txn = ?1",
-    "INSERT OR REPLACE INTO topic VALUES (?1, ?2)",
-    "DELETE FROM topic WHERE id = ?1",
-    "INSERT OR REPLACE INTO part VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
-    "DELETE FROM part WHERE part = ?1",
-    "INSERT OR REPLACE INTO grp VALUES (?1, ?2)",
-    "DELETE FROM grp WHERE id = ?1",
-    "INSERT OR REPLACE INTO offset VALUES (?1, ?2, ?3)",
-    "DELETE FROM offset WHERE grp = ?1 AND part = ?2",
-    "INSERT OR REPLACE INTO txn VALUES (?1, ?2)",
-    "DELETE FROM txn WHERE id = ?1",
-    "INSERT OR REPLACE INTO client VALUES (?1, ?2)",
-    "DELETE FROM client WHERE txn = ?1",
-    "INSERT OR REPLACE INTO pending VALUES (?1, ?2, ?3, ?4)",
-    "DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3",
-    "INSERT OR REPLACE INTO owed VALUES (?1, ?2)",
-    "DELETE FROM owed WHERE seq = ?1",
-    "INSERT OR REPLACE INTO member VALUES (?1, ?2, ?3)",
-    "DELETE FROM member WHERE grp = ?1 AND id = ?2",
-    "INSERT OR REPLACE INTO share VALUES (?1, ?2, ?3)",
-    "DELETE FROM share WHERE grp = ?1 AND part = ?2",
-    "INSERT OR REPLACE INTO grp_config VALUES (?1, ?2)",
-    "DELETE FROM grp_config WHERE grp = ?1",
+/// A table, and the query that finds the rows which a statement changes, given the statement's first parameters.
+type Changed = (&'static str, &'static str);
+
+const MARK: Changed = ("mark", "SELECT * FROM mark");
+const TOPIC: Changed = ("topic", "SELECT * FROM topic WHERE id = ?1");
+const PART: Changed = ("part", "SELECT * FROM part WHERE part = ?1");
+const GRP: Changed = ("grp", "SELECT * FROM grp WHERE id = ?1");
+const OFFSET: Changed = ("offset", "SELECT * FROM offset WHERE grp = ?1 AND part = ?2");
+const TXN: Changed = ("txn", "SELECT * FROM txn WHERE id = ?1");
+const CLIENT: Changed = ("client", "SELECT * FROM client WHERE txn = ?1");
+const PENDING: Changed = ("pending", "SELECT * FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3");
+const OWED: Changed = ("owed", "SELECT * FROM owed WHERE seq = ?1");
+const MEMBER: Changed = ("member", "SELECT * FROM member WHERE grp = ?1 AND id = ?2");
+const SHARE: Changed = ("share", "SELECT * FROM share WHERE grp = ?1 AND part = ?2");
+const GRP_CONFIG: Changed = ("grp_config", "SELECT * FROM grp_config WHERE grp = ?1");
+const PENDING_OF_TXN: Changed = ("pending", "SELECT * FROM pending WHERE txn = ?1");
+
+const SQL: [(Changed, &str); 24] = [
+    (MARK, "UPDATE mark SET producer_ids_end = ?1, next_part = ?2"),
+    (PENDING_OF_TXN, "DELETE FROM pending WHERE txn = ?1"),
+    (TOPIC, "INSERT OR REPLACE INTO topic VALUES (?1, ?2)"),
+    (TOPIC, "DELETE FROM topic WHERE id = ?1"),
+    (PART, "INSERT OR REPLACE INTO part VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)"),
+    (PART, "DELETE FROM part WHERE part = ?1"),
+    (GRP, "INSERT OR REPLACE INTO grp VALUES (?1, ?2)"),
+    (GRP, "DELETE FROM grp WHERE id = ?1"),
+    (OFFSET, "INSERT OR REPLACE INTO offset VALUES (?1, ?2, ?3)"),
+    (OFFSET, "DELETE FROM offset WHERE grp = ?1 AND part = ?2"),
+    (TXN, "INSERT OR REPLACE INTO txn VALUES (?1, ?2)"),
+    (TXN, "DELETE FROM txn WHERE id = ?1"),
+    (CLIENT, "INSERT OR REPLACE INTO client VALUES (?1, ?2)"),
+    (CLIENT, "DELETE FROM client WHERE txn = ?1"),
+    (PENDING, "INSERT OR REPLACE INTO pending VALUES (?1, ?2, ?3, ?4)"),
+    (PENDING, "DELETE FROM pending WHERE txn = ?1 AND grp = ?2 AND part = ?3"),
+    (OWED, "INSERT OR REPLACE INTO owed VALUES (?1, ?2)"),
+    (OWED, "DELETE FROM owed WHERE seq = ?1"),
+    (MEMBER, "INSERT OR REPLACE INTO member VALUES (?1, ?2, ?3)"),
+    (MEMBER, "DELETE FROM member WHERE grp = ?1 AND id = ?2"),
+    (SHARE, "INSERT OR REPLACE INTO share VALUES (?1, ?2, ?3)"),
+    (SHARE, "DELETE FROM share WHERE grp = ?1 AND part = ?2"),
+    (GRP_CONFIG, "INSERT OR REPLACE INTO grp_config VALUES (?1, ?2)"),
+    (GRP_CONFIG, "DELETE FROM grp_config WHERE grp = ?1"),
 ];
 
 /// Encodes all rows but the leader epoch and those of the access snapshot, which never leave `meta.db`.
@@ -87,15 +105,20 @@ pub(super) fn number(commit: &[u8]) -> Option<u64> {
 }
 
 /// Runs an encoded commit inside the caller's transaction.
-pub(super) fn execute(db: &Connection, commit: &[u8]) -> Result<(), Error> {
+pub(super) fn execute(db: &Connection, commit: &[u8], checksum: &mut Checksum) -> Result<(), Error> {
     let mut from = BodyReader::new(commit, VERSION).ok_or(Error::InvalidQuery)?;
     from.ulong();
+    let mut values = Vec::new();
     while let Some(statement) = from.byte() {
-        let mut statement = db.prepare_cached(SQL.get(usize::from(statement)).ok_or(Error::InvalidQuery)?)?;
+        let ((table, query), sql) = SQL.get(usize::from(statement)).ok_or(Error::InvalidQuery)?;
+        let mut statement = db.prepare_cached(sql)?;
+        values.clear();
         for index in 1..=statement.parameter_count() {
-            statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(value(&mut from).ok_or(Error::InvalidQuery)?))?;
+            let value = value(&mut from).ok_or(Error::InvalidQuery)?;
+            statement.raw_bind_parameter(index, ToSqlOutput::Borrowed(value))?;
+            values.push(value);
         }
-        statement.raw_execute()?;
+        checksum.change_rows(db, Selection { table, query, key: &values }, || statement.raw_execute())?;
     }
     Ok(())
 }

@@ -29,8 +29,9 @@ const MIGRATIONS: &[&str] = &[
      CREATE TABLE owed (seq INTEGER PRIMARY KEY, body BLOB NOT NULL);",
 ];
 
-/// Migrates the file to the newest version. Fails with `Damaged` if it belongs to another program or a newer release.
-pub(super) fn migrate(db: &mut Connection) -> Result<(), StoreError> {
+/// Returns the number of migrations that have run. Fails with `Damaged` if the file belongs to another program or a
+/// newer release.
+pub(super) fn check(db: &Connection) -> Result<usize, StoreError> {
     let version: i64 =
         db.query_row("PRAGMA user_version", [], |row| row.get(0)).map_err(|e| sql_error("version", &e))?;
     let application: i64 =
@@ -38,13 +39,17 @@ pub(super) fn migrate(db: &mut Connection) -> Result<(), StoreError> {
     if version > 0 && application != APPLICATION_ID {
         return Err(StoreError::Damaged("meta.db belongs to another program".to_owned()));
     }
-    let done = usize::try_from(version).unwrap_or(usize::MAX);
     if !(0..=journal::VERSION).contains(&version) {
         return Err(StoreError::Damaged(format!(
             "meta.db has version {version} and this release knows {}; start the newer release that wrote it",
             journal::VERSION
         )));
     }
+    Ok(usize::try_from(version).unwrap_or(usize::MAX))
+}
+
+/// Runs the migrations after the first `done`.
+pub(super) fn migrate(db: &mut Connection, done: usize) -> Result<(), StoreError> {
     for (number, script) in MIGRATIONS.iter().enumerate().skip(done) {
         let transaction = db.transaction().map_err(|e| sql_error("migration", &e))?;
         transaction.execute_batch(script).map_err(|e| sql_error("migration", &e))?;

@@ -1,5 +1,7 @@
 //! `meta.db` against a real file.
 
+mod flips;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt;
 
@@ -585,8 +587,8 @@ fn an_unreadable_acl_or_credential_is_never_skipped() {
 
 /// Opens a store, replays its old journal and starts a new one of `bytes`.
 fn start(root: &Path, bytes: u64) -> Result<(Meta, OpenedJournal), StoreError> {
-    let (mut meta, boot, _) = open(root)?;
-    let (disk, id) = (Arc::clone(&meta.disk), u64::try_from(boot.starts.current()).unwrap());
+    let (mut meta, ..) = open(root)?;
+    let (disk, id) = (Arc::clone(&meta.disk), uuid::Uuid::new_v4().as_u64_pair().1);
     let started =
         crate::store::journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, bytes)?;
     Ok((meta, started))

@@ -98,7 +98,13 @@ fn a_copy_without_a_recorded_birth_time_is_accepted() {
     let home = tempfile::tempdir().unwrap();
     let data = home.path().join("data");
     // A release that does not know the table ran last, or the table was never there.
-    for (nth, change) in ["UPDATE boot SET incarnation = incarnation + 1", "DROP TABLE birth"].iter().enumerate() {
+    for (nth, change) in [
+        "UPDATE boot SET incarnation = incarnation + 1",
+        "DROP TABLE birth; DROP TRIGGER checksum_outdated; DROP TABLE checksum",
+    ]
+    .iter()
+    .enumerate()
+    {
         let meta = open(&data).unwrap();
         meta.db.execute_batch(change).unwrap();
         drop(meta);
