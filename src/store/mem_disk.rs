@@ -380,9 +380,9 @@ impl File for MemFile {
             self.with(FileNode::fail_sync)?;
             return Err(fault.error());
         }
-        if self.with(|file| std::mem::take(&mut file.has_unreported_error))? {
+        if let Some(fault) = self.with(|file| file.unreported.take())? {
             self.faults.count_strike();
-            return Err(DiskFault::Io.error());
+            return Err(fault.error());
         }
         self.with(FileNode::sync)
     }
@@ -404,8 +404,8 @@ struct FileNode {
     doomed: BTreeSet<usize>,
     /// The number of the disk change that last wrote to the file.
     written_at: u64,
-    /// Whether a write-back has failed since the last flush of this file.
-    has_unreported_error: bool,
+    /// The error of a failed write-back, which the next flush of this file reports.
+    unreported: Option<DiskFault>,
     /// Whether the file is absent from the simulated page cache.
     cold: bool,
     modified_ms: Option<i64>,

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Component, Path};
 
 use super::{Choice, FileNode};
+use crate::store::faults::DiskFault;
 
 /// Files and directories by inode number, with the root at 0. Nodes without a name stay in the list.
 #[derive(Clone)]
@@ -167,7 +168,7 @@ impl Tree {
             Node::File(_) | Node::Dir(_) => None,
         });
         if let Some(file) = unflushed.max_by_key(|file| file.written_at) {
-            file.has_unreported_error = true;
+            file.unreported = Some(DiskFault::Io);
             file.fail_sync();
         }
     }
