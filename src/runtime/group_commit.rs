@@ -224,9 +224,9 @@ impl GroupCommit {
         let mut flushes = shared.flushes.lock();
         if shared.published().availability != Availability::Gone {
             let entry = self.state.lock().journal.add_end(done.part, done.job.position());
-            // Non-transactional batches need not wait for this entry. They depend on nothing in `meta.db`, and recovery
+            // Other batches need not wait for this entry. They depend on nothing in `meta.db`, and recovery
             // keeps them unless they follow a marker that it truncates.
-            if done.is_transactional {
+            if done.needs_rows {
                 flushes.last_entry = entry;
             }
         }

@@ -3,7 +3,8 @@
 //! A recovery point costs a few flushes of small files. A partition therefore writes one only when its own unverified
 //! bytes reach `checkpoint_bytes`, or when the total is too high and it has at least its share. The producer snapshot
 //! is taken first and written in a later turn, when the log is on disk up to its offset. Otherwise it could include a
-//! marker that recovery truncates.
+//! marker that recovery truncates. If the disk or the journal falls too far behind for that, the owner stops until it
+//! has caught up.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,14 +12,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::{PartitionOwner, PartitionTurn};
 use crate::engine::Offset;
 use crate::known_bugs::{Bug, is_in};
-use crate::runtime::messages::{CoordinatorMessage, Outgoing};
+use crate::runtime::messages::{CoordinatorMessage, Outgoing, PartitionMessage};
 use crate::store::StoreError;
 
 /// The limit for all partitions together, as a multiple of `checkpoint_bytes`. This comes to 1 GiB.
 const TOTAL_FACTOR: u64 = 16;
 /// A partition's share is never less than `checkpoint_bytes` divided by this.
 const MIN_SHARE_DIVISOR: u64 = 64;
-/// At this multiple of `checkpoint_bytes`, a partition whose flushes fall behind blocks until its log is on disk.
+/// At this multiple of the bytes at which a recovery point is due, a partition waits until its log is on disk.
 const BLOCKING_FACTOR: u64 = 2;
 
 /// The unverified bytes of all partitions, and the number of partitions that have any.
@@ -32,6 +33,12 @@ pub struct UnverifiedTotal {
 pub(super) struct UnverifiedBytes {
     total: Arc<UnverifiedTotal>,
     bytes: u64,
+}
+
+/// The messages that wait until the log is on disk up to an offset, oldest first.
+pub(super) struct Postponed {
+    until: Offset,
+    messages: Vec<PartitionMessage>,
 }
 
 impl UnverifiedTotal {
@@ -77,6 +84,36 @@ impl PartitionOwner {
             || self.log.unverified_bytes() >= self.settings.unverified.threshold(self.settings.checkpoint_bytes)
     }
 
+    /// Returns the messages that this turn may handle. Appends with acks=1 do not wait for the disk, so nothing else
+    /// limits the unverified bytes while the journal stalls. Every message behind a postponed append is postponed too,
+    /// because the order decides which transaction a batch belongs to. Their memory is that of their requests.
+    pub(super) fn postpone_if_behind(&mut self, messages: Vec<PartitionMessage>) -> Vec<PartitionMessage> {
+        if let Some(mut postponed) = self.postponed.take() {
+            postponed.messages.extend(messages);
+            if self.shared.synced_end() >= postponed.until {
+                return postponed.messages;
+            }
+            self.postponed = Some(postponed);
+            return Vec::new();
+        }
+        let threshold = self.settings.unverified.threshold(self.settings.checkpoint_bytes);
+        let is_append = |message: &PartitionMessage| matches!(message, PartitionMessage::Append(_));
+        if self.log.unverified_bytes() / BLOCKING_FACTOR < threshold || !messages.iter().any(is_append) {
+            return messages;
+        }
+        let (until, wake) = (self.log.next_offset(), Outgoing::Partition(self.part, PartitionMessage::Load));
+        if self.shared.flush_queue.wait(u64::try_from(until).unwrap_or(0), wake).is_some() {
+            return messages;
+        }
+        self.postponed = Some(Postponed { until, messages });
+        Vec::new()
+    }
+
+    /// Hands over the postponed messages, so that they are answered although the owner ends.
+    pub(super) fn take_postponed(&mut self) -> Vec<PartitionMessage> {
+        self.postponed.take().map_or_else(Vec::new, |postponed| postponed.messages)
+    }
+
     pub(super) fn checkpoint_if_due(&mut self, turn: &mut PartitionTurn) -> Result<(), StoreError> {
         let (synced, is_due) = (self.shared.synced_end(), self.is_checkpoint_due());
         self.log.record_synced(synced);
@@ -90,9 +127,6 @@ impl PartitionOwner {
         self.next_point.get_or_insert_with(|| (self.engine.log_end(), self.engine.snapshot()));
         match self.next_point.take_if(|(at, _)| *at <= synced) {
             Some((at, snapshot)) => self.checkpoint(&snapshot, at, turn),
-            None if self.log.unverified_bytes() / BLOCKING_FACTOR >= self.settings.checkpoint_bytes => {
-                self.log.sync_active()
-            }
             None => Ok(()),
         }
     }

@@ -39,6 +39,8 @@ pub struct Lifecycle {
     seals: BTreeMap<i64, PartitionMessage>,
     /// Set while the partition is quarantined because the device refused a read, which may pass.
     reread: Option<Reread>,
+    /// The messages that the owner had postponed when its topic was deleted. The turn with `Drop` answers them.
+    unanswered: Vec<PartitionMessage>,
 }
 
 /// The next attempt to read a quarantined partition.
@@ -110,7 +112,18 @@ impl Lifecycle {
         shared: Arc<SharedPartition>,
     ) -> Self {
         let (backlog, missed, seals) = (Vec::new(), PendingRetries::default(), BTreeMap::new());
-        Self { part, shared, settings, state, backlog, known_open: None, missed, seals, reread: None }
+        Self {
+            part,
+            shared,
+            settings,
+            state,
+            backlog,
+            known_open: None,
+            missed,
+            seals,
+            reread: None,
+            unanswered: Vec::new(),
+        }
     }
 
     /// Keeps the partition out of service until these markers are written.
@@ -251,10 +264,11 @@ impl Lifecycle {
     }
 
     /// Runs one turn. Every request gets a reply, even without an owner. The only error is `Broken`.
-    pub fn turn(&mut self, messages: Vec<PartitionMessage>, now: Now) -> Result<PartitionTurn, StoreError> {
+    pub fn turn(&mut self, mut messages: Vec<PartitionMessage>, now: Now) -> Result<PartitionTurn, StoreError> {
         // Drop before opening anything, because a recreated topic may already use the directory.
         if messages.iter().any(|message| matches!(message, PartitionMessage::Drop)) {
             self.drop_files();
+            messages.splice(0..0, std::mem::take(&mut self.unanswered));
         }
         let (messages, configured) = self.configure(messages);
         if configured && messages.is_empty() {
@@ -466,6 +480,9 @@ impl Lifecycle {
     /// have a file open can finish.
     pub(in crate::runtime) fn drop_files(&mut self) {
         self.reread = None;
+        if let LifecycleState::Loaded(owner) = &mut self.state {
+            self.unanswered = owner.take_postponed();
+        }
         let source = match std::mem::replace(&mut self.state, LifecycleState::Gone) {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => Some(*source),
             LifecycleState::Loaded(owner) => Some(owner.into_source()),

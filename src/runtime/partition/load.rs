@@ -103,6 +103,7 @@ impl PartitionOwner {
             marker_end: 0,
             next_point: None,
             unverified,
+            postponed: None,
             traffic,
             last_turn: now,
             next_expiry_mono_ms: now.mono_ms.saturating_add(EXPIRY_MS),

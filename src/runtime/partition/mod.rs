@@ -91,6 +91,7 @@ pub struct PartitionOwner {
     /// A producer snapshot that becomes a recovery point when the log is on disk up to its offset.
     next_point: Option<(Offset, Vec<u8>)>,
     unverified: UnverifiedBytes,
+    postponed: Option<checkpoint::Postponed>,
     traffic: TrafficCounter,
     last_turn: Now,
     next_expiry_mono_ms: i64,
@@ -122,8 +123,10 @@ pub struct PendingFlush {
     pub job: SyncJob,
     /// A copy for the journal, if they are small and within one segment.
     pub batches: Option<Vec<u8>>,
-    /// Whether they include a marker or a transactional batch, which depend on rows of `meta.db`.
-    pub is_transactional: bool,
+    /// Whether they count as flushed only once the rows of `meta.db` before them are. Markers and transactional batches
+    /// depend on those rows. So does the first append after a recovery point, or a log could run far ahead of the last
+    /// point that would survive a power cut.
+    pub needs_rows: bool,
     /// The view to publish when they are on disk.
     pub view: Published,
 }
@@ -137,7 +140,7 @@ impl PendingFlush {
                 first
             }),
             job: self.job.merge(later.job),
-            is_transactional: self.is_transactional || later.is_transactional,
+            needs_rows: self.needs_rows || later.needs_rows,
             ..later
         }
     }

@@ -97,6 +97,7 @@ impl PartitionOwner {
         if self.catch_up(&mut messages, &mut turn)? == CaughtUp::No {
             return Ok(turn);
         }
+        let messages = self.postpone_if_behind(messages);
         self.log.keep_snapshots(self.settings.backups.keeps_snapshots());
         // A turn that writes nothing may run on a thread that must not wait for the disk.
         let writes = |message: &PartitionMessage| {
@@ -143,6 +144,9 @@ impl PartitionOwner {
 
     /// Whether a turn with these messages does no more than one small write to the page cache.
     pub(super) fn is_light(&self, messages: &[PartitionMessage], now: Now) -> bool {
+        if self.postponed.is_some() {
+            return false;
+        }
         let Some(bytes) = messages.iter().map(PartitionMessage::light_bytes).sum::<Option<usize>>() else {
             return false;
         };
@@ -382,7 +386,9 @@ impl PartitionOwner {
             let is_small = appended.bytes <= SMALL_BYTES as u64 && !job.has_new_segment();
             let batches = is_small.then(|| buffer.batches.iter().flat_map(Pieces::pieces).collect::<Vec<_>>().concat());
             let is_transactional = buffer.marker_end.is_some() || buffer.sequenced.iter().any(Header::is_transactional);
-            turn.sync = Some(PendingFlush { part: self.part, job, batches, is_transactional, view });
+            let is_point = |sent: &Outgoing| matches!(sent, Outgoing::Coordinator(CoordinatorMessage::Checkpoint(..)));
+            let needs_rows = is_transactional || turn.at_once.iter().any(is_point);
+            turn.sync = Some(PendingFlush { part: self.part, job, batches, needs_rows, view });
         }
         self.finish(buffer, turn);
     }

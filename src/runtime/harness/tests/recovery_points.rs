@@ -1,9 +1,10 @@
 //! Recovery points keep the unverified bytes low, even with busy partitions or many of them.
 
-use crate::engine::{Outcome, PartitionId};
+use crate::engine::{Outcome, PartitionId, Refusal};
 use crate::runtime::harness::Harness;
 use crate::runtime::harness::build::HarnessOptions;
 use crate::runtime::harness::requests::id;
+use crate::store::journal::SMALL_BYTES;
 use crate::store::mem_disk::PowerCut;
 
 /// The value of `checkpoint_bytes`. A batch here has about eighty bytes.
@@ -95,5 +96,73 @@ fn a_transaction_outlives_a_recovery_point_in_the_middle_of_syncs() {
         assert_eq!(harness.end("a", a, outcome), Ok(()));
         let count = if outcome == Outcome::Commit { 40 } else { 0 };
         assert_eq!(harness.read_committed(p).len(), count, "P2, {outcome:?} of {:?}", id("a"));
+    }
+}
+
+impl Harness {
+    /// Runs everything but the journal's writer.
+    fn run_without_journal(&mut self, parts: &[PartitionId]) {
+        for part in parts.iter().chain(parts) {
+            self.turn_part(*part);
+            self.sync_part(*part);
+        }
+        self.turn_coordinator();
+    }
+}
+
+#[test]
+fn a_stalled_journal_stops_appends_at_the_bound_and_loses_none() {
+    const LARGE: usize = SMALL_BYTES + 1;
+    // The bytes of the first value and of the later ones, the number of partitions, and their bound in points.
+    for (first, later, partitions, points) in [(1, 1, 1, 2), (1, LARGE, 1, 2), (LARGE, LARGE, 1, 3), (1, 1, 64, 32)] {
+        let (one, rounds) = (later as u64 + A_BATCH, 40);
+        let mut harness = Harness::new(HarnessOptions { checkpoint_bytes: 8 * one, ..HarnessOptions::default() });
+        let parts = harness.topic("t", partitions);
+        harness.warm(&parts);
+        let (mut sent, mut written) = (Vec::new(), 0);
+        for n in 0..rounds {
+            let value = "v".repeat(if n == 0 { first } else { later });
+            sent.extend(parts.iter().map(|part| (n, harness.send_plain(&value, *part))));
+            harness.run_without_journal(&parts);
+            written = parts.iter().map(|part| harness.log_end(*part)).sum();
+        }
+        // Each batch has at least two thirds of `one`. No point that was made in the stall would survive a power cut.
+        let most = points * 8 * 3 / 2 + i64::from(partitions);
+        assert!(written <= most, "{written} batches of {later} bytes in {partitions} partitions");
+        harness.run_until_idle();
+        for (n, to) in sent {
+            assert_eq!(harness.produced(to).map(|produced| produced.base_offset), Ok(n));
+        }
+    }
+}
+
+#[test]
+fn what_waits_for_a_stalled_journal_keeps_its_order_and_is_answered() {
+    for outcome in [Some(Outcome::Commit), Some(Outcome::Abort), None] {
+        let mut harness = harness();
+        let p = harness.topic("t", 1)[0];
+        harness.warm(&[p]);
+        let a = harness.init("a");
+        harness.add("a", a, &[p]);
+        let mut last = None;
+        for n in 0..40 {
+            last = Some(harness.send_produce("a", (a, n), p));
+            harness.run_without_journal(&[p]);
+        }
+        assert!(harness.log_end(p) < 30, "{}", harness.log_end(p));
+        let ended = match outcome {
+            Some(outcome) => harness.send_end("a", a, outcome),
+            None => harness.send_delete("t"),
+        };
+        harness.turn_coordinator();
+        harness.run_without_journal(&[p]);
+        harness.run_until_idle();
+        assert!(harness.has_reply(ended));
+        let last = harness.produced(last.unwrap()).map(|produced| produced.base_offset);
+        match outcome {
+            Some(Outcome::Commit) => assert_eq!((last, harness.read_committed(p).len()), (Ok(39), 40)),
+            Some(Outcome::Abort) => assert_eq!((last, harness.read_committed(p).len()), (Ok(39), 0)),
+            None => assert!(matches!(last, Ok(39) | Err(Refusal::UnknownTopicOrPartition)), "{last:?}"),
+        }
     }
 }
