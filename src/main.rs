@@ -79,6 +79,9 @@ fn run() -> Result<(), Failure> {
     let (command, flags) = cli::parse(std::env::args_os().skip(1))?;
     match command {
         Command::Serve => {
+            if let Err(error) = server::restore_name() {
+                drop(writeln!(io::stderr(), "oncelog: the process has another name since its restart: {error}"));
+            }
             let loaded = load(&flags)?;
             // This may replace the process, which would lose a signal that a handler had already recorded.
             tune_allocator(loaded.config.memory.limit_bytes);
@@ -176,13 +179,8 @@ fn tune_allocator(limit_bytes: i64) {
     if is_set || !(1..LITTLE_MEMORY_BYTES).contains(&limit_bytes) {
         return;
     }
-    let (Ok(program), mut words) = (std::env::current_exe(), std::env::args_os()) else { return };
-    let mut command = std::process::Command::new(program);
-    if let Some(name) = words.next() {
-        command.arg0(name);
-    }
     // `exec` returns only if it fails. The broker then runs with the allocator's defaults.
-    let error = command.args(words).envs(ALLOCATOR_ENV).exec();
+    let error = server::same_program().envs(ALLOCATOR_ENV).exec();
     drop(writeln!(
         io::stderr(),
         "oncelog: uses more memory than necessary: cannot restart with allocator settings: {error}"

@@ -9,6 +9,7 @@ mod kafka_volume;
 mod listener_security;
 mod missing_data;
 mod ops;
+mod program;
 mod restart;
 mod serve;
 mod settings;
@@ -37,6 +38,7 @@ use crate::store::disk::Disk;
 use crate::store::meta::CoordinatorStore;
 use crate::telemetry::Traces;
 
+pub use program::{restore_name, same_program};
 pub use restart::register_signals;
 pub use serve::serve;
 pub use startup::start;

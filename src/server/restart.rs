@@ -15,6 +15,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use super::fingerprint::{DirFingerprint, ServedDir};
+use super::program::same_program;
 use crate::config::OnSyncFailure;
 use crate::engine::Now;
 use crate::store::StoreError;
@@ -111,24 +112,17 @@ pub(super) fn start_over(error: &StoreError, policy: OnSyncFailure, now: Now) {
 /// Executes the same program again. Returns an exit code if that fails.
 fn replace(cause: &StoreError, now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
     let before = if now.mono_ms >= LONG_LIFE_MS { 0 } else { count() };
-    match std::env::current_exe() {
-        Ok(exe) => {
-            let mut command = std::process::Command::new(exe);
-            command.args(std::env::args_os().skip(1)).env(COUNT, before.saturating_add(1).to_string());
-            command.env(LOST_WRITES, if matches!(cause, StoreError::Broken(_)) { "1" } else { "0" });
-            if let Some(fingerprint) = fingerprint.and_then(|fingerprint| serde_json::to_string(fingerprint).ok()) {
-                command.env(DATA, fingerprint);
-            }
-            // Block the signals until the new process has handlers, or a request to stop would look like a failure.
-            if let Err(error) = stop_signals().thread_block() {
-                tracing::warn!(%error, "a stop signal during the restart will kill the process instead of stopping it cleanly");
-            }
-            tracing::error!(error = %command.exec(), "the process cannot restart itself");
-        }
-        Err(error) => {
-            tracing::error!(%error, "the process cannot restart itself: the path of its executable is unknown")
-        }
+    let mut command = same_program();
+    command.env(COUNT, before.saturating_add(1).to_string());
+    command.env(LOST_WRITES, if matches!(cause, StoreError::Broken(_)) { "1" } else { "0" });
+    if let Some(fingerprint) = fingerprint.and_then(|fingerprint| serde_json::to_string(fingerprint).ok()) {
+        command.env(DATA, fingerprint);
     }
+    // Block the signals until the new process has handlers, or a request to stop would look like a failure.
+    if let Err(error) = stop_signals().thread_block() {
+        tracing::warn!(%error, "a stop signal during the restart will kill the process instead of stopping it cleanly");
+    }
+    tracing::error!(error = %command.exec(), "the process cannot restart itself");
     STORAGE_FAILED
 }
 

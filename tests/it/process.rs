@@ -9,6 +9,7 @@ mod exactly_once;
 mod kcat;
 pub(crate) mod librdkafka;
 mod oracle;
+mod replaced;
 mod restarts;
 mod stop;
 mod sync_failure;
