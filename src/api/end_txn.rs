@@ -22,6 +22,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(producer));
     let verdict = ctx.broker.end_txn(id, producer, outcome, call.api.txn_protocol(call.version), call.client()).await;
+    if outcome == Outcome::Abort && verdict == Ok(producer) {
+        ctx.broker.aborts().record(producer.id, call.peer.connection);
+    }
     let response = EndTxnResponse::default();
     call.encode(&match verdict {
         Ok(next) => response.with_producer_id(next.id.into()).with_producer_epoch(next.epoch),

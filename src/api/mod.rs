@@ -54,6 +54,7 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
+pub mod presence;
 mod produce;
 mod refused;
 mod rights;
@@ -122,6 +123,10 @@ impl Service for Handlers {
 
     fn has_memory_waiters(&self) -> bool {
         self.ctx.broker.reads().waiting() > 0
+    }
+
+    fn abort_count(&self) -> u64 {
+        self.ctx.broker.aborts().count()
     }
 }
 

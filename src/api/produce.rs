@@ -9,6 +9,7 @@
 //! [`Broker::produce`]: crate::runtime::broker::Broker::produce
 //! [`Partition::admit`]: crate::engine::partition::Partition::admit
 
+mod given_up;
 mod implicit_add;
 mod retry;
 mod validate;
@@ -41,6 +42,7 @@ use crate::engine::{Offset, PartitionId, Producer, Refusal, TransactionalId};
 use crate::runtime::broker::{AppendRefusal, Batch};
 use crate::runtime::messages::Produced;
 use crate::wire::codes;
+use given_up::Interest;
 pub(super) use retry::report_all;
 use validate::PartitionRecords;
 
@@ -56,25 +58,34 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> Reply {
         Err(reply) => return reply,
     };
     let throttle_ms = throttle::produce(ctx, call);
+    let (interest, presence) = (Interest::of(ctx, call), &call.peer.state.presence);
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
     let takes_long = validated.iter().any(|validated| matches!(validated, Validated::Unfinished(_)));
     let adds = implicit_add::is_needed(ctx, call, &request, &validated);
     let position = ctx.broker.codec_pool().enqueue(call.peer.connection, takes_long || adds);
     let mut turn = match &position {
-        Some(position) => Some(position.turn().await),
+        Some(position) => Some(presence.look_after(position.turn()).await),
         None => None,
     };
     if takes_long {
-        validated = validate_slow(ctx, call, validated).await;
+        validated = presence.look_after(validate_slow(ctx, call, validated)).await;
     }
     let mut validated = require_one_producer(validated);
+    if let Err(reply) = interest.check(&validated) {
+        return reply;
+    }
     record_reconnect(ctx, call, &validated);
     if adds {
-        implicit_add::add(ctx, call, &mut validated).await;
+        presence.look_after(implicit_add::add(ctx, call, &mut validated)).await;
+        if let Err(reply) = interest.check(&validated) {
+            return reply;
+        }
     }
     let stored = validated.into_iter().map(async |validated| match validated {
         Validated::Accepted(part, batch) => {
-            ctx.broker.produce(part, batch).await.map_err(|refused| for_version(refused, call.version).into())
+            let producer_id = batch.header.producer_id;
+            let produced = ctx.broker.produce(part, batch, || interest.remains(producer_id)).await;
+            produced.map_err(|refused| for_version(refused, call.version).into())
         }
         Validated::Refused(refused) => Err(refused),
         Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),

@@ -1,5 +1,6 @@
 //! The interface between `net` and the handlers, which turn one request into one reply.
 
+use super::presence::Presence;
 use super::throttle::Mute;
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
@@ -44,6 +45,7 @@ pub struct Peer {
 #[derive(Debug, Default)]
 pub struct ConnectionState {
     pub mute: Mute,
+    pub presence: Presence,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
     /// Set once the connection has opened a share session.
@@ -65,7 +67,7 @@ pub enum Reply {
     Response(Vec<Bytes>),
     /// A Fetch response with some records still in their segment files.
     WithFiles(Vec<Piece>),
-    /// No response is sent, because the request is a Produce with acks=0 (V-135).
+    /// No response is sent, because the request is a Produce with acks=0 (V-135), or its client has left (V-134).
     Nothing,
     /// Closes the connection after the earlier responses are written, and logs the reason. Examples are a body that
     /// does not decode (V-104) and an error with acks=0 (T-312).
@@ -123,5 +125,10 @@ pub trait Service: Send + Sync + 'static {
     /// Whether any request is waiting for memory that unwritten responses hold.
     fn has_memory_waiters(&self) -> bool {
         false
+    }
+
+    /// See [`Presence::set_aborts_before`].
+    fn abort_count(&self) -> u64 {
+        0
     }
 }

@@ -63,7 +63,7 @@ where
     let activity = Activity::new();
     let (sender, receiver) = mpsc::channel(usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1));
     let reading =
-        requests::read(FrameReader::new(read, &activity, net.limits.linger), session, peer, net, sender, shutdown);
+        requests::read(FrameReader::new(read, &activity, &peer.state.presence), session, peer, net, sender, shutdown);
     let writing = responses::write(write, receiver, peer, net, &activity);
     tokio::pin!(reading, writing);
     let both = async {

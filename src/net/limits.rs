@@ -27,7 +27,7 @@ pub struct NetLimits {
     /// A client must read a thirtieth of its response in this time, or its connection is closed. This applies only
     /// while other requests wait for response memory, or while the response keeps a deleted file open.
     pub stall: Duration,
-    /// How long a client that has half-closed its socket still gets responses. Slower requests are dropped (V-134).
+    /// How long a client that has half-closed its socket still gets the responses to requests that have started (V-134).
     pub linger: Duration,
     /// How long requests in flight may take to finish at shutdown.
     pub drain: Duration,

@@ -8,6 +8,7 @@ use super::limits::NetLimits;
 use super::observer::Observer;
 use super::responses::{ResponseWriter, Socket};
 use super::secured::{PendingConnection, Security};
+use crate::api::presence::noting_wait;
 use crate::api::service::{Peer, Service};
 use crate::config::ListenerName;
 use crate::engine::access::Principal;
@@ -168,7 +169,10 @@ struct AcceptedConnection {
 
 enum ConnectionSlot {
     /// A `net.max_connections` permit, on a listener without TLS or SASL.
-    Admitted(Option<OwnedSemaphorePermit>),
+    Admitted {
+        permit: Option<OwnedSemaphorePermit>,
+        has_waited: bool,
+    },
     Login(LoginSlot),
 }
 
@@ -188,7 +192,10 @@ async fn accept(
             continue;
         };
         let slot = match security {
-            Security { tls: None, sasl: None } => ConnectionSlot::Admitted(net.connection_permit(name).await),
+            Security { tls: None, sasl: None } => {
+                let (permit, has_waited) = noting_wait(net.connection_permit(name)).await;
+                ConnectionSlot::Admitted { permit, has_waited }
+            }
             Security { .. } => ConnectionSlot::Login(net.login_slots.acquire(&peer).await),
         };
         return Ok(AcceptedConnection { stream, peer, slot, _address_permit: address_permit });
@@ -208,8 +215,11 @@ async fn serve_connection(
         tracing::debug!(address = %peer.address, "cannot set TCP_NODELAY, so responses may be delayed: {error}");
     }
     match accepted.slot {
-        ConnectionSlot::Admitted(_permit) => {
-            let (read, socket) = Socket::split(stream);
+        ConnectionSlot::Admitted { permit: _permit, has_waited } => {
+            let (read, socket) = Socket::split(stream, &peer.state.presence);
+            if has_waited {
+                peer.state.presence.look();
+            }
             let writer = ResponseWriter { stream: socket.clone(), socket: Some(socket) };
             net.closed(peer, &connection::run(read, writer, None, peer, net, shutdown).await)
         }

@@ -5,14 +5,15 @@ use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::{Network, stopped};
 use super::session::SaslSession;
+use crate::api::presence::{Presence, noting_wait};
 use crate::api::service::{Incoming, Peer};
 use crate::wire::frame::{self, FrameKind, LENGTH_BYTES};
 use crate::wire::skim::{KEPT_BYTES, Skim};
-use crate::wire::{Api, Malformed, Order, guard, header};
+use crate::wire::{Api, Malformed, Order, guard, header, unacked};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::future::Future;
+use std::mem::take;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
@@ -27,6 +28,8 @@ const PREFIX_BYTES: usize = LENGTH_BYTES + 4;
 pub(super) struct ReadyRequest {
     pub(super) action: FrameAction,
     pub(super) frame_bytes: usize,
+    /// Whether it had to wait for earlier requests, a throttle time or memory.
+    pub(super) has_waited: bool,
     /// Released when the response is written, which lets later requests start.
     pub(super) permit: OwnedSemaphorePermit,
 }
@@ -44,6 +47,17 @@ pub(super) enum FrameAction {
     Respond { api: Api, version: i16, correlation_id: i32, body: Bytes },
 }
 
+impl FrameAction {
+    /// Whether this is a request that a close does not cancel.
+    pub(super) fn is_unacked(&self) -> bool {
+        matches!(self, Self::Dispatch { request, .. } if is_unacked(request))
+    }
+}
+
+fn is_unacked(request: &Incoming) -> bool {
+    request.api == Api::Produce && unacked::is_body(request.version, &request.body)
+}
+
 /// Reads requests until the connection closes, and passes each one on when it may start.
 ///
 /// A fair semaphore with `max_ahead` permits keeps the order. A Produce takes one permit, so several can be pipelined.
@@ -58,7 +72,9 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     mut shutdown: watch::Receiver<bool>,
 ) -> CloseReason {
     let permits = Arc::new(Semaphore::new(usize::try_from(net.limits.max_ahead).unwrap_or(1).max(1)));
-    loop {
+    let mut is_last_unacked = false;
+    peer.state.presence.set_aborts_before(net.service.abort_count());
+    let reason = loop {
         let next = tokio::select! {
             biased;
             () = stopped(&mut shutdown) => return CloseReason::Stopping,
@@ -78,16 +94,25 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
                 }
                 (action, _) => (action, None),
             };
+            is_last_unacked = action.is_unacked();
             ready
-                .send(ReadyRequest { action, frame_bytes: length, permit })
+                .send(ReadyRequest { action, frame_bytes: length, has_waited: take(&mut reader.has_waited), permit })
                 .await
                 .map_err(|_| CloseReason::ClientClosed)?;
             denial.map_or(Ok(()), |denial| Err(CloseReason::Denied(denial)))
         };
         if let Err(reason) = served.await {
-            return reason;
+            break reason;
+        }
+    };
+    if is_last_unacked && matches!(reason, CloseReason::ClientClosed) {
+        // A producer with acks=0 has left, and its last requests may take any time to be stored.
+        tokio::select! {
+            () = stopped(&mut shutdown) => return CloseReason::Stopping,
+            _all_done = permits.acquire_many(net.limits.max_ahead.max(1)) => {}
         }
     }
+    reason
 }
 
 /// Classifies the next frame, and waits for its permits and for the end of a throttle time. The frame has no memory of
@@ -98,6 +123,14 @@ async fn next_frame<R: AsyncRead + Unpin>(
     net: &Network,
     permits: &Arc<Semaphore>,
 ) -> Result<(usize, FrameKind, OwnedSemaphorePermit), CloseReason> {
+    if reader.ahead.is_empty() {
+        let (filled, was_idle) = noting_wait(reader.fill()).await;
+        filled?;
+        // Otherwise this frame has been in the socket for an unknown time, and counts as old as the one before it.
+        if was_idle {
+            peer.state.presence.set_aborts_before(net.service.abort_count());
+        }
+    }
     reader.fill_to(LENGTH_BYTES).await?;
     let length = frame::length(reader.peek(0)?, &net.limits.frame)?;
     reader.fill_to(PREFIX_BYTES).await?;
@@ -106,9 +139,9 @@ async fn next_frame<R: AsyncRead + Unpin>(
         Order::Pipelined => 1,
         Order::Exclusive => net.limits.max_ahead.max(1),
     };
-    let permit = reader.while_connected(Arc::clone(permits).acquire_many_owned(count)).await?;
+    let permit = reader.while_connected(Arc::clone(permits).acquire_many_owned(count), None).await?;
     while let Some(until) = peer.state.mute.take() {
-        reader.stay_muted(until, kind.api()).await?;
+        reader.stay_muted(until).await?;
     }
     // The semaphore is never closed.
     permit.map(|permit| (length, kind, permit)).map_err(|_| CloseReason::ClientClosed)
@@ -124,7 +157,7 @@ async fn read_request<R: AsyncRead + Unpin>(
     let queued_at = tokio::time::Instant::now();
     let is_long = matches!(kind, FrameKind::LongProduce(_));
     let capacity = if is_long { KEPT_BYTES } else { length };
-    let memory = reader.while_connected(net.budget.frame(capacity)).await?;
+    let memory = reader.while_connected(net.budget.frame(capacity), None).await?;
     net.observer.queued(queued_at.elapsed());
     let time = net.limits.frame_time(length);
     let max_bytes = net.limits.frame.max_bytes;
@@ -148,7 +181,7 @@ async fn read_request<R: AsyncRead + Unpin>(
         }
     };
     let (request, decoded_bytes) = parse_request(api, version, frame, net)?;
-    let decoded = reader.while_connected(net.budget.decoded(decoded_bytes)).await?;
+    let decoded = reader.while_connected(net.budget.decoded(decoded_bytes), Some(&request)).await?;
     Ok(FrameAction::Dispatch { request, decoded, is_long })
 }
 
@@ -185,12 +218,14 @@ pub(super) struct FrameReader<'a, R> {
     stream: R,
     ahead: BytesMut,
     activity: &'a Activity,
-    linger: Duration,
+    presence: &'a Presence,
+    /// Whether the frame that is being read has waited.
+    has_waited: bool,
 }
 
 impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
-    pub(super) fn new(stream: R, activity: &'a Activity, linger: Duration) -> Self {
-        Self { stream, ahead: BytesMut::new(), activity, linger }
+    pub(super) fn new(stream: R, activity: &'a Activity, presence: &'a Presence) -> Self {
+        Self { stream, ahead: BytesMut::new(), activity, presence, has_waited: false }
     }
 
     /// Reads once into the read-ahead buffer. This is cancel-safe.
@@ -217,34 +252,46 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         self.ahead.get(at..).and_then(|bytes| bytes.first_chunk()).copied().ok_or(CloseReason::ClientClosed)
     }
 
-    /// Awaits `wait`, but fails if the client disconnects first (V-134). After a clean close it waits for another
-    /// `linger`, because a producer with acks=0 may send and disconnect at once.
-    async fn while_connected<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, CloseReason> {
+    /// Awaits `wait`, but fails if the client disconnects first (V-134). `read` is the waiting request, if it has left
+    /// the read-ahead buffer.
+    async fn while_connected<T>(
+        &mut self,
+        wait: impl Future<Output = T>,
+        read: Option<&Incoming>,
+    ) -> Result<T, CloseReason> {
         tokio::pin!(wait);
         let reason = tokio::select! {
             biased;
             done = &mut wait => return Ok(done),
             reason = self.disconnected() => reason,
         };
-        if !matches!(reason, CloseReason::ClientClosed) {
-            return Err(reason);
-        }
-        tokio::time::timeout(self.linger, wait).await.map_err(|_| reason)
+        self.outlive(reason, read)?;
+        Ok(wait.await)
     }
 
-    /// Waits out a throttle time (V-161). A clean close lets a Produce through, so that the last requests of a producer
-    /// with acks=0 are not lost. They are all in the read-ahead buffer then. Any other request is dropped, or a consumer
-    /// could escape its quota by closing its sending side.
-    async fn stay_muted(&mut self, until: tokio::time::Instant, next: Api) -> Result<(), CloseReason> {
+    /// Waits out a throttle time (V-161). A close ends the wait. No client escapes its quota by much that way, because
+    /// only what is in the read-ahead buffer can still be stored.
+    async fn stay_muted(&mut self, until: tokio::time::Instant) -> Result<(), CloseReason> {
         match tokio::time::timeout_at(until, self.disconnected()).await {
             Err(_) => Ok(()),
-            Ok(CloseReason::ClientClosed) if next == Api::Produce => Ok(()),
-            Ok(reason) => Err(reason),
+            Ok(reason) => self.outlive(reason, None),
         }
     }
 
-    /// Resolves when the client disconnects. A disconnect is not detected while the read-ahead buffer is full.
+    /// Goes on after a clean close only for the sake of a Produce with acks=0. The writer drops every other request.
+    fn outlive(&self, reason: CloseReason, read: Option<&Incoming>) -> Result<(), CloseReason> {
+        let has_unacked = || read.is_some_and(is_unacked) || unacked::is_among(&self.ahead);
+        if !matches!(reason, CloseReason::ClientClosed) || !has_unacked() {
+            return Err(reason);
+        }
+        self.presence.set_gone();
+        Ok(())
+    }
+
+    /// Resolves when the client disconnects while a request waits. Behind a full read-ahead buffer, a disconnect is
+    /// found only after the wait.
     async fn disconnected(&mut self) -> CloseReason {
+        self.has_waited = true;
         while self.ahead.len() < READ_AHEAD_BYTES {
             if let Err(reason) = self.fill().await {
                 return reason;

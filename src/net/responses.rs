@@ -8,13 +8,17 @@ use super::close::CloseReason;
 use super::connection::Activity;
 use super::listener::Network;
 use super::requests::{FrameAction, ReadyRequest};
+use crate::api::presence::{Hangup, Presence, noting_wait};
 use crate::api::service::{Peer, Piece, Reply, ReplyFuture};
 use crate::wire::fetch_response::Payload;
 use crate::wire::{Api, header};
 use bytes::Buf;
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
+use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -38,18 +42,33 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
         tokio::select! {
             biased;
             done = in_flight.next_completed(), if !in_flight.0.is_empty() => {
-                if let Err(end) = send(&mut writer, done, net, activity).await {
-                    return end;
+                match noting_wait(send(&mut writer, done, net, activity)).await {
+                    (Err(end), _) => return end,
+                    // These requests have waited for the client to read.
+                    (Ok(()), true) if !requests.is_empty() => peer.state.presence.look(),
+                    (Ok(()), _) => {}
                 }
                 activity.touch();
             }
             ready = requests.recv(), if more => match ready {
+                Some(ready) if is_given_up(&ready, peer) => {
+                    tracing::debug!(address = %peer.address, "a request is dropped, because its connection is closed");
+                }
                 Some(ready) => in_flight.0.push_back(start(ready, peer, net)),
                 None => more = false,
             },
         }
     }
     CloseReason::ClientClosed
+}
+
+/// Whether a request must not start (V-134). The socket is asked only now that the whole frame is read, because the end
+/// of the stream comes behind it.
+fn is_given_up(ready: &ReadyRequest, peer: &Peer) -> bool {
+    if ready.has_waited {
+        peer.state.presence.look();
+    }
+    peer.state.presence.is_gone() && !ready.action.is_unacked()
 }
 
 fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, RequestState) {
@@ -274,9 +293,26 @@ fn write_front<W: AsyncWrite + Unpin>(
 pub(super) struct Socket(Arc<OwnedWriteHalf>);
 
 impl Socket {
-    pub(super) fn split(stream: TcpStream) -> (OwnedReadHalf, Self) {
+    /// Also lets `presence` ask the socket.
+    pub(super) fn split(stream: TcpStream, presence: &Presence) -> (OwnedReadHalf, Self) {
         let (read, write) = stream.into_split();
-        (read, Self(Arc::new(write)))
+        let write = Arc::new(write);
+        presence.watch(Arc::<OwnedWriteHalf>::downgrade(&write));
+        (read, Self(write))
+    }
+}
+
+impl Hangup for OwnedWriteHalf {
+    /// `POLLRDHUP` reports the end of the stream without reading up to it. A reset is always reported.
+    fn has_hung_up(&self) -> bool {
+        let mut socket = [PollFd::new(self.as_ref().as_fd(), PollFlags::from_bits_retain(nix::libc::POLLRDHUP))];
+        loop {
+            match poll(&mut socket, PollTimeout::ZERO) {
+                Err(Errno::EINTR) => {}
+                // If the socket cannot be asked, dropping the request is safe and applying it is not.
+                polled => return polled != Ok(0),
+            }
+        }
     }
 }
 

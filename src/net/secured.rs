@@ -44,9 +44,10 @@ impl PendingConnection<'_> {
     /// Serves the connection until it closes. Returns `Err` if it closed before it was admitted.
     pub(super) async fn run(mut self, socket: TcpStream) -> Result<CloseReason, CloseReason> {
         let Security { tls, sasl } = self.security;
+        let (read, socket) = Socket::split(socket, &self.peer.state.presence);
+        let plain = tokio::io::join(read, socket.clone());
         let Some(acceptor) = tls else {
-            let (read, socket) = Socket::split(socket);
-            return self.serve(tokio::io::join(read, socket.clone()), Some(socket), Principal::anonymous()).await;
+            return self.serve(plain, Some(socket), Principal::anonymous()).await;
         };
         let protocol = sasl.as_ref().map_or(Protocol::Ssl, |sasl| sasl.protocol);
         let failed = |error: io::Error| {
@@ -57,7 +58,7 @@ impl PendingConnection<'_> {
                 CloseReason::from_read_error(error)
             }
         };
-        let stream = Box::new(self.in_time(Box::pin(acceptor.handshake(socket))).await?.map_err(failed)?);
+        let stream = Box::new(self.in_time(Box::pin(acceptor.handshake(plain))).await?.map_err(failed)?);
         // With SASL the certificate's name is not used (S-801).
         let named = if sasl.is_some() { None } else { acceptor.principal(&stream).transpose() };
         if let Some(named) = &named {
@@ -93,7 +94,7 @@ impl PendingConnection<'_> {
         if let Some(session) = &mut session {
             principal = self.in_time(Box::pin(login::run(stream, session, peer, net))).await??;
         }
-        let _permit = self.in_time(net.connection_permit(&peer.listener)).await?;
+        let _permit = self.in_time(peer.state.presence.look_after(net.connection_permit(&peer.listener))).await?;
         drop(self.slot);
         let peer = Arc::new(Peer { principal, ..Peer::clone(peer) });
         let (read, stream) = tokio::io::split(stream);

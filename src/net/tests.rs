@@ -17,6 +17,8 @@ use tokio::task::JoinHandle;
 struct Scripted {
     events: mpsc::UnboundedSender<Event>,
     waiting: Mutex<BTreeMap<i32, oneshot::Sender<Reply>>>,
+    /// The client of the last request.
+    peer: Mutex<Option<Arc<Peer>>>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -41,7 +43,8 @@ impl Drop for Watched {
 }
 
 impl Service for Scripted {
-    fn call(&self, _peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> ReplyFuture {
+        *self.peer.lock() = Some(Arc::clone(peer));
         let id = request.correlation_id;
         let (reply, replied) = oneshot::channel();
         self.waiting.lock().insert(id, reply);
@@ -81,7 +84,7 @@ struct Broker {
 impl Broker {
     async fn start(limits: NetLimits) -> Self {
         let (sender, events) = mpsc::unbounded_channel();
-        let script = Arc::new(Scripted { events: sender, waiting: Mutex::default() });
+        let script = Arc::new(Scripted { events: sender, waiting: Mutex::default(), peer: Mutex::default() });
         let net = Network::new(script.clone(), script.clone(), limits);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -309,18 +312,16 @@ async fn a_parked_request_is_dropped_with_its_client() {
     }
 }
 
-/// A client that half-closes its socket still gets the responses that are ready within `linger`.
+/// A client that half-closes its socket still gets the responses to the requests that did not wait.
 #[tokio::test]
 async fn a_half_closed_client_gets_its_responses() {
     let mut broker = Broker::start(NetLimits { linger: Duration::from_secs(20), ..NetLimits::default() }).await;
     let mut client = broker.connect().await;
-    client.write_all(&[produce(1, 10), alone(2), produce(3, 10)].concat()).await.unwrap();
+    client.write_all(&[produce(1, 10), produce(2, 10), alone(3)].concat()).await.unwrap();
     client.shutdown().await.unwrap();
-    for id in 1..=3 {
-        broker.expect_started([id]).await;
-        broker.respond(id);
-    }
-    expect_responses(&mut client, 1..=3).await;
+    broker.expect_started([1, 2]).await;
+    (1..=2).for_each(|id| broker.respond(id));
+    expect_responses(&mut client, 1..=2).await;
     assert_eq!(read_response(&mut client).await, None);
     broker.expect(Event::Ended("left")).await;
 }
@@ -433,6 +434,7 @@ async fn connections_are_limited() {
     expect_responses(&mut second, [2]).await;
 }
 
+mod closed;
 mod memory;
 
 /// Tests the idle timeout (V-141) and the frame timeout over a pipe, with a paused clock.

@@ -23,6 +23,7 @@ use crate::engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId,
 };
 use crate::metrics::{Metrics, Verified};
+use crate::runtime::aborts::Aborts;
 use crate::runtime::codec_pool::CodecPool;
 use crate::runtime::denials::Denials;
 use crate::runtime::events::sequence_error;
@@ -65,6 +66,7 @@ pub struct Broker {
     client_reports: Mutex<Reports>,
     connected: Arc<ConnectedClients>,
     codec_pool: CodecPool,
+    aborts: Aborts,
     settings: SettingsCache,
     pub(super) faults: Option<Arc<Faults>>,
     /// Set if ACLs are enforced.
@@ -118,6 +120,7 @@ impl Broker {
             client_reports: Mutex::default(),
             connected: Arc::default(),
             codec_pool: CodecPool::of(memory.unpacking_bytes),
+            aborts: Aborts::default(),
             settings: SettingsCache::default(),
             faults: None,
             policy: None,
@@ -191,6 +194,11 @@ impl Broker {
     }
 
     #[must_use]
+    pub fn aborts(&self) -> &Aborts {
+        &self.aborts
+    }
+
+    #[must_use]
     pub fn metrics(&self) -> &Metrics {
         self.router.metrics()
     }
@@ -253,13 +261,19 @@ const MAX_VERIFICATIONS: u32 = 3;
 
 impl Broker {
     /// Stores a batch, and waits for the disk if the batch is durable or transactional. The batch is in the partition's
-    /// mailbox before the first await, so calls made in order are stored in order.
+    /// mailbox before the first await, so calls made in order are stored in order. If it has to wait for a grant, which
+    /// may be that of the next transaction, it is stored only if `is_wanted` holds afterwards.
     ///
     /// # Errors
     /// T-352 to T-385. `engine/partition/produce.rs` lists the causes of each error. INVALID_TXN_STATE usually means
     /// that the partition is not in an open transaction of the producer: the partition finds no grant,
     /// `verify_partition` asks the coordinator, and the coordinator refuses.
-    pub async fn produce(&self, part: PartitionId, batch: Batch) -> Result<Produced, AppendRefusal> {
+    pub async fn produce(
+        &self,
+        part: PartitionId,
+        batch: Batch,
+        is_wanted: impl Fn() -> bool,
+    ) -> Result<Produced, AppendRefusal> {
         if self.is_disk_low() {
             self.report_missed(part, &batch.header);
             return Err(AppendRefusal { refusal: Refusal::KafkaStorageError, log_start: None });
@@ -268,6 +282,9 @@ impl Broker {
             match self.append(part, &batch).await? {
                 Some(produced) => return Ok(produced),
                 None => self.verify_partition(part, &batch).await?,
+            }
+            if !is_wanted() {
+                return Err(AppendRefusal { refusal: Refusal::InvalidTxnState, log_start: None });
             }
         }
         Err(AppendRefusal { refusal: Refusal::ConcurrentTransactions, log_start: None })

@@ -6,6 +6,7 @@
 //!
 //! Requests enter through [`broker::Broker`]. `coordinator/end_txn.rs` follows a commit from request to reply.
 
+pub mod aborts;
 pub mod access;
 pub mod administration;
 pub mod backup;

@@ -15,6 +15,7 @@ pub mod sasl;
 pub mod share;
 pub mod skim;
 pub mod staged_offsets;
+pub mod unacked;
 
 pub use apis::{Api, Order};
 pub use cursor::Malformed;

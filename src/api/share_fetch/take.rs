@@ -118,6 +118,11 @@ impl<'a> Taker<'a> {
                 _ = first(grown) => {}
                 changed = broker.share_view_changed(self.ticket.clone(), Arc::new(view)), if !is_idle => changed?,
             }
+            // Records that are locked for a client that has left would lose one of their deliveries (V-134).
+            self.call.peer.state.presence.look();
+            if self.call.peer.state.presence.is_gone() {
+                return Ok(());
+            }
             view = broker.share_view(self.ticket.clone(), Vec::new()).await?;
         }
     }
@@ -219,7 +224,8 @@ impl<'a> Taker<'a> {
         let mut unread = self.unread(view);
         let Some(turn) = turn.checked_rem(unread.len()) else { return Ok(()) };
         unread.rotate_left(turn);
-        let reserved = self.ctx.broker.reads().reserve(self.max_bytes.min(READ_BYTES)).await;
+        let presence = &self.call.peer.state.presence;
+        let reserved = presence.look_after(self.ctx.broker.reads().reserve(self.max_bytes.min(READ_BYTES))).await;
         let (isolation, records) = (view.settings.isolation, self.allowance.records);
         let mut reader = Reader { ctx: self.ctx, reserved, isolation, records, is_first: true };
         let (mut offers, mut read) = (Vec::new(), Vec::new());
@@ -245,7 +251,7 @@ impl<'a> Taker<'a> {
             }
         }
         drop(reader);
-        if offers.is_empty() {
+        if offers.is_empty() || presence.is_gone() {
             return Ok(());
         }
         let acquired = self.ctx.broker.acquire(self.ticket.clone(), offers, self.allowance).await?;

@@ -104,6 +104,11 @@ impl Client {
         frame
     }
 
+    /// Encodes a request, so that several can be sent with one write.
+    pub(crate) fn framed<R: Request>(&mut self, version: i16, request: &R) -> Vec<u8> {
+        self.number(version, request).1
+    }
+
     /// Assigns the next correlation id and encodes the request.
     fn number<R: Request>(&mut self, version: i16, request: &R) -> (Sent, Vec<u8>) {
         let mut body = BytesMut::new();
