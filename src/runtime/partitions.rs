@@ -209,8 +209,9 @@ impl Partitions {
     /// Completes the removal of deleted partitions that used `dir`. This must precede opening a new partition there, or
     /// the old owner's last turn could write into the new directory.
     pub(in crate::runtime) fn finish_drops(&self, dir: &Path) {
-        let deleted: Vec<Arc<Slot>> =
-            self.deleted.lock().iter().filter(|deleted| deleted.dir == dir).map(Arc::clone).collect();
+        // The volume may ignore case.
+        let used_it = |deleted: &&Arc<Slot>| deleted.dir.as_os_str().eq_ignore_ascii_case(dir);
+        let deleted: Vec<Arc<Slot>> = self.deleted.lock().iter().filter(used_it).map(Arc::clone).collect();
         for slot in &deleted {
             let mut lifecycle = slot.lifecycle.lock();
             lifecycle.drop_files();

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::config::{Config, Storage};
-use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, Replication, Topic};
+use crate::engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication, Topic};
 use crate::engine::coordinator::CoordinatorLimits;
 use crate::engine::coordinator::rows::PartitionRow;
 use crate::engine::log::segments::jittered_segment_ms;
+use crate::engine::log::segments::partition_dir;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::{PartitionId, group};
 use crate::net::NetLimits;
@@ -29,15 +30,20 @@ pub(super) const NODE_ID: i32 = 1;
 
 /// Returns the broker's settings under Kafka's names. Only explicit settings are reported as set, because tools copy
 /// those.
-pub(super) fn defaults(config: &Config) -> Defaults {
+pub(super) fn broker_levels(config: &Config) -> BrokerLevels {
     let set = config.properties().into_iter().filter(|property| property.set);
     let mut configured: BTreeMap<_, _> = set.map(|property| (property.name.to_owned(), property.value)).collect();
     configured.insert("log.dirs".to_owned(), config.data_dir.display().to_string());
+    BrokerLevels { configured, ..BrokerLevels::default() }
+}
+
+pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
     Defaults {
         partitions: config.topics.default_partitions,
         node_id: NODE_ID,
         replication: Replication::Refuse,
-        levels: BrokerLevels { configured, ..BrokerLevels::default() },
+        case,
+        levels: broker_levels(config),
     }
 }
 
@@ -114,7 +120,7 @@ pub(super) fn partition_settings(
 
 pub(super) fn cleaner_settings(config: &Config) -> CleanerSettings {
     CleanerSettings {
-        levels: defaults(config).levels,
+        levels: broker_levels(config),
         interval_ms: config.topics.compaction_check_interval_ms,
         map_bytes: config.memory.compaction_bytes,
         bytes_per_second: config.topics.compaction_bytes_per_second.unsigned_abs(),
@@ -165,7 +171,7 @@ impl PartitionSources {
         let PartitionConfig { log, timestamp_type, retention } = self.partition_config(topic, part);
         Some(PartitionSource {
             disk: Arc::clone(&self.disk),
-            dir: PathBuf::from(format!("{}-{}", topic.name, row.index)),
+            dir: PathBuf::from(partition_dir(topic.name.as_str(), row.index)),
             topic: Arc::clone(topic),
             row: *row,
             log,

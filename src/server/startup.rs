@@ -31,8 +31,8 @@ use tracing::Span;
 use super::http_ports::{ConsolePort, HttpTls};
 use super::listener_security::Keys;
 use super::settings::{
-    NODE_ID, PartitionSources, cleaner_settings, coordinator_limits, coordinator_settings, defaults, net_limits,
-    partition_settings, space_limits,
+    NODE_ID, PartitionSources, broker_levels, cleaner_settings, coordinator_limits, coordinator_settings, defaults,
+    net_limits, partition_settings, space_limits,
 };
 use super::shutdown::stop_threads;
 use super::sockets::BoundSockets;
@@ -47,6 +47,7 @@ use crate::engine::catalog::{Catalog, Topic};
 use crate::engine::coordinator::CoordinatorState;
 use crate::engine::log::Incarnations;
 use crate::engine::log::epochs::topic_id_text;
+use crate::engine::log::segments::partition_dir;
 use crate::metrics::Metrics;
 use crate::net::Network;
 use crate::runtime::broker::{Broker, Identity};
@@ -68,7 +69,7 @@ use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
 use crate::store::journal::{self, OpenedJournal};
-use crate::store::log::remove_leftovers;
+use crate::store::log::{case_of, remove_leftovers};
 use crate::store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, StoreWithReserve, WalFile};
 use crate::store::os_disk::OsDisk;
 use crate::store::space::Space;
@@ -263,7 +264,7 @@ fn recover(
     let span = stage(traces.as_ref(), "recover");
     let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
     let events = Events::new(Arc::clone(&metrics)).with_tracer(tracer).with_history(history);
-    let defaults = defaults(config);
+    let defaults = defaults(config, case_of(&*disk)?);
     defaults.levels.check().map_err(StartError)?;
     let settings = coordinator_settings(config, boot.starts.current(), &defaults);
 
@@ -340,8 +341,8 @@ fn remove_deleted_topics(disk: &dyn Disk, catalog: &Catalog, starts: &Incarnatio
 /// Maps the directory of every partition to its topic.
 fn dirs(catalog: &Catalog) -> BTreeMap<String, TopicId> {
     let of = |topic: &Arc<Topic>| {
-        let (name, id, count) = (topic.name.clone(), topic.id, topic.parts.len());
-        (0..count).map(move |index| (format!("{name}-{index}"), id))
+        let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
+        (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
     };
     catalog.iter().flat_map(of).collect()
 }
@@ -411,7 +412,7 @@ fn spawn_threads(
     };
     let (sweeps, messages) = channel();
     let sweeper = {
-        let (clock, router, levels) = (clock.clone(), Arc::clone(router), defaults(config).levels);
+        let (clock, router, levels) = (clock.clone(), Arc::clone(router), broker_levels(config));
         let interval_ms = config.topics.retention_check_interval_ms;
         thread("retention", move || retention::drive(&messages, &levels, interval_ms, &clock, &router))?
     };

@@ -133,6 +133,21 @@ fn is_cleaned(name: &str) -> bool {
 mod tests {
     use super::InBackup::{Absent, ByRule, Whole};
     use super::*;
+    use crate::engine::log::segments::partition_dir;
+    use crate::store::journal::FILES;
+
+    /// A topic can have any name that ends in a number, so a new file must not.
+    #[test]
+    fn no_file_has_the_name_of_a_partition() {
+        let exact =
+            IN_ROOT.iter().filter_map(|(name, _)| if let Name::Exact(name) = name { Some(*name) } else { None });
+        for name in exact.chain(FILES).chain(["journal-7-12.kept"]) {
+            let Some((topic, Ok(index))) = name.rsplit_once('-').map(|(topic, index)| (topic, index.parse())) else {
+                continue;
+            };
+            assert_eq!(root_file(&partition_dir(topic, index)), None, "{name}");
+        }
+    }
 
     #[test]
     fn only_our_own_names_are_known() {

@@ -16,14 +16,13 @@ use crate::clock::Clock;
 use crate::engine::PartitionId;
 use crate::engine::catalog::Topic;
 use crate::engine::coordinator::rows::PartitionRow;
-use crate::engine::log::segments::partition_dir;
 use crate::store::StoreError;
 use crate::store::dir_lock::{self, DirLock};
 use crate::store::disk::Disk;
 use crate::store::journal::{self, ReplayedLog, StoredJournal};
 use crate::store::log::{
     DirOwner, Finding, FindingKind, LogFacts, Tail, VerifiedLog, dir_owner, dirs_with_records, is_from_unknown_start,
-    verify,
+    stored_dir, verify,
 };
 use crate::store::meta::{InspectedMeta, accept_copy, inspect};
 use crate::store::os_disk::OsDisk;
@@ -121,14 +120,11 @@ fn read(overlay: &Arc<Overlay>, found: &InspectedMeta, clock: &Clock, report: &m
     let rows: BTreeMap<PartitionId, &PartitionRow> = found.rows.parts.iter().map(|(part, row)| (*part, row)).collect();
     let parts: Vec<StoredPartition<'_>> = (found.rows.topics.iter())
         .flat_map(|topic| topic.parts.iter().zip(0..).map(move |(id, index)| (topic, *id, index)))
-        .map(|(topic, id, index)| StoredPartition {
-            id,
-            topic,
-            row: rows.get(&id).copied(),
-            dir: PathBuf::from(partition_dir(topic.name.as_str(), index)),
-            replayed: replayed.remove(&id).unwrap_or_default(),
+        .map(|(topic, id, index)| {
+            let (row, dir) = (rows.get(&id).copied(), stored_dir(&*disk, topic.name.as_str(), index)?);
+            Ok(StoredPartition { id, topic, row, dir, replayed: replayed.remove(&id).unwrap_or_default() })
         })
-        .collect();
+        .collect::<Result<_, StoreError>>()?;
     report.stopped_in_order = found.boot.clean;
     report.partitions = parts.len();
     report.add(found.flaws.iter().map(|flaw| Finding::damage(PathBuf::from("meta.db"), None, flaw.clone())));

@@ -1,5 +1,5 @@
 use super::{failure, spec, success};
-use crate::engine::catalog::{BrokerLevels, CreateTopic, Creator, Defaults, Replication};
+use crate::engine::catalog::{BrokerLevels, Case, CreateTopic, Creator, Defaults, Replication};
 use crate::engine::{TopicId, TopicName};
 use crate::runtime::messages::CreatedTopic;
 use bytes::BytesMut;
@@ -41,8 +41,13 @@ fn the_request_is_converted() {
 /// M-226, C-113: the codec omits the fields that a version lacks, instead of failing.
 #[test]
 fn the_response_encodes_in_every_version() {
-    let defaults =
-        Defaults { partitions: 1, node_id: 1, replication: Replication::Refuse, levels: BrokerLevels::default() };
+    let defaults = Defaults {
+        partitions: 1,
+        node_id: 1,
+        replication: Replication::Refuse,
+        levels: BrokerLevels::default(),
+        case: Case::Distinguished,
+    };
     let created = CreatedTopic { name: TopicName::from("orders"), id: TopicId([7; 16]), partitions: 6 };
     let given = [("cleanup.policy".to_owned(), Some("compact".to_owned()))];
     let topics = vec![success(created, &given, &defaults), failure("x".to_owned(), 36, "There is one.".to_owned())];

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::engine::catalog::describe::{ConfigSource, ConfigType};
 use crate::engine::catalog::keys::{ConfigKey, Fallback, KEYS, Parsed};
+use crate::engine::catalog::names::Case;
 
 /// The broker's defaults for topics.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +16,7 @@ pub struct Defaults {
     pub node_id: i32,
     pub replication: Replication,
     pub levels: BrokerLevels,
+    pub case: Case,
 }
 
 /// How a replication factor above 1 is handled (M-230).

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use crate::engine::Refusal;
 use crate::engine::catalog::settings::excerpt;
-use crate::engine::catalog::{Catalog, CatalogError, Defaults, Replication, Topic, TopicSettings, names};
+use crate::engine::catalog::{Case, Catalog, CatalogError, Defaults, Replication, Topic, TopicSettings, names};
+use crate::engine::log::segments::JOURNAL_TOPIC;
 
 #[cfg(test)]
 mod tests;
@@ -108,7 +109,7 @@ impl Catalog {
             *count = count.saturating_add(1);
         }
         let requested = specs.iter().fold(0_i64, |sum, spec| sum.saturating_add(spec.requested_partitions(defaults)));
-        let mut taken = BTreeSet::new();
+        let mut taken = TakenNames::default();
         let mut results = Vec::new();
         for spec in specs {
             let Some(count) = counts.remove(spec.name.as_str()) else {
@@ -120,7 +121,7 @@ impl Catalog {
                 Err(CatalogError::new(Refusal::InvalidRequest, "Duplicate topic name."))
             } else {
                 let planned = self.plan_one(spec, &permit, defaults);
-                planned.and_then(|planned| take_name(&mut taken, &spec.name).map(|()| planned))
+                planned.and_then(|planned| taken.take(&spec.name, defaults.case).map(|()| planned))
             };
             results.push((spec.name.clone(), result));
         }
@@ -142,6 +143,7 @@ impl Catalog {
     pub fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<TopicPlan, CatalogError> {
         check_not_reserved(self, spec)?;
         self.check_new_name(&spec.name)?;
+        self.check_case(&spec.name, defaults.case)?;
         let settings = TopicSettings::of(&spec.configs, &defaults.levels)?;
         let partitions = if spec.assignments.is_empty() {
             check_counts(spec, defaults)?
@@ -180,11 +182,44 @@ impl Catalog {
             None => Ok(()),
         }
     }
+
+    /// Requires that new partitions of this topic get directories of their own on the volume (M-222).
+    pub(super) fn check_case(&self, name: &str, case: Case) -> Result<(), CatalogError> {
+        match self.confused_with(name, case) {
+            Some(existing) => Err(confused(name, existing.as_str())),
+            None if case.confuses(name, JOURNAL_TOPIC) => Err(confused(name, "the broker's journal")),
+            None => Ok(()),
+        }
+    }
 }
 
-/// Reserves a name, unless it collides with an earlier one in the same request (M-225).
-fn take_name(taken: &mut BTreeSet<String>, name: &str) -> Result<(), CatalogError> {
-    if taken.insert(names::flattened(name)) { Ok(()) } else { Err(collides(name, "another topic of this request")) }
+/// The names that a request has been granted so far, in the forms in which they can collide.
+#[derive(Default)]
+struct TakenNames {
+    flattened: BTreeSet<String>,
+    lowered: BTreeSet<String>,
+}
+
+impl TakenNames {
+    /// Reserves a name, unless it collides with an earlier one (M-225).
+    fn take(&mut self, name: &str, case: Case) -> Result<(), CatalogError> {
+        let (other, lowered) = ("another topic of this request", name.to_ascii_lowercase());
+        if case == Case::Ignored && self.lowered.contains(&lowered) {
+            return Err(confused(name, other));
+        }
+        if !self.flattened.insert(names::flattened(name)) {
+            return Err(collides(name, other));
+        }
+        self.lowered.insert(lowered);
+        Ok(())
+    }
+}
+
+fn confused(name: &str, existing: &str) -> CatalogError {
+    let message = format!(
+        "Topic '{name}' collides with {existing}: the names differ only in case, which the broker's volume ignores."
+    );
+    CatalogError::new(Refusal::InvalidTopic, message)
 }
 
 fn collides(name: &str, existing: &str) -> CatalogError {

@@ -73,6 +73,7 @@ impl Catalog {
         if i64::from(added) > MAX_NEW_PARTITIONS {
             return Err(too_many_partitions(i64::from(added)));
         }
+        self.check_case(name, defaults.case)?;
         let Some(assignments) = assignments else {
             return Ok(added);
         };

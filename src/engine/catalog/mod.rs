@@ -31,7 +31,7 @@ pub use create::{AutoCreate, CreateTopic, Creator, MAX_NEW_PARTITIONS, MetadataL
 pub use declare::{DeclarationPlan, Difference};
 pub use describe::{ConfigEntry, ConfigSource, ConfigType, ConfigValue, ResourceKind, Synonym};
 pub use grow::GrowTopic;
-pub use names::{BadName, CLUSTER_METADATA, MAX_NAME_LENGTH, OFFSETS, check_name, is_internal};
+pub use names::{BadName, CLUSTER_METADATA, Case, MAX_NAME_LENGTH, OFFSETS, check_name, is_internal};
 pub use row::DamagedRow;
 pub use settings::{Cleanup, LogSettings, TopicSettings};
 pub use topic::{Topic, is_valid_topic_id};
@@ -66,6 +66,8 @@ pub struct Catalog {
     parts: SharedMap<PartitionId, (TopicId, i32)>,
     /// Maps each name, with '.' replaced by '_', to the real name, to detect collisions (M-201).
     flattened: SharedMap<TopicName, TopicName>,
+    /// The names that are not all in lower case, by [`names::case_key`].
+    capitalized: SharedMap<TopicName, TopicName>,
 }
 
 impl Catalog {
@@ -158,6 +160,9 @@ impl Catalog {
             }
         }
         self.flattened.insert(TopicName::from(names::flattened(topic.name.as_str())), topic.name.clone());
+        if let Some(key) = names::case_key(topic.name.as_str()) {
+            self.capitalized.insert(TopicName::from(key), topic.name.clone());
+        }
         self.by_id.insert(topic.id, Arc::clone(&topic));
         self.by_name.insert(topic.name.clone(), topic);
     }
@@ -176,6 +181,9 @@ impl Catalog {
         for part in &topic.parts {
             self.parts.remove(part);
         }
+        if let Some(key) = names::case_key(topic.name.as_str()) {
+            self.capitalized.remove(key.as_str());
+        }
         let flattened = names::flattened(topic.name.as_str());
         if self.flattened.get(flattened.as_str()) == Some(&topic.name) {
             self.flattened.remove(flattened.as_str());
@@ -185,5 +193,14 @@ impl Catalog {
     /// An existing topic other than `name` whose metrics would collide with its own (M-201).
     fn colliding(&self, name: &str) -> Option<&TopicName> {
         self.flattened.get(names::flattened(name).as_str()).filter(|existing| existing.as_str() != name)
+    }
+
+    /// An existing topic other than `name` whose directories the volume would take for its own.
+    fn confused_with(&self, name: &str, case: Case) -> Option<&TopicName> {
+        let lower = name.to_ascii_lowercase();
+        // One of the first two may be `name` itself.
+        let capitalized = self.capitalized.iter_from(lower.as_str()).take(2).map(|(_, name)| name);
+        let mut candidates = self.topic(&lower).map(|topic| &topic.name).into_iter().chain(capitalized);
+        candidates.find(|other| case.confuses(name, other.as_str()))
     }
 }

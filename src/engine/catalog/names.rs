@@ -14,6 +14,22 @@ const INTERNAL: [&str; 3] = [OFFSETS, "__share_group_state", "__transaction_stat
 /// Kafka's metadata log. Clients cannot create a topic with this name (M-221).
 pub const CLUSTER_METADATA: &str = "__cluster_metadata";
 
+/// How the data directory's volume compares names. The directories of partitions are named after their topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Case {
+    Distinguished,
+    /// `Orders-0` and `orders-0` are the same directory, as in a folder that Docker Desktop shares with its host.
+    Ignored,
+}
+
+impl Case {
+    /// Whether the names differ, and the volume takes them for the same.
+    #[must_use]
+    pub fn confuses(self, name: &str, other: &str) -> bool {
+        self == Self::Ignored && name != other && name.eq_ignore_ascii_case(other)
+    }
+}
+
 /// Why a text cannot name a topic (M-201).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BadName {
@@ -63,4 +79,9 @@ pub fn is_internal(name: &str) -> bool {
 /// Returns a form that is equal for names whose metrics would collide in Kafka (M-201).
 pub(super) fn flattened(name: &str) -> String {
     name.replace('.', "_")
+}
+
+/// Returns a key that sorts the names that differ only in case next to each other, or `None` for a name in lower case.
+pub(super) fn case_key(name: &str) -> Option<String> {
+    name.bytes().any(|byte| byte.is_ascii_uppercase()).then(|| format!("{} {name}", name.to_ascii_lowercase()))
 }

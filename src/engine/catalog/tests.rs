@@ -1,7 +1,13 @@
 use super::*;
 
 pub(super) fn defaults() -> Defaults {
-    Defaults { partitions: 3, node_id: 1, replication: Replication::Refuse, levels: BrokerLevels::default() }
+    Defaults {
+        partitions: 3,
+        node_id: 1,
+        replication: Replication::Refuse,
+        levels: BrokerLevels::default(),
+        case: Case::Distinguished,
+    }
 }
 
 pub(super) fn topic(name: &str, number: u8, parts: &[i64]) -> Topic {

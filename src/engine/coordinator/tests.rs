@@ -18,7 +18,7 @@ use super::offsets::OffsetLookup;
 use super::recover::LoadedRows;
 use super::transactions::InitOutcome;
 use super::*;
-use crate::engine::catalog::{BrokerLevels, CreateTopic, Defaults, Replication};
+use crate::engine::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication};
 use crate::engine::group::GroupConfig;
 use crate::engine::txn::end::EndCause;
 use crate::engine::txn::end::MarkerState;
@@ -71,8 +71,13 @@ impl Bench {
     }
 
     fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
-        let defaults =
-            Defaults { partitions: 1, node_id: 1, replication: Replication::Refuse, levels: BrokerLevels::default() };
+        let defaults = Defaults {
+            partitions: 1,
+            node_id: 1,
+            replication: Replication::Refuse,
+            levels: BrokerLevels::default(),
+            case: Case::Distinguished,
+        };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
         let planned = self.coordinator.plan_topic(&spec, &defaults).expect("a good topic");
         let mut id = [3; 16];

@@ -73,19 +73,40 @@ pub fn torn_name(base: Offset, position: u64) -> String {
     format!("{base:020}-{position}.torn")
 }
 
+/// The journal's two files are named as these partitions of this topic would be.
+pub const JOURNAL_TOPIC: &str = "journal";
+pub const JOURNAL_PARTITIONS: [i32; 2] = [0, 1];
+
+/// Returns the name of a partition's directory. It is Kafka's `topic-partition`, unless that is taken or too long. The
+/// name then has a `+`, which no topic's name has.
 #[must_use]
 pub fn partition_dir(topic: &str, partition: i32) -> String {
-    format!("{topic}-{partition}")
+    if topic == JOURNAL_TOPIC && JOURNAL_PARTITIONS.contains(&partition) {
+        return format!("{topic}+topic-{partition}");
+    }
+    let plain = format!("{topic}-{partition}");
+    if plain.len() <= MAX_NAME_BYTES {
+        return plain;
+    }
+    // A client must not be able to find two names with the same digest.
+    let digest = ring::digest::digest(&ring::digest::SHA256, topic.as_bytes());
+    let digest = digest.as_ref().first_chunk().map_or(0, |front| u128::from_be_bytes(*front));
+    shortened(topic, &format!("+{digest:032x}-{partition}"))
+}
+
+/// Appends `suffix` to as much of `name` as fits in a file name.
+fn shortened(name: &str, suffix: &str) -> String {
+    let capacity = MAX_NAME_BYTES.saturating_sub(suffix.len());
+    let kept = name.char_indices().take_while(|(at, c)| at.saturating_add(c.len_utf8()) <= capacity);
+    kept.map(|(_, c)| c).chain(suffix.chars()).collect()
 }
 
 /// Returns the name that a partition directory gets before deletion. `unique` separates repeated deletions of one name.
+/// A long name keeps its partition number, because the partitions of a topic have the same `unique`.
 #[must_use]
 pub fn deleted_dir(dir: &str, unique: u128) -> String {
-    let suffix = format!(".{unique:032x}-delete");
-    let capacity = MAX_NAME_BYTES.saturating_sub(suffix.len());
-    let kept: String =
-        dir.char_indices().take_while(|(at, c)| at.saturating_add(c.len_utf8()) <= capacity).map(|(_, c)| c).collect();
-    kept + &suffix
+    let (topic, partition) = dir.split_at(dir.rfind('-').unwrap_or(dir.len()));
+    shortened(topic, &format!("{partition}.{unique:032x}-delete"))
 }
 
 /// Whether the name came from [`deleted_dir`].

@@ -10,9 +10,10 @@ use super::{Db, Harness, HarnessPartition};
 use crate::clock::Clock;
 use crate::config::{Config, Durability};
 use crate::engine::batch::check::TimestampType;
-use crate::engine::catalog::{BrokerLevels, Catalog, Defaults, Replication, Topic};
+use crate::engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication, Topic};
 use crate::engine::coordinator::CoordinatorState;
 use crate::engine::coordinator::rows::PartitionRow;
+use crate::engine::log::segments::partition_dir;
 use crate::engine::log::{Incarnations, Retention, SegmentSettings};
 use crate::engine::partition::TxnProtocol;
 use crate::engine::{Now, PartitionId, TopicId, group};
@@ -144,8 +145,8 @@ impl Harness {
         self.part_settings = PartitionSettings { this_boot, ..settings_with(&self.options, &starts, journal, storage) };
         self.catalog = Arc::clone(coordinator.stored_catalog());
         let dirs = |topic: &Arc<Topic>| {
-            let (name, id, count) = (topic.name.clone(), topic.id, topic.parts.len());
-            (0..count).map(move |index| (format!("{name}-{index}"), id))
+            let (name, id, count) = (topic.name.clone(), topic.id, topic.partition_count());
+            (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
         };
         let known: BTreeMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
         remove_leftovers(&self.disk, &starts, &known)?;
@@ -299,7 +300,7 @@ pub(crate) fn source(
     let topic = catalog.topic_by_id(row.topic)?;
     Some(PartitionSource {
         disk: Arc::new(disk.clone()),
-        dir: PathBuf::from(format!("{}-{}", topic.name, row.index)),
+        dir: PathBuf::from(partition_dir(topic.name.as_str(), row.index)),
         topic: Arc::clone(topic),
         row: *row,
         log: log_settings(options),
@@ -365,6 +366,7 @@ pub(crate) fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -
             max_size: 1_000,
         },
         topics: Defaults {
+            case: Case::Distinguished,
             partitions: 1,
             node_id: 1,
             replication: Replication::Refuse,

@@ -19,6 +19,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::engine::catalog::Catalog;
+use crate::engine::log::segments::partition_dir;
 use crate::engine::{Now, Offset, PartitionId, ReplyTo};
 use crate::known_bugs::{Bug, is_in};
 use crate::runtime::coordinator::Coordinator;
@@ -335,7 +336,7 @@ impl Harness {
 
     pub(crate) fn log_dir(&self, part: PartitionId) -> PathBuf {
         let (topic, index) = self.catalog.part(part).expect("a partition");
-        PathBuf::from(format!("{}-{index}", topic.name))
+        PathBuf::from(partition_dir(topic.name.as_str(), index))
     }
 
     /// Returns the index of the first trace line that begins with `prefix`.

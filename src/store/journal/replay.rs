@@ -4,6 +4,7 @@
 //! taken out of service. Its entries move to a *kept file*, which every later startup tries again.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry::{Occupied, Vacant};
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::{Offset, PartitionId};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, TEMPORARY_SUFFIX};
-use crate::store::log::Redo;
+use crate::store::log::{Redo, displaced, stored_dir};
 
 /// The result of replay for one log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -91,16 +92,20 @@ fn apply(
     let topics: BTreeMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
     let parts: BTreeMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
     let mut logs: BTreeMap<PartitionId, (Redo, ReplayedLog)> = BTreeMap::new();
+    let displaced = displaced(&**disk, &rows.topics)?;
     stored.each(&mut |entry| {
         let Entry::Log { part, end, batches } = entry else { return Ok(()) };
         // A partition's id is never used again, so one without a row has been deleted.
         let Some((row, topic)) = parts.get(&part).and_then(|row| Some((**row, topics.get(&row.topic)?))) else {
             return Ok(());
         };
-        let new = || {
-            (Redo::new(Arc::clone(disk), PathBuf::from(format!("{topic}-{}", row.index)), row), ReplayedLog::default())
+        let (redo, replayed) = match logs.entry(part) {
+            Occupied(log) => log.into_mut(),
+            Vacant(log) => log.insert((
+                Redo::new(Arc::clone(disk), stored_dir(&**disk, topic.as_str(), row.index)?, row),
+                ReplayedLog { damage: displaced.get(&part).cloned(), ..ReplayedLog::default() },
+            )),
         };
-        let (redo, replayed) = logs.entry(part).or_insert_with(new);
         replayed.end = end.offset;
         replayed.attempt(|| redo.write(end, batches))
     })?;

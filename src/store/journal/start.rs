@@ -11,6 +11,7 @@ use crate::engine::PartitionId;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::store::StoreError;
 use crate::store::disk::Disk;
+use crate::store::log::{displaced, free_journal_names, in_way_of_journal, is_dir};
 use crate::store::space::Space;
 use crate::store::this_boot::ThisBoot;
 
@@ -37,7 +38,7 @@ pub struct OpenedJournal {
     pub journal: Journal,
     /// Every row of `meta.db`.
     pub rows: LoadedRows,
-    /// The logs that had entries in the old journal.
+    /// The logs that had entries in the old journal, and those that must not be opened.
     pub logs: BTreeMap<PartitionId, ReplayedLog>,
     pub this_boot: Arc<ThisBoot>,
 }
@@ -64,12 +65,23 @@ fn attempt(
     disk: &Arc<dyn Disk>,
     store: &mut dyn JournaledRows,
     id: u64,
-    bytes: u64,
+    mut bytes: u64,
 ) -> Result<OpenedJournal, StoreError> {
+    free_journal_names(&**disk)?;
     let before = store.journal_id()?;
     let stored = before.map(|id| StoredJournal::read(&**disk, id)).transpose()?.unwrap_or_default();
     let rows = store.catch_up(&stored)?;
-    let logs = replay(disk, &stored, &rows)?;
+    let mut logs = replay(disk, &stored, &rows)?;
+    for (part, why) in displaced(&**disk, &rows.topics)? {
+        logs.entry(part).or_default().damage = Some(why);
+    }
+    if bytes > 0
+        && let Some(name) = in_way_of_journal(&**disk, &rows.topics)?
+    {
+        let until = "commits are as safe but slower until the topic is deleted and the broker starts again";
+        tracing::warn!(name, "the volume ignores case, so a topic takes the names of the journal's files: {until}");
+        bytes = 0;
+    }
     let limit = disk.capacity_bytes().map_or(bytes, |capacity| bytes.min(capacity / DISK_DIVISOR));
     let halves = match (bytes > 0).then(|| Halves::open(&**disk, id, limit, before.is_some())).transpose() {
         Err(StoreError::Full(why)) => {
@@ -93,6 +105,8 @@ fn attempt(
 /// Removes the journal's files. `meta.db` must already record durably that no journal is in use.
 pub fn remove_files(disk: &dyn Disk) -> Result<(), StoreError> {
     FILES.into_iter().try_for_each(|name| match disk.remove(Path::new(name)) {
+        // On a volume that ignores case, this may be a partition of the topic `Journal`.
+        Err(error) if error.kind() != io::ErrorKind::NotFound && matches!(is_dir(disk, name), Ok(true)) => Ok(()),
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StoreError::from_write(name, &error)),
         Ok(()) | Err(_) => Ok(()),
     })

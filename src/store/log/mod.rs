@@ -13,6 +13,7 @@ mod directory;
 mod extent;
 mod index_file;
 mod open;
+mod placement;
 mod reached;
 mod reader;
 mod recover;
@@ -47,6 +48,7 @@ pub use directory::{
 };
 pub use extent::{Extent, Selection};
 pub use open::{EPOCHS_FILE, LogFacts, METADATA_FILE, OpenReport, TruncatedTail, TxnIndexes};
+pub use placement::{case_of, displaced, free_journal_names, in_way_of_journal, is_dir, stored_dir};
 pub use reader::{LogRead, LogReader, ReadOutcome};
 pub use redo::Redo;
 pub use replay::Replay;

@@ -266,3 +266,25 @@ fn deleting_follows_m_232() {
     assert_eq!(by_name("__consumer_offsets"), Err(Refusal::InvalidRequest), "M-232 R");
     assert_eq!(by_id(2), Err(Refusal::InvalidRequest), "M-232 R");
 }
+
+/// M-222, M-225, M-234.
+#[test]
+fn a_volume_that_ignores_case_refuses_names_that_it_would_confuse() {
+    let names = ["lower", "Mixed", "TWIN", "Twin", "Mixed-1"];
+    let catalog = (1..).zip(names).fold(Catalog::default(), |all, (id, name)| all.with(topic(name, id, &[id.into()])));
+    for (case, refusal) in [(Case::Distinguished, None), (Case::Ignored, Some(Refusal::InvalidTopic))] {
+        let defaults = Defaults { case, ..defaults() };
+        let created =
+            |catalog: &Catalog, name| catalog.check_create(&spec(name), &defaults).err().map(|why| why.refusal);
+        for name in ["Lower", "mixed", "MIXED", "twin", "mixed-1", "Journal"] {
+            assert_eq!(created(&catalog, name), refusal, "{name}");
+        }
+        ["Low", "Mixe", "mixed-2", "journal"].into_iter().for_each(|name| assert_eq!(created(&catalog, name), None));
+        assert_eq!(created(&catalog.without(&"Mixed".into()), "mixed"), None);
+        let grown = |name| catalog.check_grow(name, 2, None, &defaults).err().map(|why| why.refusal);
+        assert_eq!(["TWIN", "Twin", "Mixed", "lower"].map(grown), [refusal, refusal, None, None]);
+        let planned = catalog.plan_create(&[spec("new"), spec("NEW")], |_| Ok(()), &defaults);
+        let refusals: Vec<_> = planned.into_iter().map(|(_, plan)| plan.err().map(|why| why.refusal)).collect();
+        assert_eq!(refusals, [None, refusal]);
+    }
+}

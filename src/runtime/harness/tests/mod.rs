@@ -10,6 +10,7 @@ mod full_disk;
 mod journal;
 mod leftovers;
 mod markers;
+mod names;
 mod ordering;
 mod passing_errors;
 mod readers;

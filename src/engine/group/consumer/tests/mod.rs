@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, Pattern, TopicParts};
-use crate::engine::catalog::{BrokerLevels, CreateTopic, Defaults, Replication, Topic};
+use crate::engine::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication, Topic};
 use crate::engine::coordinator::groups::GroupEffects;
 use crate::engine::coordinator::recover::LoadedRows;
 use crate::engine::coordinator::rows::{RowKey, RowValue};
@@ -175,8 +175,13 @@ impl Bench {
     }
 
     fn create(&mut self, name: &str, partitions: i32) {
-        let defaults =
-            Defaults { partitions: 1, node_id: 1, replication: Replication::Refuse, levels: BrokerLevels::default() };
+        let defaults = Defaults {
+            partitions: 1,
+            node_id: 1,
+            replication: Replication::Refuse,
+            levels: BrokerLevels::default(),
+            case: Case::Distinguished,
+        };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
         let plan = self.state.plan_topic(&spec, &defaults).unwrap();
         self.topics_made += 1;
