@@ -24,7 +24,7 @@ use crate::clock::Clock;
 use crate::engine::log::segments::{FileKind, file_name};
 use crate::http::backup::{BackupLease, BackupStart};
 use crate::store::disk::Disk;
-use crate::store::meta::accept_copy;
+use crate::store::meta::accept_backup;
 use crate::store::names::{InBackup, META, META_WAL, root_file};
 use crate::store::os_disk::OsDisk;
 pub use lease::AdminAccess;
@@ -109,7 +109,8 @@ fn copy_meta(
         }
     }
     lease.release_meta()?;
-    accept_copy(backup_dir.root()).map_err(|error| format!("the copy of {META} cannot be opened: {error}"))?;
+    accept_backup(backup_dir.root(), begun.meta_log_bytes)
+        .map_err(|error| format!("the copy of {META} cannot be opened: {error}"))?;
     names.into_iter().filter_map(|name| copy::describe(&backup_dir.disk, name).transpose()).collect()
 }
 

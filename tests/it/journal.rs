@@ -12,7 +12,7 @@ use crate::process::{oncelog, serve};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
-use crate::recovery::reboot;
+use crate::recovery::{STORAGE_ERROR, reboot};
 use crate::verify::{state, verify};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
@@ -152,6 +152,41 @@ fn a_marker_that_reached_the_disk_without_its_decision_is_removed() {
     let mut client = server.connect();
     client.end_txn_surely("id", producer, false);
     assert_eq!(client.read_all("t", 0, COMMITTED), [""; 0]);
+}
+
+#[test]
+fn without_a_journal_a_kill_explains_no_wrong_batch_and_no_lost_commit() {
+    let flip_last = |path: &Path| {
+        let mut bytes = fs::read(path).unwrap();
+        *bytes.last_mut().unwrap() ^= 1;
+        fs::write(path, bytes).unwrap();
+    };
+    let (mut server, data) = broker(&["storage.journal_bytes=0"]);
+    write(&server, "first");
+    write(&server, "second");
+    server.kill();
+    flip_last(&data.join(LOG));
+    for _ in 0..2 {
+        check_verify(&data, 1, "the checksum of the batch is wrong");
+        server.start_again();
+        assert_eq!(server.connect().produce("t", 0, None, &Batch::plain(1)).code, STORAGE_ERROR);
+        server.kill();
+        reboot(&data);
+    }
+    flip_last(&data.join(LOG));
+    server.start_again();
+    assert_eq!(server.connect().read_all("t", 0, COMMITTED), ["first-0", "second-0"]);
+
+    let before = fs::read(data.join("meta.db-wal")).unwrap();
+    server.connect().owner("id");
+    server.kill();
+    fs::write(data.join("meta.db-wal"), before).unwrap();
+    check_verify(&data, 1, "has lost its last commits");
+    server.spawn_again();
+    assert!(!server.end().success() && server.log().contains("has lost its last commits"), "{}", server.log());
+    assert_eq!(verify(&data, &["--accept-copy"]).code, Some(1));
+    assert!(verify(&data, &["--accept-copy", "--even-damaged"]).stdout.contains("is accepted"));
+    server.start_again();
 }
 
 #[test]

@@ -124,14 +124,12 @@ impl Checksum {
         db.prepare_cached("INSERT OR REPLACE INTO checksum VALUES (1, ?1, ?2, ?3)")?.execute(values).map(drop)
     }
 
-    /// Describes the commits that are missing, if any are.
+    /// Returns a message if commits are missing.
     pub(super) fn lost_commits(&self) -> Option<String> {
-        let lost = self.needed.checked_sub(self.commits).filter(|lost| *lost > 0)?;
-        Some(format!(
-            "meta.db-wal is damaged or is an older copy: it has lost its last commits ({lost}), and no journal has them. \
-             Restore a backup. To start without them, which can tear transactions and take back committed offsets, run \
-             `oncelog verify --accept-copy --even-damaged` on the data directory"
-        ))
+        let why = "meta.db-wal is damaged or is an older copy: it has lost its last commits, and no journal has them. Restore \
+                   a backup. To start without them, which can tear transactions and take back committed offsets, run \
+                   `oncelog verify --accept-copy --even-damaged` on the data directory";
+        (self.needed > self.commits).then(|| why.to_owned())
     }
 }
 

@@ -17,7 +17,7 @@ use rustix::io::Errno;
 use super::boot::open_existing;
 use super::checksum::Checksum;
 use super::failure::write_error;
-use super::{checkpoint, journal, sql_error};
+use super::{checkpoint, journal, sql_error, wal_bytes};
 use crate::store::StoreError;
 use crate::store::disk::{Disk, read_file, replace_file, size_if_there};
 use crate::store::names::META;
@@ -183,6 +183,19 @@ pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
         db.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(())).map_err(failed)?;
     }
     db.close().map_err(|(_, error)| failed(error))
+}
+
+/// Accepts the copy that a backup has just made, whose write-ahead log must have `log_bytes` of valid frames. If it has
+/// fewer, the original is damaged, and the copy is marked so that `oncelog verify` and startup report the lost commits.
+pub fn accept_backup(root: &Path, log_bytes: u64) -> Result<(), StoreError> {
+    let Some(db) = open_existing(root)? else { return Ok(()) };
+    let is_whole = Checksum::read(&db)?.is_none() || wal_bytes(&db)? >= log_bytes;
+    drop(db);
+    accept_copy(root)?;
+    let Some(db) = open_existing(root)?.filter(|_| !is_whole) else { return Ok(()) };
+    let Some(mut checksum) = Checksum::read(&db)? else { return Ok(()) };
+    checksum.needed = checksum.commits.saturating_add(1);
+    checksum.store(&db).map_err(|error| sql_error("mark a damaged copy", &error))
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ mod subscriptions;
 
 pub use boot::{Boot, CacheTrust, DirContents, read_cluster_id};
 use checksum::{Checksum, SCHEMA, Selection};
-pub use copied::{STOPPED, accept_copy};
+pub use copied::{STOPPED, accept_backup, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
@@ -208,18 +208,7 @@ impl CoordinatorStore for Meta {
     }
 
     fn wal_bytes(&self) -> Result<u64, StoreError> {
-        let failed = |error| sql_error("length of the log", &error);
-        let frames = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(1)?, row.get::<_, i64>(2)?));
-        // `NOOP` only counts the frames in the log and those that are already checkpointed.
-        let (frames, checkpointed) = self.db.query_row("PRAGMA wal_checkpoint(NOOP)", [], frames).map_err(failed)?;
-        if frames <= checkpointed {
-            // The next commit writes over them.
-            return Ok(0);
-        }
-        let page: i64 = self.db.query_row("PRAGMA page_size", [], |row| row.get(0)).map_err(failed)?;
-        let bytes = frames.saturating_mul(page.saturating_add(WAL_FRAME_HEADER)).saturating_add(WAL_HEADER);
-        u64::try_from(bytes)
-            .map_err(|_| StoreError::Broken(format!("meta.db: a log of {frames} frames of {page} bytes")))
+        wal_bytes(&self.db)
     }
 
     fn close(self: Box<Self>) -> Result<(), StoreError> {
@@ -269,6 +258,21 @@ fn unjournaled_tables(rows: &Rows) -> Vec<&'static str> {
     };
     let tables = rows.changes().filter_map(|(key, _)| table(key)).flat_map(|table| [table, SCHEMA]);
     tables.collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// See [`CoordinatorStore::wal_bytes`].
+fn wal_bytes(db: &Connection) -> Result<u64, StoreError> {
+    let failed = |error| sql_error("length of the log", &error);
+    let frames = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(1)?, row.get::<_, i64>(2)?));
+    // `NOOP` only counts the frames in the log and those that are already checkpointed.
+    let (frames, checkpointed) = db.query_row("PRAGMA wal_checkpoint(NOOP)", [], frames).map_err(failed)?;
+    if frames <= checkpointed {
+        // The next commit writes over them.
+        return Ok(0);
+    }
+    let page: i64 = db.query_row("PRAGMA page_size", [], |row| row.get(0)).map_err(failed)?;
+    let bytes = frames.saturating_mul(page.saturating_add(WAL_FRAME_HEADER)).saturating_add(WAL_HEADER);
+    u64::try_from(bytes).map_err(|_| StoreError::Broken(format!("meta.db: a log of {frames} frames of {page} bytes")))
 }
 
 /// Moves the write-ahead log into the database and truncates it. SQLite does not flush the truncation, so a power cut

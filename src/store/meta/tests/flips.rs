@@ -243,9 +243,30 @@ fn lost_commits_are_refused_after_a_reboot_too_until_they_are_accepted() {
         let scratch = directory();
         let found =
             inspect(root.path(), &OsDisk::new(root.path()).unwrap(), &[scratch.path().into()], WALL_MS).unwrap();
-        assert!(found.refused.is_some_and(|why| why.contains("last commits (1)") && found.flaws == [why]));
-        assert!(matches!(start(root.path(), 0), Err(StoreError::Damaged(why)) if why.contains("last commits (1)")));
+        assert!(found.refused.is_some_and(|why| why.contains("last commits") && found.flaws == [why]));
+        assert!(matches!(start(root.path(), 0), Err(StoreError::Damaged(why)) if why.contains("last commits")));
     }
     accept_copy(root.path()).unwrap();
     assert!(state(&start(root.path(), 0).unwrap().0) == before);
+}
+
+#[test]
+fn a_backup_of_a_damaged_write_ahead_log_is_damaged() {
+    let root = directory();
+    let (mut meta, _) = filled(root.path(), 0);
+    meta.commit(&put([offset(0, 2000)])).unwrap();
+    let log_bytes = meta.wal_bytes().unwrap();
+    let bits = 8 * usize::try_from(log_bytes).unwrap();
+    for bit in [None, Some(100), Some(bits / 2), Some(bits - 9000), Some(bits - 1)] {
+        let copy = directory();
+        for name in [META, META_WAL] {
+            fs::copy(root.path().join(name), copy.path().join(name)).unwrap();
+        }
+        bit.into_iter().for_each(|bit| flip(&copy.path().join(META_WAL), bit));
+        accept_backup(copy.path(), log_bytes).unwrap();
+        match start(copy.path(), 0) {
+            Ok((found, _)) => assert!(bit.is_none() && state(&found) == state(&meta), "{bit:?}"),
+            Err(error) => assert!(bit.is_some() && error.to_string().contains("last commits"), "{bit:?}: {error}"),
+        }
+    }
 }
