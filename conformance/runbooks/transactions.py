@@ -227,6 +227,8 @@ def invariant(stage: Stage) -> None:
     until("a first look", lambda: stage.run.prometheus.ask("query", query=own)["result"], 60)
     stage.timeout_s = stage.faster(3900) + 60
     service.kill()
+    # As after a reboot. After a mere kill the start would notice the missing commits.
+    (service.data / "this-boot").unlink()
     # Overwrites in place, because the broker refuses a directory whose files were replaced.
     for file in copy.iterdir():
         shutil.copyfile(file, service.data / file.name)

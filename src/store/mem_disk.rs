@@ -335,9 +335,7 @@ impl File for MemFile {
                 file.written_at = self.power.spent();
                 for part in parts {
                     let fits = part.get(..part.len().min(space)).unwrap_or_default();
-                    if !fits.is_empty() {
-                        file.write(fits, at);
-                    }
+                    file.write(fits, at);
                     at = at.saturating_add(part.len());
                     space = space.saturating_sub(part.len());
                 }
@@ -413,6 +411,10 @@ struct FileNode {
 
 impl FileNode {
     fn write(&mut self, bytes: &[u8], at: usize) {
+        if bytes.is_empty() {
+            // A part that a full disk refuses must not extend the file.
+            return;
+        }
         let end = at.saturating_add(bytes.len());
         if self.live.len() < end {
             let from = self.live.len();

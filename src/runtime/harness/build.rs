@@ -102,7 +102,7 @@ impl Harness {
             trace: Vec::new(),
             tracing: true,
             broken: None,
-            has_lost_writes: false,
+            unrecorded_failure: None,
             coordinator_turns: 0,
             overdue_turns: 0,
         };
@@ -130,9 +130,9 @@ impl Harness {
     }
 
     fn try_start(&mut self, clean: bool) -> Result<(), StoreError> {
-        if self.has_lost_writes {
+        if self.unrecorded_failure.is_some() {
             this_boot::forget(&self.disk)?;
-            self.has_lost_writes = false;
+            self.unrecorded_failure = None;
         }
         let space = Arc::new(Space::new(Arc::new(self.disk.clone()), self.options.limits));
         let (mut store, OpenedJournal { journal, rows, logs, this_boot }, boot) = self.open_store(clean, &space)?;

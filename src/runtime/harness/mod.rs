@@ -83,8 +83,8 @@ pub(crate) struct Harness {
     pub(crate) trace: Vec<String>,
     pub(crate) tracing: bool,
     pub(crate) broken: Option<String>,
-    /// What a failed process passes to the one that replaces it, if it could not record that on the disk.
-    pub(crate) has_lost_writes: bool,
+    /// The failure that a process passes to the one that replaces it, if it lost writes and could not record that.
+    pub(crate) unrecorded_failure: Option<String>,
     pub(crate) coordinator_turns: usize,
     /// The number of consecutive coordinator turns that left an empty inbox and an overdue deadline.
     pub(crate) overdue_turns: usize,
@@ -303,9 +303,11 @@ impl Harness {
     pub(crate) fn fail(&mut self, why: &str) {
         self.record(|| format!("broken: {why}"));
         self.broken = Some(why.to_owned());
-        if why.starts_with(&StoreError::Broken(String::new()).to_string()) || self.disk.power().is_off() {
-            // This fails if the process is gone already, so a kill stays a kill.
-            self.has_lost_writes |= this_boot::forget(&self.disk).is_err() && self.disk.has_lost_writes();
+        let may_have_lost =
+            why.starts_with(&StoreError::Broken(String::new()).to_string()) || self.disk.power().is_off();
+        // The removal fails if the process is gone already, so a kill stays a kill.
+        if may_have_lost && this_boot::forget(&self.disk).is_err() && self.disk.has_lost_writes() {
+            self.unrecorded_failure = Some(why.to_owned());
         }
     }
 
