@@ -173,6 +173,7 @@ fn a_torn_tail_truncated_during_a_backup_is_reported() {
     assert_eq!(client.produce("t", 0, None, &Batch::plain(3)).code, 0);
     drop(client);
     broker.crash();
+    crate::recovery::reboot(&broker.config().data_dir);
     let path = broker.config().data_dir.join("t-0/00000000000000000000.log");
     let sound = fs::metadata(&path).unwrap().len();
     fs::File::options().append(true).open(&path).unwrap().write_all(&[7; 100]).unwrap();

@@ -121,6 +121,7 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
 fn zeros_behind_a_log_that_was_closed_are_cut_too_c_70_b() {
     let (mut broker, producer) = filled();
     broker.stop();
+    reboot(&broker.config().data_dir);
     change(&log_of(&broker, "t-0"), |bytes| bytes.extend([0; 4096]));
     broker.start_again(|_| {});
     let mut client = broker.connect();

@@ -187,7 +187,8 @@ fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[Change]) -> Ve
     if apart.is_some() && stage.how.journal_bytes > 0 && stage.scenario != Scenario::Birth {
         points.extend(replay_points(stage, CrashKind::Cut(PowerCut::LoseAll), Operation::Write, changes));
         if stage.order == Order::Logs {
-            points.extend(replay_points(stage, CrashKind::Kill, Operation::Truncate, changes));
+            // Replay removes no marker after a mere kill.
+            points.extend(replay_points(stage, CrashKind::Cut(PowerCut::LoseNothing), Operation::Truncate, changes));
         }
     }
     points
